@@ -1,4 +1,6 @@
-/* kapacitor-ctl crash: the crashes of the cluster, and what is quarantined because of them. */
+/* The commands "kapacitor-ctl crash list" and "crash retry". A server records its crashes with the *work* that it was
+ * doing, such as a task, a handler or a file. Work that makes it crash is *quarantined*, which means that it is not run
+ * any more. "list" shows both for the whole cluster, and "retry" lifts the quarantine of one piece of work. */
 #include "ctl.h"
 
 #include "base/activity.h"
@@ -7,11 +9,13 @@
 
 #include <stdio.h>
 
+/* Returns the text of a JSON string, or "" for any other value or NULL. */
 static const char *get_text(const json_t *v)
 {
     return json_is_string(v) ? json_string_value(v) : "";
 }
 
+/* Appends a table of the crashes, followed by the names of the quarantined work. */
 static void format_crashes(const json_t *response, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = { { "Time" }, { "Host" }, { "Version" }, { "Work" }, { "Cause" } };

@@ -1,28 +1,39 @@
-/* What the files of kapacitor-ctl share. */
+/* The declarations that the files of kapacitor-ctl share. kapacitor-ctl is the command-line tool for administering a
+ * cluster through the HTTP API of one member. main.c parses the command line and has the table of commands; the larger
+ * commands are in the other files.
+ *
+ * All command functions have the same signature. They get the client for the member and the command's one argument
+ * (NULL if there is none), and print their result. The program has a single thread. */
 #ifndef KAP_CMD_CTL_H
 #define KAP_CMD_CTL_H
 
 #include "client/http.h"
 
-/* Prints an answer as JSON (-json), or for people. `answer` is given away. */
+/* Prints a response to standard output: as JSON with the flag -json, else as the text that `format` makes. Takes
+ * ownership of `response`. */
 enum kap_status ctl_show(json_t *response, void (*format)(const json_t *answer, struct kap_buf *out),
                          struct kap_error *err);
-enum kap_status ctl_print_success(struct kap_error *err); /* nothing to say but that it worked */
+/* Reports the success of a command that has no result: prints "{}" with the flag -json, and otherwise nothing. */
+enum kap_status ctl_print_success(struct kap_error *err);
 
-/* crash.c */
+/* The commands "crash list" and "crash retry NAME", in crash.c. */
 enum kap_status ctl_crash_list(struct kap_client *c, const char *argument, struct kap_error *err);
 enum kap_status ctl_crash_retry(struct kap_client *c, const char *work, struct kap_error *err);
 
-/* member.c */
+/* The flags of the commands "member add" and "member token", in member.c, followed by these commands. */
 extern struct ctl_member_flags {
+    /* The fingerprint that the new member's key must have, and the file with its join token. NULL if not given. */
     const char *fingerprint, *token_file;
 } ctl_member_flags;
 enum kap_status ctl_member_add(struct kap_client *c, const char *address, struct kap_error *err);
 enum kap_status ctl_member_token(struct kap_client *c, const char *argument, struct kap_error *err);
 
-/* queue.c */
+/* The flags of the "queue" commands, in queue.c, followed by these commands. They are about the points that are queued
+ * for InfluxDB, and `name` is that of an [[influxdb]] section of the configuration. */
 extern struct ctl_queue_flags {
+    /* Restrict the command to a database, a retention policy, or points from before a time. NULL if not given. */
     const char *database, *policy, *before;
+    /* Act on the points that InfluxDB has rejected, instead of the queued ones. */
     bool refused;
 } ctl_queue_flags;
 enum kap_status ctl_queue_list(struct kap_client *c, const char *argument, struct kap_error *err);

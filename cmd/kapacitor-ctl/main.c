@@ -1,4 +1,8 @@
-/* kapacitor-ctl: forms, grows and shrinks a cluster, and shows how it is. */
+/* kapacitor-ctl: the command-line tool that forms, grows and shrinks a cluster and shows its state. It is an HTTP
+ * client of the member that -url names.
+ *
+ * A command is a noun, usually a verb, and at most one argument, as in "member add HOST:PORT". The table `commands`
+ * drives both the dispatch and the help. This file also implements the short commands; ctl.h declares the others. */
 #include "base/files.h"
 #include "ctl.h"
 
@@ -14,7 +18,10 @@
 #include <stdio.h>
 #include <time.h>
 
+/* The exit code when "status" finds a problem. client/program.h has the other codes. */
 enum { EXIT_DEGRADED = 5 };
+
+/* How long "gossip-key rotate" waits for the rotation to complete. */
 #define ROTATION_WAIT_NS (60 * KAP_S)
 
 static const char usage_text[] = "Usage: kapacitor-ctl [options] COMMAND [arguments]\n"
@@ -31,7 +38,7 @@ static const char exit_codes[] = "\nExit codes:\n\n"
                                  "  5  status found a problem.\n"
                                  "  6  The server cannot be reached, or does not respond in time.\n";
 
-/* What the help of one noun says besides its commands. */
+/* Additional text for "help NOUN", which is printed after the noun's commands. */
 static const struct {
     const char *noun, *text;
 } noun_help[] = {
@@ -94,6 +101,7 @@ enum kap_status ctl_show(json_t *response, void (*format)(const json_t *answer, 
     return print_text(&out, err);
 }
 
+/* Sends a GET request, and prints the response. */
 static enum kap_status get_and_show(struct kap_client *c, const char *path,
                                     void (*format)(const json_t *, struct kap_buf *), struct kap_error *err)
 {
@@ -120,16 +128,17 @@ static enum kap_status member_remove(struct kap_client *c, const char *name, str
     KAP_AUTO_BUF struct kap_buf path = { 0 }, id = { 0 };
     json_t *removed = NULL;
     const enum kap_status st = kap_client_resolve_member(c, name, &id, err);
-    if (st != KAP_OK && st != KAP_ENOTFOUND) /* what is not listed the server refuses */
+    if (st != KAP_OK && st != KAP_ENOTFOUND) /* An unknown name is passed on, and the server rejects it. */
         return st;
     kap_buf_adds(&path, "/cluster/members/");
     kap_client_escape(&path, id.n ? id.p : name);
     kap_buf_adds(&path, "?report=true");
     KAP_TRY(kap_client_call_json(c, "DELETE", path.p, NULL, &removed, err));
-    return removed ? ctl_show(removed, kap_format_removed_member, err)
-                   : ctl_print_success(err); /* an older server says nothing */
+    /* An older server responds without a body. */
+    return removed ? ctl_show(removed, kap_format_removed_member, err) : ctl_print_success(err);
 }
 
+/* The command "status" has found a problem. This sets the exit code. */
 static bool is_degraded;
 static enum kap_status show_status(struct kap_client *c, const char *argument, struct kap_error *err)
 {
@@ -141,6 +150,7 @@ static enum kap_status show_status(struct kap_client *c, const char *argument, s
     return ctl_show(response, kap_format_cluster_status, err);
 }
 
+/* Prints the list of topics or tasks at `path`, or only the entry `name` if that is not NULL. */
 static enum kap_status show_placement(struct kap_client *c, const char *path, const char *name,
                                       void (*format)(const json_t *, struct kap_buf *), struct kap_error *err)
 {
@@ -169,7 +179,7 @@ static enum kap_status key_show(struct kap_client *c, const char *argument, stru
     return get_and_show(c, "/cluster/gossip-key", kap_format_gossip_key, err);
 }
 
-/* Waits until the old key is gone. */
+/* Starts the rotation of the gossip key, and polls until the old key is no longer in use. */
 static enum kap_status key_rotate(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     const int64_t end = kap_clock_mono(&kap_clock_system) + ROTATION_WAIT_NS;
@@ -195,7 +205,7 @@ static enum kap_status forwarding_list(struct kap_client *c, const char *argumen
     return get_and_show(c, "/cluster/databases", kap_format_databases, err);
 }
 
-/* False also if the tasks cannot be listed. */
+/* Returns whether no task reads the database. Returns false if the tasks cannot be listed. */
 static bool is_database_unused(struct kap_client *c, const char *database)
 {
     struct kap_error ignored;
@@ -212,7 +222,7 @@ static bool is_database_unused(struct kap_client *c, const char *database)
     return is_unused;
 }
 
-/* Takes the value. */
+/* Changes one setting of a database in the cluster. Takes ownership of `value`. */
 static enum kap_status set_database(struct kap_client *c, const char *database, const char *key, json_t *value,
                                     struct kap_error *err)
 {
@@ -240,6 +250,8 @@ static enum kap_status list_equal_points(struct kap_client *c, const char *argum
     return get_and_show(c, "/cluster/databases", kap_format_equal_points, err);
 }
 
+/* Sets how the cluster counts equal points of a database. Warns if no task reads that database, which suggests a wrong
+ * name. */
 static enum kap_status set_equal_points(struct kap_client *c, const char *database, const char *rule,
                                         struct kap_error *err)
 {
@@ -265,12 +277,17 @@ static enum kap_status set_equal_points_once(struct kap_client *c, const char *d
     return set_equal_points(c, database, "once", err);
 }
 
+/* All commands, in the order of the help. */
 static const struct command {
-    const char *noun, *verb; /* verb NULL: the noun alone */
+    /* The words of the command. `verb` is NULL if the noun is the whole command. */
+    const char *noun, *verb;
     enum kap_status (*run)(struct kap_client *c, const char *argument, struct kap_error *err);
-    const char *argument; /* NULL: takes none; else what is missing when there is none */
+    /* Describes the argument in error messages; NULL if the command takes none. */
+    const char *argument;
+    /* The argument may be left out. */
     bool is_argument_optional;
-    const char *placeholder, *doc; /* of the argument; a second line of `doc` is indented */
+    /* The argument's placeholder and the command's description in the help. `doc` may contain line breaks. */
+    const char *placeholder, *doc;
 } commands[] = {
     { "member", "list", member_list, NULL, false, "", "show the cluster and its members" },
     { "member", "add", ctl_member_add, "the RPC address of one member (host:port)", false, "RPC-ADDRESS",
@@ -319,6 +336,7 @@ static const struct command {
     { "gossip-key", "rotate", key_rotate, NULL, false, "", "replace the gossip key" },
 };
 
+/* Appends the help of a command, with its description aligned in a column. */
 static void add_command(struct kap_buf *out, const struct command *c)
 {
     enum { COLUMN = 27 };
@@ -334,14 +352,15 @@ static void add_command(struct kap_buf *out, const struct command *c)
     kap_buf_addc(out, '\n');
 }
 
-/* Flags for one noun begin with it: "With queue: ..". */
+/* Returns whether the help of `noun` shows this flag; for NULL it shows all. The description of a flag that belongs to
+ * one noun begins with that noun, as in "With queue: ..". */
 static bool is_flag_of_noun(const struct kap_flag *f, const char *noun)
 {
     const struct kap_str with = KAP_STR("With ");
     return !noun || strncmp(f->doc, with.p, with.n) != 0 || strncmp(f->doc + with.n, noun, strlen(noun)) == 0;
 }
 
-/* `noun` NULL: of all. */
+/* Prints the help for the commands of one noun, or the complete help if `noun` is NULL. */
 static void print_usage(FILE *to, const char *noun)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -366,7 +385,7 @@ static void print_usage(FILE *to, const char *noun)
     fputs(b.p, to);
 }
 
-/* NULL: there is no such command. */
+/* Returns the word if it is the noun of a command, else NULL. */
 static const char *find_noun(const char *word)
 {
     for (size_t i = 0; i < KAP_COUNT(commands); i++)
@@ -375,6 +394,7 @@ static const char *find_noun(const char *word)
     return NULL;
 }
 
+/* Prints an error and the help to standard error, and returns the exit code for a wrong command line. */
 static int report_usage_error(const char *what, const char *noun)
 {
     fprintf(stderr, "Error: %s\n\n", what);
@@ -382,7 +402,8 @@ static int report_usage_error(const char *what, const char *noun)
     return KAP_EXIT_USAGE;
 }
 
-/* "member needs a command: list, add or remove" */
+/* Returns the error message for a missing or unknown verb, such as "crash needs a command: list or retry". The text is
+ * in a static buffer. */
 static const char *describe_verb_error(const char *noun, bool has_verb)
 {
     static char text[256];
@@ -401,7 +422,8 @@ static const char *describe_verb_error(const char *noun, bool has_verb)
     return text;
 }
 
-/* NULL: there is none; *ret_why is the message for the user. */
+/* Returns the command that the first words name. If there is none, returns NULL and sets `*ret_why` to the message for
+ * the user. */
 static const struct command *find_command(char **words, size_t n, const char **ret_why)
 {
     *ret_why = "unknown command";
@@ -416,6 +438,8 @@ static const struct command *find_command(char **words, size_t n, const char **r
     return NULL;
 }
 
+/* Checks the number of arguments, runs the command, and returns the exit code. `words` begins with the command's own
+ * words. */
 static int run_command(const struct command *command, char **words, size_t n)
 {
     const size_t ncommand_words = command->verb ? 2 : 1;
@@ -447,7 +471,7 @@ int main(int argc, char **argv)
         print_usage(stdout, find_noun(argv[1]));
         return 0;
     }
-    for (size_t i = 1; i < (size_t)argc;) { /* flags may stand anywhere */
+    for (size_t i = 1; i < (size_t)argc;) { /* Collect the words; flags may come anywhere between them. */
         if (kap_flags_parse(flags, argv + i, (size_t)argc - i, &used, &err) != KAP_OK)
             return report_usage_error(err.msg, NULL);
         i += used;

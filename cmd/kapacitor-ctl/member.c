@@ -1,4 +1,5 @@
-/* member add, member token: taking a member into the cluster, with the consent of its admin where it has one. */
+/* The commands "kapacitor-ctl member add" and "member token". "add" makes the cluster take in another server. If that
+ * server has an admin, the admin must permit this with a *join token*, which "token" obtains from that server. */
 #include "ctl.h"
 
 #include "base/mem.h"
@@ -8,11 +9,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
+/* The size of the buffer for a join token, including the null byte. */
 enum { TOKEN_BYTES = 256 };
 
 struct ctl_member_flags ctl_member_flags;
 
-/* Of the file that -token-file names, or of the environment; *ret stays empty when neither is there. */
+/* Reads the join token from the file that -token-file names ("-" is standard input), or else from KAPACITOR_JOIN_TOKEN.
+ * `ret` is empty if neither is given. */
 static enum kap_status read_token(char ret[TOKEN_BYTES], struct kap_error *err)
 {
     const char *path = ctl_member_flags.token_file, *variable = getenv("KAPACITOR_JOIN_TOKEN");
@@ -33,6 +36,8 @@ static enum kap_status read_token(char ret[TOKEN_BYTES], struct kap_error *err)
     return KAP_OK;
 }
 
+/* Requests that the server at the RPC address be added, with the token unless it is empty. The caller owns the response
+ * in `*ret`. */
 static enum kap_status request_add(struct kap_client *c, const char *address, const char *token, json_t **ret,
                                    struct kap_error *err)
 {
@@ -49,6 +54,8 @@ static enum kap_status request_add(struct kap_client *c, const char *address, co
     return st;
 }
 
+/* If the server demands a join token that was not given, a user at a terminal is asked for it, and the request is
+ * repeated. */
 enum kap_status ctl_member_add(struct kap_client *c, const char *address, struct kap_error *err)
 {
     char token[TOKEN_BYTES];

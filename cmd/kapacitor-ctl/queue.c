@@ -1,4 +1,7 @@
-/* kapacitor-ctl queue: what waits to be written to InfluxDB. */
+/* The commands of "kapacitor-ctl queue". Members queue points on disk while InfluxDB is unavailable, and keep the
+ * points that it has rejected. These commands list, retry, pause, resume, delete and export them through
+ * /influxdb/queues. The argument `name` is that of an [[influxdb]] section of the configuration, and flags can narrow a
+ * command to one database or retention policy. */
 #include "ctl.h"
 
 #include "client/format.h"
@@ -8,6 +11,7 @@
 
 struct ctl_queue_flags ctl_queue_flags;
 
+/* Appends a query parameter to the path, unless `value` is NULL. */
 static void add_parameter(struct kap_buf *path, const char *name, const char *value)
 {
     if (!value)
@@ -16,6 +20,7 @@ static void add_parameter(struct kap_buf *path, const char *name, const char *va
     kap_client_escape(path, value);
 }
 
+/* Builds /influxdb/queues/NAME, followed by `suffix` and the parameters for -database and -policy. */
 static void build_path(const char *name, const char *suffix, struct kap_buf *path)
 {
     kap_buf_adds(path, "/influxdb/queues/");
@@ -33,6 +38,7 @@ enum kap_status ctl_queue_list(struct kap_client *c, const char *argument, struc
     return ctl_show(response, kap_format_queues, err);
 }
 
+/* Returns whether the queue's JSON member `key` equals `value`. A NULL value matches any queue. */
 static bool has_value(const json_t *queue, const char *key, const char *value)
 {
     const char *actual = json_string_value(json_object_get(queue, key));
@@ -59,6 +65,7 @@ enum kap_status ctl_queue_show(struct kap_client *c, const char *name, struct ka
     return st;
 }
 
+/* Posts an action ("retry", "pause" or "resume") to the chosen queues. */
 static enum kap_status post_action(struct kap_client *c, const char *name, const char *action, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
@@ -94,6 +101,7 @@ enum kap_status ctl_queue_drop(struct kap_client *c, const char *name, struct ka
     return ctl_print_success(err);
 }
 
+/* Writes a piece of a streamed response to standard output. Returns false on failure. */
 static bool print_piece(void *ctx, struct kap_str piece)
 {
     (void)ctx;

@@ -1,4 +1,10 @@
-/* apply: changes the definitions of a server into those of a directory. */
+/* The command `kapacitor apply`, which makes the definitions of a server equal to the files of a directory
+ * (definitions.h has the layout).
+ *
+ * It reads the directory (`wanted`), fetches what the server has (`current`), and sends a request for each difference.
+ * A failure is reported, and the other definitions are still applied. With -plan the differences are only reported.
+ * With -prune the definitions that the directory lacks are removed. A "rule" is an alerting rule in a Prometheus rule
+ * file, from which a task is generated. A "finding" is an error or warning of the server's validation. */
 #include "apply.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -16,7 +22,7 @@ static struct {
     const char *note;
 } options;
 
-/* ---- telling ---- */
+/* --- Reporting --- */
 
 void apply_report(struct apply_run *r, enum apply_change change, const char *kind, const char *id,
                   const char *difference)
@@ -52,7 +58,7 @@ static void report_failure(struct apply_run *r, const struct definition *d, cons
     apply_report_failure(r, definition_names[d->kind].singular, d->id, d->path, message);
 }
 
-/* A broken script is shown where it is broken. */
+/* Reports a failure and, if the definition is a TICKscript file, also shows the faulty line. */
 static void report_script_failure(struct apply_run *r, const struct definition *d, const char *message)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -63,9 +69,9 @@ static void report_script_failure(struct apply_run *r, const struct definition *
         kap_command_show_script_error(kap_buf_str(&text), message, d->kind == DEFINITION_TEMPLATE);
 }
 
-/* ---- changing ---- */
+/* --- Requests that change the server --- */
 
-/* "/tasks/ID" of one, and "/tasks" of all. */
+/* Builds the API paths of the definition ("/tasks/ID") in `item` and of its collection ("/tasks") in `collection`. */
 static void build_paths(const struct definition *d, struct kap_buf *item, struct kap_buf *collection)
 {
     const char *id = d->id;
@@ -82,11 +88,12 @@ static void build_paths(const struct definition *d, struct kap_buf *item, struct
     kap_client_escape(item, id);
 }
 
+/* Returns the request body that creates or updates the definition. The caller owns it. */
 static json_t *make_request_body(const struct definition *d)
 {
     json_t *body = json_deep_copy(d->body);
     if (d->kind == DEFINITION_HANDLER)
-        json_object_del(body, "topic"); /* the path contains it */
+        json_object_del(body, "topic"); /* The topic is part of the request's path. */
     else
         json_object_set_new(body, "id", json_string(d->id));
     if (d->kind == DEFINITION_TASK && !json_object_get(body, "status"))
@@ -94,6 +101,8 @@ static json_t *make_request_body(const struct definition *d)
     return body;
 }
 
+/* Creates the definition on the server, or updates it if `current` is not NULL. `file` is the name to store as a task's
+ * source file, or NULL. */
 static enum kap_status put_definition(struct kap_client *c, const struct definition *d,
                                       const struct definition *current, const char *file, struct kap_error *err)
 {
@@ -102,7 +111,7 @@ static enum kap_status put_definition(struct kap_client *c, const struct definit
     json_t *body = make_request_body(d);
     enum kap_status st;
     build_paths(d, &item, &collection);
-    /* it takes up its new definition, what did not change in it keeps its state */
+    /* A reload makes the running task use its new definition. Its unchanged nodes keep their state. */
     if (current && d->kind == DEFINITION_TASK)
         json_object_set_new(body, "reload", json_true());
     if (file)
@@ -127,9 +136,11 @@ static enum kap_status delete_definition(struct kap_client *c, const struct defi
     return kap_client_call(c, "DELETE", item.p, NULL, NULL, err);
 }
 
-/* ---- the files of tasks, which the console names ---- */
+/* --- The source file of each task, which the server stores and the web console shows --- */
 
-/* Older servers refuse the field only if they have a task. They are known by their /me, which has no "login". */
+/* Returns a new object that maps task IDs to their source files, or NULL if the server does not store them. An older
+ * server rejects a request for the field "file" only if it has a task, so it is recognized by the lack of "login" in
+ * /me instead. */
 static json_t *fetch_task_files(struct kap_client *c)
 {
     json_t *me = NULL, *list, *task;
@@ -147,7 +158,7 @@ static json_t *fetch_task_files(struct kap_client *c)
     return files;
 }
 
-/* For a task that equals its file, such as after an export. It keeps running. */
+/* Stores only the source file of a task that is otherwise unchanged, as after an export. The task keeps running. */
 static void store_task_file(struct kap_client *c, const struct definition *d, const char *file)
 {
     KAP_AUTO_BUF struct kap_buf item = { 0 }, collection = { 0 };
@@ -159,8 +170,10 @@ static void store_task_file(struct kap_client *c, const struct definition *d, co
     json_decref(body);
 }
 
-/* ---- apply ---- */
+/* --- Applying --- */
 
+/* Creates or updates one definition unless the server's version is equal, and reports the outcome. `current` is NULL if
+ * the server lacks the definition. */
 static void apply_definition(struct kap_client *c, const struct definition *d, const struct definition *current,
                              struct apply_run *r)
 {
@@ -182,7 +195,9 @@ static void apply_definition(struct kap_client *c, const struct definition *d, c
     }
 }
 
-/* They come before the tasks and handlers that they are for. The server's silences are added to `had` only if the folder exists. */
+/* Applies the silences, and removes from the server those whose file has expired. This runs before tasks and handlers
+ * are applied, so that their alerts are muted from the start. The server's silences are added to `current` only if the
+ * directory has a silences folder. */
 static void apply_silences(struct kap_client *c, const struct definitions *wanted, struct definitions *current,
                            struct apply_run *r)
 {
@@ -204,6 +219,7 @@ static void apply_silences(struct kap_client *c, const struct definitions *wante
     }
 }
 
+/* Returns true if a failure was already reported for a definition of this kind and ID. */
 static bool has_failed(const struct apply_run *r, const struct definition *d)
 {
     for (size_t i = 0; i < json_array_size(r->errors); i++) {
@@ -215,14 +231,16 @@ static bool has_failed(const struct apply_run *r, const struct definition *d)
     return false;
 }
 
-/* Reports or removes a definition of the server, if the directory lacks it. */
+/* Handles the server's definition `d` if the directory lacks it. Removes it if `prune` is set and all files of its kind
+ * were read, and otherwise reports that it is kept. */
 static void apply_missing(struct kap_client *c, const struct definitions *wanted, const struct definition *d,
                           bool prune, struct apply_run *r)
 {
     struct kap_error err;
     if (definitions_find(wanted, d->kind, d->id) || has_failed(r, d))
         return;
-    if (rules_is_generated_task(d) && rules_have_error(wanted)) /* The refused file may have it. */
+    /* A rule file was refused, and may be the one that defines this task. */
+    if (rules_is_generated_task(d) && rules_have_error(wanted))
         return;
     const bool is_complete = rules_is_generated_task(d) ? rules_are_complete(wanted)
                                                         : wanted->has_folder[d->kind] && !wanted->nested_file[d->kind];
@@ -234,7 +252,8 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
         report_change(r, APPLY_REMOVED, d, "");
 }
 
-/* A directory without the folder says nothing about the kind, because many teams keep only their tasks in files. */
+/* Calls apply_missing() for the server's people or schedules. Does nothing if the directory has no folder for that
+ * kind, because many teams keep only their tasks in files. */
 static void apply_missing_on_call(struct kap_client *c, const struct definitions *wanted, enum definition_kind kind,
                                   bool prune, struct apply_run *r)
 {
@@ -247,7 +266,8 @@ static void apply_missing_on_call(struct kap_client *c, const struct definitions
     definitions_done(&current);
 }
 
-/* May a broken file be the definition that would be deleted as missing? For handlers this cannot be determined. */
+/* Returns false if a handler file is broken. The ID of a handler is inside its file, not in the file's name, so any
+ * handler that seems to be missing could be defined by the broken file. */
 static bool is_pruning_safe(const struct definitions *wanted)
 {
     for (size_t i = 0; i < wanted->n; i++)
@@ -256,6 +276,7 @@ static bool is_pruning_safe(const struct definitions *wanted)
     return true;
 }
 
+/* Prints a warning about a file or folder, and adds it to the JSON report. `run` is the struct apply_run. */
 static void warn_about_layout(void *run, const char *path, const char *message)
 {
     const struct apply_run *r = run;
@@ -264,6 +285,7 @@ static void warn_about_layout(void *run, const char *path, const char *message)
                           json_pack("{s:s, s:s, s:s}", "kind", "directory", "id", path, "message", message));
 }
 
+/* Reports that files are not read. This is a failure with -prune, and otherwise a warning. */
 static void report_unread_files(struct apply_run *r, const char *path, const char *message)
 {
     if (options.prune)
@@ -272,6 +294,7 @@ static void report_unread_files(struct apply_run *r, const char *path, const cha
         warn_about_layout(r, path, message);
 }
 
+/* Reports missing, misnamed and nested files and folders, expired silences, and the warnings of rule files. */
 static void check_layout(const char *dir, const struct definitions *wanted, struct apply_run *r)
 {
     struct kap_error err;
@@ -294,7 +317,8 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
     }
 }
 
-/* Errors count only in a plan. Otherwise the server reports them when it refuses the change. */
+/* Lets the server validate the definitions, and prints the warnings. Errors are recorded only in a plan; in a real run
+ * the server reports them when it refuses the change. */
 static void validate_definitions(struct kap_client *c, const struct definitions *wanted, struct apply_run *r)
 {
     json_t *proposal = findings_make_proposal(wanted, options.prune), *finding;
@@ -321,7 +345,8 @@ static void validate_definitions(struct kap_client *c, const struct definitions 
     json_decref(proposal);
 }
 
-/* The server would accept invalid PromQL in place of a rule that works. */
+/* Checks the new PromQL expressions of rules, and refuses each rule file that has an invalid one. Without this check
+ * the server would accept invalid PromQL in place of a rule that works. */
 static void check_expressions(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
                               struct apply_run *r)
 {
@@ -350,6 +375,7 @@ static int print_json_report(const struct apply_run *r)
                   (json_int_t)r->failed, "changes", r->changes, "errors", r->errors, "warnings", r->warnings));
 }
 
+/* Prints the report, frees the content of `r`, and returns the exit code. */
 static int finish_run(struct apply_run *r)
 {
     const char *tense = options.plan ? "to be " : "";
@@ -410,12 +436,13 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
                            .task_files = options.plan ? NULL : fetch_task_files(c),
                            .changed_sections = json_array() };
     secrets_resolve_all(&wanted);
-    apply_access(c, dir, &r); /* tasks may need the configuration */
+    apply_access(c, dir, &r); /* The configuration is applied first, because tasks may need it. */
     check_layout(dir, &wanted, &r);
     validate_definitions(c, &wanted, &r);
     check_expressions(c, &wanted, &current, &r);
     apply_silences(c, &wanted, &current, &r);
-    for (size_t i = 0; i < wanted.n; i++) /* A new handler is sent the open alerts that are not inhibited. */
+    /* Inhibitions are applied before handlers, because a new handler is sent all open alerts that are not inhibited. */
+    for (size_t i = 0; i < wanted.n; i++)
         if (wanted.v[i].kind == DEFINITION_INHIBITION)
             apply_definition(c, &wanted.v[i], definitions_find(&current, DEFINITION_INHIBITION, wanted.v[i].id), &r);
     for (size_t i = 0; i < wanted.n && wanted.v[i].kind <= DEFINITION_HANDLER; i++) {

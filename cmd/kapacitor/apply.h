@@ -1,36 +1,55 @@
-/* What the files of `apply` share. */
+/* The interface between the files of `kapacitor apply`, which makes a server's definitions equal to the files of a
+ * directory.
+ *
+ * apply.c has the command and applies templates, tasks, handlers, inhibitions and silences. apply_access.c applies the
+ * configuration, users and on-call definitions. The commands `check` and `export` reuse one function each. The program
+ * has one thread. */
 #ifndef KAP_CMD_KAPACITOR_APPLY_H
 #define KAP_CMD_KAPACITOR_APPLY_H
 
 #include "commands.h"
 
+/* What happens to a definition. APPLY_KEPT means that only the server has it, and that it is not removed.
+ * APPLY_CHANGE_KINDS is the number of values. */
 enum apply_change { APPLY_ADDED, APPLY_CHANGED, APPLY_REMOVED, APPLY_KEPT, APPLY_CHANGE_KINDS };
 
+/* The options and the accumulated results of one run of `apply`. */
 struct apply_run {
-    bool is_plan;          /* nothing is changed */
-    bool rewrites_secrets; /* those that are set are written again */
+    /* Changes are only reported, not made (-plan). */
+    bool is_plan;
+    /* Secrets that the server already has are written again (-secrets). */
+    bool rewrites_secrets;
+    /* The numbers of definitions for each kind of change, of unchanged definitions, and of failures. */
     size_t counts[APPLY_CHANGE_KINDS], unchanged, failed;
-    struct kap_buf out;                  /* the report as text */
-    json_t *changes, *errors, *warnings; /* and as JSON */
-    json_t *task_files;                  /* the "file" of the server's tasks, by ID; NULL: the server stores none */
-    json_t *changed_sections;            /* of the configuration that change */
+    /* The report as text. */
+    struct kap_buf out;
+    /* The report as JSON arrays, for -json. */
+    json_t *changes, *errors, *warnings;
+    /* Maps the ID of each task on the server to the file that it was applied from. It is NULL in a plan, and if the
+     * server does not store files. */
+    json_t *task_files;
+    /* An array with the names of the configuration sections that this run changes. */
+    json_t *changed_sections;
 };
 
-/* `difference`: lines, each with its end; or "". */
+/* Counts a change and adds it to the report. `kind` is a word such as "task". `difference` is "", or lines that each
+ * end with a newline. */
 void apply_report(struct apply_run *r, enum apply_change change, const char *kind, const char *id,
                   const char *difference);
+/* Counts a failure, adds it to the JSON report, and prints it to standard error. `path` may be NULL. */
 void apply_report_failure(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message);
 
-/* Adds and changes users, configuration, people and schedules:
+/* Adds and updates the configuration, users, people and schedules from these files, and records the results in `r`.
+ * Removes nothing.
  *
- *     DIR/config/SECTION.yaml, SECTION@ELEMENT.yaml    options of a section that the configuration API can change
- *     DIR/users/NAME.yaml                              type, permissions, password or password-file
- *     DIR/people/NAME.yaml, DIR/schedules/NAME.yaml    who may be on call, and who is
- */
+ *      DIR/config/SECTION.yaml, SECTION@ELEMENT.yaml    options of a section that the configuration API can change
+ *      DIR/users/NAME.yaml                              type, permissions, password or password-file
+ *      DIR/people/NAME.yaml, DIR/schedules/NAME.yaml    people who can be on call, and their schedules */
 void apply_access(struct kap_client *c, const char *dir, struct apply_run *r);
-/* Validates one file of the folder "config" or "users" without a server. */
+/* Validates the file at `path` without a server. `folder` says what the file defines, and is "config" or "users". */
 enum kap_status apply_check_file(const char *folder, const char *path, struct kap_error *err);
-/* The directory stands before or behind the flags. NULL: *code is the exit code. */
+/* Parses a command's flags and its one directory argument, which may be before or after them. Returns the directory. On
+ * a usage error, prints it, sets `*code` to the exit code and returns NULL. */
 const char *apply_parse_arguments(const struct kap_command *self, char **args, size_t n, int *code);
 
 #endif

@@ -1,4 +1,10 @@
-/* The part of `apply` that adds and changes configuration, users, people and schedules. */
+/* The part of `kapacitor apply` that adds and updates configuration sections, users, on-call people and schedules (see
+ * apply.h).
+ *
+ * Each YAML or JSON file is compared with the server's object of the same name, and is sent if it differs. A file may
+ * have a "reference" in place of a secret, which names a file or an environment variable with the value. The report
+ * never shows such values. An "element" is one instance of a repeatable configuration section: the file slack@ops.yaml
+ * defines the element "ops" of [slack]. */
 #include "apply.h"
 #include "alerts/handlers/handlers.h"
 #include "base/json_member.h"
@@ -13,19 +19,23 @@
 
 #include <dirent.h>
 
+/* A definition file that has been read. */
 struct definition_source {
-    char *path, *id;           /* the name without the extension */
-    json_t *body, *unresolved; /* with its secrets, and with the references to them */
+    /* The file's path, and its name without the extension. */
+    char *path, *id;
+    /* The file's content with its references resolved to secrets, and the content as it is written. */
+    json_t *body, *unresolved;
 };
 
-/* A kind of files: how one is compared with what the server has, and applied. */
+/* A kind of definition: its name in reports, its folder, and the function that compares one file with the server and
+ * applies it. */
 struct file_kind {
     const char *name, *folder;
     enum kap_status (*apply)(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
                              struct kap_error *err);
 };
 
-/* --- comparing --- */
+/* --- Comparing --- */
 
 static void write_value(const json_t *v, struct kap_buf *out)
 {
@@ -34,7 +44,7 @@ static void write_value(const json_t *v, struct kap_buf *out)
     free(text);
 }
 
-/* Lists are equal in any order if they are sets. */
+/* Compares two JSON values. If `is_set` is true, they are arrays whose order does not matter. */
 static bool are_values_equal(const json_t *a, const json_t *b, bool is_set)
 {
     size_t i, k;
@@ -51,7 +61,8 @@ static bool are_values_equal(const json_t *a, const json_t *b, bool is_set)
     return true;
 }
 
-/* True: they differ, and a line of the report says how. */
+/* Returns true if the wanted and the current value of `key` differ, and then appends a line about it to `diff`. The
+ * line omits the values if the file's content, `unresolved`, has a reference to a secret under that key. */
 static bool describe_difference(const json_t *unresolved, const char *key, const json_t *wanted, const json_t *current,
                                 struct kap_buf *diff)
 {
@@ -69,8 +80,9 @@ static bool describe_difference(const json_t *unresolved, const char *key, const
     return true;
 }
 
-/* --- configuration --- */
+/* --- Configuration --- */
 
+/* Returns true if the server hides the value of this option because it is a secret. */
 static bool is_redacted(const json_t *element, const char *key)
 {
     size_t i;
@@ -83,7 +95,9 @@ static bool is_redacted(const json_t *element, const char *key)
     return false;
 }
 
-/* The options that have to be set. Of secrets the server says only whether they are set. */
+/* Returns a new object with the file's options that differ from the server's `element`, and describes them in `diff`.
+ * The server only says whether a secret is set, so one that is set counts as equal unless `rewrites_secrets` is
+ * true. */
 static json_t *find_changed_options(const struct definition_source *f, const json_t *element, bool rewrites_secrets,
                                     struct kap_buf *diff)
 {
@@ -105,7 +119,8 @@ static json_t *find_changed_options(const struct definition_source *f, const jso
     return set;
 }
 
-/* The section that a file is named after; it belongs to *ret_config. */
+/* Finds the descriptor of the section that the file is named after, by loading a default configuration. The caller
+ * frees `*ret_config`, which owns `*ret`, also after a failure. */
 static enum kap_status find_section(const struct definition_source *f, struct kap_config **ret_config,
                                     const struct kap_section **ret, struct kap_error *err)
 {
@@ -123,6 +138,7 @@ static enum kap_status find_section(const struct definition_source *f, struct ka
     return kap_fail(err, KAP_EINVAL, "the API can change no section \"%.*s\"", KAP_STR_ARG(name));
 }
 
+/* Fails if the file has an option that the section does not have. */
 static enum kap_status check_options(const struct definition_source *f, const struct kap_section *section,
                                      struct kap_error *err)
 {
@@ -136,7 +152,8 @@ static enum kap_status check_options(const struct definition_source *f, const st
     return KAP_OK;
 }
 
-/* Adds the key that names the element, such as the workspace of slack@ops.yaml. */
+/* Checks that the file's section exists and, if `checks_options` is set, that its options do. Adds the option that
+ * names the element if the file lacks it, such as the workspace "ops" for slack@ops.yaml. */
 static enum kap_status complete_config(const struct definition_source *f, bool checks_options, struct kap_error *err)
 {
     struct kap_config *config = NULL;
@@ -151,6 +168,7 @@ static enum kap_status complete_config(const struct definition_source *f, bool c
     return st;
 }
 
+/* Creates the file's element in the section at the API path `path`. */
 static enum kap_status add_element(struct kap_client *c, const char *path, const struct definition_source *f,
                                    struct kap_error *err)
 {
@@ -161,6 +179,8 @@ static enum kap_status add_element(struct kap_client *c, const char *path, const
     return st;
 }
 
+/* Applies a file of the folder "config": creates its element if the server lacks it, or else sets the options that
+ * differ. */
 static enum kap_status apply_config(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
                                     struct kap_error *err)
 {
@@ -198,9 +218,10 @@ static enum kap_status apply_config(struct kap_client *c, const struct definitio
     return st;
 }
 
-/* --- users --- */
+/* --- Users --- */
 
-/* Takes password and password-file out of the body. */
+/* Removes "password" and "password-file" from the file's body, and returns the password in `*ret`, or NULL if there is
+ * none. The caller owns it. */
 static enum kap_status take_password(const struct definition_source *f, json_t **ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -230,6 +251,7 @@ static enum kap_status save_user(struct kap_client *c, const struct definition_s
     return st;
 }
 
+/* Creates or updates a user. Passwords cannot be compared, so that of an existing user is sent only with -secrets. */
 static enum kap_status apply_user_and_password(struct kap_client *c, const struct definition_source *f,
                                                json_t *password, struct apply_run *r, struct kap_error *err)
 {
@@ -270,9 +292,9 @@ static enum kap_status apply_user(struct kap_client *c, const struct definition_
     return st;
 }
 
-/* --- people and schedules --- */
+/* --- People and schedules --- */
 
-/* Such as times without anybody, which the server found when the schedule was defined. */
+/* Appends the problems that the server found in a schedule, such as times when nobody is on call. */
 static void add_problems(const json_t *response, struct kap_buf *out)
 {
     const json_t *problem;
@@ -281,6 +303,8 @@ static void add_problems(const json_t *response, struct kap_buf *out)
         kap_buf_addf(out, "      problem: %s\n", json_string_value(problem));
 }
 
+/* Creates or replaces a person or a schedule if its file differs from the server's. `folder` is "people" or
+ * "schedules". */
 static enum kap_status apply_on_call(struct kap_client *c, const char *folder, const struct definition_source *f,
                                      struct apply_run *r, struct kap_error *err)
 {
@@ -312,7 +336,7 @@ static enum kap_status apply_on_call(struct kap_client *c, const char *folder, c
     json_decref(current);
     KAP_TRY(st);
     r->unchanged += !changes;
-    /* options of contacts may be secrets */
+    /* The differences of a person are not shown, because the options of contacts may be secrets. */
     if (changes)
         apply_report(r, is_new ? APPLY_ADDED : APPLY_CHANGED, strcmp(folder, "people") == 0 ? "person" : "schedule",
                      f->id, diff.n && strcmp(folder, "people") != 0 ? diff.p : "");
@@ -331,8 +355,9 @@ static enum kap_status apply_schedule(struct kap_client *c, const struct definit
     return apply_on_call(c, "schedules", f, r, err);
 }
 
-/* --- files --- */
+/* --- Reading files --- */
 
+/* Parses the file into `f`. Its references become secrets if `reads_secrets` is set, and placeholders otherwise. */
 static enum kap_status read_body(struct definition_source *f, bool reads_secrets, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -343,6 +368,7 @@ static enum kap_status read_body(struct definition_source *f, bool reads_secrets
     return json_is_object(f->body) ? KAP_OK : kap_fail(err, KAP_EINVAL, "must be a mapping of keys to values");
 }
 
+/* Checks the keys, the name, the type and the permissions of a user's file. */
 static enum kap_status check_user(const struct definition_source *f, struct kap_error *err)
 {
     static const char *const allowed_keys[] = { "name", "type", "permissions", "password", "password-file", NULL };
@@ -406,7 +432,7 @@ void apply_access(struct kap_client *c, const char *dir, struct apply_run *r)
     for (size_t i = 0; i < KAP_COUNT(kinds); i++) {
         KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, kinds[i].folder);
         struct dirent **entries = NULL;
-        const int n = scandir(folder, &entries, NULL, alphasort); /* below 0: there is none */
+        const int n = scandir(folder, &entries, NULL, alphasort); /* `n` is negative if the folder is missing. */
         for (int k = 0; k < n; k++) {
             if (is_yaml_or_json(entries[k]->d_name))
                 apply_file(c, &kinds[i], folder, entries[k]->d_name, r);

@@ -1,4 +1,5 @@
-/* audit: who changed what. */
+/* The command `kapacitor audit`, which lists the server's audit log: who changed which definition, when, and how. The
+ * flags become parameters of GET /audit. */
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -9,8 +10,10 @@
 
 #include <stdio.h>
 
+/* The default of -last: how far back changes are listed. */
 #define DEFAULT_LAST_NS (7 * 24 * KAP_HOUR)
 
+/* The values of the flags. Each is NULL if the flag is not given. */
 static const char *last, *user, *kind, *id, *limit;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "last", &last, "How far back changes are listed. Default: 7d." },
@@ -25,6 +28,7 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
+/* Appends a query parameter to `path`, unless `value` is NULL. */
 static void add_parameter(struct kap_buf *path, const char *name, const char *value)
 {
     if (!value)
@@ -33,7 +37,7 @@ static void add_parameter(struct kap_buf *path, const char *name, const char *va
     kap_client_escape(path, value);
 }
 
-/* A line for the change, and the difference below it. */
+/* Appends one line that describes the change, followed by the indented lines of its diff. */
 static void write_change(const json_t *change, struct kap_buf *out)
 {
     const char *who = kap_json_get_cstr(change, "user"), *from = kap_json_get_cstr(change, "address");

@@ -1,4 +1,8 @@
-/* backtest: what a rule would have sent on data of the past. */
+/* The command `kapacitor backtest`, which shows which alerts and notifications a rule would have produced on past data.
+ *
+ * A "rule" is a TICKscript with its vars, from a file or from a task on the server. It can be compared with a second
+ * rule on the same data. With -data the backtest runs in this process on a file of points; otherwise the server runs
+ * it. The argument may also be a Prometheus "rule file", whose alerting rules are then backtested one by one. */
 #include "tasks/offline/backtest/backtest.h"
 #include "base/clock.h"
 #include "base/duration.h"
@@ -15,6 +19,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+/* The exit codes: 1 for invalid options, rules or data, and 2 for more notifications than -at-most allows. */
 enum { EXIT_INVALID = 1, EXIT_TOO_MANY_NOTIFICATIONS = 2 };
 
 static struct {
@@ -23,7 +28,7 @@ static struct {
     struct kap_flag_list dbrps;
 } options;
 
-/* With the line of the script that the message names. */
+/* Prints the error, and the line that it refers to if it names one of the two `scripts`. Returns the exit code. */
 static int print_error(const struct kap_error *err, const struct kap_backtest_script *scripts)
 {
     fprintf(stderr, "Error: %s\n", err->msg);
@@ -37,14 +42,17 @@ static int print_error(const struct kap_error *err, const struct kap_backtest_sc
     return EXIT_INVALID;
 }
 
+/* Prints a usage error. Returns 1 instead of the usual 2, which this command reserves for -at-most. */
 static int print_usage_error(const struct kap_command *self, const char *what)
 {
     (void)kap_command_usage_error(self, what);
     return EXIT_INVALID;
 }
 
-/* --- times --- */
+/* --- Time range --- */
 
+/* Sets the time range of `b` from -from, -to and -last. The default is the last 24 hours, or with -data the whole
+ * file. */
 static enum kap_status read_range(struct kap_backtest *b, struct kap_error *err)
 {
     int64_t last_ns = 24 * KAP_HOUR;
@@ -67,14 +75,22 @@ static enum kap_status read_range(struct kap_backtest *b, struct kap_error *err)
     return b->from_ns < b->to_ns ? KAP_OK : kap_fail(err, KAP_EINVAL, "the range ends before it begins");
 }
 
-/* --- scripts --- */
+/* --- Reading the rules --- */
 
+/* The rules of one backtest. In the arrays, index 0 is the rule under test, and index 1 the rule that it is compared
+ * with. */
 struct rules {
+    /* The rules as the backtest takes them. They point into the fields below. */
     struct kap_backtest_script scripts[2];
+    /* The script of each rule that is read from a file. */
     struct kap_buf texts[2];
-    json_t *tasks[2];  /* NULL: the rule is a file */
-    json_t *flag_vars; /* {"vars": ..} of the flag */
-    json_t *vars;      /* of the first rule */
+    /* The server's task for each rule, or NULL if the rule is not a task. */
+    json_t *tasks[2];
+    /* An object whose "vars" are the content of the file in -vars. */
+    json_t *flag_vars;
+    /* The effective vars of the rule under test. */
+    json_t *vars;
+    /* The databases and retention policies that the rules read. */
     struct kap_dbrp *dbrps;
     size_t ndbrps;
 };
@@ -90,6 +106,7 @@ static void free_rules(struct rules *r)
     kap_free(r->dbrps);
 }
 
+/* Reads the rule at index `i` from a script file. */
 static enum kap_status read_script(struct rules *r, size_t i, const char *path, struct kap_error *err)
 {
     const char *slash = strrchr(path, '/');
@@ -99,6 +116,7 @@ static enum kap_status read_script(struct rules *r, size_t i, const char *path, 
     return KAP_OK;
 }
 
+/* Fetches the rule at index `i` from the server's task `id`. */
 static enum kap_status fetch_task(struct kap_client *c, struct rules *r, size_t i, const char *id,
                                   struct kap_error *err)
 {
@@ -114,7 +132,8 @@ static enum kap_status fetch_task(struct kap_client *c, struct rules *r, size_t 
     return KAP_OK;
 }
 
-/* The task that has the name of the file, if there is one. */
+/* Fetches the task that is named like the script file (cpu for cpu.tick) as the rule to compare with. It is no error if
+ * there is none. */
 static enum kap_status fetch_task_named_like_file(struct kap_client *c, struct rules *r, struct kap_error *err)
 {
     const struct kap_str file = r->scripts[0].name;
@@ -124,7 +143,7 @@ static enum kap_status fetch_task_named_like_file(struct kap_client *c, struct r
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
-/* DATABASE.POLICY, each of them perhaps in quotes. */
+/* Parses DATABASE.POLICY, where each part may be in double quotes. `*ret` points into `text`. */
 static enum kap_status read_dbrp(const char *text, struct kap_dbrp *ret, struct kap_error *err)
 {
     const bool quoted = text[0] == '"';
@@ -138,7 +157,7 @@ static enum kap_status read_dbrp(const char *text, struct kap_dbrp *ret, struct 
     return KAP_OK;
 }
 
-/* Those of the flag, else of the task, else of the one that it is compared with. */
+/* Takes the databases from -dbrp, or else from the task under test, or else from the task that it is compared with. */
 static enum kap_status find_dbrps(struct rules *r, struct kap_error *err)
 {
     const json_t *of_task = json_object_get(r->tasks[0] ? r->tasks[0] : r->tasks[1], "dbrps");
@@ -153,7 +172,8 @@ static enum kap_status find_dbrps(struct rules *r, struct kap_error *err)
     return KAP_OK;
 }
 
-/* The rule has the vars of its task, or of the task that it replaces, and over them those of the flag. */
+/* Gives the rule under test the vars of its own task, or else of the task that it is compared with, and overrides them
+ * with those of -vars. A second rule that is a file gets only those of -vars. */
 static enum kap_status find_vars(struct rules *r, struct kap_error *err)
 {
     r->flag_vars = json_object();
@@ -168,12 +188,15 @@ static enum kap_status find_vars(struct rules *r, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Returns true if the argument is to be read as a task ID: it is a valid ID, no such file exists, and it does not end
+ * with .tick. */
 static bool is_task_id(const char *name)
 {
     return access(name, F_OK) != 0 && kap_id_valid(kap_str(name)) && !kap_str_has_extension(kap_str(name), ".tick");
 }
 
-/* Without the flag: the task that a file would replace, or the task as it is beside itself with other vars. */
+/* Reads the rule to compare with, which -compare names. Without that flag, a task with -vars is compared with itself
+ * with its stored vars, and a file is compared with the task that it would replace, unless -data is given. */
 static enum kap_status read_compared_rule(struct kap_client *c, const char *first, struct rules *r,
                                           struct kap_error *err)
 {
@@ -185,6 +208,7 @@ static enum kap_status read_compared_rule(struct kap_client *c, const char *firs
     return options.data ? KAP_OK : fetch_task_named_like_file(c, r, err);
 }
 
+/* Reads the rule that the argument `first` names and the rule to compare with into `r`, and points `b` at them. */
 static enum kap_status read_rules(struct kap_client *c, const char *first, struct rules *r, struct kap_backtest *b,
                                   struct kap_error *err)
 {
@@ -194,7 +218,8 @@ static enum kap_status read_rules(struct kap_client *c, const char *first, struc
         b->tasks[i] = kap_json_get_str(r->tasks[i], "id");
     if (r->tasks[0] && options.vars)
         r->scripts[0].name = kap_str(options.vars);
-    if (options.compare && kap_str_eq(r->scripts[0].name, r->scripts[1].name)) { /* of two folders */
+    /* The files have the same name in different folders, so the report shows their whole paths. */
+    if (options.compare && kap_str_eq(r->scripts[0].name, r->scripts[1].name)) {
         r->scripts[0].name = kap_str(first);
         r->scripts[1].name = kap_str(options.compare);
     }
@@ -207,13 +232,17 @@ static enum kap_status read_rules(struct kap_client *c, const char *first, struc
     return KAP_OK;
 }
 
-/* --- on the server --- */
+/* --- Running on the server --- */
 
+/* The state of reading the server's streamed response. Each line is a JSON object with "progress", "result" or
+ * "error". */
 struct response_reader {
+    /* The part of the current line that has arrived. */
     struct kap_buf line;
     json_t *result;
     char *error;
-    bool shows_progress; /* progress, on a terminal */
+    /* Progress is printed, because standard error is a terminal. */
+    bool shows_progress;
 };
 
 static void handle_line(struct response_reader *reader, json_t *line)
@@ -230,6 +259,7 @@ static void handle_line(struct response_reader *reader, json_t *line)
         reader->error = kap_strdup(error);
 }
 
+/* Splits a chunk of the response into lines and handles each complete one. Returns true to continue reading. */
 static bool on_response_chunk(void *ctx, struct kap_str chunk)
 {
     struct response_reader *reader = ctx;
@@ -254,6 +284,7 @@ static json_t *script_to_json(const struct kap_backtest_script *s)
     return script;
 }
 
+/* Returns the new body of POST /backtests, or NULL if the script is not valid UTF-8. */
 static json_t *make_request(const struct kap_backtest *b, const struct rules *r)
 {
     json_t *body = script_to_json(&b->scripts[0]), *dbrps = json_array();
@@ -262,7 +293,8 @@ static json_t *make_request(const struct kap_backtest *b, const struct rules *r)
     if (r->tasks[0]) {
         json_object_set(body, "task", json_object_get(r->tasks[0], "id"));
         json_object_del(body, "script");
-        if (!options.vars) /* the server then looks for the alerts that the task has raised */
+        /* Without vars, the server also compares the result with the alerts that the task has really raised. */
+        if (!options.vars)
             json_object_del(body, "vars");
     }
     if (options.refresh)
@@ -284,6 +316,7 @@ static json_t *make_request(const struct kap_backtest *b, const struct rules *r)
     return body;
 }
 
+/* Lets the server run the backtest, and waits for the result. The caller owns `*ret`. */
 static enum kap_status run_on_server(struct kap_client *c, const struct kap_backtest *b, const struct rules *r,
                                      json_t **ret, struct kap_error *err)
 {
@@ -306,14 +339,16 @@ static enum kap_status run_on_server(struct kap_client *c, const struct kap_back
     return st;
 }
 
-/* --- the result --- */
+/* --- Showing the result --- */
 
-/* Where no handler is known, as for a topic with -data, each event may become a notification. */
+/* Returns the key of the count that -at-most limits. That is "events" if no handler is known, as for a topic with
+ * -data, because each event may then become a notification. */
 static const char *choose_count_key(const json_t *rule)
 {
     return json_object_size(json_object_get(rule, "handlers")) ? "notifications" : "events";
 }
 
+/* Returns the exit code for the count `n`, and prints a message if it exceeds `at_most`. */
 static int check_count(int64_t n, const char *counted, int64_t at_most)
 {
     if (n <= at_most)
@@ -322,7 +357,8 @@ static int check_count(int64_t n, const char *counted, int64_t at_most)
     return EXIT_TOO_MANY_NOTIFICATIONS;
 }
 
-/* The exit code: there may be fewer notifications than in the one before, and still too many. */
+/* Prints the result, releases it, and returns the exit code. The limit applies to the rule's own count, even if that is
+ * lower than the count of the rule that it is compared with. */
 static int show_result(json_t *result, int64_t at_most)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -342,9 +378,10 @@ static int show_result(json_t *result, int64_t at_most)
     return check_count(n, counted, at_most);
 }
 
-/* --- rule files --- */
+/* --- Prometheus rule files --- */
 
-/* Compares the rule with its task, if the server has one with another script. Returns NULL after printing an error. */
+/* Backtests one alerting rule on the server, and compares it with its task if the server has that with a different
+ * script. Returns the result, which the caller owns, or NULL after printing an error. */
 static json_t *run_alerting_rule(struct kap_client *c, struct kap_backtest b, const char *path,
                                  const struct kap_rule_task *task)
 {
@@ -369,7 +406,8 @@ static json_t *run_alerting_rule(struct kap_client *c, struct kap_backtest b, co
     return NULL;
 }
 
-/* `results` are by the IDs of the tasks. */
+/* Prints the results of a rule file and returns the exit code. `results` maps task IDs to results, and -at-most limits
+ * their sum. */
 static int show_results(json_t *results, int64_t at_most)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -392,6 +430,7 @@ static int show_results(json_t *results, int64_t at_most)
     return code ? EXIT_INVALID : check_count(n, "notifications", at_most);
 }
 
+/* Backtests all alerting rules of the file, or those that -alert selects. Returns the exit code. */
 static int run_rule_file(struct kap_client *c, const struct kap_backtest *b, const char *path, int64_t at_most)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -422,6 +461,7 @@ static int run_rule_file(struct kap_client *c, const struct kap_backtest *b, con
     return done == tried ? code : EXIT_INVALID;
 }
 
+/* Parses -at-most and -long, and checks -show. Returns a message for a usage error, or NULL if they are valid. */
 static const char *check_flags(int64_t *at_most, int64_t *long_ns)
 {
     *at_most = INT64_MAX;

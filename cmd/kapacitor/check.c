@@ -1,4 +1,10 @@
-/* check: finds mistakes in scripts, other definitions and directories of them without a server. */
+/* The command `kapacitor check`, which finds errors in TICKscripts, other definition files, and whole directories for
+ * `apply`, without a server.
+ *
+ * Each script is parsed and evaluated, so that errors are shown with their line. All definitions are then passed
+ * together to the validation that the server uses too (api/validation/validation.h), which returns "findings": errors
+ * and warnings. Messages go to standard error. The file also implements kap_command_show_script_error() of
+ * commands.h. */
 #include "alerts/handlers/handlers.h"
 #include "api/validation/validation.h"
 #include "apply.h"
@@ -27,10 +33,11 @@ static struct {
     const char *vars;
     const char *pipeline;
     const char *config;
-    struct kap_node_defaults defaults; /* of that configuration */
+    struct kap_node_defaults defaults; /* The defaults for nodes from the configuration in -config. */
     bool strict, is_template;
 } options;
 
+/* A script file that is being checked. */
 struct script_file {
     const char *path;
     struct kap_buf text;
@@ -38,12 +45,15 @@ struct script_file {
     size_t nerrors;
 };
 
+/* Prints "PATH: KIND: MESSAGE", the line of the script that the message refers to, and the suggestion in `hint`, which
+ * may be NULL. `kind` is "error" or "warning". */
 static void print_message(const struct script_file *f, const char *kind, const char *message,
                           const struct kap_tick_hint *hint)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const size_t n = strlen(f->path);
-    if (strncmp(message, f->path, n) == 0 && strncmp(message + n, ": ", 2) == 0) /* of a file that cannot be read */
+    /* The message about an unreadable file already begins with its path, which is not repeated. */
+    if (strncmp(message, f->path, n) == 0 && strncmp(message + n, ": ", 2) == 0)
         message += n + 2;
     kap_buf_addf(&b, "%s: %s: %s\n", f->path, kind, message);
     if (f->text.n)
@@ -76,6 +86,7 @@ void kap_command_show_script_error(struct kap_str text, const char *message, boo
     fputs(kap_buf_str(&b).p, stderr);
 }
 
+/* Prints a warning of the script's evaluation. With -strict it counts as an error. */
 static void on_script_warning(void *ctx, int line, int character, const char *message)
 {
     struct script_file *f = ctx;
@@ -85,13 +96,15 @@ static void on_script_warning(void *ctx, int line, int character, const char *me
     f->nerrors += options.strict;
 }
 
-/* The script works as it does in Kapacitor, so this is no error with -strict either. */
+/* Prints a warning about an alert that has no option for absent or old data. The script works as it does in Kapacitor
+ * 1.5.7, so this is not an error even with -strict. */
 static void on_missing_data_warning(void *ctx, const struct kap_graph_node *node, const char *text)
 {
     KAP_AUTO_FREE char *message = kap_asprintf("line %d char %d: %s", node->line, node->character, text);
     print_message(ctx, "warning", message, NULL);
 }
 
+/* Loads the configuration in -config. Leaves `*ret` unchanged if the flag is not given. */
 static enum kap_status read_config(struct kap_config **ret, struct kap_error *err)
 {
     const struct kap_config_args args = { .path = options.config,
@@ -104,6 +117,7 @@ static enum kap_status read_config(struct kap_config **ret, struct kap_error *er
     return KAP_OK;
 }
 
+/* Reads the file in -vars, if the flag is given. References to secrets become placeholders. */
 static enum kap_status read_vars(struct kap_tick_vars *ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -136,6 +150,7 @@ static void print_pipeline(const char *path, const struct kap_graph *graph)
     puts(kap_buf_str(&b).p);
 }
 
+/* Evaluates a parsed script and prints its warnings, and with -pipeline also its graph. */
 static enum kap_status evaluate_script(struct script_file *f, struct kap_tick_script *script,
                                        const struct kap_tick_vars *vars, struct kap_tick_hint *hint,
                                        struct kap_error *err)
@@ -157,6 +172,7 @@ static enum kap_status evaluate_script(struct script_file *f, struct kap_tick_sc
     return KAP_OK;
 }
 
+/* Reads, parses and evaluates a script file, and prints and counts its errors. `vars` may be NULL. */
 static void check_script(struct script_file *f, const struct kap_tick_vars *vars)
 {
     struct kap_tick_script *script;
@@ -175,12 +191,16 @@ static void check_script(struct script_file *f, const struct kap_tick_vars *vars
     print_message(f, "error", err.msg, &hint);
 }
 
-/* --- definitions --- */
+/* --- Directories and other definition files --- */
 
+/* The state of one run of the command. */
 struct check_run {
-    struct kap_config *config; /* NULL: none is given */
+    /* The configuration in -config, or NULL. */
+    struct kap_config *config;
+    /* The vars in -vars, for scripts that are named as arguments. */
     struct kap_tick_vars vars;
-    struct definitions files; /* that are given one by one */
+    /* The definitions of the files that are named as arguments. They are validated together at the end. */
+    struct definitions files;
     size_t nerrors;
 };
 
@@ -196,7 +216,9 @@ static bool is_yaml_or_json(const char *path)
     return kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") || kap_str_has_extension(s, ".json");
 }
 
-/* The mistakes within a file that is a script have been shown with their lines. */
+/* Validates the definitions together, and prints the findings and the warnings of rule files. Errors within a script
+ * file are skipped, because check_script() has shown them. `sections` names the configuration sections that the
+ * directory sets, and may be NULL. */
 static void validate_definitions(struct check_run *r, const struct definitions *all, json_t *sections)
 {
     json_t *proposal = findings_make_proposal(all, true), *finding;
@@ -224,7 +246,8 @@ static void validate_definitions(struct check_run *r, const struct definitions *
     json_decref(proposal);
 }
 
-/* `names` gets the names of the files up to '@' or '.'; it may be NULL. */
+/* Checks the files of the folder `name`, which is "config" or "users". Appends each file's name, up to the first '@' or
+ * '.', to the array `names`, which may be NULL. */
 static void check_folder(struct check_run *r, const char *dir, const char *name, json_t *names)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, name);
@@ -246,6 +269,7 @@ static void report_misnamed(void *run, const char *path, const char *message)
     report_file(run, path, options.strict, message);
 }
 
+/* Checks a directory for `apply`: its layout, each of its files, and the definitions as a whole. */
 static void check_directory(struct check_run *r, const char *dir)
 {
     struct definitions all;
@@ -277,13 +301,15 @@ static void check_directory(struct check_run *r, const char *dir)
     definitions_done(&all);
 }
 
-/* Takes `body`. A single task has its path as its ID, as it may be defined under any name. */
+/* Adds a task for the final validation, and takes ownership of `body`. The path serves as its ID, because a single file
+ * may be defined under any name. */
 static void add_task(struct check_run *r, const char *path, json_t *body)
 {
     KAP_GROW(r->files.v, r->files.cap, r->files.n + 1);
     r->files.v[r->files.n++] = (struct definition){ DEFINITION_TASK, kap_strdup(path), kap_strdup(path), body };
 }
 
+/* Returns true if the folder that directly contains the file has the name `folder`. */
 static bool is_in_folder(const char *path, const char *folder)
 {
     KAP_AUTO_FREE char *real_path = realpath(path, NULL), *end = kap_asprintf("/%s", folder);
@@ -291,7 +317,8 @@ static bool is_in_folder(const char *path, const char *folder)
            kap_str_has_suffix(kap_strn(real_path, (size_t)(strrchr(real_path, '/') - real_path)), kap_str(end));
 }
 
-/* The members of the first document tell the kind of a single file, or else its folder does. */
+/* Finds out what a single YAML or JSON file defines, from the keys of its `first` document or else from the name of its
+ * folder. Adds the definition to `r`, except that configuration and user files are checked at once. */
 static enum kap_status add_yaml_file(struct check_run *r, const char *path, struct kap_str text, const json_t *first,
                                      struct kap_error *err)
 {
@@ -323,6 +350,7 @@ static enum kap_status add_yaml_file(struct check_run *r, const char *path, stru
     return KAP_OK;
 }
 
+/* Checks a YAML, JSON or rule file that is named as an argument. Files for `kapacitor test` are skipped. */
 static void check_yaml_file(struct check_run *r, const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -343,6 +371,7 @@ static void check_yaml_file(struct check_run *r, const char *path)
     json_decref(documents);
 }
 
+/* Checks a script that is named as an argument, and adds it for the final validation unless it is a template. */
 static void check_single_script(struct check_run *r, const char *path)
 {
     struct script_file f = { .path = path, .is_template = options.is_template };
@@ -362,6 +391,7 @@ static void check_single_script(struct check_run *r, const char *path)
     kap_buf_done(&f.text);
 }
 
+/* Checks each file or directory. Returns the exit code, which is 1 if there was an error. */
 static int check_paths(struct check_run *r, char **paths, size_t n)
 {
     struct stat info;

@@ -1,22 +1,30 @@
-/* The commands of the client. Each gets its arguments (without its name) and returns the program's exit code.
- */
+/* The commands of `kapacitor`, the command-line client of the server's HTTP API, and the helpers that they share.
+ *
+ * Each source file exports a table of its commands. main.c finds a command there by name and runs it; the help and the
+ * shell completion are generated from the same tables. The program has one thread and runs one command. */
 #ifndef KAP_CMD_KAPACITOR_COMMANDS_H
 #define KAP_CMD_KAPACITOR_COMMANDS_H
 
 #include "client/format.h"
 #include "client/program.h"
 
+/* One command, such as `kapacitor define`. */
 struct kap_command {
     const char *name;
+    /* The short description in the list of commands. */
     const char *summary;
-    const char *usage;            /* arguments and what they mean */
-    const struct kap_flag *flags; /* NULL: none */
+    /* The synopsis that the help prints after the command's name. */
+    const char *usage;
+    /* The command's flags, ending with an empty entry, or NULL if it has none. */
+    const struct kap_flag *flags;
+    /* Runs the command and returns the program's exit code. `args` are the `n` words after the command's name. */
     int (*run)(struct kap_client *c, const struct kap_command *self, char **args, size_t n);
-    /* For completion: the words that may come next, with blanks between them; "<tasks>" stands for IDs that a server
-     * lists, "<files>" for files. NULL: none. */
+    /* The words that a shell offers after the command, separated by spaces, or NULL for none. "<files>" stands for file
+     * names, and a kind such as "<tasks>" for the IDs that the server lists. */
     const char *completions;
 };
 
+/* The command tables of the source files. Each ends with an entry whose name is NULL. */
 extern const struct kap_command kap_define_commands[], kap_task_commands[], kap_check_commands[], kap_test_commands[],
     kap_backtest_commands[], kap_apply_commands[], kap_show_commands[], kap_top_commands[], kap_explain_commands[],
     kap_server_commands[], kap_delivery_commands[], kap_open_alert_commands[], kap_replay_commands[],
@@ -24,43 +32,48 @@ extern const struct kap_command kap_define_commands[], kap_task_commands[], kap_
     kap_compare_commands[], kap_audit_commands[], kap_version_commands[], kap_oncall_commands[], kap_export_commands[],
     kap_silence_commands[];
 extern const struct kap_command kap_convert_commands[];
-/* For `kapacitor completion`. */
+/* These append the completion script for zsh and for fish to `out`. */
 void kap_completion_zsh(struct kap_buf *out);
 void kap_completion_fish(struct kap_buf *out);
-/* All tables; ends with NULL. */
+/* All command tables, in the order of the help. The array ends with NULL. */
 extern const struct kap_command *const kap_command_groups[];
 
-/* Says what is missing and how the command is used; returns KAP_EXIT_ARGUMENTS. */
+/* Prints the complaint `what` and the command's help to standard error. Returns the exit code KAP_EXIT_ARGUMENTS. */
 int kap_command_usage_error(const struct kap_command *self, const char *what);
+/* Appends the command's synopsis, summary and flags to `out`. */
 void kap_command_help(const struct kap_command *self, struct kap_buf *out);
-/* Shows the error in a script: the line that the message or the script itself names, with a caret, and a
- * suggestion. The script is evaluated here again; if a server found another error, its message counts. */
+/* Prints the line of a TICKscript that the error `message` refers to, with a caret and a suggestion, to standard error.
+ * The script is evaluated again to get the suggestion, which is dropped if the local error is not the one in
+ * `message`. */
 void kap_command_show_script_error(struct kap_str script, const char *message, bool is_template);
-/* The same where the stock client ends with 3: how it is used, and "Error: ..". */
+/* Prints the command's help and "Error: `what`" to standard error, and returns the exit code KAP_EXIT_FAILED. Commands
+ * use it instead of kap_command_usage_error() where the client of Kapacitor 1.5.7 exits with that code. */
 int kap_command_missing_argument(const struct kap_command *self, const char *what);
-/* For flags: { KAP_FLAG_BOOL, "json", .. } */
+/* Set by the flag -json. A command offers that flag by putting KAP_JSON_FLAG into its table of flags. */
 extern bool kap_command_json;
 #define KAP_JSON_FLAG \
     { \
         KAP_FLAG_BOOL, "json", &kap_command_json, "Print JSON instead of a table." \
     }
-/* Prints the value as JSON, as a whole, and ends the command; takes it. */
+/* Prints `value` as indented JSON to standard output, and releases the reference to it. Returns the exit code. */
 int kap_command_print_json(json_t *value);
-/* For tables: a time of the API without its fraction of a second, in `out`. Another text is returned as it is. */
+/* Formats an RFC 3339 time without its fraction of a second, for tables. Replaces the content of `out` and returns its
+ * text. If `text` is not such a time, returns `text` itself. */
 const char *kap_command_shorten_time(const char *text, struct kap_buf *out);
-/* Prints and ends the command. */
+/* Writes `out` to standard output. Returns the exit code, which is 0 unless writing fails. */
 int kap_command_print(const struct kap_buf *out);
 
-/* All objects of a list ("/tasks", "tasks") that fit one of the patterns (none: all), page by page; `query`
- * is
- * "&fields=.." or "". Owned array. */
+/* Fetches all pages of the list at `path`, such as "/tasks". `list_key` is the key of the array in the response, such
+ * as "tasks". Only objects that match one of the `n` patterns are returned, or all if `n` is 0. `query` is appended to
+ * the URL, and is "&fields=.." or "". The caller owns the array in `*ret`. */
 enum kap_status kap_command_list(struct kap_client *c, const char *path, const char *list_key, char **patterns,
                                  size_t n, const char *query, json_t **ret, struct kap_error *err);
-/* To be called after a PATCH of the task at `path` with "reload". Kapacitor 1.x ignores that field, and has no versions
- * of tasks: there the task is disabled and enabled. */
+/* Completes the reload of the task at `path`, after a PATCH with the field "reload". Kapacitor 1.x ignores that field,
+ * so there the task is disabled and enabled again. Such a server is recognized by having no versions of tasks. */
 enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path, struct kap_error *err);
 
-/* Sets "vars" of the body from a file of vars or a task file, JSON or YAML. */
+/* Sets "vars" in `body` from the JSON or YAML file at `path`, and resolves references to secrets. The file is either
+ * the vars themselves, or a task file that has them under "vars". */
 enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_error *err);
 
 #endif

@@ -1,4 +1,11 @@
-/* compare: the alerts in which two servers differ, for a trial beside production. */
+/* The command `kapacitor compare`, which lists the alerts in which two servers differ. It is for testing a new server
+ * beside the one in production.
+ *
+ * Each of the two "sides" is a server's URL or a file, and yields a list of "changes": the moments at which an alert
+ * changed its level (level_changes.h). The changes of each alert are paired across the sides by time and level. A pair
+ * that disagrees, or a change without a partner, is a "difference". Where possible, the definitions of the tasks on
+ * both sides supply its reason. With -collect, the command instead polls a server that keeps no history, and writes
+ * such a file. */
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -14,12 +21,17 @@
 
 #include <stdio.h>
 
+/* The default of -last. */
 #define DEFAULT_LAST_NS (24 * KAP_HOUR)
-#define DEFAULT_NEAR_NS \
-    (10 * KAP_S) /* times that differ by less are equal: batch tasks do not query at the same moment */
-#define MAX_SHIFT_NS (10 * KAP_MINUTE) /* the same change at another time, if not further away */
+/* The default of -near: times that are this close count as equal, because batch tasks on two servers do not query at
+ * the same moment. */
+#define DEFAULT_NEAR_NS (10 * KAP_S)
+/* Changes to the same level are still paired up to this distance, and are reported as earlier or later. */
+#define MAX_SHIFT_NS (10 * KAP_MINUTE)
+/* The default of -every, the polling interval of -collect. */
 #define DEFAULT_EVERY_NS (10 * KAP_S)
 
+/* The values of the flags. Each is NULL if the flag is not given. */
 static const char *last, *near, *collect, *every, *collect_for;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "last", &last, "How far back alerts are compared. Default: 24h." },
@@ -33,31 +45,43 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
-/* --- the two sides --- */
+/* --- The two sides --- */
 
+/* One of the two servers or files that are compared. */
 struct side {
-    const char *name;          /* the argument */
-    char *display_name;        /* without credentials */
-    struct kap_client *client; /* NULL: a file */
+    /* The URL or path from the command line. */
+    const char *name;
+    /* The name for the output, without credentials. */
+    char *display_name;
+    /* The connection to the server, or NULL for a file. */
+    struct kap_client *client;
     struct changes changes;
-    bool *is_paired;               /* for each change: the other side has it */
-    struct kap_map *paired_events; /* IDs, levels and times of those */
-    json_t *publishers;            /* {TOPIC: [TASK, ..]}; NULL: not needed yet */
+    /* For each entry of `changes`, whether it has a partner on the other side. */
+    bool *is_paired;
+    /* The set of the paired changes, with keys from make_event_key(). */
+    struct kap_map *paired_events;
+    /* Maps each named topic to the IDs of the tasks that publish to it. It is NULL until first needed. */
+    json_t *publishers;
 };
 
+/* Two paired changes that disagree, or one change without a partner. */
 struct difference {
-    const struct change *changes[2]; /* NULL: that side has none */
+    const struct change *changes[2]; /* The change on each side, or NULL if that side has none. */
     char *reason;
 };
 
+/* The input and the result of a comparison. */
 struct comparison {
     struct side sides[2];
+    /* The time range that is compared, and the greatest distance at which two times count as equal. */
     int64_t from_ns, to_ns, near_ns;
     struct difference *differences;
+    /* The number of differences, the capacity of their array, and the number of pairs that agree. */
     size_t n, cap, nequal;
 };
 
-/* "http://user:password@host:9092/?p=x" is host:9092. */
+/* Returns a new string with the host and port of a URL ("host:9092" for "http://user:password@host:9092/?p=x"), or with
+ * a path as it is. */
 static char *make_display_name(const char *name)
 {
     const struct kap_str shown = kap_url_is_http(kap_str(name)) ? kap_url_split_leniently(kap_str(name)).address
@@ -65,6 +89,7 @@ static char *make_display_name(const char *name)
     return kap_strndup(shown.p, shown.n);
 }
 
+/* Loads the changes of a side from its server or file. */
 static enum kap_status open_side(struct side *s, int64_t from_ns, int64_t to_ns, struct kap_error *err)
 {
     s->display_name = make_display_name(s->name);
@@ -90,9 +115,10 @@ static void close_side(struct side *s)
     kap_free(s->display_name);
 }
 
-/* --- why they differ --- */
+/* --- Finding the reason for a difference --- */
 
-/* What is known of a task; NULL: nothing. */
+/* Returns the side's definition of the task, or NULL if it is missing or unknown. A server's tasks are fetched at the
+ * first call. */
 static const struct definition *find_task(struct side *s, const char *id)
 {
     struct kap_error err;
@@ -101,13 +127,15 @@ static const struct definition *find_task(struct side *s, const char *id)
     return s->changes.has_tasks && *id ? definitions_find(&s->changes.tasks, DEFINITION_TASK, id) : NULL;
 }
 
+/* Returns a string field of the definition, or "" if there is none. */
 static const char *get_string_field(const struct definition *d, const char *key)
 {
     const char *s = json_string_value(json_object_get(d->body, key));
     return s ? s : "";
 }
 
-/* Why a side may lack an alert of the task, or have it differently. NULL: the tasks are equal or unknown. */
+/* Returns a new text that says how the task differs between the sides: it is missing, disabled or defined differently.
+ * Returns NULL if the definitions are equal or unknown. */
 static char *explain_by_task(struct comparison *c, const char *id)
 {
     const struct definition *tasks[2] = { find_task(&c->sides[0], id), find_task(&c->sides[1], id) };
@@ -120,10 +148,11 @@ static char *explain_by_task(struct comparison *c, const char *id)
     KAP_AUTO_BUF struct kap_buf diff = { 0 };
     if (!tasks[0] || !tasks[1] || definition_is_same(tasks[0], tasks[1], "", &diff))
         return NULL;
-    diff.p[strcspn(diff.p, ":")] = '\0'; /* the first member that differs */
+    diff.p[strcspn(diff.p, ":")] = '\0'; /* Keeps only the name of the first field that differs. */
     return kap_asprintf("task %s has another %s", id, strcmp(diff.p, "dbrps") == 0 ? "database" : diff.p);
 }
 
+/* Evaluates the task's script, and adds its ID to `publishers` under each topic that its alert nodes name. */
 static void add_publisher(json_t *publishers, const struct definition *task)
 {
     struct kap_tick_vars vars = { 0 };
@@ -151,8 +180,9 @@ static void add_publisher(json_t *publishers, const struct definition *task)
     kap_tick_vars_done(&vars);
 }
 
-/* A collected change of a named topic does not say which task has raised it, so each task of that topic is a candidate.
- * Sets the task of the change if one is to blame. */
+/* Finds the reason for a change whose task is unknown, as it is for a named topic in a file of -collect. Each task that
+ * publishes to the topic is a candidate. If one differs between the sides, sets it as the change's task and returns a
+ * new text; otherwise returns NULL. */
 static char *explain_by_publishers(struct comparison *c, struct side *s, struct change *one)
 {
     if (!s->publishers) {
@@ -174,30 +204,35 @@ static char *explain_by_publishers(struct comparison *c, struct side *s, struct 
     return NULL;
 }
 
+/* Records a difference, and takes ownership of `reason`. Either `a` or `b` may be NULL. */
 static void add_difference(struct comparison *c, const struct change *a, const struct change *b, char *reason)
 {
     KAP_GROW(c->differences, c->cap, c->n + 1);
     c->differences[c->n++] = (struct difference){ { a, b }, reason };
 }
 
+/* Returns the task of `a` if that is known, or else that of `b`, or "". */
 static const char *get_task_id(const struct change *a, const struct change *b)
 {
     return a && *a->task ? a->task : b ? b->task : "";
 }
 
-/* --- pairing --- */
+/* --- Pairing the changes --- */
 
-/* "main:TASK:alert2", the topic of an alert node. */
+/* Returns true for the automatic topic of an alert node, such as "main:TASK:alert2", and false for a topic that a user
+ * has named. */
 static bool is_alert_node_topic(const char *topic)
 {
     return strchr(topic, ':') != NULL;
 }
 
+/* Builds a map key from the change's ID, level and time, and from the kind of topic in `is_node_topic`. */
 static void make_event_key(const struct change *c, bool is_node_topic, struct kap_buf *out)
 {
     kap_buf_addf(out, "%s%c%d %d %lld", c->id, 0, is_node_topic, c->level, (long long)c->time_ns);
 }
 
+/* Marks `a` of the first side and `b` of the second as partners, and counts them as equal or records a difference. */
 static void pair_changes(struct comparison *c, const struct change *a, const struct change *b)
 {
     const struct change *both[2] = { a, b };
@@ -221,12 +256,13 @@ static void pair_changes(struct comparison *c, const struct change *a, const str
     add_difference(c, a, b, reason ? reason : kap_strdup("another level"));
 }
 
-/* The changes of one alert on one side, in the order of time. */
+/* The changes of one alert on one side, in order of time. */
 struct timeline {
     const struct change **v;
     size_t n, cap;
 };
 
+/* Returns true if both changes exist and are at most `most_ns` apart. */
 static bool is_near(const struct change *a, const struct change *b, int64_t most_ns)
 {
     return a && b && llabs(b->time_ns - a->time_ns) <= most_ns;
@@ -237,7 +273,10 @@ static const struct change *get_change(const struct timeline *r, size_t i)
     return i < r->n ? r->v[i] : NULL;
 }
 
-/* Changes of equal levels belong together, those of other levels only if neither has a better partner next. */
+/* Pairs the changes of one alert by walking both timelines in order. Two changes are paired if they are close in time
+ * and have the same level. They are also paired if they are close with different levels, or have the same level within
+ * MAX_SHIFT_NS, unless the next change of one side is a better partner: one that is both close and of the same
+ * level. */
 static void pair_timelines(struct comparison *c, const struct timeline *a, const struct timeline *b)
 {
     for (size_t i = 0, k = 0; i < a->n && k < b->n;) {
@@ -258,6 +297,8 @@ static void pair_timelines(struct comparison *c, const struct timeline *a, const
     }
 }
 
+/* Returns the two timelines of the change's alert, one for each side, and creates them if needed. An alert is
+ * identified by its ID, and by its topic too if `by_topic` is set. */
 static struct timeline *get_timelines(struct kap_map *timelines, const struct change *c, bool by_topic)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
@@ -270,7 +311,8 @@ static struct timeline *get_timelines(struct kap_map *timelines, const struct ch
     return r;
 }
 
-/* Tasks that use the same ID may change it at the same time, in another order on each side. */
+/* Orders changes by time and then by level. Tasks that share an event ID may change it at the same time, and each side
+ * may list those changes in another order. */
 static int compare_time_and_level(const void *a, const void *b)
 {
     const struct change *x = *(const struct change *const *)a, *y = *(const struct change *const *)b;
@@ -279,6 +321,7 @@ static int compare_time_and_level(const void *a, const void *b)
     return (x->level > y->level) - (x->level < y->level);
 }
 
+/* Groups the changes within the time range by alert, and pairs those of each alert. */
 static void pair_all(struct comparison *c)
 {
     struct kap_map *timelines = kap_map_new();
@@ -308,9 +351,10 @@ static void pair_all(struct comparison *c)
     kap_map_free(timelines);
 }
 
-/* --- those without a partner --- */
+/* --- Changes without a partner --- */
 
-/* An event may be in the topic of its alert node and in a named one, of which the other server lists one. */
+/* Returns true if the same event was paired under the other kind of topic. An event may be both in its alert node's
+ * topic and in a named topic, while the other side lists only one of them. */
 static bool is_paired_in_other_topic(const struct side *s, const struct change *c)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -318,7 +362,8 @@ static bool is_paired_in_other_topic(const struct side *s, const struct change *
     return kap_map_get(s->paired_events, kap_buf_str(&name));
 }
 
-/* Did the alert leave this level before the other side, which was asked only now and then, could notice? */
+/* Returns true if the same alert has another change less than `every_ns` before or after change `i`. A side that was
+ * polled at that interval may have missed such a short-lived level. */
 static bool is_short_lived(const struct changes *all, size_t i, int64_t every_ns)
 {
     const struct change *c = &all->v[i];
@@ -331,6 +376,8 @@ static bool is_short_lived(const struct changes *all, size_t i, int64_t every_ns
     return false;
 }
 
+/* Records a difference for each change of one side that has no partner, unless the other side could not have listed
+ * it. */
 static void report_unpaired(struct comparison *c, int side)
 {
     struct side *s = &c->sides[side];
@@ -358,12 +405,15 @@ static int compare_difference_times(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Data of the past, such as those of a replay, are older than the history that they are in. */
+/* Returns the time from which the side's changes are known. That may be before its history began, because events from
+ * past data, as in a replay, have the times of that data. */
 static int64_t get_known_since(const struct changes *all)
 {
     return all->n ? KAP_MIN(all->since_ns, all->v[0].time_ns) : all->since_ns;
 }
 
+/* Finds all differences and sorts them by time. The range is narrowed to what both sides know, and the tolerance grows
+ * by the polling interval. */
 static void find_differences(struct comparison *c)
 {
     int64_t every_ns = 0;
@@ -382,7 +432,7 @@ static void find_differences(struct comparison *c)
         qsort(c->differences, c->n, sizeof *c->differences, compare_difference_times);
 }
 
-/* --- output --- */
+/* --- Output --- */
 
 static const char *get_level_name(const struct change *c)
 {
@@ -443,6 +493,7 @@ static void format_table(const struct comparison *c, struct kap_buf *out)
     kap_buf_addf(out, ": %zu changes of alerts are equal, %zu differ\n", c->nequal, c->n);
 }
 
+/* Prints the comparison and returns the exit code, which is KAP_EXIT_FAILED if there are differences. */
 static int print_comparison(const struct comparison *c)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -452,8 +503,9 @@ static int print_comparison(const struct comparison *c)
     return code == 0 && c->n ? KAP_EXIT_FAILED : code;
 }
 
-/* --- the command --- */
+/* --- The command --- */
 
+/* Parses the positive duration `text` of a flag. If `text` is NULL, the result is `default_ns`. */
 static enum kap_status read_duration(const char *flag, const char *text, int64_t default_ns, int64_t *ret,
                                      struct kap_error *err)
 {
@@ -484,7 +536,7 @@ static int run_compare(struct kap_client *client, const struct kap_command *self
     struct kap_error err;
     struct comparison c = { .to_ns = kap_clock_wall(&kap_clock_system) };
     int64_t last_ns = 0;
-    (void)client; /* both servers are arguments */
+    (void)client; /* The default server is not used, because the arguments name both sides. */
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
         return kap_command_usage_error(self, err.msg);
     if (collect)

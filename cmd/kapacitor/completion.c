@@ -1,8 +1,12 @@
-/* completion: a script for bash that completes commands, their words and flags, and the IDs that the server lists; made
- * from the tables of commands, so that it is always complete itself. */
+/* The command `kapacitor completion`, which prints a shell script that completes commands, subcommands, flags and the
+ * IDs that the server lists. This file generates the script for bash, and completion_shells.c those for zsh and fish.
+ *
+ * The script has a fixed head and tail. Between them is a `case` branch for each command, generated from the command
+ * tables (commands.h), so new commands and flags need no change here. */
 #include "base/mem.h"
 #include "commands.h"
 
+/* The start of the bash script, up to the `case` over the command. */
 static const char bash_head[] =
     "# Completion of kapacitor for bash: source it, or install it as bash-completion's completions/kapacitor.\n"
     "_kapacitor_ids()\n"
@@ -62,6 +66,7 @@ static const char bash_head[] =
     "        -tick|-vars|-file) _kapacitor_files; return;;\n"
     "    esac\n"
     "    case $command in\n";
+/* The end of the bash script, which offers the `words` or `flags` that the command's branch has set. */
 static const char bash_tail[] =
     "    esac\n"
     "    if [[ $command = list || $command = delete ]] && ((last > i + 1)); then\n"
@@ -86,6 +91,7 @@ static void add_flag_names(struct kap_buf *out, const struct kap_flag *flags)
         kap_buf_addf(out, "%s-%s", f == flags ? "" : " ", f->name);
 }
 
+/* Appends the `case` branches: one for a line without a command yet, one for `help`, and one for each command. */
 static void add_command_branches(struct kap_buf *out)
 {
     kap_buf_adds(out, "        '') flags='-url -skipVerify -timeout' words='help");

@@ -1,8 +1,10 @@
-/* Completion for zsh and fish, from the tables of commands. */
+/* Generates the completion scripts for zsh and fish that `kapacitor completion` prints (the command is in
+ * completion.c). Each script has fixed parts, and lines that are generated from the command tables of commands.h. */
 #include "commands.h"
 
 /* --- zsh --- */
 
+/* The start of the zsh script, up to the `case` over the command. */
 static const char zsh_head[] =
     "#compdef kapacitor\n"
     "# Completion of kapacitor for zsh: a file `_kapacitor` in a folder of $fpath.\n"
@@ -33,6 +35,7 @@ static const char zsh_head[] =
     "        -tick|-vars|-file) _files; return;;\n"
     "    esac\n"
     "    case $command in\n";
+/* The end of the zsh script, which offers the words (`after`) or `flags` that the command's branch has set. */
 static const char zsh_tail[] =
     "    esac\n"
     "    if [[ ${words[CURRENT]} = -* ]]; then\n"
@@ -68,6 +71,8 @@ static void add_name(struct kap_buf *out, const struct kap_command *c)
     kap_buf_addf(out, " %s", c->name);
 }
 
+/* Appends the command's `case` branch. A placeholder such as <tasks> is quoted, so that zsh does not read it as a
+ * redirection. */
 static void add_zsh_command(struct kap_buf *out, const struct kap_command *c)
 {
     const bool is_placeholder = c->completions && c->completions[0] == '<';
@@ -91,6 +96,7 @@ void kap_completion_zsh(struct kap_buf *out)
 
 /* --- fish --- */
 
+/* The start of the fish script: the function that lists IDs, and the flags that all commands have. */
 static const char fish_head[] =
     "# Completion of kapacitor for fish: a file `kapacitor.fish` in a folder of $fish_complete_path.\n"
     "function __kapacitor_ids\n"
@@ -101,7 +107,7 @@ static const char fish_head[] =
     "complete -c kapacitor -n __fish_use_subcommand -o timeout -r -d 'Time limit of a request.'\n"
     "complete -c kapacitor -n __fish_use_subcommand -o skipVerify -d 'Do not check its certificate.'\n";
 
-/* Within single quotes. */
+/* Appends `text`, escaped for use inside a single-quoted string of fish. */
 static void add_escaped(struct kap_buf *out, const char *text)
 {
     for (; *text; text++) {
@@ -111,6 +117,7 @@ static void add_escaped(struct kap_buf *out, const char *text)
     }
 }
 
+/* Appends the `complete` lines for the command's name, its flags and its arguments. */
 static void add_fish_command(struct kap_buf *out, const struct kap_command *c)
 {
     kap_buf_addf(out, "complete -c kapacitor -n __fish_use_subcommand -a %s -d '", c->name);

@@ -1,4 +1,8 @@
-/* convert: writes the definitions that do what an alertmanager.yml does, and reports what they lack. It needs no server. */
+/* The command `kapacitor convert`, which translates an alertmanager.yml of Prometheus Alertmanager into a directory for
+ * `kapacitor apply`. It needs no server.
+ *
+ * This file runs the steps that convert.h declares, writes the resulting files, and prints the report. The report's
+ * "remarks" are notes and "losses", which are settings that could not be converted. */
 #include "convert.h"
 
 #include "base/files.h"
@@ -9,10 +13,13 @@
 #include <errno.h>
 #include <unistd.h>
 
+/* The first line of each output file, by which a later conversion recognizes the files that it may replace. */
 #define HEADING "# Written by kapacitor convert.\n"
 
+/* The folders of the output directory. */
 static const char *const folders[] = { "handlers", "inhibitions", "config" };
 
+/* The general differences, which every report lists. */
 static const char differences[] =
     "Differences from Alertmanager:\n"
     "  - Default texts are Kapacitor's, and .Receiver is the ID of the handler.\n"
@@ -27,8 +34,10 @@ static struct {
     bool force;
 } options;
 
-/* --- converting --- */
+/* --- Converting --- */
 
+/* Adds each item of the top-level list with the key `list` to `into`, under its name. A missing or repeated name is an
+ * error. */
 static void index_by_name(struct conversion *cv, const char *list, struct kap_map *into)
 {
     for (struct node *n = node_take_first(cv, cv->root, list, NODE_LIST); n; n = n->next) {
@@ -40,7 +49,8 @@ static void index_by_name(struct conversion *cv, const char *list, struct kap_ma
     }
 }
 
-/* Alertmanager validates these also if no route uses them. */
+/* Validates all receivers and time intervals without converting them. Alertmanager too validates those that no route
+ * uses. */
 static void validate_named_items(struct conversion *cv)
 {
     const struct route_info no_route = { "", "" };
@@ -53,6 +63,7 @@ static void validate_named_items(struct conversion *cv)
     cv->is_dry_run = false;
 }
 
+/* Runs the whole conversion in memory. The output files and the remarks are then in `cv`. */
 static enum kap_status convert_file(struct conversion *cv)
 {
     struct kap_str name;
@@ -75,9 +86,10 @@ static enum kap_status convert_file(struct conversion *cv)
     return cv->error.status;
 }
 
-/* --- writing --- */
+/* --- Writing the files --- */
 
-/* A handler of an earlier conversion that this one lacks would send alerts twice. */
+/* Adds the files that an earlier conversion wrote to the folder `name` as keys to `paths`. They must be replaced or
+ * removed, because a leftover handler would send alerts twice. */
 static void find_earlier_files(const char *dir, const char *name, json_t *paths)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, name);
@@ -95,6 +107,8 @@ static void find_earlier_files(const char *dir, const char *name, json_t *paths)
     closedir(d);
 }
 
+/* Fails if an output file would overwrite a file that `convert` did not write, or if there are `earlier` files and
+ * -force is not given. */
 static enum kap_status check_paths(struct conversion *cv, const char *dir, json_t *earlier, struct kap_error *err)
 {
     for (void *it = json_object_iter(cv->files); it; it = json_object_iter_next(cv->files, it)) {
@@ -107,6 +121,8 @@ static enum kap_status check_paths(struct conversion *cv, const char *dir, json_
     return KAP_OK;
 }
 
+/* Writes the output files below `dir`, and removes the remaining files of an earlier conversion. `earlier` is an empty
+ * object in which their paths are collected. */
 static enum kap_status write_files(struct conversion *cv, const char *dir, json_t *earlier, struct kap_error *err)
 {
     for (size_t i = 0; i < KAP_COUNT(folders); i++)
@@ -128,7 +144,7 @@ static enum kap_status write_files(struct conversion *cv, const char *dir, json_
     return KAP_OK;
 }
 
-/* --- reporting --- */
+/* --- Reporting --- */
 
 static int compare_remarks(const void *a, const void *b)
 {
@@ -136,7 +152,8 @@ static int compare_remarks(const void *a, const void *b)
     return x->line != y->line ? (x->line > y->line) - (x->line < y->line) : strcmp(x->text, y->text);
 }
 
-/* A receiver is converted for each of its routes, so its remarks are repeated. */
+/* Prints the remarks in order of their lines, and returns the exit code, which is KAP_EXIT_FAILED if there are losses.
+ * Duplicates are skipped; they arise because a receiver is converted once for each of its routes. */
 static int print_report(struct conversion *cv, const char *dir)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };

@@ -1,8 +1,13 @@
-/* What the files of `convert` share.
+/* The interface between the files of `kapacitor convert`, which translates the configuration of Prometheus Alertmanager
+ * (alertmanager.yml) into handler, inhibition and configuration files for `kapacitor apply`.
  *
- * alertmanager.yml becomes a tree of nodes. Taking a node marks it as used, and all other nodes are reported at the end, so no
- * key can be lost silently. The first mistake is kept in the conversion; the getters then return defaults, and nothing is written.
- * Every function that reads a node accepts NULL for it. Ownership: nodes and texts are in the conversion's arena. */
+ * The YAML is read into a tree of nodes. To "take" a key is to read its node and mark it as used. All nodes that are
+ * still unused at the end are reported, so no setting is lost silently. The report consists of remarks: a "loss" is a
+ * setting that could not be converted, and a "note" is only information.
+ *
+ * Invalid input is an error. Only the first one is kept; the conversion continues with default values, but no file is
+ * written. The functions that find or take nodes accept a NULL node, so lookups can be chained. Nodes and strings
+ * belong to the conversion's arena, and returned JSON values to the caller. The program has one thread. */
 #ifndef KAP_CMD_KAPACITOR_CONVERT_H
 #define KAP_CMD_KAPACITOR_CONVERT_H
 
@@ -11,95 +16,141 @@
 #include "base/map.h"
 #include "base/mem.h"
 
+/* The YAML type of a node. Every scalar except null is NODE_TEXT. */
 enum node_kind { NODE_NULL, NODE_TEXT, NODE_LIST, NODE_MAP };
 
+/* A value in alertmanager.yml. */
 struct node {
     enum node_kind kind;
-    const char *key;          /* An item of a list has the key of the list. */
-    const char *original_key; /* the key as it is written, which differs for a copy of a global setting */
-    const char *text;         /* "" unless it is a text */
+    /* The key of the value. An item of a list has the key of the list. */
+    const char *key;
+    /* The key as it is written in the file, for messages. It differs from `key` in a copy of a global setting. */
+    const char *original_key;
+    /* The value of a NODE_TEXT, and "" for other kinds. */
+    const char *text;
     size_t line;
-    struct node *first, *next; /* its members or items, and its sibling */
+    /* The node's first child, and its next sibling. */
+    struct node *first, *next;
+    /* The converter has handled the node, so it is not reported at the end. */
     bool is_used;
-    bool is_unreached; /* No alert gets here, so only unknown keys below it are reported. */
+    /* No alert is routed to this node, so only unknown keys below it are reported, not unsupported ones. */
+    bool is_unreached;
 };
 
+/* One line of the report: a loss or a note about a line of the file. */
 struct remark {
     size_t line;
     bool is_loss;
     const char *text;
 };
 
+/* The state of converting one file. */
 struct conversion {
     const char *path;
     struct kap_arena *arena;
+    /* The top of the configuration, and its "global" map, which may be NULL. */
     struct node *root, *global;
-    struct node *embedded_files; /* the files of a Secret or ConfigMap; NULL: the configuration is a file of its own */
-    struct kap_map *receivers, *intervals; /* their nodes by name */
-    json_t *defines;                       /* the sources of the site's templates by name */
-    json_t *files;                         /* the result: trees by their paths */
+    /* The map of files of the Kubernetes Secret or ConfigMap that contains the configuration, or NULL if it is a plain
+     * file. */
+    struct node *embedded_files;
+    /* The nodes of the receivers and of the time intervals, by name. */
+    struct kap_map *receivers, *intervals;
+    /* Maps the names of the user's templates to the source text of their definitions. */
+    json_t *defines;
+    /* The result: maps the relative path of each output file to its content. */
+    json_t *files;
     struct remark *remarks;
     size_t nremarks;
-    bool is_dry_run; /* An unused part is only validated: it yields no files and no remarks. */
+    /* The current part is only validated, and yields no files and no remarks. */
+    bool is_dry_run;
+    /* The first error. Its status is KAP_OK while there is none. */
     struct kap_error error;
 };
 
-/* convert_tree.c */
+/* --- Reading nodes and recording results (convert_tree.c) --- */
+/* Reads the file at `cv->path` and sets `cv->root`, or records an error. */
 void convert_read_file(struct conversion *cv);
+/* Records an error about the node `at`, unless there already is one. `at` may be NULL. */
 void convert_report_error(struct conversion *cv, const struct node *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* Adds a note about the node `at` to the report. */
 void convert_note(struct conversion *cv, const struct node *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* Adds a loss at the node `at` to the report. */
 void convert_report_loss(struct conversion *cv, const struct node *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* The files of a path or a glob. A path of another machine is also looked for beside the configuration. The caller's array. */
+/* Returns an array with the paths of the files that match the path or glob in the node. A relative path starts at the
+ * configuration's folder. If nothing matches, as with a path on another machine, ever shorter endings of the path are
+ * tried in that folder. */
 json_t *convert_find_files(struct conversion *cv, const struct node *path);
-/* Makes a name an ID for which FOLDER/ID.yaml is free. `folder` ends with its separator. */
+/* Turns `name` into a valid ID that no output file in `folder` has yet. `folder` ends with its separator, as
+ * "handlers/" and "config/slack@" do. */
 const char *convert_make_id(struct conversion *cv, const char *folder, const char *name);
-void convert_add_file(struct conversion *cv, const char *folder, const char *id, json_t *tree); /* takes the tree */
+/* Adds the output file `folder` + `id` + ".yaml", and takes ownership of its content `tree`. */
+void convert_add_file(struct conversion *cv, const char *folder, const char *id, json_t *tree);
 
-struct node *node_find(const struct node *map, const char *key); /* without marking it */
-/* These mark the node, and refuse another kind. NULL: it is missing or null. */
+/* Returns the child of `map` with this key, or NULL. Does not mark it as used. */
+struct node *node_find(const struct node *map, const char *key);
+/* Marks the node as used, and returns it if it has this kind. Returns NULL if it is missing or null. Another kind
+ * records an error too. */
 struct node *node_use(struct conversion *cv, struct node *n, enum node_kind kind);
+/* Finds the child with this key and passes it to node_use(). */
 struct node *node_take(struct conversion *cv, struct node *map, const char *key, enum node_kind kind);
-struct node *node_take_first(struct conversion *cv, struct node *map, const char *key, enum node_kind kind); /* child */
-const char *node_take_text(struct conversion *cv, struct node *map, const char *key);                        /* or "" */
+/* Takes a list or a map like node_take(), and returns its first child or NULL. */
+struct node *node_take_first(struct conversion *cv, struct node *map, const char *key, enum node_kind kind);
+/* Takes a scalar and returns its text, or "" if it is missing. */
+const char *node_take_text(struct conversion *cv, struct node *map, const char *key);
+/* These take a boolean or a duration, and return the last argument if it is missing or invalid. */
 bool node_take_bool(struct conversion *cv, struct node *map, const char *key, bool otherwise);
 int64_t node_take_duration(struct conversion *cv, struct node *map, const char *key, int64_t otherwise_ns);
-/* The text of `key`, or that of the file in `key`_file. NULL: the file is not there, which has been reported. */
+/* Takes the text of `key`, or reads the file that the key with the suffix "_file" names. Returns "" if neither is set.
+ * Returns NULL, after reporting a loss, if the file is missing, unreadable or empty. */
 const char *node_take_secret(struct conversion *cv, struct node *map, const char *key);
+/* Marks the node and everything below it as used. */
 void node_use_all(struct node *n);
-/* Gives the map an unused copy of the node, which hides a member with that key. */
+/* Adds a deep copy of `from`, marked as unused, to `map` under `key`. The copy hides an existing child with that
+ * key. */
 void node_add_copy(struct conversion *cv, struct node *map, const char *key, const struct node *from);
+/* Returns a JSON string with the duration, such as "5m". */
 json_t *convert_duration_to_json(int64_t ns);
 
-/* convert_unused.c */
+/* Reports a loss for each key that was not taken (convert_unused.c). */
 void convert_report_unused(struct conversion *cv);
 
-/* convert_routes.c */
+/* Converts the route tree into handlers (convert_routes.c). */
 void convert_routes(struct conversion *cv);
+/* Converts each of the inhibit_rules into an inhibition (convert_routes.c). */
 void convert_inhibitions(struct conversion *cv);
 
-/* convert_hours.c */
+/* Validates a named time interval and marks its keys as used (convert_hours.c). */
 void convert_check_interval(struct conversion *cv, struct node *interval);
-/* Sets hours and zone of the handler. False: the route is muted at all times. */
+/* Sets "hours" and "zone" of `handler` from the route's time intervals (convert_hours.c). Returns false if the route is
+ * muted at all times. */
 bool convert_hours(struct conversion *cv, struct node *route, json_t *handler);
 
-/* convert_receivers.c */
+/* What a route passes on to the handlers of its receiver. */
 struct route_info {
-    const char *match;       /* "": all alerts */
-    const char *description; /* these alerts, for people */
-    json_t *settings;        /* of its handlers */
+    const char *match;       /* The match expression that selects the route's alerts, or "" for all alerts. */
+    const char *description; /* Describes those alerts in words, for the report. */
+    json_t *settings;        /* The fields that each of the handlers gets: grouping, repetition and hours. */
 };
-void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_info *route);
-void convert_global(struct conversion *cv); /* after the receivers */
 
-/* convert_texts.c */
+/* Adds a handler for each destination of the receiver, for the alerts of one route (convert_receivers.c). */
+void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_info *route);
+/* Checks the global settings and marks the known ones as used (convert_receivers.c). Call it after all receivers are
+ * converted. */
+void convert_global(struct conversion *cv);
+
+/* --- Notification templates (convert_texts.c) --- */
+/* Reads the user's template files, which the key "templates" lists, into `cv->defines`. */
 void convert_read_templates(struct conversion *cv);
-/* The template with the definitions that it calls. NULL: it cannot be used, which has been reported. */
+/* Returns a JSON string with the template `text`, followed by the definitions of all templates that it calls. Returns
+ * NULL, after reporting a loss at `at`, if the template is invalid. */
 json_t *convert_text(struct conversion *cv, const struct node *at, const char *text, bool is_html);
-/* The same for a default template of Alertmanager. NULL also if the site has not overridden any part of it. */
+/* Works like convert_text() for a call of Alertmanager's default template `name`. Also returns NULL if the user's files
+ * override no part of it, so that the handler uses its own default. */
 json_t *convert_default_text(struct conversion *cv, const struct node *at, const char *name, bool is_html);
-json_t *convert_plain_to_html(struct conversion *cv, const struct node *plain); /* like convert_text() */
+/* Works like convert_text() for the plain-text template in the node, and returns it as escaped HTML. */
+json_t *convert_plain_to_html(struct conversion *cv, const struct node *plain);
 
 #endif

@@ -1,17 +1,26 @@
-/* convert: the time intervals of a route become `hours` and `zone`. What these cannot express mutes nothing. */
+/* The part of `kapacitor convert` that turns the active and mute time intervals of an Alertmanager route into the
+ * fields "hours" and "zone" of a handler. convert.h explains nodes, taking and losses.
+ *
+ * The intervals are combined in a bitmap of all minutes of a week, which is then written as ranges such as "mon-fri
+ * 08:00-18:00". A named interval is a list of "parts", each with weekdays, times and a time zone. What a handler cannot
+ * express, such as dates or a second zone, is reported as a loss and mutes nothing. */
 #include "convert.h"
 
 #include "alerts/silences/time_window.h"
 
 enum { DAYS_PER_WEEK = 7, MINUTES_PER_DAY = 24 * 60 };
 
+/* A set of minutes of the week. */
 struct week {
-    unsigned char days[MINUTES_PER_DAY]; /* for each minute of the day, the bits of the weekdays on which it is on */
-    const char *zone;                    /* NULL: no interval has needed one yet */
+    /* For each minute of the day, the weekdays on which it is in the set. Bit 0 is Sunday. */
+    unsigned char days[MINUTES_PER_DAY];
+    /* The time zone, or NULL if no interval has depended on one yet. */
+    const char *zone;
 };
 
 #define ALL_DAYS ((1U << DAYS_PER_WEEK) - 1)
 
+/* Returns the number of the weekday, where Sunday is 0, or -1 if the name is unknown. */
 static int find_weekday(struct kap_str name)
 {
     static const char *const names[DAYS_PER_WEEK] = { "sunday",   "monday", "tuesday", "wednesday",
@@ -22,6 +31,8 @@ static int find_weekday(struct kap_str name)
     return day;
 }
 
+/* Returns the weekdays of a part as bits. Its list has names and ranges such as "monday:friday"; without one, all days
+ * count. */
 static unsigned take_weekdays(struct conversion *cv, struct node *part)
 {
     const struct node *list = node_take(cv, part, "weekdays", NODE_LIST);
@@ -38,6 +49,7 @@ static unsigned take_weekdays(struct conversion *cv, struct node *part)
     return days;
 }
 
+/* Returns the time "HH:MM" under `key` in minutes since midnight. */
 static int take_minute(struct conversion *cv, struct node *range, const char *key)
 {
     const char *text = node_take_text(cv, range, key);
@@ -50,6 +62,7 @@ static int take_minute(struct conversion *cv, struct node *range, const char *ke
     return 0;
 }
 
+/* Returns the name of the part's time zone, which is UTC by default. An unknown zone records an error. */
 static const char *take_zone(struct conversion *cv, struct node *part)
 {
     const struct node *location = node_take(cv, part, "location", NODE_TEXT);
@@ -63,6 +76,7 @@ static const char *take_zone(struct conversion *cv, struct node *part)
     return location->text;
 }
 
+/* Sets `*ret` to the minutes that one part covers, ignoring its dates. */
 static void take_week(struct conversion *cv, struct node *part, struct week *ret)
 {
     const unsigned days = take_weekdays(cv, part);
@@ -80,6 +94,8 @@ static void take_week(struct conversion *cv, struct node *part, struct week *ret
     }
 }
 
+/* Reports a loss for each restriction of the part to days of the month, months or years. Returns true if there is
+ * any. */
 static bool report_dates(struct conversion *cv, struct node *part, bool mutes)
 {
     static const char *const keys[] = { "days_of_month", "months", "years" };
@@ -96,7 +112,7 @@ static bool report_dates(struct conversion *cv, struct node *part, bool mutes)
     return has_dates;
 }
 
-/* Switches the minutes of the interval off if it `mutes`, else on. */
+/* Removes the minutes of the interval from `w` if `mutes` is set, and otherwise adds them. */
 static void apply_interval(struct conversion *cv, struct node *interval, bool mutes, struct week *w)
 {
     for (struct node *part = node_take_first(cv, interval, "time_intervals", NODE_LIST); part; part = part->next) {
@@ -121,6 +137,7 @@ void convert_check_interval(struct conversion *cv, struct node *interval)
     apply_interval(cv, interval, true, &unused);
 }
 
+/* Calls apply_interval() for each interval in the list of names that starts at `first`. */
 static void apply_named_intervals(struct conversion *cv, struct node *first, bool mutes, struct week *w)
 {
     for (struct node *name = first; name; name = name->next) {
@@ -131,7 +148,8 @@ static void apply_named_intervals(struct conversion *cv, struct node *first, boo
     }
 }
 
-/* Days whose ranges begin and end together share a window. */
+/* Returns the week as a new array of texts such as "mon-fri 08:00-18:00". Days whose ranges have the same start and end
+ * share one text. */
 static json_t *list_windows(const struct week *w)
 {
     json_t *hours = json_array();

@@ -1,4 +1,9 @@
-/* convert: each destination of a route's receiver becomes a handler, and its account a section of the configuration. */
+/* The part of `kapacitor convert` that turns Alertmanager's receivers into handlers. convert.h explains nodes, taking
+ * and losses.
+ *
+ * A "destination" is one item of a receiver's list, such as slack_configs. For each route that uses the receiver, it
+ * becomes one handler file. Its account (the service's address and login) becomes a section of the server's
+ * configuration. The tables in convert_services.c say where each key goes. */
 #include "convert_services.h"
 
 #include "alerts/state/event.h"
@@ -7,9 +12,10 @@
 #include "base/url.h"
 #include "config/definitions/files.h"
 
-/* --- global settings --- */
+/* --- Global settings --- */
 
-/* Each has a space on both sides. */
+/* The keys of Alertmanager's "global" map that destinations inherit. Each has a space on both sides, so that strstr()
+ * finds whole keys. */
 static const char global_keys[] =
     " smtp_from smtp_smarthost smtp_hello smtp_auth_username smtp_auth_password smtp_auth_password_file "
     "smtp_auth_identity "
@@ -26,12 +32,14 @@ static bool is_global_key(struct conversion *cv, const char *key)
     return strstr(global_keys, kap_arena_printf(cv->arena, " %s ", key)) != NULL;
 }
 
+/* Returns true if the node exists and is a list, a map or a non-empty text. */
 static bool is_set(const struct node *n)
 {
     return n && (n->kind > NODE_TEXT || *n->text);
 }
 
-/* A value and its file replace each other. */
+/* Copies a global setting into the destination under `key`, unless the destination sets it itself. A key and its
+ * variant with "_file" count as the same setting. */
 static void inherit_setting(struct conversion *cv, struct node *destination, const char *key, const struct node *global)
 {
     const int stem = (int)(strlen(key) - (kap_str_has_suffix(kap_str(key), KAP_STR("_file")) ? strlen("_file") : 0));
@@ -40,16 +48,18 @@ static void inherit_setting(struct conversion *cv, struct node *destination, con
         node_add_copy(cv, destination, key, global);
 }
 
-/* The keys that all services treat alike. */
+/* Takes the keys of http_config that are handled alike for all services. */
 static void take_http_config(struct conversion *cv, struct node *map)
 {
     struct node *http = node_take(cv, map, "http_config", NODE_MAP);
     (void)node_take(cv, http, "tls_config", NODE_MAP);
-    (void)node_take_bool(cv, http, "enable_http2", true); /* The message is the same. */
+    (void)node_take_bool(cv, http, "enable_http2", true); /* The HTTP version does not change the message. */
     if (!node_take_bool(cv, http, "follow_redirects", true))
         convert_report_loss(cv, node_find(http, "follow_redirects"), "redirects are followed");
 }
 
+/* Copies the service's global settings into the destination, without their prefix: slack_api_url becomes api_url. All
+ * services except mail also inherit http_config. */
 static void inherit_global(struct conversion *cv, const struct service *s, struct node *destination)
 {
     for (const struct node *n = cv->global && s->prefix ? cv->global->first : NULL; n; n = n->next)
@@ -61,7 +71,7 @@ static void inherit_global(struct conversion *cv, const struct service *s, struc
     take_http_config(cv, destination);
 }
 
-/* What a destination loses of these settings is reported from its copies. */
+/* Unsupported global settings are not reported here, but through the copies in the destinations that inherit them. */
 void convert_global(struct conversion *cv)
 {
     if (!cv->global)
@@ -84,8 +94,11 @@ void convert_global(struct conversion *cv)
     }
 }
 
-/* --- keys --- */
+/* --- Mapping keys --- */
 
+/* Takes a text key as the flags of `k` direct, and returns its new JSON value, or NULL if the handler needs none. Marks
+ * the destination as incomplete if a secret's file is missing, or if the template of a required key or of a secret is
+ * invalid. */
 static json_t *take_text(struct destination *d, struct node *from, const struct key_mapping *k)
 {
     const char *text = k->flags & KEY_FILE ? node_take_secret(d->cv, from, k->source_key)
@@ -100,7 +113,8 @@ static json_t *take_text(struct destination *d, struct node *from, const struct 
         return convert_default_text(d->cv, at, k->default_template, k->flags & KEY_HTML);
     if (own && own->kind == NODE_TEXT && !*own->text && k->default_template && k->target == TO_HANDLER &&
         !(k->flags & KEY_HTML))
-        return json_string("{{ \"\" }}"); /* An empty one would mean the default. */
+        /* This template renders as empty. An empty string would select the handler's default text. */
+        return json_string("{{ \"\" }}");
     if (!text || !*text)
         return NULL;
     if (k->flags & KEY_TEMPLATE && strstr(text, "{{")) {
@@ -113,7 +127,7 @@ static json_t *take_text(struct destination *d, struct node *from, const struct 
     return json_string(text);
 }
 
-/* NULL: the handler needs no value. */
+/* Takes a key of any type and returns its new JSON value, or NULL if the handler needs none. */
 static json_t *take_value(struct destination *d, struct node *from, const struct key_mapping *k)
 {
     if (k->flags & KEY_BOOL)
@@ -133,7 +147,8 @@ void convert_keys(struct destination *d, struct node *from, const struct key_map
     }
 }
 
-/* A chat with only a text would show no title, and so not whether its alerts fire. */
+/* Gives a handler that has a text but no title Alertmanager's default subject as its title. Otherwise a chat message
+ * would not show whether its alerts are firing. */
 static void add_default_title(struct destination *d, const struct key_mapping *keys)
 {
     json_t *handler = d->to[TO_HANDLER];
@@ -143,9 +158,10 @@ static void add_default_title(struct destination *d, const struct key_mapping *k
                                 convert_text(d->cv, d->node, "{{ template \"__subject\" . }}", false));
 }
 
-/* --- sections --- */
+/* --- Configuration sections --- */
 
-/* Destinations with the same address and login share a workspace. */
+/* Adds the destination's account as a "workspace", which is a named instance of the service's section, and points the
+ * handler at it. Destinations with the same address and login share one. */
 static void add_workspace(struct destination *d, const char *receiver)
 {
     const char *folder = kap_arena_printf(d->cv->arena, "config/%s@", d->kind), *path;
@@ -159,12 +175,14 @@ static void add_workspace(struct destination *d, const char *receiver)
         json_object_set_new(d->to[TO_OPTIONS], "workspace", json_stringn(name, strlen(name) - strlen(".yaml")));
         return;
     }
-    /* Handlers without a workspace would take one that is named "default". */
+    /* The name "default" is avoided, because handlers that name no workspace would use that one. */
     const char *id = convert_make_id(d->cv, folder, strcmp(receiver, "default") == 0 ? KAP_POSTED_TOPIC : receiver);
     json_object_set_new(d->to[TO_OPTIONS], "workspace", json_string(id));
     convert_add_file(d->cv, folder, id, json_incref(section));
 }
 
+/* Adds the section of a service that can have only one account. The first destination defines it, and a later one that
+ * differs is reported as a loss. `needed` names a handler option that the section must have too, or is NULL. */
 static void add_section(struct destination *d, const char *needed)
 {
     const char *path = kap_arena_printf(d->cv->arena, "config/%s.yaml", d->kind);
@@ -191,9 +209,9 @@ static void add_section(struct destination *d, const char *needed)
             differing.p);
 }
 
-/* --- handlers --- */
+/* --- Handlers --- */
 
-/* Reads the handler as `check` will. */
+/* Parses and validates the handler in the same way as `kapacitor check`. */
 static enum kap_status validate_handler(const json_t *handler, struct kap_error *err)
 {
     KAP_AUTO_FREE char *text = json_dumps(handler, 0);
@@ -210,6 +228,8 @@ static enum kap_status validate_handler(const json_t *handler, struct kap_error 
     return st;
 }
 
+/* Returns the new content of a handler file, on the topic of the alerts that Prometheus posts. If `sends_resolved` is
+ * false, the handler gets no recoveries. */
 static json_t *make_handler(const struct destination *d, const char *id, const struct route_info *route,
                             bool sends_resolved)
 {
@@ -227,7 +247,8 @@ static json_t *make_handler(const struct destination *d, const char *id, const s
     return handler;
 }
 
-/* False: it has no handler. */
+/* Adds the destination's handler file and its section. Returns false, and adds nothing, if the destination is
+ * incomplete or invalid, in a dry run, and after an error. */
 static bool add_handler(struct destination *d, const struct service *s, const char *receiver,
                         const struct route_info *route)
 {
@@ -250,11 +271,13 @@ static bool add_handler(struct destination *d, const struct service *s, const ch
     return true;
 }
 
+/* Converts one destination of the service `s`. Returns true if a handler was added. */
 static bool convert_destination(struct conversion *cv, const struct service *s, struct node *node, const char *receiver,
                                 const struct route_info *route)
 {
     struct destination d = { cv, node, s->kind, { json_object(), json_object(), json_pack("{s:b}", "enabled", true) } };
-    if (!node_use(cv, node, NODE_MAP)) /* An empty item has only global settings. */
+    /* An empty item is treated as a map, so that it can inherit the global settings. */
+    if (!node_use(cv, node, NODE_MAP))
         node->kind = NODE_MAP;
     inherit_global(cv, s, node);
     convert_keys(&d, node, s->keys, NULL);
@@ -267,6 +290,7 @@ static bool convert_destination(struct conversion *cv, const struct service *s, 
     return has_handler;
 }
 
+/* Returns the service whose list has this key, such as "slack_configs", or NULL if it is not supported. */
 static const struct service *find_service(const char *list)
 {
     const struct service *s = convert_services;

@@ -1,7 +1,10 @@
-/* convert: the route tree becomes the match expressions of handlers, and inhibit_rules become inhibitions.
+/* The part of `kapacitor convert` that turns Alertmanager's route tree into the match expressions of handlers, and its
+ * inhibit_rules into inhibitions. convert.h explains nodes, taking and losses.
  *
- * A route receives an alert that has the matchers of its path, unless the alert matches one of its children, or at any level an
- * earlier sibling without `continue`. */
+ * Handlers are independent of each other, so the tree is flattened. An alert ends at a route if it satisfies the label
+ * matchers of the route and of all its ancestors, unless it also matches a child of the route, or at any level an
+ * earlier sibling without `continue`. The expression of a route is therefore the required matchers, followed by the
+ * negation of each excluded route. */
 #include "convert.h"
 
 #include "alerts/silences/matcher_list.h"
@@ -9,9 +12,10 @@
 
 #include <ctype.h>
 
-/* --- matchers --- */
+/* --- Matchers --- */
 
-/* `prefix`: of the keys match, match_re and matchers. */
+/* Takes the matchers under the keys "match", "match_re" and "matchers", each preceded by `prefix`. The caller releases
+ * the list with kap_matcher_list_done(). */
 static struct kap_matcher_list take_matchers(struct conversion *cv, struct node *map, const char *prefix)
 {
     struct kap_matcher_list list = { 0 };
@@ -32,6 +36,7 @@ static struct kap_matcher_list take_matchers(struct conversion *cv, struct node 
     return list;
 }
 
+/* Returns a new array with the label names in `list`, which may be NULL. */
 static json_t *take_labels(struct conversion *cv, const struct node *list)
 {
     json_t *names = json_array();
@@ -43,6 +48,8 @@ static json_t *take_labels(struct conversion *cv, const struct node *list)
     return names;
 }
 
+/* Appends the matcher's value as the inside of a TICKscript regular expression. Control characters and slashes are
+ * escaped, and in a literal value all punctuation. */
 static void write_pattern(struct kap_buf *out, const struct kap_matcher *m)
 {
     bool is_escaped = false;
@@ -56,7 +63,8 @@ static void write_pattern(struct kap_buf *out, const struct kap_matcher *m)
     }
 }
 
-/* Strings of TICKscript cannot hold every text, so an unusual one becomes a regular expression. */
+/* Appends the matcher, or its negation, as a TICKscript comparison such as "team" == 'db'. A value with a backslash, a
+ * quote or a line break is written as a regular expression, because TICKscript strings cannot hold every text. */
 static void write_comparison(struct kap_buf *out, const struct kap_matcher *m, bool is_negated)
 {
     const char sign = m->is_equal != is_negated ? '=' : '!';
@@ -72,18 +80,21 @@ static void write_comparison(struct kap_buf *out, const struct kap_matcher *m, b
     kap_buf_adds(out, ")$/");
 }
 
-/* --- conditions --- */
+/* --- Match expressions --- */
 
+/* The matchers of one route, as an item of a linked list. The lists of different routes share their tails. */
 struct condition {
     struct kap_matcher_list matchers;
     const struct condition *before;
 };
 
+/* The alerts that reach a position in the route tree: those that match all `required` conditions and no `excluded`
+ * one. */
 struct route_filter {
     const struct condition *required, *excluded;
 };
 
-/* The value that the required matchers prescribe for the label. NULL: they allow several. */
+/* Returns the value that a required equality matcher prescribes for the label, or NULL if there is no such matcher. */
 static const struct kap_str *find_fixed_value(const struct condition *required, struct kap_str label)
 {
     for (const struct condition *c = required; c; c = c->before)
@@ -95,8 +106,9 @@ static const struct kap_str *find_fixed_value(const struct condition *required, 
     return NULL;
 }
 
-/* Leaves out what the required matchers decide, so that a route for one team does not name all other teams.
- * False: every alert is excluded. */
+/* Appends the negation of the matchers in `list` to the expression. Terms that the required matchers already decide are
+ * left out, so that the route of one team does not name all other teams. Returns false if the negation excludes every
+ * alert. */
 static bool write_exclusion(struct kap_buf *out, const struct kap_matcher_list *list, const struct condition *required)
 {
     KAP_AUTO_BUF struct kap_buf terms = { 0 };
@@ -115,7 +127,8 @@ static bool write_exclusion(struct kap_buf *out, const struct kap_matcher_list *
     return n > 0;
 }
 
-/* False: the matchers contradict each other. */
+/* Appends the matchers of the list `c`, from the root route downwards, joined by AND. `all` is the whole list. Returns
+ * false if the matchers contradict each other. */
 static bool write_required(struct kap_buf *out, const struct condition *c, const struct condition *all)
 {
     bool is_possible = !c || write_required(out, c->before, all);
@@ -128,7 +141,8 @@ static bool write_required(struct kap_buf *out, const struct condition *c, const
     return is_possible;
 }
 
-/* False: no alert gets to this place. */
+/* Sets the match expression and the description in `*ret` for the alerts that `filter` selects. Returns false if no
+ * alert can match. */
 static bool build_match(struct conversion *cv, struct route_filter filter, struct route_info *ret)
 {
     KAP_AUTO_BUF struct kap_buf match = { 0 };
@@ -142,6 +156,7 @@ static bool build_match(struct conversion *cv, struct route_filter filter, struc
     return is_reached;
 }
 
+/* Returns a new list that consists of `matchers` followed by the list `before`. */
 static const struct condition *add_condition(struct conversion *cv, const struct condition *before,
                                              struct kap_matcher_list matchers)
 {
@@ -150,14 +165,17 @@ static const struct condition *add_condition(struct conversion *cv, const struct
     return c;
 }
 
-/* --- routes --- */
+/* --- Routes --- */
 
+/* The settings that a route inherits from its parent unless it sets them itself. */
 struct route_settings {
     struct node *receiver;
     const struct node *group_by;
+    /* The values of group_wait, group_interval and repeat_interval. */
     int64_t wait_ns, interval_ns, repeat_ns;
 };
 
+/* Takes a duration and limits it to what a handler accepts, from one second to ten years. */
 static int64_t take_interval(struct conversion *cv, struct node *route, const char *key, int64_t otherwise_ns)
 {
     const int64_t ns = node_take_duration(cv, route, key, otherwise_ns), max_ns = 3650 * (24 * KAP_HOUR);
@@ -168,6 +186,7 @@ static int64_t take_interval(struct conversion *cv, struct node *route, const ch
     return KAP_MIN(KAP_MAX(ns, KAP_S), max_ns);
 }
 
+/* Overrides the inherited settings in `s` with those that the route has itself. */
 static void take_settings(struct conversion *cv, struct node *route, struct route_settings *s)
 {
     const char *name = node_take_text(cv, route, "receiver");
@@ -187,6 +206,7 @@ static void take_settings(struct conversion *cv, struct node *route, struct rout
     s->repeat_ns = take_interval(cv, route, "repeat_interval", s->repeat_ns);
 }
 
+/* Adds the handlers for the alerts that end at this route, or a note if it never sends any. */
 static void add_handlers(struct conversion *cv, struct node *route, struct route_filter filter,
                          const struct route_settings *s)
 {
@@ -216,6 +236,7 @@ static struct kap_matcher_list take_route_matchers(struct conversion *cv, struct
     return matchers;
 }
 
+/* Converts the route's children recursively, and then the route itself, which gets the alerts that match no child. */
 static void convert_route(struct conversion *cv, struct node *route, struct route_filter filter,
                           struct route_settings settings)
 {
@@ -249,8 +270,9 @@ void convert_routes(struct conversion *cv)
                   (struct route_settings){ NULL, NULL, 30 * KAP_S, 5 * KAP_MINUTE, 4 * KAP_HOUR });
 }
 
-/* --- inhibitions --- */
+/* --- Inhibitions --- */
 
+/* Takes the source or target matchers of an inhibit rule, as `prefix` selects, and returns them as a new JSON array. */
 static json_t *take_rule_matchers(struct conversion *cv, struct node *rule, const char *prefix)
 {
     struct kap_matcher_list matchers = take_matchers(cv, rule, prefix);
@@ -259,7 +281,8 @@ static json_t *take_rule_matchers(struct conversion *cv, struct node *rule, cons
     return texts;
 }
 
-/* Without a misspelt key, a rule would hold back more alerts than it is meant to. */
+/* Returns true if the rule has a key that was not taken. Such a rule is left out: if the key is a misspelt condition,
+ * the rule would mute more alerts than intended. */
 static bool has_unused_key(const struct node *rule)
 {
     for (const struct node *n = rule->first; n; n = n->next)

@@ -1,4 +1,9 @@
-/* convert: what becomes of the keys of each service. */
+/* The rules by which `kapacitor convert` translates each notification service of Alertmanager, such as Slack or
+ * PagerDuty. convert_services.h explains the structs, and convert.h nodes, taking and losses.
+ *
+ * Each service has a table for the keys that map directly: Alertmanager's key, the target object, our key, flags, and
+ * Alertmanager's default template. Most also have a function for the other keys. `convert_services` at the end lists
+ * them all. A key that nothing here takes is reported to the user as lost. */
 #include "convert_services.h"
 
 #include "base/address.h"
@@ -6,6 +11,7 @@
 
 #include <strings.h>
 
+/* The flags of a required URL and of a required secret. Both may be given in a file. */
 #define REQUIRED_URL (KEY_FILE | KEY_URL | KEY_REQUIRED)
 #define REQUIRED_SECRET (KEY_FILE | KEY_REQUIRED)
 
@@ -14,6 +20,7 @@ static void set_text(json_t *object, const char *key, const char *text)
     json_object_set_new(object, key, json_string(text));
 }
 
+/* Appends `item` to the array under `key`, which is created if needed. Takes ownership of `item`. */
 static void append_item(json_t *object, const char *key, json_t *item)
 {
     if (!json_object_get(object, key))
@@ -21,6 +28,7 @@ static void append_item(json_t *object, const char *key, json_t *item)
     json_array_append_new(json_object_get(object, key), item);
 }
 
+/* Takes a value that may be in a file. If the file is unusable, marks the destination as incomplete and returns "". */
 static const char *take_secret(struct destination *d, struct node *map, const char *key)
 {
     const char *text = node_take_secret(d->cv, map, key);
@@ -28,7 +36,8 @@ static const char *take_secret(struct destination *d, struct node *map, const ch
     return text ? text : "";
 }
 
-/* A key with this value says what the handler does anyway. */
+/* Marks the key as used if it has this value, which is what the handler does anyway. With another value it is reported
+ * as lost later. */
 static void accept_value(const struct node *map, const char *key, const char *value)
 {
     struct node *n = node_find(map, key);
@@ -36,7 +45,8 @@ static void accept_value(const struct node *map, const char *key, const char *va
         n->is_used = true;
 }
 
-/* Alertmanager has the root of an API where the section has the URL of one call. */
+/* Appends `path` to the section's URL, if it has one. Alertmanager is configured with the root of an API, but the
+ * section needs the URL of one call. */
 static void extend_url(struct destination *d, const char *path)
 {
     struct kap_str url = kap_json_get_str(d->to[TO_SECTION], "url");
@@ -45,7 +55,7 @@ static void extend_url(struct destination *d, const char *path)
         json_object_set_new(d->to[TO_SECTION], "url", json_sprintf("%.*s%s", KAP_STR_ARG(url), path));
 }
 
-/* --- HTTP --- */
+/* --- HTTP settings --- */
 
 static struct node *take_http_config(struct destination *d)
 {
@@ -57,6 +67,7 @@ static struct node *take_tls_config(struct destination *d)
     return node_take(d->cv, take_http_config(d), "tls_config", NODE_MAP);
 }
 
+/* Moves the TLS settings into the section, and notes that each member of the cluster needs the files that they name. */
 static void convert_tls(struct destination *d)
 {
     static const struct key_mapping keys[] = {
@@ -73,7 +84,7 @@ static void convert_tls(struct destination *d)
                          "each member needs this file at this path");
 }
 
-/* The credentials of `authorization`, or of its older form. */
+/* Returns the credentials under "authorization", or else the older "bearer_token", or "" if there are none. */
 static const char *take_token(struct destination *d)
 {
     struct node *authorization = node_take(d->cv, take_http_config(d), "authorization", NODE_MAP);
@@ -82,7 +93,7 @@ static const char *take_token(struct destination *d)
                          : take_secret(d, take_http_config(d), "bearer_token");
 }
 
-/* --- webhooks --- */
+/* --- Webhooks --- */
 
 static const struct key_mapping webhook_keys[] = {
     { "url", TO_OPTIONS, "url", REQUIRED_URL | KEY_TEMPLATE },
@@ -90,6 +101,7 @@ static const struct key_mapping webhook_keys[] = {
     { 0 },
 };
 
+/* Adds the Authorization header for basic authentication or a token, if the destination has either. */
 static void add_authorization(struct destination *d, json_t *headers)
 {
     struct node *basic = node_take(d->cv, take_http_config(d), "basic_auth", NODE_MAP);
@@ -109,6 +121,7 @@ static void add_authorization(struct destination *d, json_t *headers)
         set_text(headers, "Authorization", value.p);
 }
 
+/* Adds one entry of http_headers to `headers`, with its values and secrets joined by commas. */
 static void add_header(struct conversion *cv, struct node *header, json_t *headers)
 {
     static const char *const lists[] = { "values", "secrets" };
@@ -121,6 +134,7 @@ static void add_header(struct conversion *cv, struct node *header, json_t *heade
         set_text(headers, header->key, value.p);
 }
 
+/* Converts a webhook into a `post` handler that sends Alertmanager's format. It needs no configuration section. */
 static void convert_webhook(struct destination *d)
 {
     const struct node *limit = node_take(d->cv, d->node, "max_alerts", NODE_TEXT);
@@ -194,7 +208,8 @@ static void convert_slack_buttons(struct destination *d)
     }
 }
 
-/* The destination's own webhook or token comes before a global one. */
+/* Sets the section's URL and token, for either a webhook or an app token. The destination's own webhook or token has
+ * priority over one from the global settings. */
 static void convert_slack_login(struct destination *d)
 {
     const struct node *app = node_find(d->node, node_find(d->node, "app_token") ? "app_token" : "app_token_file");
@@ -219,7 +234,7 @@ static void convert_slack(struct destination *d)
     convert_slack_buttons(d);
 }
 
-/* --- mail --- */
+/* --- Mail --- */
 
 static const struct key_mapping mail_keys[] = {
     { "to", TO_OPTIONS, "to", KEY_TEMPLATE | KEY_REQUIRED },
@@ -231,6 +246,7 @@ static const struct key_mapping mail_keys[] = {
     { 0 },
 };
 
+/* Converts the SMTP server's address and TLS settings into the section. */
 static void convert_mail_server(struct destination *d)
 {
     json_t *section = d->to[TO_SECTION];
@@ -252,6 +268,8 @@ static void convert_mail_server(struct destination *d)
     accept_value(d->node, "auth_secret", kap_json_get_cstr(section, "password"));
 }
 
+/* Makes the Subject header the handler's title. Other headers are losses, except a To or From that repeats the
+ * destination's own. */
 static void convert_mail_headers(struct destination *d)
 {
     json_object_set_new(d->to[TO_HANDLER], "title",
@@ -266,7 +284,8 @@ static void convert_mail_headers(struct destination *d)
     }
 }
 
-/* A handler has one text, in HTML, from which it derives the plain part. */
+/* Converts the plain-text body into HTML, or reports it as lost if there is an HTML body too. A mail handler has one
+ * text, in HTML, from which it derives the plain part. */
 static void convert_plain_text(struct destination *d)
 {
     const struct node *plain = node_take(d->cv, d->node, "text", NODE_TEXT);
@@ -291,7 +310,7 @@ static void convert_mail(struct destination *d)
     convert_plain_text(d);
 }
 
-/* --- other chats --- */
+/* --- Other chat services --- */
 
 static const struct key_mapping telegram_keys[] = {
     { "api_url", TO_SECTION, "url", KEY_URL },
@@ -309,7 +328,7 @@ static void convert_telegram(struct destination *d)
     extend_url(d, "/bot");
     if (!node_find(d->node, "parse_mode"))
         set_text(d->to[TO_OPTIONS], "parse-mode", "HTML");
-    if (!json_object_get(d->to[TO_HANDLER], "text")) /* The default text has no markup. */
+    if (!json_object_get(d->to[TO_HANDLER], "text")) /* The handler's default text has no markup. */
         json_object_del(d->to[TO_OPTIONS], "parse-mode");
     json_object_set_new(d->to[TO_OPTIONS], "disable-web-page-preview", json_true());
 }
@@ -348,7 +367,7 @@ static const struct key_mapping mattermost_keys[] = {
     { 0 },
 };
 
-/* --- pagers --- */
+/* --- Paging services --- */
 
 static const struct key_mapping pagerduty_keys[] = {
     { "url", TO_SECTION, "url", KEY_URL },
@@ -358,6 +377,7 @@ static const struct key_mapping pagerduty_keys[] = {
     { 0 },
 };
 
+/* Converts the fields and custom details of an event, which only version 2 of PagerDuty's API gets. */
 static void convert_pagerduty_payload(struct destination *d)
 {
     static const struct key_mapping keys[] = {
@@ -379,7 +399,8 @@ static void convert_pagerduty_payload(struct destination *d)
     json_decref(details);
 }
 
-/* With a service key Alertmanager uses version 1 of the API, whatever `url` says. */
+/* Converts a PagerDuty destination. With a service key, Alertmanager uses version 1 of the API whatever "url" says, so
+ * the handler's kind becomes "pagerduty" instead of "pagerduty2". */
 static void convert_pagerduty(struct destination *d)
 {
     static const struct key_mapping keys[] = { { "href", .target_key = "href", .flags = KEY_TEMPLATE },
@@ -411,6 +432,7 @@ static const struct key_mapping opsgenie_keys[] = {
     { 0 },
 };
 
+/* Makes recoveries close the OpsGenie alert, and converts the responders that are teams or users. */
 static void convert_opsgenie(struct destination *d)
 {
     extend_url(d, "/v2/alerts");
@@ -453,7 +475,7 @@ static const struct key_mapping pushover_keys[] = {
     { 0 },
 };
 
-/* Alertmanager's default priority is that of emergencies. */
+/* Sends messages as emergencies unless the destination sets a priority, because that is Alertmanager's default. */
 static void convert_pushover(struct destination *d)
 {
     json_object_set_new(d->to[TO_OPTIONS], "emergency", json_boolean(!node_find(d->node, "priority")));

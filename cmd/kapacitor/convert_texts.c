@@ -1,16 +1,24 @@
-/* convert: a text of a receiver becomes a template that stands alone, with the definitions that it calls. */
+/* The part of `kapacitor convert` that converts notification templates. convert.h declares its functions and explains
+ * nodes and losses.
+ *
+ * In Alertmanager, a receiver's text can call named templates that are built in or come from the user's template files.
+ * A handler's text must stand alone, so the `define` block of each template that it calls, directly or indirectly, is
+ * appended to it. */
 #include "convert.h"
 
 #include "client/program.h"
 #include "lang/template/template.h"
 
+/* These macros build template text: a call of a named template, a list of name-value pairs, and the list of the alerts
+ * in one state. */
 #define CALL(name) "{{ template \"" name "\" . }}"
 #define PAIRS(of, margin) \
     "{{ range $pair := " of ".SortedPairs }}" margin "- {{ $pair.Name }} = {{ $pair.Value }}\n{{ end }}"
 #define ALERTS(state) "{{ with .Alerts." state " }}Alerts " state ":\n" CALL("__text_alert_list") "{{ end }}"
 
-/* Stand-ins for the templates that come with Alertmanager, which texts of sites call. The first pattern that fits counts.
- * Titles, links and lists of alerts have Alertmanager's output; whole bodies are shorter. */
+/* Substitutes for Alertmanager's built-in templates, which users' texts may call. The first glob pattern that matches a
+ * name applies. Titles, links and lists of alerts have the same output as in Alertmanager; whole message bodies are
+ * shorter. */
 static const struct {
     const char *pattern, *text;
 } built_in[] = {
@@ -42,9 +50,10 @@ static const struct {
     { "*.default.text", ALERTS("Firing") ALERTS("Resolved") },
 };
 
-/* --- files --- */
+/* --- Reading template files --- */
 
-/* A later definition replaces an earlier one. */
+/* Parses a template file and adds its definitions to `cv->defines`. A later definition replaces an earlier one of the
+ * same name. */
 static enum kap_status add_defines(struct conversion *cv, const char *path, struct kap_str text, struct kap_error *err)
 {
     struct kap_template *t;
@@ -54,13 +63,15 @@ static enum kap_status add_defines(struct conversion *cv, const char *path, stru
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
     for (size_t i = 0; i < n; i++)
         json_object_setn_new(cv->defines, all[i].name.p, all[i].name.n, json_stringn(all[i].source.p, all[i].source.n));
-    if (n == 0) /* Such a file is called by its name. */
+    if (n == 0) /* A file without definitions is itself a template, named after the file. */
         json_object_set_new(cv->defines, name,
                             json_sprintf("{{ define \"%s\" }}%.*s{{ end }}", name, KAP_STR_ARG(text)));
     kap_template_free(t);
     return KAP_OK;
 }
 
+/* Reads the template files in the Kubernetes Secret or ConfigMap whose names match the last part of the pattern.
+ * Returns their number. */
 static size_t read_embedded(struct conversion *cv, const struct node *pattern)
 {
     const char *slash = strrchr(pattern->text, '/');
@@ -76,6 +87,7 @@ static size_t read_embedded(struct conversion *cv, const struct node *pattern)
     return n;
 }
 
+/* Reads the template files on disk that match the pattern. Returns their number. */
 static size_t read_files(struct conversion *cv, const struct node *pattern)
 {
     json_t *paths = convert_find_files(cv, pattern);
@@ -101,14 +113,16 @@ void convert_read_templates(struct conversion *cv)
                 n->text);
 }
 
-/* --- texts --- */
+/* --- Making a text stand alone --- */
 
+/* A text to which definitions are being appended. */
 struct expansion {
     struct kap_buf text;
-    json_t *added;      /* the names of its definitions */
-    bool has_user_part; /* one of them is the site's */
+    json_t *added;      /* An object whose keys are the names of the appended definitions. */
+    bool has_user_part; /* The text or one of the appended definitions was written by the user. */
 };
 
+/* Appends the definition of the template `name`: the user's if there is one, or else the built-in substitute. */
 static enum kap_status append_define(const struct conversion *cv, struct kap_str name, struct expansion *x,
                                      struct kap_error *err)
 {
@@ -120,7 +134,9 @@ static enum kap_status append_define(const struct conversion *cv, struct kap_str
         return kap_fail(err, KAP_ENOTFOUND, "no file defines the template \"%.*s\"", KAP_STR_ARG(name));
     json_object_setn_new_nocheck(x->added, name.p, name.n, json_true());
     x->has_user_part |= user_define != NULL;
-    if (kap_str_has_suffix(kap_buf_str(&x->text), KAP_STR("{"))) { /* "{{{" would begin the action too early. */
+    /* A "{" directly before the "{{" of the definition would start the action too early, so it is written as an action
+     * of its own. */
+    if (kap_str_has_suffix(kap_buf_str(&x->text), KAP_STR("{"))) {
         x->text.n--;
         kap_buf_adds(&x->text, "{{ \"{\" }}");
     }
@@ -131,6 +147,8 @@ static enum kap_status append_define(const struct conversion *cv, struct kap_str
     return KAP_OK;
 }
 
+/* Appends definitions until the text calls no undefined template, and then validates it. `key` names the text in
+ * errors. */
 static enum kap_status append_defines(const struct conversion *cv, const char *key, bool is_html, struct expansion *x,
                                       struct kap_error *err)
 {
@@ -147,6 +165,8 @@ static enum kap_status append_defines(const struct conversion *cv, const char *k
                               err);
 }
 
+/* Returns a new JSON string with the text and its definitions. Returns NULL if it is invalid, or if the user wrote no
+ * part of it. `is_from_user` says whether the user wrote `text` itself. */
 static json_t *expand_text(struct conversion *cv, const struct node *at, const char *text, bool is_html,
                            bool is_from_user)
 {
@@ -174,7 +194,8 @@ json_t *convert_default_text(struct conversion *cv, const struct node *at, const
                : NULL;
 }
 
-/* Escapes the text between the actions. The values of actions are escaped when they are rendered. */
+/* Only the literal text between the template's actions is escaped here. The values of actions are escaped when they are
+ * rendered. */
 json_t *convert_plain_to_html(struct conversion *cv, const struct node *plain)
 {
     json_t *expanded = convert_text(cv, plain, plain->text, false);

@@ -1,4 +1,6 @@
-/* convert: the nodes of alertmanager.yml, their values, and the files that they name. */
+/* The base of `kapacitor convert`: reads alertmanager.yml into a tree of nodes, returns their values, reads the files
+ * that they name, and records errors, remarks and output files. convert.h explains the terms and the exported
+ * functions. */
 #include "convert.h"
 
 #include "base/base64.h"
@@ -10,9 +12,10 @@
 
 #include <glob.h>
 
-enum { MAX_ID_BYTES = 120 }; /* The name of a file has at most 255. */
+/* The longest name from which an ID is made. IDs become part of file names, which have at most 255 bytes. */
+enum { MAX_ID_BYTES = 120 };
 
-/* --- messages --- */
+/* --- Errors and remarks --- */
 
 void convert_report_error(struct conversion *cv, const struct node *at, const char *fmt, ...)
 {
@@ -55,7 +58,7 @@ void convert_report_loss(struct conversion *cv, const struct node *at, const cha
     va_end(args);
 }
 
-/* --- nodes --- */
+/* --- Nodes --- */
 
 struct node *node_find(const struct node *map, const char *key)
 {
@@ -105,7 +108,7 @@ bool node_take_bool(struct conversion *cv, struct node *map, const char *key, bo
     return otherwise;
 }
 
-/* Time limits have the syntax of Go. */
+/* Both the syntax of Prometheus and that of Go are accepted, because Alertmanager's timeouts have the latter. */
 int64_t node_take_duration(struct conversion *cv, struct node *map, const char *key, int64_t otherwise_ns)
 {
     const struct node *n = node_take(cv, map, key, NODE_TEXT);
@@ -136,6 +139,7 @@ void node_use_all(struct node *n)
         node_use_all(child);
 }
 
+/* Returns a deep copy of the node, in which nothing is marked as used. */
 static struct node *copy_node(struct conversion *cv, const struct node *from)
 {
     struct node *n = KAP_ARENA_NEW(cv->arena, struct node), **end = &n->first;
@@ -154,9 +158,10 @@ void node_add_copy(struct conversion *cv, struct node *map, const char *key, con
     map->first = n;
 }
 
-/* --- the configuration --- */
+/* --- Reading the configuration --- */
 
-/* Each use of an anchor gets nodes of its own, because one service may take a key that another one loses. */
+/* Builds the nodes for the parsed YAML value `v`. `lines` has the line numbers of the values. Each use of a YAML anchor
+ * gets its own nodes, because one service may take a key that another one does not support. */
 static struct node *make_node(struct conversion *cv, const struct kap_map *lines, json_t *v, const char *key,
                               size_t line)
 {
@@ -178,7 +183,8 @@ static struct node *make_node(struct conversion *cv, const struct kap_map *lines
     return n;
 }
 
-/* Returns the first document. */
+/* Parses YAML text and returns its first document, whose siblings are the other documents. Returns NULL if there is
+ * none or the text is invalid. */
 static struct node *read_documents(struct conversion *cv, struct kap_str text)
 {
     struct kap_map *lines;
@@ -195,6 +201,7 @@ static struct node *read_documents(struct conversion *cv, struct kap_str text)
     return all->first;
 }
 
+/* Decodes the base64 text of each file in a Kubernetes Secret. */
 static void decode_secret(struct conversion *cv, const struct node *data)
 {
     for (struct node *file = data->first; file; file = file->next) {
@@ -205,7 +212,9 @@ static void decode_secret(struct conversion *cv, const struct node *data)
     }
 }
 
-/* The configuration in a Secret or a ConfigMap of Kubernetes. Its lines are counted from that of its key. */
+/* Parses the configuration inside a Kubernetes Secret or ConfigMap whose files are under `key`. Returns its first
+ * document, or NULL if there is none. Empty lines are put in front of it, so that its line numbers continue from the
+ * line of its key in the outer file. */
 static struct node *read_embedded(struct conversion *cv, const struct node *document, const char *key)
 {
     static const char *const names[] = { "alertmanager.yaml", "alertmanager.yml", "config.yml" };
@@ -225,6 +234,8 @@ static struct node *read_embedded(struct conversion *cv, const struct node *docu
     return cv->error.status == KAP_OK ? read_documents(cv, kap_buf_str(&text)) : NULL;
 }
 
+/* Sets `cv->root` to the first document with a "route", which may be inside a Kubernetes resource, and reports the
+ * documents that are left out. */
 static void choose_document(struct conversion *cv, struct node *first)
 {
     for (struct node *document = first; document; document = document->next) {
@@ -251,8 +262,9 @@ void convert_read_file(struct conversion *cv)
         convert_report_error(cv, first, "it has no key \"route\", so it is no configuration of Alertmanager");
 }
 
-/* --- other files --- */
+/* --- Files that the configuration names --- */
 
+/* Appends the files that match a glob to `paths`. A relative pattern starts at the configuration's folder. */
 static void add_matches(const struct conversion *cv, const char *pattern, json_t *paths)
 {
     const char *slash = strrchr(cv->path, '/');
@@ -282,6 +294,7 @@ json_t *convert_find_files(struct conversion *cv, const struct node *path)
     return paths;
 }
 
+/* Returns the trimmed content of the file that the node names, or NULL after reporting a loss. */
 static const char *read_named_file(struct conversion *cv, const struct node *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -311,12 +324,13 @@ const char *node_take_secret(struct conversion *cv, struct node *map, const char
     return read_named_file(cv, path);
 }
 
-/* --- the result --- */
+/* --- Output files --- */
 
 const char *convert_make_id(struct conversion *cv, const char *folder, const char *name)
 {
     KAP_AUTO_BUF struct kap_buf stem = { 0 };
-    const bool is_element = strchr(folder, '@') != NULL; /* of a section, whose name is in ASCII and has no dots */
+    /* With '@', the ID names an instance of a configuration section, and must be ASCII without dots. */
+    const bool is_element = strchr(folder, '@') != NULL;
     const struct kap_str cut = kap_utf8_cut(kap_str(name), MAX_ID_BYTES);
     for (size_t at = 0, n; at < cut.n; at += n) {
         uint32_t rune = 0;

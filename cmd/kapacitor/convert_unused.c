@@ -1,7 +1,10 @@
-/* convert: reports each key that was not used, with the consequence. */
+/* The last step of `kapacitor convert`: reports each key of alertmanager.yml that the conversion has not marked as used
+ * (see convert.h). A key that Alertmanager knows is reported with the consequence of losing it, and any other key as
+ * unknown. */
 #include "convert.h"
 
-/* Keys of Alertmanager 0.34 that some or all handlers have no equivalent of. Each has a space on both sides. */
+/* The keys of Alertmanager 0.34 for which some or all handlers have no equivalent, with the consequence. Each key has a
+ * space on both sides, so that strstr() finds whole keys. */
 static const struct {
     const char *keys, *consequence;
 } unsupported_keys[] = {
@@ -34,6 +37,7 @@ static const struct {
       "messages are sent without it" },
 };
 
+/* Returns the consequence of losing the key, or NULL if the key is unknown. */
 static const char *find_consequence(const char *key)
 {
     KAP_AUTO_FREE char *word = kap_asprintf(" %s ", key);
@@ -43,12 +47,15 @@ static const char *find_consequence(const char *key)
     return NULL;
 }
 
+/* Returns true if the value is empty, false or "0s", so that nothing is lost without it. */
 static bool is_unset(const struct node *n)
 {
     return !n->first && (!*n->text || kap_str_is_nocase(kap_str(n->text), "false") || strcmp(n->text, "0s") == 0);
 }
 
-/* `in_service`: the node is below a destination, or below the global settings of all destinations. */
+/* Reports the unused keys below `parent`. If `is_unreached` is set, no alert is routed there, and only unknown keys are
+ * reported. `in_service` says that `parent` is within the settings of a notification service, in a receiver or in
+ * "global". The known keys are valid only there, except for three general ones, which are valid only elsewhere. */
 static void report_children(struct conversion *cv, const struct node *parent, bool is_unreached, bool in_service)
 {
     for (const struct node *n = parent->first; n; n = n->next) {

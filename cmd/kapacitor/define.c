@@ -1,4 +1,9 @@
-/* define, define-template, define-topic-handler. */
+/* The commands `kapacitor define`, `define-template` and `define-topic-handler`, which create or update a task, a
+ * template, or the handlers in one file.
+ *
+ * Each builds a JSON body from flags and files, asks the server whether the object exists, sends the matching request,
+ * and then prints the warnings of the server's validation. The file also implements kap_command_put_vars() of
+ * commands.h. */
 #include "api/validation/validation.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -17,10 +22,12 @@ static struct {
     struct kap_flag_list dbrps;
 } options;
 
-/* --- parts of a definition --- */
+/* --- Building the request body --- */
 
+/* A parser for the text of a file. The caller owns `*ret`. */
 typedef enum kap_status (*read_fn)(struct kap_str text, json_t **ret, struct kap_error *err);
 
+/* Parses YAML or JSON that must be an object. */
 static enum kap_status parse_object(struct kap_str text, json_t **ret, struct kap_error *err)
 {
     json_t *tree = NULL;
@@ -33,6 +40,7 @@ static enum kap_status parse_object(struct kap_str text, json_t **ret, struct ka
     return kap_fail_not_an_object(text, err);
 }
 
+/* Reads a file and parses it with `read`. A parse error is prefixed with the path. */
 static enum kap_status read_file(const char *path, read_fn read, json_t **ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -40,6 +48,7 @@ static enum kap_status read_file(const char *path, read_fn read, json_t **ret, s
     return read(kap_buf_str(&text), ret, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", path);
 }
 
+/* Sets "script" in `body` to the content of the file. */
 static enum kap_status put_script(json_t *body, const char *path, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -54,7 +63,7 @@ static bool has_extension(const char *path, const char *extension)
     return kap_str_has_extension(kap_str(path), extension);
 }
 
-/* A file of vars is the vars themselves, or a task file that has them under "vars". */
+/* A var that is itself named "vars" has a "type", which tells it from the "vars" of a task file. */
 enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_error *err)
 {
     json_t *tree = NULL;
@@ -71,6 +80,7 @@ enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_
     return st == KAP_OK ? KAP_OK : kap_wrap(err, "%s", path);
 }
 
+/* Fills `body` from a file with a whole task definition. Fails if the file has an ID other than `id`. */
 static enum kap_status put_task_file(json_t *body, const char *path, const char *id, struct kap_error *err)
 {
     if (!has_extension(path, ".yaml") && !has_extension(path, ".yml") && !has_extension(path, ".json"))
@@ -86,6 +96,7 @@ static enum kap_status put_task_file(json_t *body, const char *path, const char 
     return same ? KAP_OK : kap_fail(err, KAP_EINVAL, "Task id given on command line does not match id in %s", path);
 }
 
+/* Fills `body` from -file, or else from the other flags. */
 static enum kap_status build_body(const char *id, json_t *body, struct kap_error *err)
 {
     if (options.file)
@@ -105,10 +116,11 @@ static enum kap_status build_body(const char *id, json_t *body, struct kap_error
     return options.vars ? kap_command_put_vars(body, options.vars, err) : KAP_OK;
 }
 
-/* --- creating and changing --- */
+/* --- Creating and updating --- */
 
-/* Creates an object, or changes the one that there is. `reloads`: an enabled task is reloaded by the same request, so
- * that it misses no point and its unchanged nodes keep their state. */
+/* Creates the object `id` in the collection at `list`, such as "/tasks", or updates it if it exists. The object's API
+ * path is left in `path`. If `reloads` is set, an enabled task is reloaded by the same request, so that it misses no
+ * point and its unchanged nodes keep their state. */
 static enum kap_status create_or_update(struct kap_client *c, const char *list, const char *id, json_t *body,
                                         bool reloads, struct kap_buf *path, struct kap_error *err)
 {
@@ -131,6 +143,7 @@ static enum kap_status create_or_update(struct kap_client *c, const char *list, 
     return kap_command_finish_reload(c, path->p, err);
 }
 
+/* Prints the error, and the faulty line of the script in `body` if it has one. Returns the exit code. */
 static int report_script_failure(const struct kap_error *err, const json_t *body, bool is_template)
 {
     const json_t *script = json_object_get(body, "script");
@@ -141,7 +154,9 @@ static int report_script_failure(const struct kap_error *err, const json_t *body
     return KAP_EXIT_FAILED;
 }
 
-/* Shows what the server has accepted, as the reference does, although it will not work. Takes `definitions`. */
+/* Prints the validation's warnings about definitions that the server has accepted, as Kapacitor 1.5.7 would, although
+ * they will not work. `kinds` is a word such as "tasks", and `definitions` maps IDs to bodies. Takes ownership of
+ * `definitions`. */
 static void show_warnings(struct kap_client *c, const char *kinds, json_t *definitions)
 {
     json_t *proposal = json_pack("{s:o}", kinds, definitions), *findings = findings_fetch(c, proposal);
@@ -152,7 +167,8 @@ static void show_warnings(struct kap_client *c, const char *kinds, json_t *defin
     json_decref(proposal);
 }
 
-/* The ID stands first; flags follow it. False: *code is the end. */
+/* Parses the flags that follow the ID in `args[0]`. On a usage error, prints it, sets `*code` to the exit code and
+ * returns false. `missing` is the message for a missing ID. */
 static bool read_arguments(const struct kap_command *self, char **args, size_t n, const char *missing, int *code)
 {
     size_t used;
@@ -212,6 +228,7 @@ static int define_template(struct kap_client *c, const struct kap_command *self,
     return code;
 }
 
+/* Creates the handler, or replaces it if it exists. */
 static enum kap_status put_handler(struct kap_client *c, const json_t *spec, struct kap_error *err)
 {
     const char *topic = json_string_value(json_object_get(spec, "topic")),
@@ -231,6 +248,7 @@ static enum kap_status put_handler(struct kap_client *c, const json_t *spec, str
     return lookup_status == KAP_ENOTFOUND ? kap_client_call_json(c, "POST", list.p, spec, NULL, err) : lookup_status;
 }
 
+/* Appends "did you mean .." to the error if the handler's kind is unknown but resembles a known one. */
 static void suggest_handler_kind(const json_t *spec, struct kap_error *err)
 {
     const char *kind = json_string_value(json_object_get(spec, "kind")),

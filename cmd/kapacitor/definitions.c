@@ -1,3 +1,7 @@
+/* Reads definitions from a directory, fetches them from a server, compares them, and formats them as files.
+ * definitions.h explains the module and the layout of the directory. Two definitions are compared field by field, after
+ * each field is converted to a canonical text. A "dbrp" is a database with a retention policy, from which a task
+ * reads. */
 #include "definitions.h"
 
 #include "alerts/notify/spec.h"
@@ -52,12 +56,13 @@ void definitions_done(struct definitions *d)
     *d = (struct definitions){ 0 };
 }
 
+/* Orders a definition against a kind and an ID, like strcmp(). */
 static int compare_kind_and_id(const struct definition *d, enum definition_kind kind, const char *id)
 {
     return d->kind != kind ? (d->kind > kind) - (d->kind < kind) : strcmp(d->id, id);
 }
 
-/* Files of the same one stand in the order of their names. */
+/* Orders definitions for qsort() by kind and ID. Duplicates are ordered by the paths of their files. */
 static int compare_definitions(const void *a, const void *b)
 {
     const struct definition *x = a, *y = b;
@@ -84,14 +89,16 @@ const struct definition *definitions_find(const struct definitions *d, enum defi
     return from < d->n && compare_kind_and_id(&d->v[from], kind, id) == 0 ? &d->v[from] : NULL;
 }
 
+/* Appends a definition, and takes ownership of its content. */
 static void add_definition(struct definitions *d, struct definition one)
 {
     KAP_GROW(d->v, d->cap, d->n + 1);
     d->v[d->n++] = one;
 }
 
-/* ---- a directory ---- */
+/* --- Reading a directory --- */
 
+/* Evaluates a script to find its errors, and sets `*ret_needs_dbrp` if it can only run with a database. */
 static enum kap_status evaluate_script(struct kap_tick_script *script, bool is_template, bool *ret_needs_dbrp,
                                        struct kap_error *err)
 {
@@ -105,6 +112,7 @@ static enum kap_status evaluate_script(struct kap_tick_script *script, bool is_t
     return KAP_OK;
 }
 
+/* Validates the TICKscript of a task or a template, and stores it in `body`. */
 static enum kap_status read_script(struct kap_str text, bool is_task, json_t *body, struct kap_error *err)
 {
     struct kap_tick_script *script;
@@ -123,11 +131,12 @@ static enum kap_status read_script(struct kap_str text, bool is_task, json_t *bo
         return kap_fail(err, KAP_EINVAL, "the script names no database: add a line like dbrp \"telegraf\".\"autogen\"");
     if (json_object_set_new(body, "script", json_stringn(text.p, text.n)) != 0)
         return kap_fail(err, KAP_EINVAL, "is not valid UTF-8");
-    if (!is_task) /* for a task the script determines it; for a template the API requires it */
+    if (!is_task) /* The API derives a task's type from its script, but requires that of a template. */
         json_object_set_new(body, "type", json_string(type == KAP_TASK_BATCH ? "batch" : "stream"));
     return KAP_OK;
 }
 
+/* Parses a task's YAML or JSON file into `*body`. An ID in the file must equal `id`, which is the file's name. */
 static enum kap_status read_task_file(struct kap_str text, const char *id, json_t **body, struct kap_error *err)
 {
     KAP_TRY(kap_task_file_read(text, body, err));
@@ -140,6 +149,7 @@ static enum kap_status read_task_file(struct kap_str text, const char *id, json_
     return KAP_OK;
 }
 
+/* Validates a handler, and replaces `*id` by "TOPIC/ID". */
 static enum kap_status read_handler(const json_t *body, char **id, struct kap_error *err)
 {
     struct kap_handler_spec spec;
@@ -153,6 +163,7 @@ static enum kap_status read_handler(const json_t *body, char **id, struct kap_er
     return st;
 }
 
+/* Reads the file at `d->path` into `d->body`, for any kind except handlers. */
 static enum kap_status read_definition(struct definition *d, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -170,6 +181,7 @@ static enum kap_status read_definition(struct definition *d, struct kap_error *e
     return read_script(s, d->kind == DEFINITION_TASK, d->body, err);
 }
 
+/* Records the error in the definition, and drops its body. */
 static void mark_broken(struct definition *d, const char *why)
 {
     d->error = kap_strdup(why);
@@ -177,6 +189,7 @@ static void mark_broken(struct definition *d, const char *why)
     d->body = NULL;
 }
 
+/* Returns a definition without a body, whose ID is the file's name without its extension. */
 static struct definition make_definition(enum definition_kind kind, const char *path)
 {
     struct definition d = { .kind = kind };
@@ -195,7 +208,7 @@ static void add_single_definition(struct definitions *all, enum definition_kind 
     add_definition(all, d);
 }
 
-/* All that it holds. */
+/* Adds all handlers of a file, which may define several. */
 static void add_handler_file(struct definitions *all, const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -227,7 +240,8 @@ void definitions_add_file(struct definitions *all, enum definition_kind kind, co
         add_single_definition(all, kind, path);
 }
 
-/* The first file counts. */
+/* Marks each definition as broken that has the same kind and ID as the one before it, so that the first file wins. The
+ * set must be sorted. */
 static void refuse_duplicates(struct definitions *d)
 {
     for (size_t i = 1; i < d->n; i++) {
@@ -238,16 +252,18 @@ static void refuse_duplicates(struct definitions *d)
     }
 }
 
+/* Returns true if the file has test cases for `kapacitor test`, and is thus no definition. */
 static bool is_test_file(const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    struct kap_error ignored; /* The reader of tasks reports it. */
+    struct kap_error ignored; /* An unreadable file is reported later, when it is read as a definition. */
     return strcasestr(path, ".test.") && kap_program_read_file(path, &text, &ignored) == KAP_OK &&
            kap_task_file_is_test(path, kap_buf_str(&text));
 }
 
-#define RULE_FILES DEFINITION_KINDS /* in place of a kind, for finding files */
+#define RULE_FILES DEFINITION_KINDS /* A pseudo kind that stands for rule files in the functions that search folders. */
 
+/* Returns true if the folder of this kind reads a file like `path`. */
 static bool is_definition_file(enum definition_kind kind, const char *path)
 {
     if (kind == RULE_FILES)
@@ -260,11 +276,11 @@ static bool is_definition_file(enum definition_kind kind, const char *path)
            (is_yaml_or_json && kind != DEFINITION_TEMPLATE && !is_test_file(path));
 }
 
-/* The path of a file below `folder` that may be a definition; the caller's. Hidden folders, such as those of Git and of
- * Kubernetes, are skipped. */
+/* Returns the path of one definition file in a subfolder of `folder`, or NULL. The caller frees it, and passes 0 as
+ * `depth`. Hidden folders, such as those of Git and Kubernetes, are skipped. */
 static char *find_nested_file(enum definition_kind kind, const char *folder, int depth)
 {
-    enum { DEPTH_MAX = 8 }; /* Links may form a loop. */
+    enum { DEPTH_MAX = 8 }; /* Symbolic links may form a loop. */
     DIR *d = depth < DEPTH_MAX ? opendir(folder) : NULL;
     char *found = NULL;
     if (!d)
@@ -292,7 +308,8 @@ enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
                     "silences, users and config");
 }
 
-/* Backups, such as cpu.tick.bak and cpu.tick~, are left out on purpose. */
+/* Returns true if the file is not read, but its extension resembles one that is. Backups, such as cpu.tick.bak and
+ * cpu.tick~, do not count. */
 static bool is_misnamed_file(enum definition_kind kind, const char *path)
 {
     const char *name = strrchr(path, '/') + 1, *dot = strrchr(name, '.');
@@ -308,7 +325,8 @@ static const struct definition_names *get_names(enum definition_kind kind)
     return kind == RULE_FILES ? &rules : &definition_names[kind];
 }
 
-/* Another case, or one letter more or less at the end. */
+/* Returns true if `name` differs from the kind's folder only in case or in its last letters, such as "Tasks" or
+ * "task". */
 static bool is_misnamed_folder(enum definition_kind kind, const char *name)
 {
     const struct definition_names *right = get_names(kind);
@@ -316,7 +334,8 @@ static bool is_misnamed_folder(enum definition_kind kind, const char *name)
            (strcasecmp(name, right->folder) == 0 || strncasecmp(name, right->singular, strlen(right->singular)) == 0);
 }
 
-/* Repositories have other YAML files at their top, so the content decides. */
+/* Returns true if a file at the top of the directory looks like a Prometheus rule file. The content decides, because
+ * repositories have other YAML files there. */
 static bool is_stray_rule_file(const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -353,6 +372,7 @@ void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char
     }
 }
 
+/* Adds the definitions in the folder of one kind. A missing folder is not an error. */
 static enum kap_status read_folder(const char *dir, enum definition_kind kind, struct definitions *all,
                                    struct kap_error *err)
 {
@@ -413,9 +433,9 @@ enum kap_status definitions_read(const char *dir, struct definitions *ret, struc
     return KAP_OK;
 }
 
-/* ---- a server ---- */
+/* --- Fetching from a server --- */
 
-/* The members of an answer that a definition is made of. */
+/* Returns a new object with those fields of `from` that the NULL-terminated array `keys` names. */
 static json_t *pick_fields(const json_t *from, const char *const *keys)
 {
     json_t *body = json_object();
@@ -427,6 +447,8 @@ static json_t *pick_fields(const json_t *from, const char *const *keys)
     return body;
 }
 
+/* Adds a definition for each object in a list from the API, with only the fields in `keys`. `topic` is NULL except for
+ * handlers. */
 static void add_listed(struct definitions *all, enum definition_kind kind, const json_t *list, const char *topic,
                        const char *const *keys)
 {
@@ -445,11 +467,12 @@ static void add_listed(struct definitions *all, enum definition_kind kind, const
     }
 }
 
+/* The fields that make up the definition of a handler. */
 static const char *const handler_keys[] = { "topic",      "id",       "kind",  "match", "options", "concurrency",
                                             "rate-limit", "deliver",  "hours", "zone",  "repeat",  "ignore-silences",
                                             "always-end", "fallback", "group", "title", "text",    NULL };
 
-/* Replaces nanoseconds by a text like "5m". */
+/* Replaces a number of nanoseconds under `key` by a text such as "5m". */
 static void format_duration_field(json_t *object, const char *key)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -492,7 +515,7 @@ static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *
     return st;
 }
 
-/* Kapacitor 1.x and release 0.3.0 have none. */
+/* Fetches the inhibitions. Kapacitor 1.x and release 0.3.0 lack that API, which is not an error. */
 static enum kap_status fetch_inhibitions(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
     static const char *const keys[] = { "source", "target", "equal", NULL };
@@ -504,7 +527,8 @@ static enum kap_status fetch_inhibitions(struct kap_client *c, struct definition
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
-/* Servers before Kapacitor 1.7 return the template of a task only in a request for that task. */
+/* Fetches all tasks as a new array. Servers before Kapacitor 1.7 refuse to list the field "template-id", so their tasks
+ * are then fetched one by one. */
 static enum kap_status fetch_tasks(struct kap_client *c, json_t **ret, struct kap_error *err)
 {
 #define FIELDS "&script-format=raw&fields=type&fields=script&fields=dbrps&fields=status&fields=vars"
@@ -530,6 +554,7 @@ static enum kap_status fetch_tasks(struct kap_client *c, json_t **ret, struct ka
     return st;
 }
 
+/* Adds the server's templates and tasks to `all`, and also its handlers and inhibitions if `with_handlers` is set. */
 static enum kap_status fetch_definitions(struct kap_client *c, struct definitions *all, bool with_handlers,
                                          struct kap_error *err)
 {
@@ -573,6 +598,7 @@ enum kap_status definitions_fetch_tasks(struct kap_client *c, struct definitions
     return fetch_sorted(c, false, ret, err);
 }
 
+/* Fetches the body of a person or a schedule. */
 static enum kap_status fetch_body(struct kap_client *c, struct definition *d, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
@@ -621,7 +647,7 @@ enum kap_status definitions_add_silences(struct kap_client *c, struct definition
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
-/* ---- JSON: {"tasks": {ID: body}, "templates": {ID: body}} ---- */
+/* --- Conversion to and from JSON --- */
 
 json_t *definitions_to_json(const struct definitions *d)
 {
@@ -648,10 +674,10 @@ void definitions_from_json(const json_t *json, struct definitions *ret)
     definitions_sort(ret);
 }
 
-/* ---- comparing ---- */
+/* --- Comparing --- */
 
-/* A script in the canonical layout, so that layout is no difference, and without the lines that name its databases, which
- * may also stand beside the script. */
+/* Appends the script in the standard layout, so that formatting makes no difference. Its dbrp statements are left out,
+ * because the databases may instead be in the field "dbrps", and are compared separately. */
 static void write_canonical_script(struct kap_str text, struct kap_buf *out)
 {
     struct kap_tick_script *script;
@@ -670,7 +696,8 @@ static void write_canonical_script(struct kap_str text, struct kap_buf *out)
     kap_free(lines.v);
 }
 
-/* Those that the script names, else those beside it. The caller's; NULL: there are none. */
+/* Returns the task's databases: those that its script names, or else the field "dbrps". The caller owns the result,
+ * which is NULL if there are none. */
 static json_t *get_databases(const json_t *body)
 {
     struct kap_tick_script *script;
@@ -687,7 +714,8 @@ static json_t *get_databases(const json_t *body)
     return list ? list : json_incref(json_object_get(body, "dbrps"));
 }
 
-/* Vars as values: durations may be written in several ways, descriptions do not count. */
+/* Appends one line for each var, with its parsed value. Different spellings of a duration thus become equal, and
+ * descriptions are left out. */
 static void write_canonical_vars(const json_t *vars, struct kap_buf *out)
 {
     struct kap_tick_vars v;
@@ -715,7 +743,7 @@ static int compare_strings(const void *a, const void *b)
     return strcmp(*x, *y);
 }
 
-/* "db"."rp", a line each, in order: their order means nothing. */
+/* Appends one line "db"."rp" for each database. The lines are sorted, because the order of databases has no meaning. */
 static void write_canonical_dbrps(const json_t *list, struct kap_buf *out)
 {
     const size_t n = json_array_size(list);
@@ -731,6 +759,7 @@ static void write_canonical_dbrps(const json_t *list, struct kap_buf *out)
     }
 }
 
+/* Appends the canonical text of the field `key` with the value `v`. Equivalent values have equal texts. */
 static void write_canonical_field(const char *key, const json_t *v, struct kap_buf *out)
 {
     if (strcmp(key, "script") == 0 && json_is_string(v)) {
@@ -747,6 +776,7 @@ static void write_canonical_field(const char *key, const json_t *v, struct kap_b
     }
 }
 
+/* Appends a line-by-line diff with two lines of context. Each line starts with `margin`. */
 static void write_diff(struct kap_str before, struct kap_str after, const char *margin, struct kap_buf *out)
 {
     struct kap_lines a = kap_lines_of(before), b = kap_lines_of(after);
@@ -762,12 +792,15 @@ static void write_diff(struct kap_str before, struct kap_str after, const char *
     kap_free(b.v);
 }
 
+/* Returns true if the value is missing, null, or an empty string, object or array. */
 static bool is_empty_value(const json_t *v)
 {
     return v == NULL || json_is_null(v) || (json_is_string(v) && json_string_length(v) == 0) ||
            (json_is_object(v) && json_object_size(v) == 0) || (json_is_array(v) && json_array_size(v) == 0);
 }
 
+/* Returns true if the two values of the field `key` are equivalent. Otherwise appends "old -> new" to `diff`, or a
+ * line-by-line diff for longer values. */
 static bool is_same_field(const char *key, const json_t *wanted, const json_t *current, const char *margin,
                           struct kap_buf *diff)
 {
@@ -792,7 +825,7 @@ static bool is_same_field(const char *key, const json_t *wanted, const json_t *c
     return false;
 }
 
-/* A handler as the server returns it, in which "4h" and "240m" are equal. The caller's. */
+/* Returns a new copy of the handler in the form that the server returns, in which "4h" and "240m" are equal. */
 static json_t *normalise_handler(const json_t *body)
 {
     struct kap_handler_spec spec;
@@ -809,7 +842,8 @@ static json_t *normalise_handler(const json_t *body)
     return normal;
 }
 
-/* What the file leaves out is to go, except always-end, which the server may have added. */
+/* Compares two handlers. A field that the file omits is a difference, because it is to be removed. The exception is
+ * "always-end", which the server may have added. */
 static bool is_same_handler(const json_t *wanted, const json_t *current, const char *margin, struct kap_buf *diff)
 {
     json_t *after = normalise_handler(wanted), *before = normalise_handler(current);
@@ -836,11 +870,12 @@ bool definition_is_same(const struct definition *wanted, const struct definition
         if (!is_task || strcmp(key, "dbrps") != 0)
             same &= is_same_field(key, v, json_object_get(current->body, key), margin, diff);
     }
-    if (wanted->is_rule) /* Each byte of a label counts, also in a line that looks like a dbrp statement. */
+    /* The scripts of rules must be identical, because a label may contain a line that looks like a dbrp statement. */
+    if (wanted->is_rule)
         same &= json_equal(json_object_get(wanted->body, "script"), json_object_get(current->body, "script"));
     json_object_foreach(current->body, key, v)
     {
-        /* The server adds the author of a silence. */
+        /* A field that a silence's file omits is a difference, except for the author, which the server adds. */
         if (current->kind == DEFINITION_SILENCE && !json_object_get(wanted->body, key) && strcmp(key, "author") != 0)
             same &= is_same_field(key, NULL, v, margin, diff);
     }
@@ -859,9 +894,9 @@ bool definition_is_same(const struct definition *wanted, const struct definition
     return same;
 }
 
-/* ---- files ---- */
+/* --- Formatting as files --- */
 
-/* Whether the script itself names the task's databases, all of them. */
+/* Returns true if the task's script has dbrp statements. */
 static bool script_names_databases(const json_t *body)
 {
     struct kap_tick_script *script;
@@ -871,10 +906,10 @@ static bool script_names_databases(const json_t *body)
     const struct kap_dbrp *dbrps;
     const size_t n = kap_tick_dbrps(script, &dbrps);
     kap_tick_script_free(script);
-    return n > 0; /* then the API takes no others */
+    return n > 0; /* The API then accepts no further databases in "dbrps". */
 }
 
-/* "telegraf", as TICKscript quotes names. */
+/* Appends a name in double quotes, escaped as TICKscript requires. */
 static void write_quoted_name(struct kap_buf *out, struct kap_str name)
 {
     kap_buf_addc(out, '"');
@@ -885,7 +920,8 @@ static void write_quoted_name(struct kap_buf *out, struct kap_str name)
     kap_buf_addc(out, '"');
 }
 
-/* The lines in front of a script that name its databases, if it does not name them itself. False: the task has none. */
+/* Appends the dbrp statements to put in front of a script that has none itself. Returns false if the task has no
+ * database at all. */
 static bool write_databases(const json_t *body, struct kap_buf *text)
 {
     size_t i;
@@ -906,7 +942,7 @@ static bool write_databases(const json_t *body, struct kap_buf *text)
     return i > 0;
 }
 
-/* 20s rather than 20000000000. */
+/* Rewrites the value of a duration var as a text, such as "20s" instead of 20000000000. */
 static void format_duration_var(json_t *var)
 {
     const json_t *v = json_object_get(var, "value");
@@ -917,6 +953,8 @@ static void format_duration_var(json_t *var)
     json_object_set_new(var, "value", json_string(kap_buf_str(&b).p));
 }
 
+/* Appends the extension of a task's file to `name`, and its content to `text`. An enabled task with databases, but
+ * without a template or vars, becomes a plain TICKscript. Any other task becomes YAML. */
 static enum kap_status format_task_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
                                         struct kap_error *err)
 {
@@ -968,9 +1006,10 @@ enum kap_status definition_format_file(const struct definition *d, struct kap_bu
     if (d->unresolved_body)
         return definition_format_file(&(struct definition){ d->kind, d->id, .body = d->unresolved_body }, name, text,
                                       err);
-    if (d->kind == DEFINITION_HANDLER) { /* no ID has an '@' in it */
+    /* The file is named ID@TOPIC, which is unambiguous because no ID contains '@'. */
+    if (d->kind == DEFINITION_HANDLER) {
         kap_buf_addf(name, "handlers/%s@", kap_json_get_str(d->body, "id").p);
-        kap_link_escape(name, kap_json_get_str(d->body, "topic")); /* it may have slashes */
+        kap_link_escape(name, kap_json_get_str(d->body, "topic")); /* A topic may contain slashes. */
         kap_buf_adds(name, ".yaml");
         return format_handler_file(d, text, err);
     }

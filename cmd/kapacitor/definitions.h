@@ -1,21 +1,27 @@
-/* Definitions as a directory holds them and as a server has them, to be compared.
+/* Definitions (tasks, templates, handlers and so on) in one common form, whether they are read from a directory or
+ * fetched from a server. The commands `apply`, `check`, `export` and `compare` use this module to read, compare and
+ * write them. The program has one thread.
  *
- *     DIR/templates/NAME.tick                  the template NAME
- *     DIR/tasks/NAME.tick                      the task NAME; the script names its databases
- *     DIR/tasks/NAME.json|.yaml|.yml           the task NAME: template-id or script, dbrps, vars, status
- *     DIR/rules/FILE.yml                       the task FILE.ALERT for each alerting rule of Prometheus
- *     DIR/handlers/ANY.json|.yaml|.yml         a topic handler with its topic and ID
- *     DIR/inhibitions/NAME.json|.yaml|.yml     an inhibition by labels
- *     DIR/people/NAME.json|.yaml|.yml          a person who may be on call
- *     DIR/schedules/NAME.json|.yaml|.yml       a schedule of people who are on call
- *     DIR/silences/NAME.json|.yaml|.yml        a recurring silence
+ * A directory has the same layout as the server's [load] directory:
  *
- * which is the layout of the [load] directory. A task without a status is enabled. */
+ *      DIR/templates/NAME.tick                  the template NAME
+ *      DIR/tasks/NAME.tick                      the task NAME; the script names its databases
+ *      DIR/tasks/NAME.json|.yaml|.yml           the task NAME: template-id or script, dbrps, vars, status
+ *      DIR/rules/FILE.yml                       the task FILE.ALERT for each alerting rule of Prometheus
+ *      DIR/handlers/ANY.json|.yaml|.yml         a topic handler with its topic and ID
+ *      DIR/inhibitions/NAME.json|.yaml|.yml     an inhibition by labels
+ *      DIR/people/NAME.json|.yaml|.yml          a person who may be on call
+ *      DIR/schedules/NAME.json|.yaml|.yml       a schedule of people who are on call
+ *      DIR/silences/NAME.json|.yaml|.yml        a recurring silence
+ *
+ * A task without a status is enabled. */
 #ifndef KAP_CMD_KAPACITOR_DEFINITIONS_H
 #define KAP_CMD_KAPACITOR_DEFINITIONS_H
 
 #include "client/http.h"
 
+/* The kinds of definitions. The order matters: code compares kinds with `<=`, and templates must sort before the tasks
+ * that use them. */
 enum definition_kind {
     DEFINITION_TEMPLATE,
     DEFINITION_TASK,
@@ -27,64 +33,87 @@ enum definition_kind {
     DEFINITION_KINDS
 };
 
-/* The names of a kind: "task", its folder "tasks", and the path of its list in the API. */
+/* For each kind, its name ("task"), its folder ("tasks"), and the API path of its collection ("/tasks"). */
 extern const struct definition_names {
     const char *singular, *folder, *api_path;
 } definition_names[DEFINITION_KINDS];
 
+/* One definition. It owns its strings and JSON values. */
 struct definition {
     enum definition_kind kind;
-    char *id;     /* "TOPIC/ID" of a handler */
-    char *path;   /* of its file; NULL: it is the server's */
-    json_t *body; /* as the API takes it, without the ID; NULL: the file is broken, error says how */
+    /* The ID, which for a handler is "TOPIC/ID". */
+    char *id;
+    /* The path of the file, or NULL for a definition from the server. */
+    char *path;
+    /* The definition as the API takes it, without the ID except in a handler. It is NULL if the file is broken. */
+    json_t *body;
+    /* Why the definition is invalid, or NULL if it is valid. */
     char *error;
-    bool is_rule;            /* a task of a rule file; its path is FILE:LINE */
-    bool is_blocked;         /* It is not applied, because the store refuses another rule of its file. */
-    json_t *unresolved_body; /* the body with its references to secrets (secrets.h); NULL: it has none */
+    /* The definition is a task from a Prometheus rule file. Its `path` is then FILE:LINE. */
+    bool is_rule;
+    /* The rule is not applied, because the PromQL of another rule in its file was refused. */
+    bool is_blocked;
+    /* The body with its references to secrets, as the file has it (secrets.h). It is NULL if there are no
+     * references. */
+    json_t *unresolved_body;
 };
 
-struct definitions { /* by kind, then ID */
+/* A set of definitions, sorted by kind and then by ID. Release it with definitions_done(). For a set that was read from
+ * a directory, `has_folder` says for each kind whether the directory has its folder. */
+struct definitions {
     struct definition *v;
     size_t n, cap;
     bool has_folder[DEFINITION_KINDS];
-    char *nested_file[DEFINITION_KINDS]; /* the path of a file in a subfolder, which is not read; NULL: there is none */
-    struct {                             /* the same for rule files */
+    /* For each kind, the path of one file that was not read because it is in a subfolder, or NULL if there is none. */
+    char *nested_file[DEFINITION_KINDS];
+    /* The same two facts for the folder of Prometheus rule files, and the warnings about those files. */
+    struct {
         bool has_folder;
         char *nested_file;
-        json_t *warnings; /* [{place, message, harmless}] */
+        /* An array of objects with the keys "place", "message" and "harmless", or NULL. */
+        json_t *warnings;
     } rules;
 };
 
+/* The message about a file in `nested_file`. */
 #define DEFINITIONS_IN_SUBFOLDER "subfolders are not read, so nothing of this kind is pruned: move the file up, or out"
 
-/* Adds what one file defines. definitions_sort() must follow the last one. */
+/* Adds the definitions in one file. A broken file is added as a definition with an error. Call definitions_sort() after
+ * the last file. */
 void definitions_add_file(struct definitions *all, enum definition_kind kind, const char *path);
 void definitions_sort(struct definitions *d);
 /* Fails if the directory has none of the folders that `apply` reads. */
 enum kap_status definitions_check_layout(const char *dir, struct kap_error *err);
-/* Calls fn for each folder and file that is not read, but whose name is close to one that would be. */
+/* Calls `fn` for each folder and file that is not read, but looks as if it was meant to be, such as "task" instead of
+ * "tasks". */
 void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char *path, const char *message),
                                void *ctx);
-/* Broken files are entries with an error. KAP_EIO: there is no such directory. */
+/* Reads all definitions of a directory into `*ret`. A broken file becomes a definition with an error. Returns KAP_EIO
+ * if the directory or one of its folders cannot be read. */
 enum kap_status definitions_read(const char *dir, struct definitions *ret, struct kap_error *err);
-/* Templates, tasks, handlers and inhibitions. */
+/* Fetches the server's templates, tasks, handlers and inhibitions into `*ret`. */
 enum kap_status definitions_fetch(struct kap_client *c, struct definitions *ret, struct kap_error *err);
-/* Only tasks and templates. */
+/* Fetches only the server's templates and tasks into `*ret`. */
 enum kap_status definitions_fetch_tasks(struct kap_client *c, struct definitions *ret, struct kap_error *err);
-/* Appends the people or the schedules. A server without on-call, such as Kapacitor 1.x, has none. */
+/* Appends the server's people or schedules to `all`, without sorting it. Only their IDs are fetched unless
+ * `with_bodies` is set. A server without on-call, such as Kapacitor 1.x, has none. */
 enum kap_status definitions_add_on_call(struct kap_client *c, enum definition_kind kind, bool with_bodies,
                                         struct definitions *all, struct kap_error *err);
-/* Appends the recurring silences. Kapacitor 1.x has none. */
+/* Adds the server's recurring silences that have not expired to `all`, and sorts it. Kapacitor 1.x has none. */
 enum kap_status definitions_add_silences(struct kap_client *c, struct definitions *all, struct kap_error *err);
-json_t *definitions_to_json(const struct definitions *d); /* the caller's */
+/* Returns a new object of the form {"tasks": {ID: body}, "templates": {ID: body}, ..}, which shares the bodies. */
+json_t *definitions_to_json(const struct definitions *d);
+/* Reads the templates, tasks and handlers from the result of definitions_to_json(). */
 void definitions_from_json(const json_t *json, struct definitions *ret);
 void definitions_done(struct definitions *d);
+/* Returns the definition of this kind and ID, or NULL. The set must be sorted. */
 const struct definition *definitions_find(const struct definitions *d, enum definition_kind kind, const char *id);
-/* Whether the server's definition is what the file wants. If not, `why` gets lines that say what differs, each with
- * `margin` in front. */
+/* Returns true if the server's definition `current` is equivalent to the file's definition `wanted`. The layout of
+ * scripts and the spelling of durations do not count. Otherwise appends lines that describe the differences to `diff`,
+ * each starting with `margin`. */
 bool definition_is_same(const struct definition *wanted, const struct definition *current, const char *margin,
                         struct kap_buf *diff);
-/* The file for a definition: its name below the directory, and its text. */
+/* Formats a definition as a file. Appends the file's path below the directory to `name`, and its content to `text`. */
 enum kap_status definition_format_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
                                        struct kap_error *err);
 

@@ -1,4 +1,7 @@
-/* deliveries, dead-letters: notifications that have not arrived. */
+/* The commands `kapacitor deliveries` and `dead-letters`, for notifications that have not arrived.
+ *
+ * A "delivery" is the sending of one alert event to one handler; the first command lists those that are pending. A
+ * "dead letter" is a delivery that has failed permanently; the second command lists, replays or deletes them. */
 #include "base/mem.h"
 #include "base/json_member.h"
 #include "client/table.h"
@@ -6,8 +9,9 @@
 
 static const struct kap_flag json_flags[] = { KAP_JSON_FLAG, { 0 } };
 
-enum { MAX_COLUMNS = 8 }; /* columns at most */
+enum { MAX_COLUMNS = 8 }; /* The most columns that list_as_table() supports. */
 
+/* Warns about each member of the cluster that did not respond, and whose entries the list `name` therefore lacks. */
 static void warn_about_missing_members(const json_t *response, const char *name)
 {
     const json_t *missing = json_object_get(response, "missing");
@@ -17,7 +21,8 @@ static void warn_about_missing_members(const json_t *response, const char *name)
                 kap_json_get_cstr(json_array_get(missing, i), "error"));
 }
 
-/* A list of objects under `name`: one column for each member. */
+/* Fetches the list /alerts/`name` and prints it as JSON or as a table, in which each of the `n` columns shows the field
+ * in `keys` at its index. Returns the exit code. */
 static int list_as_table(struct kap_client *c, const char *name, const struct kap_text_column *columns,
                          const char *const *keys, size_t n)
 {
@@ -81,6 +86,7 @@ static int run_deliveries(struct kap_client *c, const struct kap_command *self, 
              : list_as_table(c, "deliveries", columns, keys, KAP_COUNT(columns));
 }
 
+/* Replays the dead letter with the ID `letter` if `replay` is set, and otherwise deletes it. */
 static enum kap_status replay_or_delete(struct kap_client *c, const char *letter, bool replay, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
@@ -90,6 +96,7 @@ static enum kap_status replay_or_delete(struct kap_client *c, const char *letter
     return kap_client_call_json(c, replay ? "POST" : "DELETE", path.p, NULL, NULL, err);
 }
 
+/* Replays or deletes all dead letters, except those that are being replayed. Stops at the first failure. */
 static enum kap_status replay_or_delete_all(struct kap_client *c, bool replay, struct kap_error *err)
 {
     json_t *response = NULL, *letter;

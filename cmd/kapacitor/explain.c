@@ -1,4 +1,10 @@
-/* explain, trace: what a running task does, and why it drops points. */
+/* The commands `kapacitor trace` and `explain`, which show what a running task does with its points, and why it drops
+ * them.
+ *
+ * A "trace" is the path of one point or batch through the task's nodes, which the server streams as one line of JSON.
+ * Its "steps" are the outputs of nodes, its "ends" say where and why it went no further, and its "errors" what failed.
+ * `trace` prints traces as they arrive. `explain` prints the counters of each node, with the last output that it saw in
+ * a short period of tracing. */
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/number.h"
@@ -6,9 +12,10 @@
 
 #include <stdio.h>
 
+/* The values of the flags. Each is NULL if the flag is not given. */
 static const char *wait_for, *every, *limit, *only_node, *count;
 
-/* ---- points ---- */
+/* --- Formatting points --- */
 
 static void add_value(struct kap_buf *b, const json_t *v)
 {
@@ -20,7 +27,8 @@ static void add_value(struct kap_buf *b, const json_t *v)
     kap_buf_adds(b, text ? text : "null");
 }
 
-/* "cpu,host=a usage=3 2020-01-01T00:00:01Z"; of a batch what all its points share. */
+/* Appends the point of a trace or step, as in "cpu,host=a usage=3 2020-01-01T00:00:01Z". For a batch, appends what all
+ * its points share. */
 static void add_message(struct kap_buf *b, const json_t *step)
 {
     json_t *point = json_object_get(step, "point"), *batch = json_object_get(step, "batch"), *v;
@@ -37,14 +45,18 @@ static void add_message(struct kap_buf *b, const json_t *step)
     kap_buf_addf(b, " %s", json_string_value(json_object_get(m, "time")));
 }
 
-/* ---- a stream of traces ---- */
+/* --- Reading the stream of traces --- */
 
+/* The state of splitting the streamed response into traces. */
 struct trace_reader {
+    /* The part of the current line that has arrived. */
     struct kap_buf line;
-    bool (*fn)(void *ctx, json_t *trace); /* false: enough */
+    /* Receives each trace, and returns false to end the stream. */
+    bool (*fn)(void *ctx, json_t *trace);
     void *ctx;
 };
 
+/* Splits a chunk of the response into lines, and passes each trace to the callback. Returns false to end the stream. */
 static bool on_response_chunk(void *ctx, struct kap_str chunk)
 {
     struct trace_reader *f = ctx;
@@ -65,7 +77,8 @@ static bool on_response_chunk(void *ctx, struct kap_str chunk)
     return true;
 }
 
-/* `for_ns` 0: until the task or the user ends it. */
+/* Streams the traces of a task to `fn` for `for_ns`. If that is 0, continues until `fn`, the server or the user ends
+ * the stream. `query` is the URL's query, with its '?'. */
 static enum kap_status follow_traces(struct kap_client *c, const char *task, const char *query, int64_t for_ns,
                                      bool (*fn)(void *ctx, json_t *trace), void *ctx, struct kap_error *err)
 {
@@ -79,8 +92,9 @@ static enum kap_status follow_traces(struct kap_client *c, const char *task, con
     return st;
 }
 
-/* ---- trace ---- */
+/* --- The command `trace` --- */
 
+/* Returns true if the trace involves the node in -node, or if that flag is not given. */
 static bool matches_node_flag(const json_t *trace)
 {
     if (!only_node)
@@ -96,6 +110,7 @@ static bool matches_node_flag(const json_t *trace)
     return false;
 }
 
+/* Appends a line for each item of the trace's array `part`, with its node and its field `text_key`. */
 static void add_lines(struct kap_buf *b, const json_t *trace, const char *part, const char *text_key)
 {
     size_t i;
@@ -105,6 +120,8 @@ static void add_lines(struct kap_buf *b, const json_t *trace, const char *part, 
                      json_string_value(json_object_get(one, text_key)));
 }
 
+/* Prints one trace. `ctx` points to the number of traces still to print, which is negative without a limit. Returns
+ * false when that is used up or the output fails. */
 static bool print_trace(void *ctx, json_t *trace)
 {
     int64_t *left = ctx;
@@ -134,7 +151,8 @@ static bool print_trace(void *ctx, json_t *trace)
     return kap_program_print(&b) && (*left < 0 || --*left > 0);
 }
 
-/* A node that the task has not would never come. */
+/* Fails if the task has no node with the name in -node. Otherwise the command would wait forever without printing
+ * anything. */
 static enum kap_status check_node(struct kap_client *c, const char *task, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
@@ -177,9 +195,10 @@ static int run_trace(struct kap_client *c, const struct kap_command *self, char 
     return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
-/* ---- explain ---- */
+/* --- The command `explain` --- */
 
-/* {"node": the last step of it}. */
+/* Stores each step of the trace in the JSON object `ctx` under its node's name, so that the latest step of each node
+ * remains. */
 static bool remember_last_steps(void *ctx, json_t *trace)
 {
     size_t i;
@@ -189,6 +208,7 @@ static bool remember_last_steps(void *ctx, json_t *trace)
     return true;
 }
 
+/* Appends a line "COUNT `what`: REASON" for each item of the list. `text_key` is the field with the reason. */
 static void add_reasons(struct kap_buf *b, const json_t *list, const char *what, const char *text_key)
 {
     size_t i;
@@ -198,6 +218,7 @@ static void add_reasons(struct kap_buf *b, const json_t *list, const char *what,
                      json_string_value(json_object_get(one, text_key)));
 }
 
+/* Appends the report about one node. `last` maps the names of nodes to their latest steps. */
 static void add_node(struct kap_buf *b, const json_t *node, const json_t *last)
 {
     const char *name = json_string_value(json_object_get(node, "node"));

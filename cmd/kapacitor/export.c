@@ -1,4 +1,9 @@
-/* export: writes the definitions of a server to a directory. A definition that has a file there stays in it. */
+/* The command `kapacitor export`, which writes the definitions of a server to a directory that `kapacitor apply` can
+ * read (definitions.h has the layout).
+ *
+ * The directory may already have files if -force is given. A definition then stays in the file that has it, and
+ * unchanged files are not rewritten. The new texts are collected in memory before any of them is written. rules.c
+ * restores Prometheus rule files from their generated tasks, and export_secrets.c replaces secrets by references. */
 #include "apply.h"
 #include "base/files.h"
 #include "base/json_member.h"
@@ -25,7 +30,7 @@ static enum kap_status make_dir(const char *path, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Handlers, contacts and scripts contain the keys of services. */
+/* Writes a file that only its owner can read, because handlers, contacts and scripts contain the keys of services. */
 static enum kap_status write_file(const char *path, struct kap_str text, struct kap_error *err)
 {
     FILE *f = kap_create_private(path);
@@ -35,7 +40,8 @@ static enum kap_status write_file(const char *path, struct kap_str text, struct 
     return ok ? KAP_OK : kap_fail(err, KAP_EIO, "cannot write %s: %s", path, strerror(errno));
 }
 
-/* A file of another definition would come back with the next apply. */
+/* Fails if the folder has visible files, unless -force is given. The file of a definition that the server does not have
+ * would create that definition at the next `apply`. */
 static enum kap_status require_empty_folder(const char *path, struct kap_error *err)
 {
     DIR *d = opendir(path);
@@ -47,7 +53,8 @@ static enum kap_status require_empty_folder(const char *path, struct kap_error *
     return empty || options.force ? KAP_OK : kap_fail(err, KAP_ESTATE, "%s is not empty: -force writes into it", path);
 }
 
-/* The folders of inhibitions, people and schedules are made only if there are any. */
+/* Creates the directory and its folders, and checks that the folders are empty. Those for templates, tasks and handlers
+ * are always created, and the others only if there are definitions for them. */
 static enum kap_status make_folders(const char *dir, const struct definitions *all, struct kap_error *err)
 {
     KAP_TRY(make_dir(dir, err));
@@ -63,8 +70,8 @@ static enum kap_status make_folders(const char *dir, const struct definitions *a
     return KAP_OK;
 }
 
-/* The server hides options and the addresses of calendars from a reader, and applying such files would delete them.
- * Kapacitor 1.x has no /me and no readers. */
+/* Fails if the user may only read. The server hides options and the addresses of calendars from such a user, and
+ * applying the exported files would delete them. Kapacitor 1.x has neither /me nor such users. */
 static enum kap_status require_full_access(struct kap_client *c, struct kap_error *err)
 {
     json_t *me = NULL;
@@ -77,12 +84,17 @@ static enum kap_status require_full_access(struct kap_client *c, struct kap_erro
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
+/* The state of one export. */
 struct export_run {
     const char *dir;
-    struct definitions on_server, in_directory; /* of the server, and of the directory */
-    json_t *files;                              /* the new text of each file by its path; null: the file is removed */
+    /* The definitions on the server, and those that the directory already has. */
+    struct definitions on_server, in_directory;
+    /* Maps the path of each file to write to its new text. A JSON null means that the file is removed. */
+    json_t *files;
 };
 
+/* Adds the server's schedules, people and silences to `all`. If any definition can have secrets, checks that the user
+ * sees them. */
 static enum kap_status fetch_on_call_and_silences(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
     KAP_TRY(definitions_add_on_call(c, DEFINITION_SCHEDULE, true, all, err));
@@ -93,7 +105,8 @@ static enum kap_status fetch_on_call_and_silences(struct kap_client *c, struct d
     return may_have_secrets ? require_full_access(c, err) : KAP_OK;
 }
 
-/* An unchanged file keeps its comments and its layout. */
+/* Returns true if the definition in the existing `file` equals the server's definition `d`. Such a file is not
+ * rewritten, and so keeps its comments and layout. */
 static bool is_unchanged(const struct definition *file, const struct definition *d)
 {
     KAP_AUTO_BUF struct kap_buf difference = { 0 };
@@ -106,6 +119,7 @@ static bool is_unchanged(const struct definition *file, const struct definition 
     return json_equal(file->body, d->body);
 }
 
+/* Appends the text of one definition to the content of the file `path`, converted to JSON if that is a .json file. */
 static enum kap_status append_document(const char *path, struct kap_str text, struct kap_buf *out,
                                        struct kap_error *err)
 {
@@ -122,7 +136,8 @@ static enum kap_status append_document(const char *path, struct kap_str text, st
     return KAP_OK;
 }
 
-/* A handler that only the file has stays in it. */
+/* Builds the new content of an existing file from the server's version of each definition in it. A handler that only
+ * the file has is kept. */
 static enum kap_status rewrite_file(const struct export_run *r, const char *path, struct kap_buf *out,
                                     struct kap_error *err)
 {
@@ -145,6 +160,7 @@ static bool is_script(const char *path)
     return kap_str_has_extension(kap_str(path), ".tick");
 }
 
+/* Adds the file for one of the server's definitions to `r->files`, unless it is unchanged or belongs to a rule file. */
 static enum kap_status collect_file(struct export_run *r, const struct definition *d, struct kap_error *err)
 {
     const struct definition *file = definitions_find(&r->in_directory, d->kind, d->id);
@@ -153,7 +169,9 @@ static enum kap_status collect_file(struct export_run *r, const struct definitio
         return KAP_OK;
     kap_buf_addf(&path, "%s/", r->dir);
     KAP_TRY(definition_format_file(d, &path, &text, err));
-    const bool keeps_file = file && is_script(file->path) == is_script(path.p); /* A script cannot say "disabled". */
+    /* The existing file is reused unless the task must change between TICKscript and YAML. For example, a script cannot
+     * say "disabled". */
+    const bool keeps_file = file && is_script(file->path) == is_script(path.p);
     if (keeps_file) {
         kap_buf_reset(&text);
         KAP_TRY(rewrite_file(r, file->path, &text, err));
@@ -165,17 +183,20 @@ static enum kap_status collect_file(struct export_run *r, const struct definitio
     return KAP_OK;
 }
 
+/* Adds the new rule files to `r->files`. Fails if an existing rule file is broken. */
 static enum kap_status collect_rule_files(struct export_run *r, struct kap_error *err)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/" KAP_RULES_FOLDER, r->dir);
     KAP_TRY(require_empty_folder(folder, err));
-    for (size_t i = 0; i < r->in_directory.n; i++) /* The tasks of a broken file would get a second file. */
+    /* The tasks of a broken rule file are unknown, so they would be exported to a second file. */
+    for (size_t i = 0; i < r->in_directory.n; i++)
         if (r->in_directory.v[i].is_rule && r->in_directory.v[i].error)
             return kap_fail(err, KAP_EINVAL, "%s: %s", r->in_directory.v[i].path, r->in_directory.v[i].error);
     rules_collect_files(r->dir, &r->on_server, &r->in_directory, r->files);
     return json_object_size(r->files) ? make_dir(folder, err) : KAP_OK;
 }
 
+/* Collects the texts of all files, writes them, and then removes the files that they replace. */
 static enum kap_status write_files(struct export_run *r, struct kap_error *err)
 {
     const char *path;

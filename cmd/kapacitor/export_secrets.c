@@ -1,5 +1,9 @@
-/* The part of `export` that replaces secrets by references. A file that has references never gets a secret in plain text,
- * and no stored secret is overwritten while a file refers to it. */
+/* The part of `kapacitor export` that replaces the secrets in definitions by references (see secrets.h).
+ *
+ * A "reference" is {"secret-file": PATH} or {"secret-env": NAME} in place of a string. The secrets themselves are
+ * written to a "location": a folder with one file each, or a file of environment variables. A definition whose existing
+ * file has references never gets a secret in plain text, and no stored secret is overwritten while a file refers to
+ * it. */
 #include "secrets.h"
 
 #include "base/files.h"
@@ -14,28 +18,39 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The length at which the name of a secret is cut. */
 enum { MAX_NAME_BYTES = 200 };
 
+/* The state of exporting the secrets of all definitions. */
 struct exporter {
     struct secret_locations locations;
-    struct kap_buf prefix;         /* the folder of secrets, as definition files name it */
-    json_t *secrets;               /* the new ones by name; null: a file refers to this name already */
-    const struct definition *file; /* the present file of the current definition; NULL: it has no references */
-    json_t *references;            /* the references of that file, by their secrets */
+    /* The path of the folder of secrets as references spell it, ending with a slash. It is empty for environment
+     * variables. */
+    struct kap_buf prefix;
+    /* Maps the name of each new secret to its value. A JSON null reserves a name that an existing file already refers
+     * to. */
+    json_t *secrets;
+    /* The existing file of the current definition, or NULL if there is none or it has no references. */
+    const struct definition *file;
+    /* Maps each secret that `file` refers to, to its reference. */
+    json_t *references;
 };
 
-/* A value of a definition, and what is at the same place in its marks and in its present file. */
+/* A position in the walk over a definition. `value` is the server's value there. `masked` is the value at the same
+ * position in the result of secrets_mask_values(), and `in_file` that in the existing file; both may be NULL. */
 struct cursor {
     json_t *value, *masked, *in_file;
+    /* The nearest JSON key, for messages, and the text from which the name of a new secret is made. */
     const char *key, *name;
 };
 
+/* Returns true if the user has given a location for new secrets. */
 static bool has_location(const struct exporter *e)
 {
     return e->locations.folder || e->locations.env_file;
 }
 
-/* --- present references --- */
+/* --- References in existing files --- */
 
 static void visit_references(struct exporter *e, json_t *v, void (*fn)(struct exporter *e, json_t *reference))
 {
@@ -47,6 +62,7 @@ static void visit_references(struct exporter *e, json_t *v, void (*fn)(struct ex
         visit_references(e, json_array_get(v, i), fn);
 }
 
+/* Reserves the name of the file or variable that the reference points to, so that no new secret overwrites it. */
 static void reserve_name(struct exporter *e, json_t *reference)
 {
     const char *target = kap_json_text(json_object_iter_value(json_object_iter(reference))).p,
@@ -54,16 +70,19 @@ static void reserve_name(struct exporter *e, json_t *reference)
     json_object_set_new(e->secrets, slash ? slash + 1 : target, json_null());
 }
 
+/* Reads the secret of a reference, and records the pair in `e->references`. */
 static void remember_reference(struct exporter *e, json_t *reference)
 {
     json_t *secret = NULL;
-    struct kap_error ignored; /* should_keep_reference() reports it. */
+    struct kap_error ignored; /* should_keep_reference() warns about an unreadable secret. */
     if (kap_reference_read(reference, e->file->path, &secret, &ignored) == KAP_OK)
         json_object_set(e->references, json_string_value(secret), reference);
     json_decref(secret);
 }
 
-/* Whether the reference at this place stays. It cannot if its secret differs, and the new one has a place. */
+/* Returns true if the existing file has a reference at this position that is to stay. That is so if its secret equals
+ * the server's. It is replaced if another reference of the file has the server's secret, or if the secrets differ and
+ * there is a location for the new one. In the remaining cases it stays with a warning. */
 static bool should_keep_reference(const struct exporter *e, const struct cursor *at)
 {
     json_t *secret = NULL;
@@ -82,8 +101,10 @@ static bool should_keep_reference(const struct exporter *e, const struct cursor 
     return true;
 }
 
-/* --- new references --- */
+/* --- New references --- */
 
+/* Records the value as a new secret, under a unique name in upper case. Returns a new reference to it, or NULL if the
+ * folder's path is not valid UTF-8. */
 static json_t *add_secret(struct exporter *e, const struct cursor *at)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 }, unique = { 0 };
@@ -99,7 +120,8 @@ static json_t *add_secret(struct exporter *e, const struct cursor *at)
                      unique.p);
 }
 
-/* Sets *ret if the string is to be replaced. */
+/* Sets `*ret` to a new reference if the string is to be replaced by one. Existing references are reused where possible.
+ * Fails if a new secret has no location, or has white space that a reference would lose. */
 static enum kap_status replace_string(struct exporter *e, const struct cursor *at, json_t **ret, struct kap_error *err)
 {
     const struct kap_str text = kap_json_text(at->value);
@@ -123,6 +145,8 @@ static enum kap_status replace_string(struct exporter *e, const struct cursor *a
 static enum kap_status replace_secrets(struct exporter *e, const struct cursor *at, json_t **ret,
                                        struct kap_error *err);
 
+/* Replaces the secrets in the field `key` of the object at `at`. Everything below a masked value is a secret, except a
+ * "type". */
 static enum kap_status replace_in_field(struct exporter *e, const struct cursor *at, const char *key,
                                         struct kap_error *err)
 {
@@ -139,13 +163,15 @@ static enum kap_status replace_in_field(struct exporter *e, const struct cursor 
     return KAP_OK;
 }
 
+/* Replaces the secrets within the value at `at` in place. If the value is itself such a string, sets `*ret` to its
+ * reference. */
 static enum kap_status replace_secrets(struct exporter *e, const struct cursor *at, json_t **ret, struct kap_error *err)
 {
     if (json_string_length(at->value))
         return replace_string(e, at, ret, err);
     for (void *it = json_object_iter(at->value); it; it = json_object_iter_next(at->value, it))
         KAP_TRY(replace_in_field(e, at, json_object_iter_key(it), err));
-    /* In a list of another length, the same index may be another item. */
+    /* The file's list is ignored if its length differs, because the same index may then be another item. */
     const json_t *in_file = json_array_size(at->in_file) == json_array_size(at->value) ? at->in_file : NULL;
     for (size_t i = 0; i < json_array_size(at->value); i++) {
         const struct cursor item = { json_array_get(at->value, i),
@@ -159,10 +185,13 @@ static enum kap_status replace_secrets(struct exporter *e, const struct cursor *
     return KAP_OK;
 }
 
+/* Replaces the secrets of one definition, and stores the version with references in its `unresolved_body`. A secret
+ * inside a script cannot be replaced, and causes a warning. */
 static enum kap_status convert_definition(struct exporter *e, struct definition *d, struct kap_error *err)
 {
     static const char *const parts[] = { "options", "vars", "contacts", "calendar" };
-    /* A user of the API has written it, and would choose what `apply` or the server reads. */
+    /* A reference in the server's definition was written by a user of the API. Exporting it would let that user choose
+     * which file or variable `apply` or the server reads. */
     if (kap_has_references(secrets_find_part(d)))
         return kap_fail(err, KAP_EINVAL,
                         "it has a member " KAP_REFERENCE_FILE " or " KAP_REFERENCE_ENV
@@ -187,9 +216,9 @@ static enum kap_status convert_definition(struct exporter *e, struct definition 
     return st == KAP_OK ? secrets_insert_placeholders(d, err) : st;
 }
 
-/* --- the places of secrets --- */
+/* --- Writing the secrets --- */
 
-/* Closes `f`, which may be NULL. */
+/* Writes `text` to `f` and closes it. If `f` is NULL, reports the failure to open `path`. */
 static enum kap_status write_text(FILE *f, const char *path, const char *text, struct kap_error *err)
 {
     const bool is_written = f && fputs(text, f) >= 0;
@@ -203,6 +232,7 @@ static enum kap_status write_secret_file(const char *folder, const char *name, c
     return write_text(kap_create_private(path), path, line, err);
 }
 
+/* Appends the line NAME='value', quoted for a shell, to the file. A new file is readable only by its owner. */
 static enum kap_status append_variable(const char *path, const char *name, const char *value, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf line = { 0 };
@@ -221,7 +251,8 @@ static enum kap_status append_variable(const char *path, const char *name, const
     return write_text(fdopen(fd, "a"), path, line.p, err);
 }
 
-/* A relative folder stays relative, so that it can move with the directory. */
+/* Creates the folder of secrets, with a .gitignore if it is new, and sets `prefix` to its path for references. A
+ * relative folder stays relative, seen from a subfolder of `dir`, so that it can move together with the directory. */
 static enum kap_status prepare_folder(const char *folder, const char *dir, struct kap_buf *prefix,
                                       struct kap_error *err)
 {
@@ -244,6 +275,7 @@ static enum kap_status prepare_folder(const char *folder, const char *dir, struc
     return KAP_OK;
 }
 
+/* Replaces the secrets in all definitions, and then writes the new secrets to their location. */
 static enum kap_status export_all(struct exporter *e, const struct definitions *present, struct definitions *all,
                                   struct kap_error *err)
 {

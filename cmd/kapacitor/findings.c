@@ -1,3 +1,5 @@
+/* Builds the input for the validation of definitions (a "proposal"), sends it to the server, and prints the errors and
+ * warnings that result (the "findings"). findings.h describes each function. */
 #include "findings.h"
 
 #include "api/validation/validation.h"
@@ -15,7 +17,8 @@ json_t *findings_make_proposal(const struct definitions *all, bool is_complete)
     for (int kind = 0; kind < DEFINITION_KINDS && is_complete; kind++)
         if (all->has_folder[kind] && !all->nested_file[kind] && !has_error[kind])
             json_array_append_new(complete, json_string(definition_names[kind].folder));
-    json_object_del(proposal, definition_names[DEFINITION_SILENCE].folder); /* They depend on no other definition. */
+    /* Silences are left out, because they depend on no other definition. */
+    json_object_del(proposal, definition_names[DEFINITION_SILENCE].folder);
     json_object_set_new(proposal, "complete", complete);
     return proposal;
 }
@@ -54,7 +57,8 @@ void finding_print(const json_t *finding, const char *path, const char *severity
         fprintf(stderr, "line %lld char %lld: ", kap_json_get_int(finding, "line"),
                 kap_json_get_int(finding, "character"));
     fputs(kap_json_get_cstr(finding, "message"), stderr);
-    if (kap_str_is(kap_json_get_str(finding, "kind"), "handler")) /* A file may have several. */
+    /* One file may define several handlers, so the path alone is ambiguous. */
+    if (kap_str_is(kap_json_get_str(finding, "kind"), "handler"))
         fprintf(stderr, " (handler %s)", kap_json_get_cstr(finding, "id"));
     fputc('\n', stderr);
 }

@@ -1,17 +1,24 @@
-/* Asks the validation (api/validation/validation.h) about definitions, and prints what it finds. */
+/* Runs the validation of definitions (api/validation/validation.h) for the commands `apply`, `check` and `define`, and
+ * prints its results.
+ *
+ * A "proposal" is the validation's input: a JSON object with definitions by kind and ID. A "finding" is one of its
+ * results: a JSON object with the kind and ID of a definition, a severity and a message. The program has one thread. */
 #ifndef KAP_CMD_KAPACITOR_FINDINGS_H
 #define KAP_CMD_KAPACITOR_FINDINGS_H
 
 #include "definitions.h"
 
-/* The caller's. `is_complete`: no other definitions will exist of the kinds whose folders were read without an error. */
+/* Returns a proposal with the definitions, which the caller owns. If `is_complete` is set, the proposal also states
+ * that no other definitions will exist of each kind whose folder was read completely and without an error. */
 json_t *findings_make_proposal(const struct definitions *all, bool is_complete);
-/* The caller's. With a server that has no validation, only what needs no server is found. */
+/* Lets the server validate the proposal, and returns the array of findings, which the caller owns. If the server cannot
+ * do that, the proposal is validated locally, which finds only what needs no server. */
 json_t *findings_fetch(struct kap_client *c, const json_t *proposal);
-/* The definition that the finding is about; NULL: it is not among these. */
+/* Returns the definition that the finding is about, or NULL if it is not in `all`. */
 struct definition *findings_find_subject(const struct definitions *all, const json_t *finding);
+/* Returns true if the server would refuse the definition, and false for a warning. */
 bool finding_is_error(const json_t *finding);
-/* "PATH: warning: line 3 char 6: .." on standard error. `path` may be NULL. */
+/* Prints the finding to standard error, as in "PATH: warning: line 3 char 6: MESSAGE". `path` may be NULL. */
 void finding_print(const json_t *finding, const char *path, const char *severity);
 
 #endif

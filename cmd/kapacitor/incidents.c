@@ -1,4 +1,5 @@
-/* alerts incidents, alerts report: what belongs together, and what happened lately. */
+/* The subcommands `kapacitor alerts report` and `alerts incidents` (see incidents.h). Each fetches one JSON response
+ * from the server and formats it as tables. An "incident" is a group of alerts that belong together. */
 #include "incidents.h"
 
 #include "base/duration.h"
@@ -7,24 +8,27 @@
 #include "base/mem.h"
 #include "client/table.h"
 
+/* Returns the RFC 3339 time under `key` in nanoseconds, or 0 if it is missing or invalid. */
 static int64_t get_time(const json_t *object, const char *key)
 {
     int64_t ns;
     return kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(object, key)), &ns, NULL) == KAP_OK ? ns : 0;
 }
 
-/* "03:02", or "Mon 03:02" for another day than that of `now_ns`; in the time zone of the user. */
+/* Appends a time in the user's time zone, as "03:02", or as "Mon 03:02" if it is not on the day of `now_ns`. */
 static void add_time(struct kap_buf *out, int64_t time_ns, int64_t now_ns)
 {
     const bool same_day = kap_local_civil(time_ns).yday == kap_local_civil(now_ns).yday;
     kap_local_format(out, time_ns, same_day ? KAP_STR("15:04") : KAP_STR("Mon 15:04"));
 }
 
+/* Appends a count such as "1 page" or "2 pages" to a comma-separated list. */
 static void add_count(struct kap_buf *out, json_int_t n, const char *what)
 {
     kap_buf_addf(out, "%s%lld %s%s", out->n ? ", " : "", (long long)n, what, n == 1 ? "" : "s");
 }
 
+/* Appends a duration, rounded to seconds, minutes or hours. */
 static void add_duration(struct kap_buf *out, int64_t ns)
 {
     const int64_t s = KAP_MAX(ns, 0) / KAP_S;
@@ -36,6 +40,7 @@ static void add_duration(struct kap_buf *out, int64_t ns)
         kap_buf_addf(out, "%lld h", (long long)(s + 1800) / 3600);
 }
 
+/* Appends the incident's name, and how often it occurred if that is more than once. */
 static void add_name(struct kap_buf *out, const json_t *incident)
 {
     kap_buf_adds(out, kap_json_get_cstr(incident, "name"));
@@ -43,7 +48,8 @@ static void add_name(struct kap_buf *out, const json_t *incident)
         kap_buf_addf(out, " (%lld times)", (long long)kap_json_get_int(incident, "times"));
 }
 
-/* "ann: new disk is on its way", "ben after 2 min", "nobody" */
+/* Appends who first acknowledged the incident, with their note ("ann: new disk is on its way") or else with the delay
+ * ("ben after 2 min"). Appends "nobody" if it was not acknowledged. */
 static void add_acknowledger(struct kap_buf *out, const json_t *incident)
 {
     const json_t *first = json_array_get(json_object_get(incident, "by"), 0);
@@ -60,6 +66,7 @@ static void add_acknowledger(struct kap_buf *out, const json_t *incident)
     add_duration(out, get_time(first, "since") - get_time(incident, "begun"));
 }
 
+/* Appends the numbers of the incident's notifications, as in "; 1 page, 2 messages, 1 failed". */
 static void add_notification_counts(struct kap_buf *out, const json_t *incident)
 {
     KAP_AUTO_BUF struct kap_buf sent = { 0 };
@@ -73,7 +80,7 @@ static void add_notification_counts(struct kap_buf *out, const json_t *incident)
         kap_buf_addf(out, "; %s", sent.p);
 }
 
-/* Without the blanks at the ends of lines that fill up a column. */
+/* Appends the lines of a table without the spaces that pad their ends. */
 static void add_trimmed(struct kap_buf *out, const struct kap_buf *table)
 {
     for (const char *line = table->p; line && *line;) {
@@ -86,6 +93,7 @@ static void add_trimmed(struct kap_buf *out, const struct kap_buf *table)
     }
 }
 
+/* Appends a table with one line for each incident under `title`, or nothing if there are no incidents. */
 static void add_section(struct kap_buf *out, const char *title, const json_t *incidents, int64_t now_ns)
 {
     const struct kap_text_column columns[] = {

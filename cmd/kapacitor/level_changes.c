@@ -1,3 +1,5 @@
+/* Loads the changes of alerts' levels for `kapacitor compare` from a server's history or from a file, and writes such a
+ * file by polling a server that has no history. level_changes.h explains the module and the file's format. */
 #include "level_changes.h"
 
 #include "base/clock.h"
@@ -12,15 +14,18 @@
 #include <stdio.h>
 #include <time.h>
 
+/* The number of changes that one request fetches. */
 enum { PAGE_LIMIT = 1000 };
 
-/* "main:TASK:alert2", the topic of an alert node. */
+/* Returns a new string with the TASK in an alert node's topic, such as "main:TASK:alert2". It is empty for other
+ * topics. */
 static char *get_task_from_topic(const char *topic)
 {
     const char *first = strchr(topic, ':'), *last = strrchr(topic, ':');
     return first && last > first ? kap_strndup(first + 1, (size_t)(last - first - 1)) : kap_strdup("");
 }
 
+/* Parses an event and appends it as a change. Returns false if it lacks a valid ID, level or time. */
 static bool add_change(struct changes *all, const json_t *o)
 {
     struct change c = { 0 };
@@ -65,8 +70,9 @@ static void sort_changes(struct changes *c)
         qsort(c->v, c->n, sizeof *c->v, compare_times);
 }
 
-/* --- a server with a history --- */
+/* --- Fetching from a server's history --- */
 
+/* Appends the next page of the history to `all`, and sets `*total` to the number of changes in the whole range. */
 static enum kap_status fetch_page(struct kap_client *c, int64_t from_ns, int64_t to_ns, struct changes *all,
                                   size_t *total, struct kap_error *err)
 {
@@ -105,9 +111,10 @@ enum kap_status changes_fetch(struct kap_client *c, int64_t from_ns, int64_t to_
     return KAP_OK;
 }
 
-/* --- a file --- */
+/* --- Reading a file --- */
 
-/* {"collected": {"since": .., "every": .., "definitions": {..}}} */
+/* Reads the header line {"collected": {"since": .., "every": .., "definitions": {..}}}. Each run of changes_collect()
+ * appends one; the first gives the start, and the last gives the interval and the tasks. */
 static void read_header(struct changes *all, const json_t *head)
 {
     if (all->since_ns == 0)
@@ -118,11 +125,12 @@ static void read_header(struct changes *all, const json_t *head)
     all->has_tasks = all->has_topics = true;
 }
 
-/* A handler writes every event, of which most do not change the level. It writes no topic, and several tasks may use the
- * same ID, so only the event itself knows its previous level. */
+/* Removes the events that do not change their alert's level, which are most of those that a `log` handler writes. Such
+ * a handler writes no topic, and several tasks may use the same ID, so for its events the previous level in the event
+ * itself decides. */
 static void drop_repeated(struct changes *all)
 {
-    struct kap_map *levels = kap_map_new(); /* the latest change of each alert */
+    struct kap_map *levels = kap_map_new(); /* Maps each alert to the name of its latest level. */
     size_t kept = 0;
     for (size_t i = 0; i < all->n; i++) {
         KAP_AUTO_BUF struct kap_buf key = { 0 };
@@ -157,7 +165,8 @@ enum kap_status changes_read(const char *path, struct changes *ret, struct kap_e
         const json_t *head = json_object_get(o, "collected");
         if (head)
             read_header(&all, head);
-        else if (!add_change(&all, o) && !feof(f)) /* the last line may be incomplete */
+        /* An invalid last line is ignored, because it may still be incomplete. */
+        else if (!add_change(&all, o) && !feof(f))
             st = kap_fail(err, KAP_EINVAL, "%s line %zu is no alert: it must be JSON with id, level and time", path,
                           number);
         json_decref(o);
@@ -176,24 +185,30 @@ enum kap_status changes_read(const char *path, struct changes *ret, struct kap_e
     return KAP_OK;
 }
 
-/* --- a server without a history: what changes between two looks is appended to a file --- */
+/* --- Polling a server without a history --- */
 
+/* The state of polling a server and appending the changes to a file. */
 struct collector {
     struct kap_client *client;
     FILE *file;
     const char *path;
-    json_t *levels;     /* {TOPIC: {ID: LEVEL}} */
-    json_t *counts;     /* {TOPIC: events that it has had}: others need not be read */
-    bool is_first_poll; /* the present levels are no changes */
+    /* The last known level of each alert, as {TOPIC: {ID: LEVEL}}. */
+    json_t *levels;
+    /* Maps each topic to its count of events at the last poll. A topic whose count is unchanged need not be read. */
+    json_t *counts;
+    /* No poll has succeeded yet, so the levels that are found are the starting point, and not changes. */
+    bool is_first_poll;
 };
 
+/* Appends the object as one line. Fails with KAP_ESTATE, which tells a write error from a failed request. */
 static enum kap_status write_line(const struct collector *c, const json_t *o, struct kap_error *err)
 {
     const bool ok = json_dumpf(o, c->file, JSON_COMPACT) == 0 && fputc('\n', c->file) != EOF && fflush(c->file) == 0;
     return ok ? KAP_OK : kap_fail(err, KAP_ESTATE, "cannot write %s: %s", c->path, strerror(errno));
 }
 
-/* An alert that was OK before has begun `duration` before its latest event. */
+/* Sets "time" in `line` to the time of the alert's latest event. If the alert was OK before (`begins`), its "duration"
+ * is subtracted, which gives the time when it began. */
 static void set_time(json_t *line, const json_t *state, bool begins)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -206,6 +221,8 @@ static void set_time(json_t *line, const json_t *state, bool begins)
     json_object_set_new(line, "time", json_string(out.p));
 }
 
+/* Writes a line if the alert's level differs from the one in `levels`, which maps the topic's IDs to levels, and
+ * updates that. */
 static enum kap_status record_event(const struct collector *c, const char *topic, json_t *levels, const json_t *event,
                                     struct kap_error *err)
 {
@@ -218,11 +235,12 @@ static enum kap_status record_event(const struct collector *c, const char *topic
                              before, "message", kap_json_get_cstr(state, "message"));
     set_time(line, state, strcmp(before, "OK") == 0);
     const enum kap_status st = c->is_first_poll ? KAP_OK : write_line(c, line, err);
-    json_object_set_new(levels, id, json_string(level)); /* frees `before` */
+    json_object_set_new(levels, id, json_string(level)); /* This frees the string that `before` points to. */
     json_decref(line);
     return st;
 }
 
+/* Fetches the alerts of one topic, and writes their changes. */
 static enum kap_status poll_topic(const struct collector *c, const char *topic, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
@@ -240,9 +258,10 @@ static enum kap_status poll_topic(const struct collector *c, const char *topic, 
             st = record_event(c, topic, levels, event, err);
     }
     json_decref(response);
-    return st == KAP_ENOTFOUND ? KAP_OK : st; /* the topic is gone */
+    return st == KAP_ENOTFOUND ? KAP_OK : st; /* The topic may have been deleted since it was listed. */
 }
 
+/* Polls all topics that have had events since the last poll. */
 static enum kap_status poll_topics(struct collector *c, struct kap_error *err)
 {
     json_t *response = NULL, *topic;
@@ -264,6 +283,7 @@ static enum kap_status poll_topics(struct collector *c, struct kap_error *err)
     return st;
 }
 
+/* Writes the header line with the current time, the polling interval and the server's tasks. */
 static enum kap_status write_header(const struct collector *c, int64_t every_ns, struct kap_error *err)
 {
     struct definitions all;
@@ -279,7 +299,7 @@ static enum kap_status write_header(const struct collector *c, int64_t every_ns,
     return st;
 }
 
-/* A file that is continued says which levels are known. */
+/* Restores the last known levels from the file if it exists, so that an interrupted collection can be continued. */
 static void restore_levels(struct collector *c)
 {
     struct changes before;
@@ -295,6 +315,8 @@ static void restore_levels(struct collector *c)
     changes_done(&before);
 }
 
+/* Writes the header, and polls until the time is over or the file cannot be written. Of consecutive failed polls, only
+ * the first is reported. */
 static enum kap_status run_polling(struct collector *c, int64_t every_ns, int64_t for_ns, struct kap_error *err)
 {
     const struct timespec pause = { every_ns / KAP_S, every_ns % KAP_S };
@@ -322,7 +344,8 @@ enum kap_status changes_collect(struct kap_client *client, const char *path, int
         .client = client, .path = path, .levels = json_object(), .counts = json_object(), .is_first_poll = true
     };
     restore_levels(&c);
-    const int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600); /* scripts may contain secrets */
+    /* The file is private, because the tasks' scripts may contain secrets. */
+    const int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     c.file = fd < 0 ? NULL : fdopen(fd, "a");
     const enum kap_status st = c.file ? run_polling(&c, every_ns, for_ns, err)
                                       : kap_fail(err, KAP_EIO, "cannot open %s: %s", path, strerror(errno));

@@ -1,6 +1,9 @@
-/* Changes of alerts' levels, to be compared: from a server that keeps their history, or from a file. A file has a JSON
- * object on each line, as the handler `log` writes them ("id", "level", "time"), also that of a stock Kapacitor. A file that
- * changes_collect() wrote also has the topics, and the tasks of the server. */
+/* Loads the changes of alerts' levels, which `kapacitor compare` compares between two servers. The program has one
+ * thread.
+ *
+ * The changes come from a server's alert history, or from a file with one JSON object on each line. The `log` handler
+ * writes such a file, also in Kapacitor 1.5.7, with "id", "level" and "time". changes_collect() writes one by polling a
+ * server that keeps no history; that file also has the topics and the server's tasks. */
 #ifndef KAP_CMD_KAPACITOR_LEVEL_CHANGES_H
 #define KAP_CMD_KAPACITOR_LEVEL_CHANGES_H
 
@@ -8,30 +11,42 @@
 #include "client/http.h"
 #include "definitions.h"
 
+/* One change of an alert's level. */
 struct change {
-    char *topic, *id, *task; /* topic and task "": unknown */
+    /* The alert's topic, event ID and task. The topic and the task are "" if they are unknown. */
+    char *topic, *id, *task;
     enum kap_level level, previous;
-    bool has_previous; /* else it is OK */
-    int64_t time_ns;   /* of the event's data */
+    /* The input stated the previous level. Otherwise `previous` is OK. */
+    bool has_previous;
+    /* The time of the data that caused the event. */
+    int64_t time_ns;
 };
 
-struct changes { /* in the order of time */
+/* The changes of one server or file, in order of time. Release them with changes_done(). */
+struct changes {
     struct change *v;
     size_t n, cap;
-    int64_t since_ns; /* earlier ones are unknown; 0: all are known */
-    int64_t every_ns; /* levels were asked for at this interval, so shorter ones are missing; 0: none is missing */
-    struct definitions tasks; /* tasks and templates */
+    /* Changes before this time are unknown. It is 0 if all are known. */
+    int64_t since_ns;
+    /* The interval at which the server was polled, so levels that lasted less may be missing. It is 0 if none are
+     * missing. */
+    int64_t every_ns;
+    /* The server's tasks and templates, if `has_tasks` is set. */
+    struct definitions tasks;
+    /* Whether the changes have their topics, and whether `tasks` is loaded. */
     bool has_topics, has_tasks;
 };
 
-/* KAP_ENOTFOUND: the server keeps no history. The tasks are not asked for. */
+/* Fetches the changes in a time range from the server's history, without the tasks. Returns KAP_ENOTFOUND if the server
+ * keeps no history. */
 enum kap_status changes_fetch(struct kap_client *c, int64_t from_ns, int64_t to_ns, struct changes *ret,
                               struct kap_error *err);
+/* Reads the changes from a file. Events that do not change the level are dropped. */
 enum kap_status changes_read(const char *path, struct changes *ret, struct kap_error *err);
 void changes_done(struct changes *c);
 
-/* Asks a server for its alerts every `every_ns` and appends their changes to a file, for `for_ns` (0: without an end). A
- * server that does not answer is asked again. */
+/* Polls the server's alerts every `every_ns`, and appends their changes to the file. Runs for `for_ns`, or forever if
+ * that is 0. If a poll fails, the next one is still made. */
 enum kap_status changes_collect(struct kap_client *c, const char *path, int64_t every_ns, int64_t for_ns,
                                 struct kap_error *err);
 

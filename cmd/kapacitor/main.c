@@ -1,4 +1,6 @@
-/* kapacitor: the client of a Kapacitor server. */
+/* The entry point of `kapacitor`, the command-line client of the server's HTTP API. It parses the global flags, finds
+ * the command in the tables of the other files, creates the HTTP client and runs the command. It also implements the
+ * help and the output helpers of commands.h. */
 #include "base/files.h"
 #include "base/gotime.h"
 #include "base/mem.h"
@@ -8,6 +10,7 @@
 
 static const char *url;
 static bool skip_verify;
+/* The global flags, which may be before or after the command's name. */
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "url", &url,
       "http(s)://host:port of the server. Default: KAPACITOR_URL, then http://localhost:9092." },
@@ -34,6 +37,7 @@ const struct kap_command *const kap_command_groups[] = {
 };
 bool kap_command_json;
 
+/* Returns the command with this name, or NULL. */
 static const struct kap_command *find_command(const char *name)
 {
     for (size_t g = 0; kap_command_groups[g]; g++) {
@@ -59,6 +63,7 @@ static void print_usage(FILE *to)
     fputs(b.p, to);
 }
 
+/* Reports an unknown command, with the most similar name and the list of commands. Returns the exit code. */
 static int report_unknown_command(const char *name)
 {
     const char *names[64];
@@ -76,6 +81,7 @@ static int report_unknown_command(const char *name)
     return KAP_EXIT_USAGE;
 }
 
+/* Prints the help of the command in `args[0]`, or the list of commands if none is named. Returns the exit code. */
 static int run_help(char **args, size_t n)
 {
     if (n == 0 || kap_flags_is_help(args[0])) {

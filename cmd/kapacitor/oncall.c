@@ -1,10 +1,15 @@
-/* oncall: who is on call, overrides, and what is wrong with schedules. */
+/* The command `kapacitor oncall`, which shows who is on call, checks the schedules for problems, tests a person's
+ * contacts, adds overrides, and removes on-call definitions. An "override" puts another person on call in a schedule
+ * for a limited time.
+ *
+ * Each subcommand calls the API below /oncall, and its function returns the exit code. */
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "client/table.h"
 #include "commands.h"
 
+/* The values of -from and -to. Each is NULL if the flag is not given. */
 static const char *from, *to;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "from", &from,
@@ -14,6 +19,7 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
+/* Appends the names in a JSON array, separated by commas, or "nobody" if it is empty. */
 static void add_names(const json_t *people, struct kap_buf *out)
 {
     for (size_t i = 0; i < json_array_size(people); i++)
@@ -22,7 +28,7 @@ static void add_names(const json_t *people, struct kap_buf *out)
         kap_buf_adds(out, "nobody");
 }
 
-/* In the time zone of the user. */
+/* Appends an RFC 3339 time in the user's time zone. Appends nothing if the text is not a time. */
 static void add_time(const char *text, struct kap_buf *out)
 {
     int64_t time_ns;
@@ -30,7 +36,7 @@ static void add_time(const char *text, struct kap_buf *out)
         kap_local_format(out, time_ns, KAP_STR("Mon 2 Jan 15:04 MST"));
 }
 
-/* With the years, as a wrong one is easily overlooked. */
+/* Appends " from TIME to TIME" for an override. The years are included, because a wrong one is easily overlooked. */
 static void add_range(const json_t *override, struct kap_buf *out)
 {
     static const char *const ends[] = { "from", "to" };
@@ -56,6 +62,7 @@ static void add_overrides(const json_t *schedule, struct kap_buf *out)
     }
 }
 
+/* Prints who is on call now and next in each schedule, and then the overrides. */
 static int list_schedules(struct kap_client *c)
 {
     static const struct kap_text_column columns[] = {
@@ -89,7 +96,8 @@ static int list_schedules(struct kap_client *c)
     return kap_command_print(&out);
 }
 
-/* Appends a text for each problem of these people or schedules. */
+/* Appends a text "ID: PROBLEM", preceded by `prefix`, to the array `out` for each problem of the people or schedules in
+ * `list`. */
 static void add_problems(const json_t *list, const char *prefix, json_t *out)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -100,7 +108,8 @@ static void add_problems(const json_t *list, const char *prefix, json_t *out)
     }
 }
 
-/* It fails if there is a problem, for CI. */
+/* Prints the problems that the server has found in schedules and people. Fails if there are any, so that it can be used
+ * in CI. */
 static int check_schedules(struct kap_client *c)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -126,6 +135,7 @@ static int check_schedules(struct kap_client *c)
     return has_problems ? KAP_EXIT_FAILED : 0;
 }
 
+/* Creates an override, and prints its time range as the server has stored it. */
 static int put_override(struct kap_client *c, const struct kap_command *self, const char *schedule, const char *person)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -153,6 +163,7 @@ static int put_override(struct kap_client *c, const struct kap_command *self, co
     return kap_command_print(&out);
 }
 
+/* Deletes a person, a schedule or an override, as `kind` selects. */
 static int remove_definition(struct kap_client *c, const struct kap_command *self, const char *kind, const char *id)
 {
     static const char *const kinds[][2] = { { "person", "people" },
@@ -170,6 +181,7 @@ static int remove_definition(struct kap_client *c, const struct kap_command *sel
     return kap_command_usage_error(self, "Must specify 'person', 'schedule' or 'override'");
 }
 
+/* Lets the server send a test message to each contact of the person. Fails if any of them fails. */
 static int test_contacts(struct kap_client *c, const char *person)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };

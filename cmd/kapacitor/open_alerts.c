@@ -1,4 +1,8 @@
-/* alerts: what is wrong, who is on it, and who was notified. */
+/* The command `kapacitor alerts`, which lists open alerts, acknowledges, escalates or ends them, and explains who was
+ * or would be notified.
+ *
+ * Each subcommand calls the API below /alerts, and its function returns the exit code. The subcommands `report` and
+ * `incidents` are in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
 #include "base/clock.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
@@ -6,6 +10,7 @@
 #include "client/table.h"
 #include "incidents.h"
 
+/* The values of the flags. Each is NULL if the flag is not given. */
 static const char *by, *to, *ack_duration, *note, *state, *at, *last;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "by", &by, "With ack and end: who does it. ack needs it without authentication." },
@@ -22,7 +27,8 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
-/* All pages of the list, in one array. *ret_total: how many alerts there are. */
+/* Fetches all pages of the alerts that match the filter and -state into one array, which the caller owns. `*ret_total`
+ * is the server's count, which is greater than the array's size if the list changed while it was read. */
 static enum kap_status fetch_alerts(struct kap_client *c, const char *filter, json_t **ret, size_t *ret_total,
                                     struct kap_error *err)
 {
@@ -52,6 +58,7 @@ static enum kap_status fetch_alerts(struct kap_client *c, const char *filter, js
     return KAP_OK;
 }
 
+/* Lists the alerts that match the filter made of `words`. */
 static int list_alerts(struct kap_client *c, char **words, size_t n)
 {
     static const struct kap_text_column columns[] = {
@@ -89,7 +96,8 @@ static int list_alerts(struct kap_client *c, char **words, size_t n)
     return kap_command_print(&out);
 }
 
-/* TOPIC/ID each: a topic has no slash in its name. */
+/* Posts an action, such as an acknowledgement, for the named alerts to `path`. Each name is TOPIC/ID and is split at
+ * its first slash, because the name of a topic has none. */
 static int change_alerts(struct kap_client *c, const struct kap_command *self, const char *path, char **names, size_t n)
 {
     struct kap_error err;
@@ -120,7 +128,8 @@ static int change_alerts(struct kap_client *c, const struct kap_command *self, c
     return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
-/* Appends the endpoint's last response, which the dead letter or the pending delivery has. */
+/* Appends the endpoint's last response if the delivery to the receiver was refused or is being retried. The response is
+ * looked up in the dead letters (the permanently failed deliveries) or in the pending deliveries. */
 static void add_endpoint_response(struct kap_client *c, const json_t *receiver, const json_t *event,
                                   struct kap_buf *out)
 {
@@ -144,7 +153,8 @@ static void add_endpoint_response(struct kap_client *c, const json_t *receiver, 
     json_decref(list);
 }
 
-/* For each handler when it was sent the present state, or the one at a time of the past, or why not. */
+/* Prints for each handler when it was sent the alert's state, or why it was not. With -at, this is for the state at
+ * that past time. */
 static int explain_notifications(struct kap_client *c, const struct kap_command *self, const char *name)
 {
     static const struct kap_text_column columns[] = {
@@ -195,6 +205,7 @@ static int explain_notifications(struct kap_client *c, const struct kap_command 
     return kap_command_print(&out);
 }
 
+/* Appends a table that says for each handler whether it would be notified. */
 static void format_route(const json_t *response, const char *topic, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = { { .title = "Topic" },
@@ -222,7 +233,8 @@ static void format_route(const json_t *response, const char *topic, struct kap_b
         kap_buf_addf(out, "Nobody would be notified of this %s alert.\n", kap_json_get_cstr(response, "level"));
 }
 
-/* It fails if nobody would be notified, for CI. */
+/* Shows which handlers would be notified of an alert with these labels in the topic. Fails if nobody would be, so that
+ * it can be used in CI. */
 static int show_route(struct kap_client *c, const char *topic, char **labels, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
@@ -243,6 +255,8 @@ static int show_route(struct kap_client *c, const char *topic, char **labels, si
     return reaches_somebody ? code : KAP_EXIT_FAILED;
 }
 
+/* Invalidates all action links, which are the signed links in notifications that acknowledge or silence an alert
+ * without a login. */
 static int revoke_action_links(struct kap_client *c)
 {
     struct kap_error err;

@@ -1,4 +1,8 @@
-/* record, replay and replay-live. */
+/* The commands `kapacitor record`, `replay` and `replay-live`.
+ *
+ * A "recording" is data that the server stores, from the live stream or from InfluxDB queries. A "replay" runs a task
+ * on a recording, and `replay-live` directly on the results of queries. Each command starts the operation on the
+ * server, polls until it has ended unless -no-wait is given, and prints its ID. */
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -9,12 +13,14 @@
 #include <time.h>
 #include <unistd.h>
 
+/* The pause between two requests for the status of an operation. */
 #define POLL_NS (500 * 1000000L)
 
 static struct {
     const char *id, *task, *recording, *query, *type, *cluster, *start, *stop, *past, *duration;
     bool no_wait, real_clock, recording_time;
-    int64_t length_ns; /* of a recording of the stream */
+    /* The parsed -duration of a stream recording, for the progress display. It is 0 for other operations. */
+    int64_t length_ns;
 } options;
 
 static const struct kap_flag record_stream_flags[] = {
@@ -72,7 +78,8 @@ static const struct kap_flag live_query_flags[] = {
     { 0 },
 };
 
-/* For help and completion: those of all kinds. */
+/* This table and the next combine the flags of all variants of `record` and of `replay-live`. They serve only the help
+ * and the shell completion; the tables above are used for parsing. */
 static const struct kap_flag record_flags[] = {
     { KAP_FLAG_STRING, "task", &options.task, "stream, batch: the task." },
     { KAP_FLAG_STRING, "duration", &options.duration, "stream: how long to record." },
@@ -100,8 +107,9 @@ static const struct kap_flag live_flags[] = {
     { 0 },
 };
 
-/* --- requests --- */
+/* --- Building requests --- */
 
+/* Sets a string in `body`, unless `value` is NULL. */
 static void put_string(json_t *body, const char *key, const char *value)
 {
     if (value)
@@ -115,6 +123,7 @@ static void put_time(json_t *body, const char *key, int64_t time_ns)
     put_string(body, key, text.p);
 }
 
+/* Sets "start" and "stop" in `body` from -start or -past, and -stop. */
 static enum kap_status put_range(json_t *body, struct kap_error *err)
 {
     int64_t stop_ns = kap_clock_wall(&kap_clock_system), start_ns, past_ns;
@@ -135,6 +144,7 @@ static enum kap_status put_range(json_t *body, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Sets the fields that all kinds of replays have. */
 static void put_replay_fields(json_t *body)
 {
     put_string(body, "id", options.id);
@@ -143,9 +153,9 @@ static void put_replay_fields(json_t *body)
     json_object_set_new(body, "recording-time", json_boolean(options.recording_time));
 }
 
-/* --- waiting --- */
+/* --- Running an operation --- */
 
-/* Shows the progress of a long operation on a terminal, not in a pipe or a file. */
+/* Shows the elapsed time and the size of a running operation, if standard error is a terminal. */
 static void show_progress(const json_t *state, int64_t began_ns)
 {
     const int64_t seconds = (kap_clock_mono(&kap_clock_system) - began_ns) / KAP_S;
@@ -160,12 +170,15 @@ static void show_progress(const json_t *state, int64_t began_ns)
     fputs("\033[K", stderr);
 }
 
+/* Erases the progress line. */
 static void end_progress(void)
 {
     if (isatty(STDERR_FILENO))
         fputs("\r\033[K", stderr);
 }
 
+/* Polls the operation until it is no longer running. `*state` is the server's description of it, and is replaced by
+ * each poll. */
 static enum kap_status wait_for_end(struct kap_client *c, json_t **state, struct kap_error *err)
 {
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
@@ -183,7 +196,8 @@ static enum kap_status wait_for_end(struct kap_client *c, json_t **state, struct
     return KAP_OK;
 }
 
-/* Takes the body. Prints the ID: when it has ended, or at once with -no-wait. */
+/* Starts an operation by posting `body`, of which it takes ownership. Prints the ID when the operation has ended, or at
+ * once with -no-wait. Returns the exit code. `default_error` is printed if the operation fails without a message. */
 static int run_operation(struct kap_client *c, const char *path, json_t *body, const char *default_error)
 {
     struct kap_error err;
@@ -208,7 +222,7 @@ static int run_operation(struct kap_client *c, const char *path, json_t *body, c
 #define RECORD_FAILED "recording failed: unknown reason"
 #define REPLAY_FAILED "replay failed: unknown reason"
 
-/* Flags that are all used, and two of them that must be there; NULL: fine. */
+/* Parses arguments that must all be flags. Returns a message for a usage error, or NULL if they are valid. */
 static const char *read_flags(const struct kap_flag *flags, char **args, size_t n, struct kap_error *err)
 {
     size_t used;
@@ -217,6 +231,7 @@ static const char *read_flags(const struct kap_flag *flags, char **args, size_t 
     return used < n ? "Too many arguments" : NULL;
 }
 
+/* Adds the time range from the flags to `body`, and calls run_operation(). */
 static int run_with_range(struct kap_client *c, const char *path, json_t *body, const char *default_error)
 {
     struct kap_error err;
@@ -264,6 +279,7 @@ static int record_query(struct kap_client *c, const struct kap_command *self)
     return run_operation(c, "/recordings/query", body, RECORD_FAILED);
 }
 
+/* Reports that `kind` is not a variant of the command "record" or "replay-live". Returns the exit code. */
 static int report_unknown_kind(const char *command, const char *kind)
 {
     struct kap_error err;

@@ -1,3 +1,6 @@
+/* Converts between Prometheus rule files and the tasks that are generated from their alerting rules; rules.h explains
+ * the module. For an export, the rules are recovered from the tasks' scripts and written to a file, which is then read
+ * back to verify that it generates the same scripts. */
 #include "rules.h"
 
 #include "base/json_member.h"
@@ -12,9 +15,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* --- reading --- */
+/* --- Reading rule files --- */
 
-/* Takes `place`. */
+/* Appends and returns a rule's task without a body. Takes ownership of `location`, which is FILE:LINE or FILE. */
 static struct definition *add_task(struct definitions *all, const char *id, char *location)
 {
     KAP_GROW(all->v, all->cap, all->n + 1);
@@ -23,6 +26,8 @@ static struct definition *add_task(struct definitions *all, const char *id, char
     return &all->v[all->n++];
 }
 
+/* Adds one task with an error, which stands for a broken file. A message "PATH:LINE: CAUSE" is split into location and
+ * error. */
 static void add_broken_file(struct definitions *all, const char *path, const char *message)
 {
     const char *end = kap_str_has_prefix(kap_str(message), kap_str(path)) ? strstr(message + strlen(path), ": ") : NULL;
@@ -65,8 +70,9 @@ bool rules_recognize_file(const char *path, struct kap_str text)
     if (!matches && kap_regex_new(pattern, &re, NULL) == KAP_OK)
         (void)kap_regex_match(re, text, &matches, NULL);
     kap_regex_unref(re);
-    struct kap_error ignored;                                            /* The reader of the file reports it. */
-    if (matches && kap_yaml_read(text, NULL, &tree, &ignored) == KAP_OK) /* A var or an option may be named expr. */
+    struct kap_error ignored; /* Invalid YAML is reported later, when the file is read. */
+    /* The file of a task or a handler may have a var or an option that is named "expr". */
+    if (matches && kap_yaml_read(text, NULL, &tree, &ignored) == KAP_OK)
         matches = !json_object_get(tree, "vars") && !json_object_get(tree, "script") && !json_object_get(tree, "topic");
     json_decref(tree);
     return matches;
@@ -109,9 +115,10 @@ void rules_shorten_findings(const struct definitions *all, json_t *findings)
     json_decref(seen);
 }
 
-/* --- the store's check --- */
+/* --- Checking PromQL --- */
 
-/* NULL: it is no rule. */
+/* Returns the PromQL expression of a generated task as a JSON string, which the caller owns. Returns NULL if `d` is
+ * NULL or not a rule. */
 static json_t *copy_expression(const struct definition *d)
 {
     json_t *rule = d ? kap_rule_script_read(kap_json_get_str(d->body, "script"), &kap_client_registry) : NULL;
@@ -148,9 +155,10 @@ void rules_refuse_file(const struct definitions *all, struct definition *rule, c
                                 strncmp(all->v[i].path, rule->path, (size_t)(colon - rule->path) + 1) == 0;
 }
 
-/* --- exporting --- */
+/* --- Exporting --- */
 
-/* `rules` has results of kap_rule_script_read() by the IDs of their tasks. */
+/* Appends the YAML of a rule file, with the rules in their groups. `rules` maps task IDs to the results of
+ * kap_rule_script_read(). */
 static enum kap_status write_groups(json_t *rules, struct kap_buf *out, struct kap_error *err)
 {
     json_t *by_name = json_object(), *groups = json_array(), *file = json_pack("{s:o}", "groups", groups);
@@ -174,7 +182,8 @@ static enum kap_status write_groups(json_t *rules, struct kap_buf *out, struct k
     return st;
 }
 
-/* Writes the text of a file, and removes from `rules` those that it does not reproduce. Returns true if there were none. */
+/* Writes `rules` as a file into `text`, and reads that back. Removes each rule from `rules` that does not yield exactly
+ * the server's script, for example because somebody has edited the task. Returns true if none was removed. */
 static bool write_and_verify(const char *path, json_t *rules, const struct definitions *server, struct kap_buf *text)
 {
     struct kap_rule_file file = { 0 };
@@ -195,6 +204,8 @@ static bool write_and_verify(const char *path, json_t *rules, const struct defin
     return kept_all;
 }
 
+/* Adds the rule file at `path` to `files`, with those of `rules` that it reproduces exactly, and sets `is_rule` in
+ * their tasks. */
 static void collect_file(const char *path, json_t *rules, struct definitions *server, json_t *files)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -210,7 +221,8 @@ static void collect_file(const char *path, json_t *rules, struct definitions *se
         json_object_set_new_nocheck(files, path, json_stringn(text.p, text.n));
 }
 
-/* Notes the rule of a task under the path of its file, unless that file exists. */
+/* Recovers the rule of a generated task, and adds it to `by_path` under the path of its original file and its ID. Does
+ * nothing if that file exists or its name is not valid. */
 static void assign_to_file(const char *dir, const struct definition *d, json_t *by_path)
 {
     json_t *rule = kap_rule_script_read(kap_json_get_str(d->body, "script"), &kap_client_registry);
@@ -224,7 +236,7 @@ static void assign_to_file(const char *dir, const struct definition *d, json_t *
     json_decref(rule);
 }
 
-/* A rule file is never replaced, because the server lacks its recording rules and comments. */
+/* An existing rule file is never replaced, because the server has neither its recording rules nor its comments. */
 void rules_collect_files(const char *dir, struct definitions *server, const struct definitions *present, json_t *files)
 {
     json_t *by_path = json_object(), *rules;

@@ -1,25 +1,39 @@
-/* Rule files as definitions: the tasks of a file, and the files of a server's tasks. */
+/* Prometheus rule files as definitions (definitions.h), for the commands `apply`, `check` and `export`.
+ *
+ * Each alerting rule of a file becomes one task with a generated TICKscript (tasks/rule_files.h). This module adds
+ * those tasks to a set of definitions, has their PromQL checked, and restores rule files from a server's generated
+ * tasks. A "finding" is an error or a warning of the validation (findings.h). The program has one thread. */
 #ifndef KAP_CMD_KAPACITOR_RULES_H
 #define KAP_CMD_KAPACITOR_RULES_H
 
 #include "definitions.h"
 #include "tasks/rule_files.h"
 
-/* Adds the tasks and warnings of a file, or one broken task. definitions_sort() must follow. */
+/* Adds the tasks and the warnings of a rule file to `all`. A broken file is added as one task with an error. Call
+ * definitions_sort() after the last file. */
 void rules_add_file(struct definitions *all, const char *path);
-/* For a file outside of a directory: does it look like a rule file, even if its YAML is invalid? */
+/* Returns true if the file looks like a rule file, even if its YAML is invalid. This is for single files, whose folder
+ * does not tell. */
 bool rules_recognize_file(const char *path, struct kap_str text);
+/* Returns true if the definition is a task whose script was generated from a rule. */
 bool rules_is_generated_task(const struct definition *d);
+/* Returns true if any rule or rule file in `all` has an error. */
 bool rules_have_error(const struct definitions *all);
-/* False if the directory has no rules folder, or a file that was not read may define any rule. */
+/* Returns true if `all` has every rule of its directory: the rules folder exists, and none of its files is broken or in
+ * a subfolder. */
 bool rules_are_complete(const struct definitions *all);
-/* Lets the server's store check the expressions that are new. Returns the findings, which are the caller's, or NULL. */
+/* Has the server pass the PromQL expressions that differ from those of its own tasks (`server`) to the metrics store,
+ * which alone can parse them. Returns the findings, which the caller owns, or NULL if no expression is new. */
 json_t *rules_check_expressions(struct kap_client *c, const struct definitions *all, const struct definitions *server);
-/* Marks the rule as broken, and the other rules of its file as held. */
+/* Records `message` as the rule's error, and blocks the other rules of its file, so that no part of the file is
+ * applied. */
 void rules_refuse_file(const struct definitions *all, struct definition *rule, const char *message);
-/* Findings about rules lose their places in the generated scripts, and a warning that many rules share is kept once. */
+/* Edits the findings about rules in place. Removes their line and character, which refer to the generated scripts, and
+ * keeps only one copy of a warning that several rules share. */
 void rules_shorten_findings(const struct definitions *all, json_t *findings);
-/* Sets the texts of rule files in `files`, by path, and is_rule in the tasks of `server` that need no other file. */
+/* Restores rule files from the generated tasks in `server`, and adds their texts to `files` by path. Sets `is_rule` in
+ * each task that a new rule file, or one in the directory's definitions `present`, covers, so that it needs no other
+ * file. */
 void rules_collect_files(const char *dir, struct definitions *server, const struct definitions *present, json_t *files);
 
 #endif

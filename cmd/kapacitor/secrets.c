@@ -1,4 +1,5 @@
-/* Resolves the references of definitions, and keeps their secrets out of the report of `apply`. */
+/* Resolves the references to secrets in definition files, and keeps secrets out of the differences that `kapacitor
+ * apply` prints. secrets.h explains the terms and the exported functions. */
 #include "secrets.h"
 
 #include "alerts/notify/sent_content.h"
@@ -68,20 +69,23 @@ bool secrets_is_private_url(const json_t *v)
     return !kap_str_eq(kap_buf_str(&shown), url);
 }
 
-/* --- comparing --- */
+/* --- Comparing without showing secrets --- */
 
+/* Replaces every string in `v`, at any depth, by `text`. */
 static void hide_strings(json_t *v, const char *text)
 {
     json_string_set(v, text);
     for (size_t i = 0; i < json_array_size(v); i++)
         hide_strings(json_array_get(v, i), text);
     for (void *it = json_object_iter(v); it; it = json_object_iter_next(v, it))
-        if (strcmp(json_object_iter_key(it), "type") != 0) /* of an item of a var */
+        /* The type of an item in a list var is not secret, and is needed to parse the var. */
+        if (strcmp(json_object_iter_key(it), "type") != 0)
             hide_strings(json_object_iter_value(it), text);
 }
 
-/* Hides what the file refers to, and the secrets of the server that the file no longer has. Items of a list may have moved, so
- * a list is hidden as a whole. `marks` belong to `had`. */
+/* Overwrites the secrets in copies of the file's body (`wanted`) and the server's body (`current`). It hides the values
+ * for which the file (`unresolved`) has references, and the server's secrets that the file no longer has. `masked` is
+ * the masked copy of `current`. A list is hidden as a whole, because its items may have moved. */
 static void hide_secrets(const json_t *unresolved, const json_t *masked, json_t *wanted, json_t *current)
 {
     const char *key;

@@ -1,31 +1,40 @@
-/* Definitions whose files refer to secrets (config/definitions/references.h). Reading a directory reads no secret: the body of such
- * a definition has placeholders, and `written` has the references. */
+/* Handles the secrets in definitions for the commands `apply`, `check` and `export`. The program has one thread.
+ *
+ * A file may have a "reference" in place of a secret string: {"secret-file": PATH} or {"secret-env": NAME}
+ * (config/definitions/references.h). Reading a directory reads no secret. The `body` of such a definition has
+ * placeholders until secrets_resolve_all() is called, and its `unresolved_body` keeps the references. */
 #ifndef KAP_CMD_KAPACITOR_SECRETS_H
 #define KAP_CMD_KAPACITOR_SECRETS_H
 
 #include "definitions.h"
 
-/* The part of the body that may have references. NULL: it has none. */
+/* Returns the part of the body in which references are allowed, such as a task's vars or a handler's options, or NULL
+ * if there is none. The result is borrowed. */
 json_t *secrets_find_part(const struct definition *d);
-/* For a body that has just been read. */
+/* Replaces the references in a body that has just been read by placeholders, and keeps the original in
+ * `unresolved_body`. */
 enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_error *err);
-/* Reads the secrets into the bodies. A definition whose secret is missing gets an error. */
+/* Reads the secrets of all references into the bodies. A definition whose secret cannot be read gets an error. */
 void secrets_resolve_all(struct definitions *all);
-/* As definition_is_same(), but `why` shows no secret. */
+/* Works like definition_is_same(), but the description in `diff` shows no secret. */
 bool secrets_compare_definitions(const struct definition *wanted, const struct definition *current, const char *margin,
                                  struct kap_buf *diff);
-/* A copy of the body with marks in place of the values that their descriptors call secret. */
+/* Returns a new copy of the body in which a mask replaces each value that the descriptors of handlers and nodes declare
+ * secret. */
 json_t *secrets_mask_values(const struct definition *d);
+/* Returns true if a value from secrets_mask_values() is the mask. */
 bool secrets_is_masked(const json_t *value);
-/* Whether the value is a URL that may contain a login or a key. */
+/* Returns true if the value is a URL that may contain a login or a key. */
 bool secrets_is_private_url(const json_t *v);
 
-/* Where `export` puts secrets. Both NULL: they stay in the definitions. */
+/* Where `export` writes secrets: into a folder with one file each, or into a file of environment variables. If both are
+ * NULL, new secrets stay in the definitions. */
 struct secret_locations {
     const char *folder, *env_file;
 };
-/* export_secrets.c: gives the definitions of a server references, and writes the new secrets. The references in the files
- * `present` are kept. */
+/* Replaces the secrets in the server's definitions `all` by references, and writes the new secrets to their location.
+ * `present` has the definitions that are already in the directory `dir`, whose references are kept where possible.
+ * Implemented in export_secrets.c. */
 enum kap_status secrets_export(const char *dir, struct secret_locations locations, const struct definitions *present,
                                struct definitions *all, struct kap_error *err);
 

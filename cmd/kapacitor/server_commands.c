@@ -1,4 +1,5 @@
-/* level, stats, vars, logs, watch, version. */
+/* The commands of `kapacitor` that concern the server as a whole: `level` sets its log level, `stats` and `vars` print
+ * its statistics, and `logs` and `watch` follow its log. `version` prints the version of the client. */
 #include "base/mem.h"
 #include "base/version.h"
 #include "commands.h"
@@ -21,7 +22,7 @@ static int run_level(struct kap_client *c, const struct kap_command *self, char 
 
 static const struct kap_flag stats_flags[] = { KAP_JSON_FLAG, { 0 } };
 
-/* What `stats general` shows, as JSON. */
+/* Returns a new object with the fields that `stats general` shows. `vars` is the response of /debug/vars. */
 static json_t *general_stats_to_json(const json_t *vars)
 {
     static const char *const keys[] = { "cluster_id",        "server_id",         "host",     "num_tasks",
@@ -32,7 +33,8 @@ static json_t *general_stats_to_json(const json_t *vars)
     return out;
 }
 
-/* And `stats ingress`: tags and values of each stream of points. */
+/* Returns a new array for `stats ingress`, with the number of received points for each database, retention policy and
+ * measurement. */
 static json_t *ingress_stats_to_json(const json_t *vars)
 {
     json_t *out = json_array(), *stat;
@@ -88,12 +90,13 @@ static int run_vars(struct kap_client *c, const struct kap_command *self, char *
     return kap_command_print(&out);
 }
 
+/* Prints a chunk of the streamed log at once. Returns false to end the stream if the output fails. */
 static bool print_chunk(void *ctx, struct kap_str chunk)
 {
     return fwrite(chunk.p, 1, chunk.n, stdout) == chunk.n && fflush(stdout) == 0;
 }
 
-/* NAME=VALUE arguments as the parameters of a URL. */
+/* Appends NAME=VALUE arguments to `path` as query parameters. */
 static enum kap_status add_filters(char **args, size_t n, struct kap_buf *path, struct kap_error *err)
 {
     for (size_t i = 0; i < n; i++) {
@@ -109,12 +112,15 @@ static enum kap_status add_filters(char **args, size_t n, struct kap_buf *path, 
     return KAP_OK;
 }
 
-/* The usual end of a command that follows something; each piece was flushed. */
+/* Exits successfully on a signal, which is the usual way to stop following a log. No output is lost, because each chunk
+ * was flushed. */
 static void on_interrupt(int signum)
 {
     _exit(0);
 }
 
+/* Prints the log stream at `path`, filtered by the NAME=VALUE arguments, until it ends or is interrupted. Returns the
+ * exit code. */
 static int follow_log(struct kap_client *c, struct kap_buf *path, char **args, size_t n)
 {
     struct kap_error err;

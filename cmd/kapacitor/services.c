@@ -1,4 +1,5 @@
-/* service-tests, backup. */
+/* Two commands of `kapacitor`. `service-tests` lets the server test its configured services, such as Slack or SMTP.
+ * `backup` downloads a backup of the server's data into a file. */
 #include "base/files.h"
 #include "base/mem.h"
 #include "client/table.h"
@@ -11,7 +12,8 @@
 
 static const struct kap_flag test_flags[] = { KAP_JSON_FLAG, { 0 } };
 
-/* Tests all services that fit a pattern, with their own options; adds {"service", "success", "message"}. */
+/* Tests each service that matches the pattern, with the test options that the server lists for it. Appends an object
+ * with "service", "success" and "message" to `results` for each. Fails if no service matches. */
 static enum kap_status test_services(struct kap_client *c, const char *pattern, json_t *results, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
@@ -80,14 +82,17 @@ static int run_service_tests(struct kap_client *c, const struct kap_command *sel
     return st == KAP_OK ? kap_command_print(&out) : kap_program_report_error(&err);
 }
 
-/* --- backup --- */
+/* --- Backup --- */
 
+/* The file that a backup is written to. */
 struct backup_file {
     int fd;
     uint64_t written_bytes;
+    /* The errno of the first failure, or 0. */
     int error;
 };
 
+/* Writes a chunk of the download to the file. Returns false to end the download after a write error. */
 static bool write_chunk(void *ctx, struct kap_str chunk)
 {
     struct backup_file *t = ctx;
@@ -105,7 +110,8 @@ static bool write_chunk(void *ctx, struct kap_str chunk)
     return true;
 }
 
-/* Under another name until it is whole: a backup that broke off must not look like one. To /dev/stdout, or a pipe, as it comes. */
+/* Downloads the backup to `path`. It is written under a temporary name and renamed when it is complete, so that an
+ * interrupted download does not look like a backup. A device or a pipe, such as /dev/stdout, is written directly. */
 static enum kap_status download_backup(struct kap_client *c, const char *path, struct kap_error *err)
 {
     KAP_AUTO_FREE char *final_path = kap_resolve_file_to_replace(path);

@@ -1,7 +1,9 @@
-/* list and the show commands. */
+/* The commands `kapacitor list`, `show`, `show-template`, `show-topic` and `show-topic-handler`. Each fetches objects
+ * from the server's API, and prints them as JSON or as text, which client/format.h formats. */
 #include "base/mem.h"
 #include "commands.h"
 
+/* Fetches the topics that match one of the `n` patterns, or all if `n` is 0. The caller owns the array in `*ret`. */
 static enum kap_status list_topics(struct kap_client *c, char **patterns, size_t n, json_t **ret, struct kap_error *err)
 {
     json_t *all = json_array();
@@ -22,6 +24,7 @@ static enum kap_status list_topics(struct kap_client *c, char **patterns, size_t
     return KAP_OK;
 }
 
+/* Appends the topic's handlers that match the pattern to `all`, and adds the field "topic" to each. */
 static enum kap_status fetch_topic_handlers(struct kap_client *c, const char *topic, const char *pattern, json_t *all,
                                             struct kap_error *err)
 {
@@ -42,6 +45,8 @@ static enum kap_status fetch_topic_handlers(struct kap_client *c, const char *to
     return KAP_OK;
 }
 
+/* Fetches handlers into a new array. The first argument is a pattern for topics, and the others are patterns for
+ * handler IDs. A missing pattern matches everything. */
 static enum kap_status list_handlers(struct kap_client *c, char **args, size_t n, json_t **ret, struct kap_error *err)
 {
     json_t *topics;
@@ -61,6 +66,7 @@ static enum kap_status list_handlers(struct kap_client *c, char **args, size_t n
     return st;
 }
 
+/* Fetches the testable services that match one of the `n` patterns, or all if `n` is 0, into a new array. */
 static enum kap_status list_service_tests(struct kap_client *c, char **patterns, size_t n, json_t **ret,
                                           struct kap_error *err)
 {
@@ -136,7 +142,7 @@ static int run_list(struct kap_client *c, const struct kap_command *self, char *
     return kap_command_print(&out);
 }
 
-/* --- one --- */
+/* --- Showing one object --- */
 
 static const char *replay_id;
 static const struct kap_flag show_flags[] = {

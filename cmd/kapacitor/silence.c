@@ -1,4 +1,9 @@
-/* silence: adds, lists and removes silences. */
+/* The command `kapacitor silence`, which adds, lists and removes silences. A silence mutes the notifications of the
+ * alerts that it matches.
+ *
+ * A new silence selects alerts by flags, by a "filter" in the syntax of `kapacitor alerts list`, or by both. A "window"
+ * is a recurring range of hours in which it applies. After adding a silence, the command shows its "hits", which are
+ * the open alerts that it matches, and warns about flags that probably do not mean what the user intended. */
 #include "alerts/silences/matcher.h"
 #include "alerts/silences/time_window.h"
 #include "base/clock.h"
@@ -11,6 +16,7 @@
 
 #include <stdio.h>
 
+/* The values of the flags. `labels` has those of -match. */
 static struct kap_flag_list tags, levels, labels, windows;
 static const char *id, *topic, *event, *comment, *zone, *up_to, *starts, *author;
 static bool until_ok;
@@ -34,13 +40,15 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
+/* Sets a string in `body`, unless `value` is NULL. */
 static void set_text(json_t *body, const char *key, const char *value)
 {
     if (value)
         json_object_set_new(body, key, json_string(value));
 }
 
-/* host=~"web.*" as amtool has it. */
+/* Parses a label matcher in the syntax of Alertmanager's amtool, such as host=~web.+, and appends it to `list` as
+ * JSON. */
 static enum kap_status add_match(json_t *list, const char *text, struct kap_error *err)
 {
     const size_t n = strcspn(text, "=!");
@@ -57,7 +65,7 @@ static enum kap_status add_match(json_t *list, const char *text, struct kap_erro
     return KAP_OK;
 }
 
-/* "mon-fri 22:00-06:00", "22:00-06:00", "sat,sun" */
+/* Parses a window, such as "mon-fri 22:00-06:00", "22:00-06:00" or "sat,sun", and appends it to `list` as JSON. */
 static enum kap_status add_window(json_t *list, const char *text, struct kap_error *err)
 {
     const char *blank = strrchr(text, ' '), *last = blank ? blank + 1 : text, *dash = strchr(last, '-');
@@ -77,6 +85,7 @@ static enum kap_status add_window(json_t *list, const char *text, struct kap_err
     return KAP_OK;
 }
 
+/* Sets "starts" in `body` from -starts, in the time zone of -zone. */
 static enum kap_status set_start(json_t *body, struct kap_error *err)
 {
     struct kap_tz *tz;
@@ -93,6 +102,7 @@ static enum kap_status set_start(json_t *body, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Sets the fields for the label matchers, the highest level, the timing and the author in `body`. */
 static enum kap_status put_matchers_and_timing(json_t *body, struct kap_error *err)
 {
     json_t *matchers = json_array(), *when = json_array();
@@ -113,6 +123,7 @@ static enum kap_status put_matchers_and_timing(json_t *body, struct kap_error *e
     return KAP_OK;
 }
 
+/* Fills the body of a new silence from all flags. */
 static enum kap_status build_body(json_t *body, struct kap_error *err)
 {
     set_text(body, "id", id);
@@ -134,14 +145,16 @@ static enum kap_status build_body(json_t *body, struct kap_error *err)
     return put_matchers_and_timing(body, err);
 }
 
-/* --- what a new silence does --- */
+/* --- Showing the effect of a new silence --- */
 
+/* Returns true if a filter treats the name as a property of the alert, and not as a tag. */
 static bool is_filter_key(struct kap_str name)
 {
     return kap_str_is(name, "task") || kap_str_is(name, "level") || kap_str_is(name, "event");
 }
 
-/* The flags keep their meaning, which differs from that of the same text in a filter. */
+/* Warns if the `text` of a -tag or -match flag would mean something else as a filter. For example, -tag level=CRITICAL
+ * selects a tag that is named "level". */
 static void warn_about_flag(const char *flag, const char *text, bool is_tag)
 {
     struct kap_matcher m;
@@ -159,7 +172,8 @@ static void warn_about_flag(const char *flag, const char *text, bool is_tag)
         fprintf(stderr, "warning: %s '%s' %s; without %s it is a filter as in `alerts list`\n", flag, text, why, flag);
 }
 
-/* Returns the open alerts that it hits; NULL: the server does not say. */
+/* Asks the server which open alerts the silence matches. Returns the response, which the caller owns, or NULL if the
+ * request fails. */
 static json_t *fetch_hits(struct kap_client *c, const json_t *silence)
 {
     json_t *response = NULL;
@@ -167,6 +181,8 @@ static json_t *fetch_hits(struct kap_client *c, const json_t *silence)
     return response;
 }
 
+/* Appends a term such as topic="cpu" to the silence's filter, unless `pattern` is NULL. `prefix` is the part before the
+ * quotes. */
 static void add_filter_term(json_t *silence, const char *prefix, const char *pattern)
 {
     if (pattern)
@@ -174,7 +190,8 @@ static void add_filter_term(json_t *silence, const char *prefix, const char *pat
                             json_sprintf("%s %s\"%s\"", kap_json_get_cstr(silence, "filter"), prefix, pattern));
 }
 
-/* In -event, -topic and -tag, '*' stops at a slash and case matters. */
+/* Warns if the patterns of -event, -topic and -tag would match more than `hits` alerts as a filter. In these flags,
+ * unlike in a filter, '*' stops at a slash and case matters. */
 static void warn_about_missed_alerts(struct kap_client *c, const json_t *silence, json_int_t hits)
 {
     json_t *wider = json_deep_copy(silence), *pattern;
@@ -197,6 +214,7 @@ static void warn_about_missed_alerts(struct kap_client *c, const json_t *silence
     json_decref(wider);
 }
 
+/* Prints to standard error how many open alerts the silence matches, and the first of them. */
 static void print_hits(struct kap_client *c, const json_t *silence)
 {
     enum { MAX_SHOWN = 20 };
@@ -225,6 +243,7 @@ static void print_hits(struct kap_client *c, const json_t *silence)
     json_decref(response);
 }
 
+/* Writes the silence's windows and their time zone to the empty buffer `out`. */
 static void write_windows(const json_t *silence, struct kap_buf *out)
 {
     const json_t *all = json_object_get(silence, "windows");
@@ -237,13 +256,16 @@ static void write_windows(const json_t *silence, struct kap_buf *out)
         kap_buf_addf(out, " %s", json_object_get(silence, "zone") ? kap_json_get_cstr(silence, "zone") : "UTC");
 }
 
+/* Returns the time when the silence starts, which by default is when it was created. `out` is the storage for the
+ * text. */
 static const char *get_start(const json_t *silence, struct kap_buf *out)
 {
     return kap_command_shorten_time(
         kap_json_get_cstr(silence, json_object_get(silence, "starts") ? "starts" : "created"), out);
 }
 
-/* On standard error, as scripts read the ID from standard output. */
+/* Prints when the new silence applies, what it matches, and warnings about its flags. This goes to standard error,
+ * because scripts read the ID from standard output. */
 static void print_effect(struct kap_client *c, const json_t *silence)
 {
     KAP_AUTO_BUF struct kap_buf start = { 0 }, end = { 0 }, hours = { 0 };
@@ -258,13 +280,16 @@ static void print_effect(struct kap_client *c, const json_t *silence)
         warn_about_flag("-match", labels.v[i], false);
 }
 
-/* --- the commands --- */
+/* --- The subcommands --- */
 
+/* Creates a silence from the flags and from the arguments, which are the terms of a filter and a duration. Prints its
+ * ID. */
 static int add_silence(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf filter = { 0 }, out = { 0 };
     struct kap_error err;
-    size_t duration_index = n; /* the last word without an operator */
+    /* The index of the duration, which is the last word without an operator. It is `n` if there is none. */
+    size_t duration_index = n;
     for (size_t i = 0; i < n; i++)
         duration_index = strpbrk(args[i], "=~") ? duration_index : i;
     if (duration_index == n && !until_ok && !windows.n)
@@ -289,6 +314,7 @@ static int add_silence(struct kap_client *c, const struct kap_command *self, cha
     return code;
 }
 
+/* Appends "KEY=VALUE" if the silence has a string under `key`. */
 static void add_text(struct kap_buf *b, const json_t *silence, const char *key)
 {
     const char *text = json_string_value(json_object_get(silence, key));
@@ -296,7 +322,7 @@ static void add_text(struct kap_buf *b, const json_t *silence, const char *key)
         kap_buf_addf(b, "%s%s=%s", b->n ? " " : "", key, text);
 }
 
-/* "topic=cpu tags.host=web* level=CRITICAL" */
+/* Appends a summary of what the silence matches, such as "topic=cpu tag=host=web* level=CRITICAL". */
 static void describe_matching(struct kap_buf *b, json_t *silence)
 {
     const char *key;

@@ -1,12 +1,17 @@
-/* enable, disable, reload, delete: for all that fits a pattern. */
+/* The commands `kapacitor enable`, `disable`, `reload` and `delete`. Their arguments are IDs or glob patterns. Each
+ * command lists the matching objects on the server, and then sends one request for each. The file also implements
+ * kap_command_list() and kap_command_finish_reload() of commands.h. */
 #include "base/mem.h"
 #include "commands.h"
 
 #include <stdio.h>
 
+/* The number of objects that one request lists. */
 #define PAGE_LIMIT 100
+/* The most objects that are listed for one pattern. */
 #define MAX_OBJECTS 1000000
 
+/* Appends one page of the list at `path` to `all`, and sets `*ret_n` to the number of objects in the page. */
 static enum kap_status fetch_page(struct kap_client *c, const char *path, const char *list_key, const char *pattern,
                                   size_t offset, const char *query, json_t *all, size_t *ret_n, struct kap_error *err)
 {
@@ -47,8 +52,8 @@ enum kap_status kap_command_list(struct kap_client *c, const char *path, const c
     return KAP_OK;
 }
 
-/* Deletes every object of a list that came from `list`. Their links are not used: servers do not agree on how they are
- * escaped. */
+/* Deletes each object in `all` from the collection at the API path `list`. `doing` is the prefix for an error. The
+ * paths are built from the IDs, because servers differ in how they escape the objects' links. */
 static enum kap_status delete_each(struct kap_client *c, const char *list, const json_t *all, const char *doing,
                                    struct kap_error *err)
 {
@@ -65,7 +70,8 @@ static enum kap_status delete_each(struct kap_client *c, const char *list, const
     return KAP_OK;
 }
 
-/* A pattern may fit nothing, a name is meant to be there. */
+/* Fails, and suggests a similar ID, if `name` is a plain ID and no such task exists. A pattern is allowed to match
+ * nothing. */
 static enum kap_status require_task(struct kap_client *c, char *name, struct kap_error *err)
 {
     static char all[] = "*";
@@ -112,6 +118,7 @@ enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path
     return set_status(c, path, "enabled", false, err);
 }
 
+/* Enables, disables or reloads one task, as the command's name in `verb` selects. */
 static enum kap_status change_task(struct kap_client *c, const char *verb, const char *id, struct kap_error *err)
 {
     const bool disables = strcmp(verb, "disable") == 0, reloads = strcmp(verb, "reload") == 0;
@@ -124,6 +131,7 @@ static enum kap_status change_task(struct kap_client *c, const char *verb, const
     return KAP_OK;
 }
 
+/* Runs `enable`, `disable` or `reload`. Nothing is changed if a task that is named by its ID does not exist. */
 static int change_tasks(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
@@ -144,15 +152,18 @@ static int change_tasks(struct kap_client *c, const struct kap_command *self, ch
     return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
-/* --- delete --- */
+/* --- The command `delete` --- */
 
-/* As in Kapacitor this is no error, so that scripts can delete what may not exist. */
+/* Warns if the pattern matched nothing. As in Kapacitor 1.5.7 this is not an error, so that scripts can delete what may
+ * not exist. */
 static void warn_if_none(const json_t *found, const char *what, const char *pattern)
 {
     if (json_array_size(found) == 0)
         fprintf(stderr, "warning: there is no %s \"%s\"\n", what, pattern);
 }
 
+/* Deletes the objects that match the patterns from a paged list. `list_key` and `query` are as for kap_command_list(),
+ * and `what` names the kind in messages. */
 static enum kap_status delete_paged(struct kap_client *c, const char *path, const char *list_key, char **patterns,
                                     size_t n, const char *query, const char *what, struct kap_error *err)
 {
@@ -168,7 +179,7 @@ static enum kap_status delete_paged(struct kap_client *c, const char *path, cons
     return KAP_OK;
 }
 
-/* Topics and their handlers come without pages. */
+/* Works like delete_paged() for topics and their handlers, which the API lists without pages. */
 static enum kap_status delete_unpaged(struct kap_client *c, const char *path, const char *list_key, char **patterns,
                                       size_t n, const char *what, struct kap_error *err)
 {

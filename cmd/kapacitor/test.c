@@ -1,4 +1,6 @@
-/* test: tries tasks on given data, without a server. */
+/* The command `kapacitor test`, which runs task tests without a server. A test file (NAME.test.yaml) has cases with
+ * sample data and the expected results. This file finds the test files and prints the summary;
+ * tasks/offline/test/task_test.h runs each of them. */
 #include "base/clock.h"
 #include "base/mem.h"
 #include "commands.h"
@@ -14,11 +16,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The most entries that are read from one folder. */
 #define FILES_MAX 10000
 
 static struct kap_task_test_options options;
-static const char *config_path; /* NULL: there are no UDFs */
+/* The value of -config. If it is NULL, scripts cannot use UDFs (user-defined functions). */
+static const char *config_path;
 
+/* A growing array of paths, which it owns. */
 struct paths {
     char **v;
     size_t n, cap;
@@ -41,7 +46,8 @@ static int compare_paths(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* The test files of a folder and of those in it, by name. */
+/* Adds the test files in the folder, and in up to `depth` levels of subfolders, in order of their names. Hidden entries
+ * are skipped. */
 static enum kap_status add_folder(struct paths *p, const char *folder, int depth, struct kap_error *err)
 {
     struct paths found = { 0 };
@@ -67,6 +73,7 @@ static enum kap_status add_folder(struct paths *p, const char *folder, int depth
     return st;
 }
 
+/* Collects the files in the arguments, and the test files in the folders among them. Fails if there are none. */
 static enum kap_status find_files(char **args, size_t n, struct paths *ret, struct kap_error *err)
 {
     for (size_t i = 0; i < n; i++) {
@@ -86,7 +93,8 @@ static const char *plural(size_t n)
     return n == 1 ? "" : "s";
 }
 
-/* False: the file cannot be tried. */
+/* Runs the cases of one file, prints the outcome, and adds the counts to `total`. Returns false if the file itself is
+ * broken, as opposed to having cases that fail. */
 static bool run_test_file(const char *path, struct kap_task_test_result *total)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -107,7 +115,7 @@ static bool run_test_file(const char *path, struct kap_task_test_result *total)
     return st == KAP_OK;
 }
 
-/* The last lines, and the exit code. */
+/* Prints the summary and returns the exit code. `broken` is the number of files that could not be run. */
 static int print_summary(const struct kap_task_test_result *total, size_t broken)
 {
     const size_t cases = total->failed + total->passed;
@@ -124,6 +132,8 @@ static int print_summary(const struct kap_task_test_result *total, size_t broken
     return total->failed || broken;
 }
 
+/* Chooses the node types that scripts may use. With -config, loads the configuration and its UDFs, which the caller
+ * frees. */
 static enum kap_status open_udfs(struct kap_config **config, struct kap_udfs **ret, struct kap_error *err)
 {
     const struct kap_config_args args = { .path = config_path,

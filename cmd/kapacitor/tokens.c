@@ -1,4 +1,6 @@
-/* token: named tokens, which programs use instead of a password. */
+/* The command `kapacitor token`, which lists, adds and revokes API tokens. A token is a named, expiring credential of a
+ * user, which programs use instead of a password. Each subcommand calls the API below /tokens, and its function returns
+ * the exit code. */
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "client/program.h"
@@ -21,6 +23,7 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
+/* Creates a token and prints it. The server shows its value only this once. */
 static int add_token(struct kap_client *c, const char *name)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -44,7 +47,7 @@ static int add_token(struct kap_client *c, const char *name)
     return kap_command_print(&out);
 }
 
-/* `name` NULL: the list. */
+/* Appends the API path of the token `name`, or of the list if `name` is NULL, for the user in -user. */
 static void write_path(const char *name, struct kap_buf *path)
 {
     kap_buf_adds(path, name ? "/tokens/" : "/tokens");
@@ -93,7 +96,8 @@ static int list_tokens(struct kap_client *c)
     return kap_command_print(&out);
 }
 
-/* A wrong name does not keep the other tokens valid. */
+/* Revokes the named tokens. It continues after a failure, so that one wrong name does not leave the other tokens
+ * valid. */
 static int revoke_tokens(struct kap_client *c, char **names, size_t n)
 {
     int code = 0;

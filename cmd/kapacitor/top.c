@@ -1,10 +1,12 @@
-/* top: what tasks cost. */
+/* The command `kapacitor top`, which shows the processor time and memory that tasks use. It fetches the tasks' cost
+ * counters before and after an interval, and kap_format_top() prints the usage between the two samples. */
 #include "base/clock.h"
 #include "base/duration.h"
 #include "commands.h"
 
 #include <time.h>
 
+/* The values of the flags. Each is NULL if the flag is not given. */
 static const char *interval, *rounds;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "interval", &interval, "How long to measure. Default: 2s." },
@@ -12,6 +14,8 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
+/* Fetches the cost counters of the matching tasks as a new array, and sets `*at_ns` to the monotonic time of this
+ * sample. */
 static enum kap_status sample_costs(struct kap_client *c, char **patterns, size_t n, json_t **ret, int64_t *at_ns,
                                     struct kap_error *err)
 {
@@ -27,7 +31,8 @@ static void sleep_for(int64_t ns)
         continue;
 }
 
-/* Takes `*before` and leaves what it has seen there. */
+/* Waits for `wait_ns`, takes a sample, and prints the usage since the sample `*before`, which was taken at `*at_ns`.
+ * Then replaces both by the new sample and its time. */
 static enum kap_status show_round(struct kap_client *c, char **args, size_t n, int64_t wait_ns, json_t **before,
                                   int64_t *at_ns, struct kap_error *err)
 {

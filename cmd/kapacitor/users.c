@@ -1,4 +1,5 @@
-/* user: who may use a server that asks for credentials. */
+/* The command `kapacitor user`, which lists, adds, changes and removes the users of a server that requires
+ * authentication. Each subcommand calls the API below /users, and its function returns the exit code. */
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "client/program.h"
@@ -26,6 +27,7 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
+/* Reads a password from the terminal or from standard input, and sets it in `body`. */
 static enum kap_status put_password(json_t *body, struct kap_error *err)
 {
     char password[MAX_PASSWORD_BYTES];
@@ -38,6 +40,7 @@ static enum kap_status put_password(json_t *body, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Fills `body` with the type and the permissions from the flags, and asks for a password if `with_password` is set. */
 static enum kap_status build_body(json_t *body, bool with_password, struct kap_error *err)
 {
     if (options.type)
@@ -51,11 +54,12 @@ static enum kap_status build_body(json_t *body, bool with_password, struct kap_e
     return with_password ? put_password(body, err) : KAP_OK;
 }
 
-/* Kapacitor 1.x has no /me. */
+/* Returns true if a user who is not an admin changes only their own password, which needs the endpoint /me/password.
+ * Returns false for Kapacitor 1.x, which has no /me. */
 static bool changes_own_password(struct kap_client *c, const char *name)
 {
     json_t *me = NULL;
-    struct kap_error ignored; /* The change itself reports it. */
+    struct kap_error ignored; /* A failure is reported by the request for the change itself. */
     const bool is_own = options.password && !options.type && !options.permissions.n &&
                         kap_client_call_json(c, "GET", "/me", NULL, &me, &ignored) == KAP_OK &&
                         kap_str_is(kap_json_get_str(me, "name"), name) && !json_is_true(json_object_get(me, "admin"));
@@ -63,6 +67,7 @@ static bool changes_own_password(struct kap_client *c, const char *name)
     return is_own;
 }
 
+/* Creates the user if `is_new` is set, and otherwise changes it. */
 static int save_user(struct kap_client *c, const char *name, bool is_new)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
@@ -118,6 +123,7 @@ static int list_users(struct kap_client *c, char **patterns, size_t n)
     return kap_command_print(&out);
 }
 
+/* Deletes the named users. One that does not exist causes a warning. */
 static int remove_users(struct kap_client *c, char **names, size_t n)
 {
     struct kap_error err;

@@ -1,4 +1,5 @@
-/* versions: who changed a task, when and why; and back to an earlier version. */
+/* The command `kapacitor versions`, which lists the stored versions of a task: who changed it, when and why. With
+ * -script it prints the script of one version, and with -restore it makes an earlier version the current one. */
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -9,7 +10,7 @@ static struct {
     const char *script, *restore, *note;
 } options;
 
-/* "2026-12-22 10:04" in UTC; the seconds would not help. */
+/* Appends an RFC 3339 time in UTC and without seconds, as in "2026-12-22 10:04". */
 static void add_time(struct kap_buf *out, const char *time)
 {
     int64_t time_ns;
@@ -17,6 +18,7 @@ static void add_time(struct kap_buf *out, const char *time)
         kap_time_format(out, time_ns, KAP_STR("2006-01-02 15:04"));
 }
 
+/* Prints the list of versions, releases `response`, and returns the exit code. */
 static int print_list(json_t *response)
 {
     static const struct kap_text_column columns[] = { { "Version", 8, false, false },
@@ -45,6 +47,7 @@ static int print_list(json_t *response)
     return kap_command_print(&out);
 }
 
+/* Prints the script of a version, releases `version`, and returns the exit code. */
 static int print_script(json_t *version)
 {
     if (kap_command_json)
@@ -57,6 +60,8 @@ static int print_script(json_t *version)
     return kap_command_print(&out);
 }
 
+/* Restores the version in -restore for the task at the API path `path`, and reloads the task. This creates a new
+ * version. */
 static enum kap_status restore_version(struct kap_client *c, const char *path, struct kap_error *err)
 {
     char *end;

@@ -1,4 +1,6 @@
-/* kapacitord: the server. */
+/* kapacitord: the server program. This file parses the command line, loads the configuration, opens the log, and calls
+ * server/daemon.h, which does the work. Besides "run", it has commands that print the configuration or change the data
+ * folder of a stopped server; `usage` lists them. */
 #include "base/files.h"
 #include "client/flags.h"
 #include "commit.h"
@@ -21,8 +23,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The parsed command line. */
 struct arguments {
+    /* The values of the options in `usage`, and in `file` the positional argument. NULL if not given. */
     const char *config, *hostname, *pidfile, *log_file, *log_level, *disable_handlers, *blacklist_cidrs, *file;
+    /* The flags -strict and -shadow. `takes_file` is set before parsing, if the command accepts a file. */
     bool strict, shadow, takes_file;
 };
 
@@ -67,7 +72,8 @@ static enum kap_status parse_arguments(int argc, char **argv, struct arguments *
         { "blacklist-cidrs", required_argument, NULL, 'b' },
         { "strict", no_argument, NULL, 's' },
         { "shadow", no_argument, NULL, 'w' },
-        /* of the stock server; they stand in KAPACITOR_OPTS of many */
+        /* Options of Kapacitor 1.5.7. They are accepted without effect, because many installations have them in
+         * KAPACITOR_OPTS. */
         { "cpuprofile", required_argument, NULL, 'i' },
         { "memprofile", required_argument, NULL, 'i' },
         { 0 },
@@ -96,6 +102,7 @@ static enum kap_status parse_arguments(int argc, char **argv, struct arguments *
     return KAP_OK;
 }
 
+/* Loads the configuration, with the overrides from the command line. The caller owns the result. */
 static enum kap_status load_config(const struct arguments *a, struct kap_config **ret, struct kap_error *err)
 {
     const struct kap_config_args args = { .path = a->config,
@@ -109,7 +116,8 @@ static enum kap_status load_config(const struct arguments *a, struct kap_config 
     return kap_config_load(&args, ret, err);
 }
 
-/* `as_before`: an operator may have changed the level meanwhile. */
+/* Sets the log's level and format, and opens its file. `keep_level` is for a reload, since an operator may have changed
+ * the level at run time. */
 static enum kap_status open_log(const struct kap_config *config, const struct arguments *a, bool keep_level,
                                 struct kap_error *err)
 {
@@ -124,7 +132,9 @@ static enum kap_status open_log(const struct kap_config *config, const struct ar
     return kap_log_open(a->log_file ? a->log_file : logging->file.p, err);
 }
 
-/* The file is locked, so a second server neither replaces nor deletes it. *ret_fd is set unless it is a device or a pipe. */
+/* Writes the process ID to the file and locks it, so that a second server neither replaces nor deletes it. On success,
+ * `*ret_fd` is the descriptor that holds the lock. It is left unchanged if the path is not a regular file, such as a
+ * device or a pipe. */
 static enum kap_status write_pidfile(const char *path, int *ret_fd, struct kap_error *err)
 {
     struct stat st;
@@ -142,6 +152,7 @@ static enum kap_status write_pidfile(const char *path, int *ret_fd, struct kap_e
     return status;
 }
 
+/* Logs which configuration file is used, and the warnings from loading it. */
 static void log_config_notes(const struct kap_config *config)
 {
     const char *path = kap_config_path(config);
@@ -153,6 +164,7 @@ static void log_config_notes(const struct kap_config *config)
         kap_log(notes[i].level, "config", notes[i].text.p);
 }
 
+/* Loads the configuration again and reopens the log. The daemon calls this at SIGHUP. */
 static enum kap_status reload_config(void *ctx, struct kap_config **ret, struct kap_error *err)
 {
     const struct arguments *a = ctx;
@@ -167,6 +179,7 @@ static enum kap_status reload_config(void *ctx, struct kap_config **ret, struct 
     return KAP_OK;
 }
 
+/* The command "run". Returns when the server has stopped. */
 static enum kap_status run_server(int argc, char **argv, struct kap_error *err)
 {
     struct arguments a = { 0 };
@@ -192,6 +205,7 @@ static enum kap_status run_server(int argc, char **argv, struct kap_error *err)
     return status;
 }
 
+/* The command "config". Prints the effective configuration, and its warnings to standard error. */
 static enum kap_status print_config(int argc, char **argv, struct kap_error *err)
 {
     struct arguments a = { 0 };
@@ -209,7 +223,8 @@ static enum kap_status print_config(int argc, char **argv, struct kap_error *err
     return fflush(stdout) == 0 ? KAP_OK : kap_fail(err, KAP_EIO, "cannot write: %s", strerror(errno));
 }
 
-/* The server does not run meanwhile; the next start finds what was done. */
+/* The command "restore": replaces the definitions by those of a backup. The server must be stopped, and uses them at
+ * its next start. */
 static enum kap_status restore_backup(const struct kap_config *config, const char *file, struct kap_error *err)
 {
     bool kept;
@@ -218,6 +233,8 @@ static enum kap_status restore_backup(const struct kap_config *config, const cha
     return KAP_OK;
 }
 
+/* The command "import": makes the next start import the store of Kapacitor 1.x. If `file` is NULL, the configuration
+ * names the store. */
 static enum kap_status import_store(const struct kap_config *config, const char *file, struct kap_error *err)
 {
     KAP_TRY(kap_daemon_import(config, file, err));
@@ -225,6 +242,7 @@ static enum kap_status import_store(const struct kap_config *config, const char 
     return KAP_OK;
 }
 
+/* Parses the command line of "restore" or "import", and runs that command with the file's absolute path. */
 static enum kap_status run_file_command(int argc, char **argv, bool is_restore, struct kap_error *err)
 {
     struct arguments a = { .takes_file = true };
@@ -241,6 +259,7 @@ static enum kap_status run_file_command(int argc, char **argv, bool is_restore, 
     return st;
 }
 
+/* The command "accept-loss": lets the server start without the definitions that damage to its store has destroyed. */
 static enum kap_status accept_loss(int argc, char **argv, struct kap_error *err)
 {
     struct arguments a = { 0 };
@@ -254,7 +273,8 @@ static enum kap_status accept_loss(int argc, char **argv, struct kap_error *err)
     return st;
 }
 
-/* By its real path, as the process would otherwise be named "exe". */
+/* Restarts the program with the same arguments, and returns only on failure. It resolves /proc/self/exe first, because
+ * the process would otherwise be named "exe". */
 static enum kap_status restart_process(char **argv, struct kap_error *err)
 {
     KAP_AUTO_FREE char *program = realpath("/proc/self/exe", NULL);
@@ -285,7 +305,7 @@ int main(int argc, char **argv)
         status = run_file_command(argc, argv, strcmp(command, "restore") == 0, &err);
     else if (strcmp(command, "accept-loss") == 0)
         status = accept_loss(argc, argv, &err);
-    else if (strcmp(command, "backtest") == 0) /* by the server itself */
+    else if (strcmp(command, "backtest") == 0) /* Internal: the server starts such a process for each backtest. */
         return kap_daemon_backtest();
     else if (strcmp(command, "version") == 0)
         printf("Kapacitor %s (C, clustering; git: %s)\n", KAP_VERSION, KAP_COMMIT);

@@ -1,4 +1,6 @@
-/* tickfmt: TICKscripts in the canonical layout, with the flags of the stock program. */
+/* tickfmt: the program that formats TICKscripts in the canonical layout, with the same flags as the tickfmt of
+ * Kapacitor 1.5.7. It parses each file and prints the result, or with -w writes it back. The exit code is 1 if a file
+ * has failed, and 2 for a wrong command line. */
 #include "base/files.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -11,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The flags -w and -b. */
 static bool write_in_place, keep_backup;
 
 static const struct kap_flag flags[] = {
@@ -30,6 +33,7 @@ static void print_help(FILE *to)
     fwrite(out.p, 1, out.n, to);
 }
 
+/* Appends the contents of a file, or of standard input for "-". */
 static enum kap_status read_file(const char *path, struct kap_buf *out, struct kap_error *err)
 {
     char block[8192];
@@ -46,7 +50,8 @@ static enum kap_status read_file(const char *path, struct kap_buf *out, struct k
     return failed ? kap_fail(err, KAP_EIO, "cannot be read") : KAP_OK;
 }
 
-/* Whole or not at all, with the rights that it had. */
+/* Replaces the contents of a file by writing a temporary file and renaming it, so the file is never partly written. It
+ * keeps its permissions, and a symbolic link stays a link. With -b the old file is kept as NAME.orig. */
 static enum kap_status replace_file(const char *given, struct kap_str text, struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = kap_resolve_file_to_replace(given);
@@ -66,6 +71,8 @@ static enum kap_status replace_file(const char *given, struct kap_str text, stru
     return kap_fail(err, KAP_EIO, "cannot be written: %s", strerror(error));
 }
 
+/* Formats one file. With -w the file keeps its byte-order mark and line endings, and is left alone if nothing
+ * changes. */
 static enum kap_status format_file(const char *path, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 }, text = { 0 }, out = { 0 };

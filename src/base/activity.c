@@ -1,3 +1,5 @@
+/* Implements base/activity.h: the names of work for crash reports, the marking of waits, and the list of threads that
+ * the watchdog checks for hangs. */
 #include "base/activity.h"
 
 #include "base/mem.h"
@@ -9,7 +11,7 @@
 
 _Thread_local struct kap_activity kap_activity;
 
-/* ---- names of work ---- */
+/* --- Names of work --- */
 
 static const char *const kind_names[] = {
     [KAP_WORK_REQUEST] = "request", [KAP_WORK_TASK] = "task",         [KAP_WORK_STATE] = "state",
@@ -17,10 +19,11 @@ static const char *const kind_names[] = {
     [KAP_WORK_ENTRY] = "entry",     [KAP_WORK_FILE] = "file",
 };
 
-/* The rest of a name is for a hash and a version. */
+/* Bytes of a name that the kind and the parts may use. The rest is reserved for a hash and a version. */
 enum { TEXT_BYTES = KAP_WORK_NAME_BYTES - 48 };
 
-/* False: it was cut. */
+/* Appends '/' and the part to `name`, whose length is *n. Percent-encodes bytes that would be awkward in a log line or
+ * a shell command. Returns false if the part had to be truncated. */
 static bool add_part(char *name, size_t *n, struct kap_str part)
 {
     name[(*n)++] = '/';
@@ -64,7 +67,7 @@ bool kap_work_name_is(const char *name, enum kap_work_kind kind)
     return strncmp(name, kind_names[kind], n) == 0 && name[n] == '/';
 }
 
-/* ---- waits and aborts ---- */
+/* --- Waits and aborts --- */
 
 static _Thread_local char abort_reason[200];
 
@@ -96,10 +99,12 @@ void kap_wait_end(void)
     atomic_store_explicit(&kap_activity.is_waiting, false, memory_order_relaxed);
 }
 
-/* ---- watched threads ---- */
+/* --- Threads that the watchdog monitors --- */
 
+/* Protects the list `watched` and the private fields of its elements. */
 static kap_mutex watched_lock = KAP_MUTEX("base/activity");
 static struct kap_watched_thread *watched;
+/* Name of the thread that had been hanging longest at the latest tick, or NULL. */
 static _Atomic(const char *) hanging_name;
 
 void kap_watched_begin(struct kap_watched_thread *w)

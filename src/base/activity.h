@@ -1,5 +1,8 @@
-/* What each thread works on, and whether it makes progress. A crash report names the work (server/crash/signals.h), and
- * the watchdog reads the progress (server/crash/watchdog.h). Both cost a few instructions and no lock. */
+/* Tracks what each thread is working on, and whether it makes progress. A crash report names the work of the crashed
+ * thread (server/crash/signals.h), so that work which crashes the server repeatedly can be quarantined. The watchdog
+ * (server/crash/watchdog.h) reads the progress to detect threads that hang.
+ *
+ * Any thread may call these functions. Recording work and progress costs a few instructions and takes no lock. */
 #ifndef KAP_BASE_ACTIVITY_H
 #define KAP_BASE_ACTIVITY_H
 
@@ -8,44 +11,67 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+/* The kinds of work. Each comment says what the `parts` and the `version` of struct kap_work hold. */
 enum kap_work_kind {
-    KAP_WORK_REQUEST,    /* method, route */
-    KAP_WORK_TASK,       /* ID */
-    KAP_WORK_STATE,      /* task; version: a hash of the state that is being loaded */
-    KAP_WORK_HANDLER,    /* topic, handler */
-    KAP_WORK_DELIVERY,   /* topic, handler, event ID; version: the time of the event */
-    KAP_WORK_DEFINITION, /* kind, ID; version: a hash of the content */
-    KAP_WORK_ENTRY,      /* database; version: a hash of this entry of the cluster's input */
-    KAP_WORK_FILE,       /* a name in the data directory */
+    /* An HTTP request. Parts: method and route. */
+    KAP_WORK_REQUEST,
+    /* A task. Parts: its ID. */
+    KAP_WORK_TASK,
+    /* Loading a task's state. Parts: task ID. Version: hash of the state. */
+    KAP_WORK_STATE,
+    /* An alert handler. Parts: topic and handler. */
+    KAP_WORK_HANDLER,
+    /* Sending an event to a handler. Parts: topic, handler and event ID. Version: time of the event. */
+    KAP_WORK_DELIVERY,
+    /* A stored definition. Parts: its kind and ID. Version: hash of the content. */
+    KAP_WORK_DEFINITION,
+    /* An entry of the cluster's input. Parts: database. Version: hash of the entry. */
+    KAP_WORK_ENTRY,
+    /* A file. Parts: its name in the data directory. */
+    KAP_WORK_FILE,
 };
 
+/* Size of a buffer for kap_work_name(), including the terminating NUL. */
 enum { KAP_WORK_NAME_BYTES = 256 };
 
+/* One piece of work. It lives on the stack of the thread that does it; declare it with KAP_WORK_ON(). */
 struct kap_work {
     enum kap_work_kind kind;
-    struct kap_str parts[3]; /* borrowed while the work lasts */
-    uint64_t version;        /* 0: none */
+    /* Texts that identify the work, borrowed while it lasts. */
+    struct kap_str parts[3];
+    /* Identifies the content, or is 0 if the work has no version. */
+    uint64_t version;
+    /* The enclosing work of the same thread, or NULL. */
     const struct kap_work *outer;
 };
 
-/* Writes a name such as "task/cpu" or "delivery/ops/mail/web1@17f0a3". It is the same on all members, and has no spaces,
- * quotes, backslashes or invalid UTF-8. A long name ends with a hash. May be called in a signal handler. */
+/* Writes the name of the work, such as "task/cpu" or "delivery/ops/mail/web1@17f0a3". The name is the same on all
+ * members of a cluster, and has no spaces, quotes, backslashes or invalid UTF-8. A name that is too long is truncated
+ * and ends with a hash. May be called in a signal handler. */
 void kap_work_name(const struct kap_work *w, char ret[KAP_WORK_NAME_BYTES]);
+/* Returns whether a name from kap_work_name() belongs to work of this kind. */
 bool kap_work_name_is(const char *name, enum kap_work_kind kind);
 
+/* The activity of one thread. Each thread has its own in the variable `kap_activity`. */
 struct kap_activity {
-    const struct kap_work *work; /* the innermost; only the thread itself reads it */
+    /* The innermost work, or NULL. Only the thread itself reads it. */
+    const struct kap_work *work;
+    /* Counter that increases with each step. The watchdog reads it. */
     _Atomic uint64_t progress;
-    _Atomic bool is_waiting; /* for work, for another thread or for a peer */
+    /* The thread is waiting for work, for another thread or for a peer. */
+    _Atomic bool is_waiting;
 };
 extern _Thread_local struct kap_activity kap_activity;
 
+/* Shows the watchdog that the calling thread is not hanging. Long loops call this in each round. */
 static inline void kap_progress_made(void)
 {
     const uint64_t before = atomic_load_explicit(&kap_activity.progress, memory_order_relaxed);
     atomic_store_explicit(&kap_activity.progress, before + 1, memory_order_relaxed);
 }
 
+/* Makes `w` the current work of this thread. The fences keep the list consistent for a signal handler on the same
+ * thread. */
 static inline void kap_work_begin(struct kap_work *w)
 {
     w->outer = kap_activity.work;
@@ -55,51 +81,62 @@ static inline void kap_work_begin(struct kap_work *w)
     kap_progress_made();
 }
 
+/* Makes the work that encloses `w` current again. */
 static inline void kap_work_end(const struct kap_work *w)
 {
     atomic_signal_fence(memory_order_seq_cst);
     kap_activity.work = w->outer;
 }
 
-/* The thread works on this until the end of the block: KAP_WORK_ON(work, KAP_WORK_TASK, { id }). */
+/* Declares a struct kap_work and makes it the thread's current work until the end of the block. For example:
+ * KAP_WORK_ON(work, KAP_WORK_TASK, { id }). */
 #define KAP_WORK_ON(variable, ...) \
     __attribute__((cleanup(kap_work_end))) struct kap_work variable = { __VA_ARGS__ }; \
     kap_work_begin(&(variable))
 
-/* Around everything that waits. A thread that waits does not hang: if something is wrong, it is what the thread waits for.
+/* Every blocking wait must be enclosed in these two calls. `what` names the thing that is awaited. The watchdog does
+ * not count a waiting thread as hanging, because any fault then lies with the thing that it waits for.
  *
- * The control loop never waits, because the other threads and the other members wait for it. On the loop
- * kap_wait_begin() aborts, also in release builds, so that such a fault shows as a stack and not as a silent hang. */
+ * The control loop (the event loop of the main thread) must never wait, because the other threads and the other members
+ * depend on it. On that loop kap_wait_begin() aborts, also in release builds, so that such a bug shows as a stack trace
+ * and not as a silent hang. */
 void kap_wait_begin(const char *what);
 void kap_wait_end(void);
 
-/* Ends the process as a crash whose report has this reason. */
+/* Prints the formatted reason and aborts the process. The crash report includes the reason. */
 _Noreturn void kap_abort(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
-const char *kap_abort_reason(void); /* of this thread; "": none */
+/* Returns the reason that this thread gave to kap_abort(), or "" if it gave none. */
+const char *kap_abort_reason(void);
 
-/* ---- watched threads ---- */
+/* --- Threads that the watchdog monitors --- */
 
-enum { KAP_HANG_S = 5 }; /* without progress, after which a watched thread hangs */
+enum { KAP_HANG_S = 5 }; /* Seconds without progress after which a watched thread counts as hanging. */
 
+/* Registers a thread with the watchdog. The thread sets `name` and `fatal_s`. */
 struct kap_watched_thread {
-    const char *name; /* "a worker" */
-    unsigned fatal_s; /* without progress, after which the process has to end */
-    /* Private: */
+    /* Name for messages, such as "a worker". */
+    const char *name;
+    /* Seconds without progress after which the process has to end. */
+    unsigned fatal_s;
+    /* The remaining fields are private to activity.c. */
     struct kap_watched_thread *next;
     struct kap_activity *activity;
     pthread_t thread;
+    /* The thread's progress counter at the previous tick. */
     uint64_t progress;
+    /* Seconds (ticks) since the thread last made progress or waited. */
     unsigned stalled_s;
 };
 
-/* The calling thread is watched between these calls. `w` is borrowed meanwhile. */
+/* Begin and end the monitoring of the calling thread. `w` must stay valid between the two calls. */
 void kap_watched_begin(struct kap_watched_thread *w);
 void kap_watched_end(struct kap_watched_thread *w);
 
-/* To be called once a second. Time is counted in these calls and not by a clock, so that a suspended process does not hang
- * when it continues. True: *ret is a copy of a thread that has made no progress for its `fatal_s`. */
+/* Checks all watched threads. The watchdog calls this once a second. Time is counted in these calls and not by a clock,
+ * so that a suspended process does not appear to hang when it resumes. Returns true if a thread has made no progress
+ * for its `fatal_s`, and copies that thread's struct to *ret. */
 bool kap_watched_tick(struct kap_watched_thread *ret);
-/* The name of a thread that hung at the latest tick; NULL: none did. Any thread; takes no lock. */
+/* Returns the name of a thread that was hanging at the latest tick, or NULL if none was. Takes no lock. */
 const char *kap_hanging_thread(void);
 
 #endif

@@ -1,3 +1,5 @@
+/* Implements base/actor.h, which tracks on whose behalf a thread works, for the audit log. The actor is a thread-local
+ * pointer. */
 #include "base/actor.h"
 
 #include "base/printable.h"

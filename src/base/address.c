@@ -1,5 +1,7 @@
+/* Implements base/address.h, which splits "host:port" texts into their parts. */
 #include "base/address.h"
 
+/* Splits the text into host and port at `colon`. If `colon` is NULL, the whole text is the host. */
 static struct kap_address split_at(struct kap_str text, const char *colon)
 {
     const struct kap_str host = kap_strn(text.p ? text.p : "", colon ? (size_t)(colon - text.p) : text.n);

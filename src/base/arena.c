@@ -1,9 +1,11 @@
+/* Implements the arena allocator of base/arena.h. An arena is a list of blocks, the newest first. Allocations are taken
+ * in sequence from the newest block, and a new block is added when one does not fit. */
 #include "base/arena.h"
 #include "base/mem.h"
 #include <stdarg.h>
 #include <stdio.h>
 
-/* together with the arena in one allocation, of a size that malloc caches for each thread */
+/* Block sizes. The first block shares one allocation with the arena, of a size that malloc() caches for each thread. */
 #define FIRST_BLOCK_BYTES 960
 #define SECOND_BLOCK_BYTES 880
 #define SMALL_BLOCK_BYTES 176
@@ -11,15 +13,21 @@
 #define ALIGN 16
 
 struct block {
+    /* The next older block, or NULL for the first block. */
     struct block *next;
+    /* Capacity of `bytes`. */
     size_t size;
     char bytes[] __attribute__((aligned(ALIGN)));
 };
 
 struct kap_arena {
-    struct block *head; /* the one being filled */
-    size_t used;        /* of it */
+    /* The newest block, from which allocations are taken. */
+    struct block *head;
+    /* Bytes in use in `head`. */
+    size_t used;
+    /* Total capacity of all blocks, and the smallest capacity of the next new block. */
     size_t bytes, next_size;
+    /* The oldest block. Its bytes directly follow this struct. */
     struct block first;
 };
 
@@ -50,7 +58,7 @@ struct kap_arena *kap_arena_new_for(size_t bytes)
     return new_arena((bytes + ALIGN - 1) & ~(size_t)(ALIGN - 1), SMALL_BLOCK_BYTES);
 }
 
-/* All but the first, which is a part of the arena. */
+/* Frees `b` and all older blocks except the first one, which is part of the arena's own allocation. */
 static void free_blocks(struct block *b)
 {
     while (b->next) {
@@ -68,8 +76,8 @@ void kap_arena_free(struct kap_arena *a)
     kap_free(a);
 }
 
-/* Keeps the newest block, unless it is so large that one huge message would hold its memory for ever. Where it took
- * several, the next one is as large as all of them. */
+/* Keeps the newest block, unless it is so large that one huge message would tie up its memory forever. If several
+ * blocks had been added, the next new block is made as large as all of them together. */
 void kap_arena_reset(struct kap_arena *a)
 {
     struct block *keep = a->head;
@@ -89,6 +97,7 @@ void kap_arena_reset(struct kap_arena *a)
     a->bytes = a->first.size + (keep->next ? keep->size : 0);
 }
 
+/* Adds a block of at least `size` bytes, and allocates `size` bytes at its beginning. */
 static void *alloc_in_new_block(struct kap_arena *a, size_t size)
 {
     const size_t block_size = KAP_MAX(size, a->next_size);
@@ -98,11 +107,13 @@ static void *alloc_in_new_block(struct kap_arena *a, size_t size)
     a->head = b;
     a->used = size;
     a->bytes += block_size;
-    if (a->bytes > 8 * a->next_size && a->next_size < LARGEST_BLOCK_BYTES) /* what lasts wastes an eighth at most */
+    /* Blocks grow slowly, so that a long-lived arena wastes at most an eighth of its memory. */
+    if (a->bytes > 8 * a->next_size && a->next_size < LARGEST_BLOCK_BYTES)
         a->next_size *= 2;
     return b->bytes;
 }
 
+/* Allocates `size` uninitialized bytes. `align` must be a power of two. */
 static inline void *alloc_aligned(struct kap_arena *a, size_t size, size_t align)
 {
     const size_t at = (a->used + align - 1) & ~(align - 1);

@@ -1,9 +1,12 @@
+/* Implements base/base64.h. The standard and the URL-safe variant share one encoder and one decoder, which take the
+ * alphabet as an argument. */
 #include "base/base64.h"
 
 #define COMMON_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
 static const char standard_digits[] = COMMON_DIGITS "+/", url_digits[] = COMMON_DIGITS "-_";
 
+/* Appends the encoding of `s` in the 64-character alphabet `digits`, without padding. */
 static void encode(struct kap_buf *out, struct kap_str s, const char *digits)
 {
     const unsigned char *p = (const unsigned char *)s.p;
@@ -15,6 +18,8 @@ static void encode(struct kap_buf *out, struct kap_str s, const char *digits)
     }
 }
 
+/* Appends the bytes that an unpadded text encodes. Returns false for a character outside `digits` or an impossible
+ * length. */
 static bool decode(struct kap_buf *out, struct kap_str text, const char *digits)
 {
     uint32_t bits = 0;
@@ -23,7 +28,7 @@ static bool decode(struct kap_buf *out, struct kap_str text, const char *digits)
         if (!digit)
             return false;
         bits = bits << 6 | (uint32_t)(digit - digits);
-        if (i % 4) /* Each digit but the first of four completes a byte. */
+        if (i % 4) /* In each group of four digits, every digit but the first completes a byte. */
             kap_buf_addc(out, (char)(bits >> (6 - 2 * (i % 4)) & 0xff));
     }
     return text.n % 4 != 1;

@@ -1,3 +1,5 @@
+/* Implements base/blocked_addresses.h, which keeps HTTP requests away from forbidden networks. The check runs in the
+ * callback with which libcurl opens its sockets. */
 #include "base/blocked_addresses.h"
 
 #include "base/cidr.h"
@@ -9,7 +11,8 @@
 
 static struct kap_cidrs blocked_networks;
 
-static _Thread_local char block_reason[96]; /* why the last request of this thread was stopped; "": it was not */
+/* Why the latest request of this thread was blocked, or "" if it was not. */
+static _Thread_local char block_reason[96];
 
 enum kap_status kap_blocked_set(const struct kap_str *cidrs, size_t n, struct kap_error *err)
 {
@@ -24,7 +27,7 @@ bool kap_blocked_has(const struct sockaddr *a)
     return kap_cidrs_have(&blocked_networks, a);
 }
 
-/* --- requests --- */
+/* --- Guarding libcurl requests --- */
 
 void kap_blocked_explain(const struct sockaddr *a, char *ret, size_t size)
 {
@@ -36,6 +39,7 @@ void kap_blocked_explain(const struct sockaddr *a, char *ret, size_t size)
     snprintf(ret, size, "ip '%s' is blacklisted", ip);
 }
 
+/* Opens a socket for libcurl (CURLOPT_OPENSOCKETFUNCTION), unless the resolved address is blocked. */
 static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *a)
 {
     if (!kap_blocked_has(&a->addr))

@@ -1,3 +1,5 @@
+/* Implements the functions of the growable byte buffer (base/buf.h) that are not inline. The capacity starts at 64
+ * bytes and doubles. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include <stdio.h>
@@ -66,7 +68,7 @@ char *kap_buf_take(struct kap_buf *b)
 
 void kap_buf_addq(struct kap_buf *b, struct kap_str s)
 {
-    static const char escape_letters[] = "abtnvfr"; /* of 7 to 13 */
+    static const char escape_letters[] = "abtnvfr"; /* Letters of the escapes for the characters 7 to 13. */
     kap_buf_addc(b, '"');
     while (s.n > 0) {
         uint32_t rune;

@@ -1,7 +1,8 @@
-/* Growing byte buffer with a limit and a sticky failure: only the end needs a check.
- * Ownership: the struct is embedded by value; kap_buf_done() frees, kap_buf_take() hands the bytes out.
- * p is always terminated once anything was added. Threads: one at a time.
- * Failure: after `max` bytes (0: no limit) `failed` is set and further bytes are ignored. */
+/* A growable byte buffer with an optional size limit. A zeroed struct is an empty buffer without a limit, and
+ * kap_buf_done() frees its memory. Only one thread at a time may use a buffer.
+ *
+ * An append that would exceed the limit sets `failed`, and that append and all later ones are ignored. So a caller can
+ * append many times and check only once at the end. */
 #ifndef KAP_BASE_BUF_H
 #define KAP_BASE_BUF_H
 
@@ -10,23 +11,33 @@
 #include <stdarg.h>
 
 struct kap_buf {
+    /* The bytes. Every append leaves them NUL-terminated. NULL before the first append. */
     char *p;
+    /* Bytes in use, bytes allocated, and the limit for `n`. A `max` of 0 means no limit. */
     size_t n, cap, max;
+    /* An append has exceeded `max`, so the contents are incomplete. */
     bool failed;
 };
 
-void kap_buf_done(struct kap_buf *b); /* frees; the buffer may be used again */
+void kap_buf_done(struct kap_buf *b); /* Frees the bytes. The buffer is then empty and may be used again. */
+/* Empties the buffer and clears `failed`, but keeps the memory. */
 static inline void kap_buf_reset(struct kap_buf *b)
 {
     b->n = 0;
     b->failed = false;
 }
-char *kap_buf_grow(struct kap_buf *b, size_t n); /* kap_buf_reserve() where there may be no room yet */
-/* Room for n more bytes (plus the end); NULL past max. */
+
+/* The slow path of kap_buf_reserve(), which checks the limit and reallocates. */
+char *kap_buf_grow(struct kap_buf *b, size_t n);
+/* Makes space for `n` more bytes and a NUL, and returns where to write them. The caller then increases `b->n`. Returns
+ * NULL if the limit would be exceeded. */
 static inline char *kap_buf_reserve(struct kap_buf *b, size_t n)
 {
     return b->n + n < b->cap && !b->max ? b->p + b->n : kap_buf_grow(b, n);
 }
+
+/* Appends `n` bytes. The functions below append a slice (add), a C string (adds), a character (addc) or formatted text
+ * (addf). */
 static inline void kap_buf_addn(struct kap_buf *b, const void *p, size_t n)
 {
     char *to = kap_buf_reserve(b, n);
@@ -48,12 +59,17 @@ static inline void kap_buf_addc(struct kap_buf *b, char c)
 }
 void kap_buf_addf(struct kap_buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void kap_buf_vaddf(struct kap_buf *b, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
-void kap_buf_addq(struct kap_buf *b, struct kap_str s); /* quoted as Go's %q does */
+void kap_buf_addq(struct kap_buf *b, struct kap_str s); /* Appends `s` in double quotes, escaped as by Go's %q. */
+/* Returns the contents as a slice, which is valid until the buffer changes. Its pointer is never NULL. */
 static inline struct kap_str kap_buf_str(const struct kap_buf *b)
 {
     return (struct kap_str){ b->p ? b->p : "", b->n };
 }
-char *kap_buf_take(struct kap_buf *b); /* owned, terminated, never NULL; the buffer is empty afterwards */
+
+/* Returns the contents as a NUL-terminated string, never NULL, which the caller frees. The buffer is empty
+ * afterwards. */
+char *kap_buf_take(struct kap_buf *b);
+/* A buffer variable that is declared with this attribute is freed at the end of its scope. */
 #define KAP_AUTO_BUF __attribute__((cleanup(kap_buf_done)))
 
 #endif

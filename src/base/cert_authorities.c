@@ -1,3 +1,6 @@
+/* Implements base/cert_authorities.h, the cache of trusted certificate authorities (CAs). It keeps one OpenSSL
+ * X509_STORE for each CA file, reloads it when the file changes, and attaches it to each new TLS connection from a
+ * libcurl callback. */
 #include "base/cert_authorities.h"
 
 #include "base/lock.h"
@@ -13,18 +16,23 @@
 #define SYSTEM_FILE "/etc/ssl/certs/ca-certificates.crt"
 #define SYSTEM_FOLDER "/etc/ssl/certs"
 
+/* The cache entry for one CA file. Entries are never freed. */
 struct authorities {
     struct authorities *next;
-    char *path; /* NULL: the defaults */
+    /* Path of the CA file, or NULL for the system's default authorities. */
+    char *path;
+    /* The parsed certificates, or NULL before the first successful load. */
     X509_STORE *store;
-    struct stat loaded_stat; /* the version of the file that the store has */
+    /* The file's status when `store` was loaded, to detect changes. */
+    struct stat loaded_stat;
 };
 
-/* Protects next, store and parsed. It is not held while a file is read. */
+/* Protects `next`, `store` and `loaded_stat` of all entries. It is not held while a file is read. */
 static kap_mutex lock = KAP_MUTEX("base/authorities");
-static struct authorities defaults; /* and the head of the list */
+static struct authorities defaults; /* The entry for the default authorities, which is also the head of the list. */
 
-/* Every file counts, whatever its name: OpenSSL alone finds only those that are named by their hash. */
+/* Loads every file in the folder except hidden ones. OpenSSL by itself would only find files that are named by their
+ * hash. */
 static void load_folder(X509_STORE *store, const char *folder)
 {
     DIR *d = opendir(folder);
@@ -37,7 +45,8 @@ static void load_folder(X509_STORE *store, const char *folder)
         closedir(d);
 }
 
-/* The system's folder has the same authorities as the system's file, so it is only searched on demand. */
+/* Adds the system's folder and the folders in $SSL_CERT_DIR to a store that already has `loaded_file`. The system's
+ * folder has the same authorities as the system's file, so it is not loaded, but only searched on demand. */
 static void load_default_folders(X509_STORE *store, const char *loaded_file)
 {
     (void)X509_STORE_load_path(store, SYSTEM_FOLDER);
@@ -54,12 +63,15 @@ static void load_default_folders(X509_STORE *store, const char *loaded_file)
     }
 }
 
+/* Returns a new store with the authorities of `file`, and with those of the default folders if `with_defaults` is set.
+ * Returns NULL if the file cannot be loaded and is the only source. */
 static X509_STORE *load_store(const char *file, bool with_defaults)
 {
     X509_STORE *store = X509_STORE_new();
     if (!store)
         return NULL;
-    X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN); /* As in libcurl, an intermediate authority suffices. */
+    /* As in libcurl, trusting an intermediate authority is enough. */
+    X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     if (!X509_STORE_load_file(store, file) && !with_defaults)
         X509_STORE_free(KAP_STEAL(store));
     if (with_defaults)
@@ -68,6 +80,8 @@ static X509_STORE *load_store(const char *file, bool with_defaults)
     return store;
 }
 
+/* Returns the CA file of an entry. The default is $SSL_CERT_FILE if that is readable, or else the file that libcurl was
+ * built with. */
 static const char *choose_file(const struct authorities *a)
 {
     if (a->path)
@@ -82,7 +96,8 @@ static bool is_same_version(const struct stat *a, const struct stat *b)
            a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
 }
 
-/* False: the file has no authorities. */
+/* Loads the entry's store if it has none or its file has changed. Returns false if the file has no usable
+ * authorities. */
 static bool refresh_store(struct authorities *a)
 {
     const char *file = choose_file(a);
@@ -95,15 +110,16 @@ static bool refresh_store(struct authorities *a)
     if (!store)
         return is_current;
     kap_lock(&lock);
-    X509_STORE_free(a->store); /* Open connections have references of their own. */
+    X509_STORE_free(a->store); /* Open connections have their own references to the old store. */
     a->store = store;
     a->loaded_stat = now;
     kap_unlock(&lock);
     return true;
 }
 
-/* libcurl fills the ordinary store of the context before or after this call, depending on its version. It leaves these two alone.
- * The second one completes the chain of the client's certificate. */
+/* Attaches the cached store to a new TLS context (CURLOPT_SSL_CTX_FUNCTION). libcurl fills the context's ordinary store
+ * before or after this call, depending on its version, but does not touch the verify store and the chain store. The
+ * chain store completes the chain of the client's certificate. */
 static CURLcode attach_store(CURL *h, void *ssl_ctx, void *ctx)
 {
     struct authorities *a = ctx;
@@ -134,10 +150,11 @@ static struct authorities *find_or_add_path(const char *path)
 void kap_authorities_trust(CURL *h, const char *ca_file)
 {
     struct authorities *a = ca_file && *ca_file ? find_or_add_path(ca_file) : &defaults;
-    /* libcurl reuses a connection or a TLS session only for requests with the same folder of authorities. A file in place of the
-     * folder keeps different lists apart, and adds no authority. */
+    /* libcurl reuses a connection or a TLS session only for requests with the same CA folder. Passing the file's path
+     * as the folder prevents reuse between requests that trust different authorities, and adds no authority. */
     curl_easy_setopt(h, CURLOPT_CAPATH, a->path ? a->path : SYSTEM_FOLDER);
-    /* libcurl gets the file if it is unusable, to name it in the error, or if libcurl is not built with OpenSSL. */
+    /* Let libcurl load the file itself if the file is unusable, so that libcurl's error names it, or if libcurl is not
+     * built with OpenSSL. */
     if ((a->path && !refresh_store(a)) || curl_easy_setopt(h, CURLOPT_SSL_CTX_FUNCTION, attach_store) != CURLE_OK) {
         curl_easy_setopt(h, CURLOPT_CAINFO, choose_file(a));
         return;

@@ -1,4 +1,6 @@
-/* The file `cgroup` of a process names its control groups, and `mountinfo` says where their folders are. */
+/* Implements base/cgroup.h, which reads the CPU and memory limits of a process. /proc/PID/cgroup names the control
+ * groups of the process, and /proc/PID/mountinfo says where they are mounted. The limit files are read in each folder
+ * from the mount point down to the process's group, and the smallest limit wins. */
 #include "base/cgroup.h"
 
 #include "base/mem.h"
@@ -6,14 +8,17 @@
 
 #include <limits.h>
 
+/* Size limit for the files that are read. */
 enum { FILE_MAX_BYTES = 64 << 20 };
 
+/* A cgroup controller ("cpu" or "memory"), and how to read its limit. */
 struct controller {
     const char *name;
-    uint64_t (*read_quota)(const char *folder, bool is_v2); /* of one group; UINT64_MAX: it has none */
+    /* Returns the limit of the group in `folder`, or UINT64_MAX if it has none. */
+    uint64_t (*read_quota)(const char *folder, bool is_v2);
 };
 
-/* Returns the text, which `to` owns; "" if the file cannot be read. */
+/* Reads the file `name` in `folder` into `to`, and returns its trimmed text. Returns "" if the file cannot be read. */
 static struct kap_str read_file(const char *folder, const char *name, struct kap_buf *to)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, name);
@@ -22,6 +27,7 @@ static struct kap_str read_file(const char *folder, const char *name, struct kap
     return kap_data_read_file(path, FILE_MAX_BYTES, to, &err) == KAP_OK ? kap_str_trim(kap_buf_str(to)) : KAP_STR("");
 }
 
+/* Returns the text before the first separator, and advances *rest past the separator. */
 static struct kap_str take_field(struct kap_str *rest, char separator)
 {
     const char *end = memchr(rest->p, separator, rest->n);
@@ -30,6 +36,7 @@ static struct kap_str take_field(struct kap_str *rest, char separator)
     return field;
 }
 
+/* Returns whether a comma-separated list of controllers includes `c`. */
 static bool lists_controller(struct kap_str controllers, const struct controller *c)
 {
     while (controllers.n > 0)
@@ -38,7 +45,8 @@ static bool lists_controller(struct kap_str controllers, const struct controller
     return false;
 }
 
-/* A group without a quota has "max" in version 2, and -1 in version 1. */
+/* Returns the CPU quota of one group in whole processors, or UINT64_MAX if it has none. A group without a quota has
+ * "max" in version 2, and -1 in version 1. */
 static uint64_t read_group_processors(const char *folder, bool is_v2)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
@@ -51,6 +59,7 @@ static uint64_t read_group_processors(const char *folder, bool is_v2)
     return (uint64_t)(quota_us - 1) / (uint64_t)period_us + 1;
 }
 
+/* Returns the positive number in a file, or UINT64_MAX if the file has anything else, such as "max". */
 static uint64_t read_bytes(const char *folder, const char *name)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
@@ -66,7 +75,8 @@ static uint64_t read_group_memory(const char *folder, bool is_v2)
     return KAP_MIN(killed, throttled);
 }
 
-/* Lines are ID:CONTROLLERS:PATH, and that of version 2 has no controllers. Returns the path; "": there is none. */
+/* Returns the path of the process's group for a controller, or "" if there is none. `groups` is the text of
+ * /proc/PID/cgroup. Its lines are ID:CONTROLLERS:PATH, and the line of version 2 has no controllers. */
 static struct kap_str find_group(struct kap_str groups, bool is_v2, const struct controller *c)
 {
     while (groups.n > 0) {
@@ -79,7 +89,8 @@ static struct kap_str find_group(struct kap_str groups, bool is_v2, const struct
     return KAP_STR("");
 }
 
-/* `mountinfo` has white space and backslashes as \ooo. The result ends with a slash. */
+/* Appends a path from `mountinfo` to `out`, ending it with a slash. Decodes the octal escapes (\ooo) of white space and
+ * backslashes. */
 static void decode_folder(struct kap_str path, struct kap_buf *out)
 {
     for (size_t i = 0; i < path.n;) {
@@ -92,13 +103,17 @@ static void decode_folder(struct kap_str path, struct kap_buf *out)
         kap_buf_addc(out, '/');
 }
 
+/* A mounted cgroup file system. The paths still have the escapes of `mountinfo`. */
 struct mount {
-    struct kap_str root; /* the group that is visible at the mount point */
+    /* Path of the group that is visible at the mount point. */
+    struct kap_str root;
+    /* The mount point. */
     struct kap_str point;
     bool is_v2;
 };
 
-/* A line is ID PARENT DEVICE ROOT POINT OPTIONS.. - TYPE SOURCE OPTIONS. False: the mount has no quotas. */
+/* Parses a line of `mountinfo`, which is "ID PARENT DEVICE ROOT POINT OPTIONS... - TYPE SOURCE OPTIONS". Returns false
+ * unless it is a cgroup mount that can have limits of the controller. */
 static bool parse_mount(struct kap_str line, const struct controller *c, struct mount *ret)
 {
     for (int i = 0; i < 3; i++)
@@ -113,7 +128,8 @@ static bool parse_mount(struct kap_str line, const struct controller *c, struct 
     return ret->is_v2 || (kap_str_is(type, "cgroup") && lists_controller(line, c));
 }
 
-/* Reads the groups from the mount point down to `group`. The path of a group outside the namespace begins with "/..". */
+/* Returns the smallest limit of the groups from the mount point down to `group`, or UINT64_MAX if the mount does not
+ * show that group. The path of a group outside the process's cgroup namespace begins with "/..". */
 static uint64_t read_mount_quota(const struct mount *m, struct kap_str group, const struct controller *c)
 {
     KAP_AUTO_BUF struct kap_buf root = { 0 };
@@ -133,6 +149,7 @@ static uint64_t read_mount_quota(const struct mount *m, struct kap_str group, co
     return least;
 }
 
+/* Returns the smallest limit of a controller over all mounts, or UINT64_MAX if there is none. */
 static uint64_t read_least_quota(const char *process, const struct controller *c)
 {
     KAP_AUTO_BUF struct kap_buf groups_file = { 0 };

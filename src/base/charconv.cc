@@ -1,3 +1,4 @@
+/* Implements base/charconv.h. This file is C++ in order to use the conversions of doubles in <charconv>. */
 #include "base/charconv.h"
 
 #include <cassert>
@@ -16,7 +17,8 @@ char *kap_write_scientific(char *to, char *end, double f, int decimals)
 bool kap_read_double(const char *p, const char *end, double *ret)
 {
     const auto result = std::from_chars(p, end, *ret);
-    if (result.ec == std::errc::result_out_of_range) /* from_chars does not say on which side */
+    /* from_chars() does not distinguish overflow from underflow, but strtod() returns infinity or zero. */
+    if (result.ec == std::errc::result_out_of_range)
         *ret = std::strtod(std::string(p, end).c_str(), nullptr);
     return result.ec != std::errc::invalid_argument && result.ptr == end;
 }

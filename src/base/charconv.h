@@ -1,4 +1,5 @@
-/* std::to_chars and std::from_chars of doubles, for base/number.c. The C library has no shortest form. Threads: all. */
+/* C wrappers around the C++ functions std::to_chars() and std::from_chars() for doubles. base/number.c uses them
+ * because the C library cannot print the shortest digits that identify a double. Thread-safe. */
 #ifndef KAP_BASE_CHARCONV_H
 #define KAP_BASE_CHARCONV_H
 
@@ -8,9 +9,12 @@
 extern "C" {
 #endif
 
-/* Writes "1.25e+02", with `decimals` digits after the point; -1: the fewest that read back as f. Returns the end. */
+/* Writes `f` in scientific notation ("1.25e+02") into the space from `to` to `end`, which must be large enough.
+ * `decimals` is the number of digits after the point, or -1 for the fewest that parse back to `f`. Returns the end of
+ * the text, which is not NUL-terminated. */
 char *kap_write_scientific(char *to, char *end, double f, int decimals);
-/* False: the text is not one number. Beyond the range of doubles the result is infinite or zero. */
+/* Parses the text from `p` to `end` into *ret. Returns false unless the whole text is one number. A number beyond the
+ * range of doubles becomes infinite or zero. */
 bool kap_read_double(const char *p, const char *end, double *ret);
 
 #ifdef __cplusplus

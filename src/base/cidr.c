@@ -1,3 +1,5 @@
+/* Implements the lists of IP networks of base/cidr.h. All networks are stored in IPv6 form, so one comparison serves
+ * both address families. */
 #include "base/cidr.h"
 
 #include "base/mem.h"
@@ -5,13 +7,16 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
-enum { ADDRESS_BYTES = 16, V4_PREFIX = 96 }; /* IPv4 addresses stand as ::ffff:a.b.c.d */
+/* An IPv4 address is stored as ::ffff:a.b.c.d, which adds 96 bits to its prefix length. */
+enum { ADDRESS_BYTES = 16, V4_PREFIX = 96 };
 
 struct kap_cidr {
     unsigned char address[ADDRESS_BYTES];
+    /* Prefix length, counted in the IPv6 form. */
     unsigned bits;
 };
 
+/* Stores the IPv6 form of an address in `ret`. Returns false if the address is neither IPv4 nor IPv6. */
 static bool to_ipv6_bytes(const struct sockaddr *a, unsigned char ret[ADDRESS_BYTES])
 {
     static const unsigned char v4[12] = { [10] = 0xff, [11] = 0xff };
@@ -24,6 +29,7 @@ static bool to_ipv6_bytes(const struct sockaddr *a, unsigned char ret[ADDRESS_BY
     return a->sa_family == AF_INET6 || a->sa_family == AF_INET;
 }
 
+/* Parses "ADDRESS/BITS". Returns false if the text is invalid. */
 static bool parse_network(struct kap_str cidr, struct kap_cidr *ret)
 {
     char text[INET6_ADDRSTRLEN];

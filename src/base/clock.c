@@ -1,3 +1,6 @@
+/* Implements the system clock of base/clock.h with clock_gettime(). A thread can freeze its view of the clocks to save
+ * clock reads. The thread-local variable `frozen` then has `is_held` set, and caches the first reading of each
+ * clock. */
 #include "base/clock.h"
 #include <stdbool.h>
 #include <time.h>
@@ -11,9 +14,11 @@ static int64_t read_clock(clockid_t id)
 
 static _Thread_local struct {
     bool is_held;
-    int64_t wall_ns, mono_ns; /* 0: not asked for yet */
+    int64_t wall_ns, mono_ns; /* The cached readings, or 0 for a clock that was not read yet. */
 } frozen;
 
+/* Reads the clock `id`. While this thread's clocks are frozen, the first reading is cached in *cached_ns and returned
+ * again. */
 static int64_t read_clock_cached(clockid_t id, int64_t *cached_ns)
 {
     if (!frozen.is_held)

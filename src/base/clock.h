@@ -1,5 +1,8 @@
-/* Clocks, injected. Nothing in nodes or cluster cores asks the system for the time.
- * wall: nanoseconds since the Unix epoch. mono: CLOCK_BOOTTIME, nanoseconds; for leases and delays. */
+/* An interface to the wall clock and the monotonic clock. The nodes of tasks and the cluster's state machines never ask
+ * the system for the time. They are given a struct kap_clock, so that tests and simulations can supply their own time.
+ *
+ * - `wall_ns` returns nanoseconds since the Unix epoch. This clock may jump.
+ * - `mono_ns` returns monotonic nanoseconds, for leases and delays. */
 #ifndef KAP_BASE_CLOCK_H
 #define KAP_BASE_CLOCK_H
 
@@ -8,9 +11,11 @@
 struct kap_clock {
     int64_t (*wall_ns)(void *ctx);
     int64_t (*mono_ns)(void *ctx);
+    /* Passed to both functions. */
     void *ctx;
 };
 
+/* The real clocks, CLOCK_REALTIME and CLOCK_BOOTTIME. Any thread may read them. */
 extern const struct kap_clock kap_clock_system;
 static inline int64_t kap_clock_wall(const struct kap_clock *c)
 {
@@ -21,8 +26,9 @@ static inline int64_t kap_clock_mono(const struct kap_clock *c)
     return c->mono_ns(c->ctx);
 }
 
-/* Until it lets go of them, this thread finds the system's clocks standing still. For what is worked off together: there may be
- * many things in a millisecond, and each of them asks more than once. Never around anything that waits. */
+/* Between these two calls, `kap_clock_system` stands still for the calling thread: each clock keeps returning its first
+ * reading. This saves clock reads in a batch of many short operations, each of which needs the time more than once.
+ * Never wait while the clocks are frozen. */
 void kap_clock_freeze(void);
 void kap_clock_unfreeze(void);
 

@@ -1,5 +1,8 @@
-/* For data that are handed over now, and whose result is known later. The sender gets the result, on any thread.
- * Ownership: shared; free() is called when the last reference is released. */
+/* A completion is a reference-counted callback that reports the result of an asynchronous write. A task that writes
+ * points to InfluxDB passes one along with the points, and the InfluxDB client (net/influxdb) calls it when their
+ * outcome is known.
+ *
+ * The creator sets the callbacks and the first reference. Both callbacks may be called on any thread. */
 #ifndef KAP_BASE_COMPLETION_H
 #define KAP_BASE_COMPLETION_H
 
@@ -7,19 +10,24 @@
 #include <stdint.h>
 
 struct kap_completion {
+    /* Number of references. */
     atomic_uint refs;
+    /* Receives the result of one write: `done` is the number of points written, and `errors` the number of failures. */
     void (*on_result)(struct kap_completion *r, int64_t done, int64_t errors);
+    /* Frees the completion. It is called when the last reference is released. */
     void (*free)(struct kap_completion *r);
 };
 
-static inline struct kap_completion *kap_completion_ref(struct kap_completion *r) /* NULL is fine */
+/* Adds a reference and returns `r`. Accepts NULL. */
+static inline struct kap_completion *kap_completion_ref(struct kap_completion *r)
 {
     if (r)
         atomic_fetch_add(&r->refs, 1);
     return r;
 }
 
-static inline void kap_completion_unref(struct kap_completion *r) /* NULL is fine */
+/* Releases a reference, and frees the completion if that was the last one. Accepts NULL. */
+static inline void kap_completion_unref(struct kap_completion *r)
 {
     if (r && atomic_fetch_sub(&r->refs, 1) == 1)
         r->free(r);

@@ -1,3 +1,6 @@
+/* Implements the cron expressions of base/cron.h. Parsing turns each field into a set of allowed values. The next due
+ * time is found by stepping through the calendar in local time, and is then corrected for changes of the zone's UTC
+ * offset. */
 #include "base/cron.h"
 
 #include "base/duration.h"
@@ -12,8 +15,10 @@
 #define YEAR_MAX 2099
 #define FIELDS 7
 #define DAY_S 86400
+/* Stands for "no such time" in the searches. */
 #define NEVER INT64_MAX
 
+/* The fields of an expression, in the order in which they are written. */
 enum field { SECOND, MINUTE, HOUR, DAY, MONTH, WEEKDAY, YEAR };
 
 static const char *const month_names[] = { "january", "february",  "march",   "april",    "may",      "june", "july",
@@ -25,7 +30,7 @@ static const struct {
     const char *name;
     int min, max;
     const char *const *words;
-    int first_word; /* value of words[0] */
+    int first_word; /* Value of `words[0]`. `words` lists the names that may replace numbers, or is NULL. */
 } fields[FIELDS] = {
     [SECOND] = { "second", 0, 59, NULL, 0 },
     [MINUTE] = { "minute", 0, 59, NULL, 0 },
@@ -36,13 +41,21 @@ static const struct {
     [YEAR] = { "year", YEAR_MIN, YEAR_MAX, NULL, 0 },
 };
 
+/* A parsed expression. */
 struct kap_cron {
-    uint64_t bits[YEAR]; /* bit v: the value v fits */
+    /* For each field before YEAR, bit v is set if the value v matches. */
+    uint64_t bits[YEAR];
+    /* Whether each year matches, starting with YEAR_MIN. */
     bool years[YEAR_MAX - YEAR_MIN + 1];
-    bool any_day, any_weekday; /* the field says nothing */
+    /* Whether the day-of-month field, and whether the day-of-week field, is "*" or "?". */
+    bool any_day, any_weekday;
+    /* The day-of-month field has "L" or "LW", respectively. */
     bool last_day, last_workday;
-    uint32_t workdays;      /* bit d: the working day next to d */
-    uint8_t nth_weekday[7]; /* bit k: the k-th of the month (1..5) */
+    /* Bit d is set for "dW", the working day nearest to day d. */
+    uint32_t workdays;
+    /* For each weekday w, bit k is set for "w#k", its k-th occurrence in the month (1 to 5). */
+    uint8_t nth_weekday[7];
+    /* For each weekday w, whether "wL" (its last occurrence in the month) matches. */
     bool last_weekday[7];
 };
 
@@ -53,14 +66,15 @@ static const struct {
     { "@weekly", "0 0 0 * * 0 *" }, { "@daily", "0 0 0 * * * *" },    { "@hourly", "0 0 * * * * *" },
 };
 
-/* --- parsing --- */
+/* --- Parsing --- */
 
 static enum kap_status fail_syntax(enum field f, struct kap_str part, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "syntax error in %s field: '%.*s'", fields[f].name, KAP_STR_ARG(part));
 }
 
-/* A number or a name, of which three letters do; the rest stays in *s. */
+/* Parses a value of the field at the start of *s, and advances *s past it. The value is a number or a name, of which
+ * the first three letters are enough. Returns false if there is no valid value. */
 static bool take_value(enum field f, struct kap_str *s, int *ret)
 {
     const char *const *words = fields[f].words;
@@ -83,6 +97,7 @@ static bool take_value(enum field f, struct kap_str *s, int *ret)
     return true;
 }
 
+/* Advances *s past `c` and returns true if *s starts with that character. */
 static bool take_char(struct kap_str *s, char c)
 {
     if (s->n == 0 || s->p[0] != c)
@@ -91,6 +106,7 @@ static bool take_char(struct kap_str *s, char c)
     return true;
 }
 
+/* Makes every `step`-th value from `from` to `to` match in the field. Weekdays wrap around, so 7 is Sunday. */
 static void allow_values(struct kap_cron *c, enum field f, int from, int to, int step)
 {
     for (int v = from; v <= to; v += step) {
@@ -101,7 +117,8 @@ static void allow_values(struct kap_cron *c, enum field f, int from, int to, int
     }
 }
 
-/* "L", "LW", "15W" in days of the month; "5L" and "5#3" in days of the week. */
+/* Parses the special items "L", "LW" and "15W" (day of the month), and "5L" and "5#3" (day of the week). Returns false
+ * if `part` is none of them. */
 static bool take_special(struct kap_cron *c, enum field f, struct kap_str part)
 {
     int v;
@@ -126,6 +143,8 @@ static bool take_special(struct kap_cron *c, enum field f, struct kap_str part)
     return true;
 }
 
+/* Parses one item of a field's comma-separated list: a special item, or "*", a value or a range with an optional
+ * "/step". */
 static enum kap_status parse_part(struct kap_cron *c, enum field f, struct kap_str part, struct kap_error *err)
 {
     struct kap_str s = part;
@@ -138,7 +157,7 @@ static enum kap_status parse_part(struct kap_cron *c, enum field f, struct kap_s
         const bool range = take_char(&s, '-');
         if (range && !take_value(f, &s, &to))
             return fail_syntax(f, part, err);
-        if (f == WEEKDAY && range && to < from) /* FRI-MON */
+        if (f == WEEKDAY && range && to < from) /* The range wraps around the end of the week, as in FRI-MON. */
             to += 7;
         if (!range && (s.n == 0 || s.p[0] != '/'))
             to = from;
@@ -175,6 +194,7 @@ static enum kap_status parse_field(struct kap_cron *c, enum field f, struct kap_
     return KAP_OK;
 }
 
+/* Splits `s` at spaces and tabs into at most `max` parts, and returns their number. */
 static size_t split_fields(struct kap_str s, struct kap_str *parts, size_t max)
 {
     size_t n = 0, i = 0;
@@ -224,7 +244,7 @@ void kap_cron_free(struct kap_cron *c)
     kap_free(c);
 }
 
-/* --- the next time --- */
+/* --- Finding the next due time --- */
 
 static int days_in_month(int64_t year, int month)
 {
@@ -233,14 +253,15 @@ static int days_in_month(int64_t year, int month)
     return days[month - 1] + (month == 2 && leap);
 }
 
-/* 0 Sunday, of a day of the month that `c` is in. */
+/* Returns the weekday (0 is Sunday) of `day` in the year and month of `c`. */
 static int weekday_of(const struct kap_civil *c, int day)
 {
     const struct kap_civil first = { .year = c->year, .month = c->month, .day = day };
     return kap_civil(kap_civil_ns(&first)).weekday;
 }
 
-/* The working day next to `day` in the same month. */
+/* Returns the working day (Monday to Friday) nearest to `day` within the month of `c`, whose last day is `last`.
+ * Returns 0 if the month has no such day. */
 static int nearest_workday(const struct kap_civil *c, int day, int last)
 {
     if (day > last)
@@ -270,6 +291,7 @@ static bool matches_weekday(const struct kap_cron *c, const struct kap_civil *t,
            (c->last_weekday[weekday] && t->day + 7 > last);
 }
 
+/* Returns whether the date of `t` matches. If both day fields are restricted, one match is enough. */
 static bool matches_day(const struct kap_cron *c, const struct kap_civil *t)
 {
     const int last = days_in_month(t->year, t->month);
@@ -282,14 +304,14 @@ static bool matches_day(const struct kap_cron *c, const struct kap_civil *t)
     return matches_day_of_month(c, t, last) || matches_weekday(c, t, last);
 }
 
-/* The first value from `from` on that fits; -1: none. */
+/* Returns the lowest set bit at or above `from`, or -1 if there is none. */
 static int next_bit(uint64_t bits, int from)
 {
     const uint64_t rest = from > 63 ? 0 : bits >> from;
     return rest ? from + __builtin_ctzll(rest) : -1;
 }
 
-/* The first local time of a day at or after hour:minute:second. */
+/* Advances `t` to the first matching time of day at or after it. Returns false if there is none left on that day. */
 static bool advance_to_time_of_day(const struct kap_cron *c, struct kap_civil *t)
 {
     for (int hour = next_bit(c->bits[HOUR], t->hour); hour >= 0; hour = next_bit(c->bits[HOUR], hour + 1)) {
@@ -311,6 +333,7 @@ static bool advance_to_time_of_day(const struct kap_cron *c, struct kap_civil *t
     return false;
 }
 
+/* Advances `t` to midnight at the start of the next day. */
 static void advance_to_next_day(struct kap_civil *t)
 {
     t->hour = t->minute = t->second = 0;
@@ -329,6 +352,8 @@ static void advance_to_next_month(struct kap_civil *t)
     advance_to_next_day(t);
 }
 
+/* Advances the local time `t` to the first matching time at or after it. Returns false if there is none up to
+ * YEAR_MAX. */
 static bool advance_to_match(const struct kap_cron *c, struct kap_civil *t)
 {
     while (t->year <= YEAR_MAX) {
@@ -347,21 +372,24 @@ static bool advance_to_match(const struct kap_cron *c, struct kap_civil *t)
     return false;
 }
 
-/* The first instant from `from_s` on that would fit if the clocks stayed `offset_s` ahead of UTC, or NEVER. */
+/* Returns the first instant at or after `from_s` that would match if the zone always stayed `offset_s` ahead of UTC, or
+ * NEVER. */
 static int64_t find_with_offset(const struct kap_cron *c, int64_t from_s, int64_t offset_s)
 {
     struct kap_civil t = kap_civil(kap_instant_ns(from_s + offset_s));
     return advance_to_match(c, &t) ? kap_civil_ns(&t) / KAP_S - offset_s : NEVER;
 }
 
-/* Whether an hour that fits has several minutes that fit, or lies between two hours that fit. */
+/* Returns whether the expression describes an interval, and not a fixed time of day, in a matching hour. That is so if
+ * several minutes match, or if the hours before and after match too. */
 static bool is_interval(const struct kap_cron *c, int hour)
 {
     return __builtin_popcountll(c->bits[MINUTE]) > 1 ||
            (c->bits[HOUR] >> (hour + 1) % 24 & 1 && c->bits[HOUR] >> (hour + 23) % 24 & 1);
 }
 
-/* The first instant from `from_s` on that stands for a time which the clocks have just skipped, or NEVER. */
+/* Returns the first instant at or after `from_s` that replaces a matching local time which the zone skipped by moving
+ * its clocks forward within the last day, or NEVER. `offset_s` is the zone's offset at `from_s`. */
 static int64_t find_skipped(const struct kap_cron *c, const struct kap_tz *zone, int64_t from_s, int64_t offset_s)
 {
     const int64_t old_offset_s = kap_tz_ahead_s(zone, kap_instant_ns(from_s - DAY_S));
@@ -369,7 +397,7 @@ static int64_t find_skipped(const struct kap_cron *c, const struct kap_tz *zone,
     return at_s != NEVER && kap_tz_to_utc(zone, at_s + old_offset_s, KAP_TZ_LIKE_GO) == at_s ? at_s : NEVER;
 }
 
-/* Each round searches a stretch of time in which the zone has one offset. */
+/* Each round of the loop searches one period in which the zone's UTC offset is constant. */
 bool kap_cron_next(const struct kap_cron *c, const struct kap_tz *zone, int64_t after_ns, int64_t *ret_ns)
 {
     int64_t from_s = after_ns / KAP_S + (after_ns % KAP_S >= 0), next_s = NEVER;
@@ -384,7 +412,7 @@ bool kap_cron_next(const struct kap_cron *c, const struct kap_tz *zone, int64_t 
             next_s = KAP_MIN(next_s, at_s);
         if (end_s < from_s + DAY_S)
             from_s = end_s;
-        else /* Later changes move `at_s` by at most a day. */
+        else /* Later changes of the offset move `at_s` by at most a day, so the search can skip ahead. */
             from_s = at_s == NEVER ? NEVER : KAP_MAX(end_s, at_s - DAY_S);
     }
     if (next_s != NEVER)

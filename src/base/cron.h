@@ -1,9 +1,14 @@
-/* Cron expressions as batch tasks use them: "minute hour day-of-month month day-of-week [year]", or seven
- * fields with seconds first; "@yearly" and the like. Fields take "*", "?", lists, ranges, steps, names
- * ("MON", "jan"); days of the month also "L" (last) and "15W" (the working day next to the 15th), days of the
- * week "5L" (last Friday) and "5#3" (third Friday). When both kinds of days are restricted, either is enough.
- * The same language as github.com/gorhill/cronexpr, which the reference uses. Ownership: the caller's.
- * Threads: read-only once parsed. */
+/* Parses cron expressions and computes their next due time. Batch tasks use them to schedule queries. The syntax is
+ * that of github.com/gorhill/cronexpr, which Kapacitor 1.5.7 uses:
+ *
+ * - An expression is "minute hour day-of-month month day-of-week [year]", or seven fields with the second first, or an
+ *   alias such as "@yearly".
+ * - All fields accept "*", "?", lists, ranges and steps. Months and weekdays also accept names ("jan", "MON").
+ * - The day of the month also accepts "L" (the last day) and "15W" (the working day nearest to the 15th).
+ * - The day of the week also accepts "5L" (the last Friday of the month) and "5#3" (the third Friday).
+ * - If both day fields are restricted, a day only has to match one of them.
+ *
+ * A parsed expression is read-only, so threads may share it. */
 #ifndef KAP_BASE_CRON_H
 #define KAP_BASE_CRON_H
 
@@ -11,15 +16,20 @@
 
 struct kap_cron;
 
-/* "missing field(s)", "syntax error in minute field: 'x'". */
+/* Parses an expression into *ret, which the caller frees. Returns KAP_EINVAL with a message such as "missing field(s)"
+ * or "syntax error in minute field: 'x'". */
 enum kap_status kap_cron_parse(struct kap_str text, struct kap_cron **ret, struct kap_error *err);
-void kap_cron_free(struct kap_cron *c); /* NULL is fine */
-/* The first instant after `after_ns` that fits, false: there is none (before the year 2100).
- * A time that the clocks skip is due later by the gap. In an hour that they repeat, a fixed time of day is due once, and
- * intervals continue. */
+void kap_cron_free(struct kap_cron *c); /* Accepts NULL. */
+/* Stores in *ret_ns the first instant after `after_ns` that matches the expression in the time zone. Returns false if
+ * there is none before the year 2100.
+ *
+ * When daylight saving time skips a matching time, that time is due later by the length of the gap (02:30 becomes
+ * 03:30). When an hour is repeated, a fixed time of day is due only once, whereas an interval such as "every 10
+ * minutes" continues through both passes. */
 bool kap_cron_next(const struct kap_cron *c, const struct kap_tz *zone, int64_t after_ns, int64_t *ret_ns);
-/* The local time for which an instant of kap_cron_next() is due, also if the clocks have skipped that time. False: the
- * expression has intervals, not only fixed times of day. */
+/* Stores in *ret_local_s the local time for which `due_s`, a result of kap_cron_next() in seconds, was scheduled, even
+ * if daylight saving time has skipped that local time. Returns false if the expression has intervals, and not only
+ * fixed times of day. */
 bool kap_cron_find_fixed_time(const struct kap_cron *c, const struct kap_tz *zone, int64_t due_s, int64_t *ret_local_s);
 
 #endif

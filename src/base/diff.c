@@ -1,3 +1,10 @@
+/* Implements the line-by-line comparison of base/diff.h with the algorithm of E. Myers, "An O(ND) difference algorithm
+ * and its variations".
+ *
+ * Picture a grid in which x counts the lines of the old text and y those of the new one. A path from (0, 0) to the
+ * opposite corner goes right for a removed line, down for an added line, and diagonally where both texts have the same
+ * line. Diagonal k consists of the points with x - y = k. A forward and a backward search meet in the middle of the
+ * path with the fewest steps right or down, and the parts before and after that point are solved in the same way. */
 #include "base/diff.h"
 
 #include "base/map.h"
@@ -17,27 +24,29 @@ struct kap_lines kap_lines_of(struct kap_str text)
     return l;
 }
 
-/* --- the lines that go and come ---
- *
- * By E. Myers, "An O(ND) difference algorithm and its variations": x counts lines of one text and y those of the other, and a way
- * from (0, 0) to the end goes right where a line goes, down where one comes, and diagonally where both have the same. Searches from
- * both ends meet in the middle of the shortest way, and what is before and behind that point is solved in the same manner. */
+/* --- Finding the removed and added lines --- */
 
-#define MAX_STEPS 256 /* of each search; then it ends at the point that it has come farthest to */
+#define MAX_STEPS 256 /* Steps after which a search gives up and takes the farthest point that it has reached. */
+/* The x value for a diagonal that a search has not reached. */
 #define NOWHERE (PTRDIFF_MIN / 2)
 
-struct text { /* the lines that the other one has as well */
+/* One of the two texts, reduced to the `n` lines that also occur in the other one. */
+struct text {
     ptrdiff_t n;
-    uint32_t *line_ids; /* the same number for equal ones */
-    size_t *indexes;    /* where each is in the whole text.. */
-    bool *changed;      /* ..whose lines these are */
+    uint32_t *line_ids; /* An ID for each of these lines. Equal lines have equal IDs. */
+    size_t *indexes;    /* The index of each of these lines in the whole text. */
+    bool *changed;      /* For each line of the whole text, whether it was removed or added. */
 };
 
 struct search {
+    /* The old text and the new text. */
     struct text *a, *b;
-    ptrdiff_t *forward, *backward; /* the farthest x on each diagonal x - y, from the start and from the end */
+    /* For each diagonal, the farthest x that the forward and the backward search have reached. */
+    ptrdiff_t *forward, *backward;
 };
 
+/* The rectangle of the grid that is being compared: old lines from `x` to before `x_end`, new ones from `y` to before
+ * `y_end`. */
 struct box {
     ptrdiff_t x, y, x_end, y_end;
 };
@@ -46,11 +55,13 @@ struct point {
     ptrdiff_t x, y;
 };
 
-/* Diagonals that a search may have come to in so many steps, within the box. */
+/* The diagonals that a search can be on after some number of steps: every second one from `first` to `last`. */
 struct span {
     ptrdiff_t first, last;
 };
 
+/* Returns the diagonals within the box that a search can be on `steps` steps after starting on the diagonal
+ * `origin`. */
 static struct span reachable_diagonals(const struct box *b, ptrdiff_t origin, ptrdiff_t steps)
 {
     const ptrdiff_t low = b->x - b->y_end, high = b->x_end - b->y;
@@ -67,7 +78,8 @@ static bool span_contains(struct span s, ptrdiff_t diagonal)
     return diagonal >= s.first && diagonal <= s.last && (diagonal - s.first) % 2 == 0;
 }
 
-/* One step right or down, then as far as lines are equal. */
+/* Extends the forward search to `diagonal` by one step right or down from the diagonals `before`, and then along equal
+ * lines. Returns the x that it reaches, or NOWHERE. */
 static ptrdiff_t step_forward(const struct search *s, const struct box *b, struct span before, ptrdiff_t diagonal)
 {
     const ptrdiff_t left = span_contains(before, diagonal - 1) ? s->forward[diagonal - 1] : NOWHERE;
@@ -80,6 +92,7 @@ static ptrdiff_t step_forward(const struct search *s, const struct box *b, struc
     return x;
 }
 
+/* Does the same for the backward search, which steps left or up. */
 static ptrdiff_t step_backward(const struct search *s, const struct box *b, struct span before, ptrdiff_t diagonal)
 {
     const ptrdiff_t right = span_contains(before, diagonal + 1) ? s->backward[diagonal + 1] : NOWHERE;
@@ -92,7 +105,7 @@ static ptrdiff_t step_backward(const struct search *s, const struct box *b, stru
     return x;
 }
 
-/* Where the searches have come to, the one that has come farther. */
+/* Returns the point that is farthest from its starting corner, among those that the two searches have reached. */
 static struct point find_farthest_point(const struct search *s, const struct box *b, struct span forward,
                                         struct span backward)
 {
@@ -108,7 +121,9 @@ static struct point find_farthest_point(const struct search *s, const struct box
     return forward_distance >= backward_distance ? first : last;
 }
 
-/* A point on a short way through the box, which neither begins nor ends with equal lines. It is no corner of it. */
+/* Returns a point in the middle of a shortest path through the box, or on a short path if that takes more than
+ * MAX_STEPS. The box must neither begin nor end with equal lines. The point is neither the start nor the end of the
+ * box. */
 static struct point find_middle_point(const struct search *s, const struct box *b)
 {
     const ptrdiff_t start = b->x - b->y, end = b->x_end - b->y_end;
@@ -137,6 +152,7 @@ static struct point find_middle_point(const struct search *s, const struct box *
     return find_farthest_point(s, b, forward, backward);
 }
 
+/* Sets `changed` for the removed and added lines within the box, by splitting it until one side is empty. */
 static void mark_changes(const struct search *s, struct box b)
 {
     for (;;) {
@@ -149,7 +165,8 @@ static void mark_changes(const struct search *s, struct box b)
         const struct point p = find_middle_point(s, &b);
         const struct box before = { b.x, b.y, p.x, p.y }, after = { p.x, p.y, b.x_end, b.y_end };
         const bool longer = p.x - b.x + p.y - b.y > b.x_end - p.x + b.y_end - p.y;
-        mark_changes(s, longer ? after : before); /* the shorter one, so that calls do not go deep */
+        /* Recurse into the smaller part only, to limit the depth of the stack. */
+        mark_changes(s, longer ? after : before);
         b = longer ? before : after;
     }
     for (; b.x < b.x_end; b.x++)
@@ -158,6 +175,7 @@ static void mark_changes(const struct search *s, struct box b)
         s->b->changed[s->b->indexes[b.y]] = true;
 }
 
+/* Allocates an empty struct text for a text of `n` lines. */
 static struct text alloc_text(size_t n)
 {
     return (struct text){ .line_ids = KAP_ARRAY(uint32_t, n + 1),
@@ -178,7 +196,8 @@ static void add_line(struct text *t, size_t at, uint32_t number)
     t->line_ids[t->n++] = number;
 }
 
-/* Lines that only one text has are removed or added in any case; the others get numbers. */
+/* Fills `a` and `b` with the lines that occur in both texts, giving equal lines equal IDs. A line that occurs in only
+ * one text is certainly removed or added, so it is marked as changed at once. */
 static void number_lines(const struct kap_lines *before, const struct kap_lines *after, struct text *a, struct text *b)
 {
     struct kap_map *numbers = kap_map_new();
@@ -208,13 +227,14 @@ static void number_lines(const struct kap_lines *before, const struct kap_lines 
     kap_map_free(numbers);
 }
 
-/* --- what is shown of them --- */
+/* --- Building the result --- */
 
 static void add_diff_line(struct kap_diff *d, char sign, struct kap_str line)
 {
     d->v[d->n++] = (struct kap_diff_line){ sign, line };
 }
 
+/* Returns all lines of both texts in display order, each with its sign. */
 static struct kap_diff list_all_lines(const struct kap_lines *before, const struct kap_lines *after,
                                       const struct text *a, const struct text *b)
 {
@@ -230,11 +250,11 @@ static struct kap_diff list_all_lines(const struct kap_lines *before, const stru
     return d;
 }
 
-/* Leaves out what is far from a change. */
+/* Replaces each run of unchanged lines that are more than `around` lines away from any change with one '@' line. */
 static void omit_distant_lines(struct kap_diff *d, size_t around)
 {
     const size_t n = d->n;
-    size_t previous_change = SIZE_MAX, next_change = 0; /* the changes next to a line */
+    size_t previous_change = SIZE_MAX, next_change = 0; /* Indexes of the nearest changes before and after line `i`. */
     d->n = 0;
     for (size_t i = 0; i < n; i++) {
         const struct kap_diff_line line = d->v[i];

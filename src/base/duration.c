@@ -1,7 +1,10 @@
+/* Implements base/duration.h, which parses and formats durations in InfluxQL and Go syntax. The error messages imitate
+ * those of InfluxQL and of Go's time package. */
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/number.h"
 
+/* The suffix of a unit, and the unit's length in nanoseconds. */
 struct unit {
     struct kap_str text;
     int64_t ns;
@@ -24,7 +27,7 @@ static bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-/* The longest unit that s starts with; NULL: none. */
+/* Returns the longest of the `n` units that `s` starts with, or NULL if it starts with none. */
 static const struct unit *match_unit(struct kap_str s, const struct unit *units, size_t n)
 {
     const struct unit *best = NULL;
@@ -64,7 +67,8 @@ enum kap_status kap_duration_parse_influx(struct kap_str s, int64_t *ret_ns, str
     return KAP_OK;
 }
 
-/* One "12.5ms" part of a Go duration; *s is what comes after it. Parts of a nanosecond are dropped, as in Go. */
+/* Parses one part of a Go duration, such as "12.5ms", adds it to *total, and advances *s past it. Fractions of a
+ * nanosecond are dropped, as in Go. Returns false for invalid syntax or overflow. */
 static bool add_go_part(struct kap_str *s, int64_t *total)
 {
     size_t i = 0, digits = 0;
@@ -138,11 +142,11 @@ void kap_duration_format_influx(struct kap_buf *b, int64_t ns)
             return;
         }
     }
-    kap_number_i64(b, ns / KAP_US); /* InfluxQL has no smaller unit */
+    kap_number_i64(b, ns / KAP_US); /* InfluxQL has no unit below the microsecond. */
     kap_buf_addc(b, 'u');
 }
 
-/* value / 10^digits, as "1.5": trailing zeros and a bare point are dropped. */
+/* Appends `value` / 10^`digits` as a decimal such as "1.5", without trailing zeros or a trailing point. */
 static void add_fraction(struct kap_buf *b, uint64_t value, unsigned digits)
 {
     uint64_t unit = 1;

@@ -1,14 +1,17 @@
+/* Implements base/error.h, which formats error messages into the caller's struct kap_error. Nothing here allocates
+ * memory. */
 #include "base/error.h"
 
 #include "base/str.h"
 
-/* The definitions are below; the hints for the analyser are for their callers. */
+/* The header defines these names as macros for the static analyser, which would break the definitions below. */
 #undef kap_fail
 #undef kap_vfail
 #undef kap_wrap
 #include <stdio.h>
 #include <string.h>
 
+/* Ends `msg` with "..." if its full length `wanted` did not fit into `size` bytes. No UTF-8 character is split. */
 static void mark_truncated(char *msg, size_t size, int wanted)
 {
     if (wanted >= 0 && (size_t)wanted >= size)

@@ -1,5 +1,9 @@
-/* Copies text and writes some of its bytes in another way, as JSON and HTML want it.
- * Ownership: tables are constants. Threads: none of its own. */
+/* Fast, table-driven escaping of text, as needed for JSON and HTML. The caller supplies a constant table that says
+ * which bytes to replace with what. The functions only touch their arguments.
+ *
+ * Only "special" bytes can be replaced. These are '<', '>', the backslash, bytes above 127, and bytes below ',' other
+ * than the space. All other bytes are "common". Where SSE2 is available, common bytes are copied 16 at a time without
+ * consulting the table. */
 #ifndef KAP_BASE_ESCAPE_H
 #define KAP_BASE_ESCAPE_H
 
@@ -9,29 +13,33 @@
 #include <emmintrin.h>
 #endif
 
+/* The maximum length of a replacement text, and the `kind` of a byte at which kap_escape() stops. */
 enum { KAP_ESCAPE_TEXT = 15, KAP_ESCAPE_STOP = 255 };
-/* Only bytes below ',' but the space, '<', '>', '\\' and those of UTF-8 may be replaced: all others are copied in blocks. */
+/* A table of replacements. It must only replace special bytes. */
 struct kap_escapes {
-    /* Of each byte. 0: as it is; KAP_ESCAPE_STOP: the caller's to write; else the place of its text. */
+    /* The action for each byte value. 0 copies the byte, and KAP_ESCAPE_STOP leaves it for the caller to write. Any
+     * other value is an index into `texts`, which holds the replacements and their lengths. `texts[0]` stands for
+     * copied bytes, and its `n` must be 1. */
     uint8_t kind[256];
     struct {
         char text[KAP_ESCAPE_TEXT];
         uint8_t n;
-    } texts[16]; /* the first stands for bytes that stay as they are: its n is 1 */
+    } texts[16];
 };
 
 #ifdef __SSE2__
-/* Those of 16 bytes that a table may replace, as bits. */
+/* Returns a mask with one bit set for each special byte among the 16 in `v`. */
 static inline unsigned kap_find_special_bytes(__m128i v)
 {
-    const __m128i low = _mm_cmplt_epi8(v, _mm_set1_epi8(',')); /* signed: UTF-8 as well */
+    /* The comparison is signed, so it includes bytes above 127. */
+    const __m128i low = _mm_cmplt_epi8(v, _mm_set1_epi8(','));
     const __m128i space = _mm_cmpeq_epi8(v, _mm_set1_epi8(' '));
     const __m128i angle = _mm_cmpeq_epi8(_mm_and_si128(v, _mm_set1_epi8((char)0xfd)), _mm_set1_epi8('<'));
     const __m128i backslash = _mm_cmpeq_epi8(v, _mm_set1_epi8('\\'));
     return (unsigned)_mm_movemask_epi8(_mm_or_si128(_mm_andnot_si128(space, low), _mm_or_si128(angle, backslash)));
 }
 
-/* Copies 16 bytes; returns how many of the first are common ones, which no table replaces. */
+/* Copies 16 bytes, and returns how many common bytes they begin with. */
 static inline size_t kap_copy_common(char *to, const char *from)
 {
     const __m128i v = _mm_loadu_si128((const void *)from);
@@ -40,7 +48,8 @@ static inline size_t kap_copy_common(char *to, const char *from)
     return special ? (size_t)__builtin_ctz(special) : 16;
 }
 
-/* False: there are others. What is copied twice, where two blocks overlap, does no harm. */
+/* Copies `s` to `to` and returns true if it has only common bytes. Returns false, after a possibly incomplete copy, if
+ * it has a special byte or fewer than 4 bytes. The last block may overlap the previous one, which does no harm. */
 static inline bool kap_copy_all_common(char *to, struct kap_str s)
 {
     if (s.n >= 16) {
@@ -76,7 +85,8 @@ static inline bool kap_copy_all_common(char *to, struct kap_str s)
 }
 #endif
 
-/* Copies s as it is, for which there is room; false: some of it has to be replaced. For short texts, where mostly nothing has. */
+/* Copies `s` unchanged to `to`, which must have space for it. Returns false if any byte has to be escaped; the caller
+ * then discards the copy. This is the fast path for short texts, which mostly need no escaping. */
 static inline bool kap_escape_copy(char *to, struct kap_str s, const struct kap_escapes *how)
 {
     if (s.n >= 4 && kap_copy_all_common(to, s))
@@ -88,7 +98,8 @@ static inline bool kap_escape_copy(char *to, struct kap_str s, const struct kap_
     }
     return !any;
 }
-/* Adds s with its bytes replaced, up to the first one to stop at; returns how many were taken. */
+/* Appends `s` to `b` with the table's replacements, up to the first byte of the kind KAP_ESCAPE_STOP. Returns how many
+ * bytes of `s` it consumed. */
 size_t kap_escape(struct kap_buf *b, struct kap_str s, const struct kap_escapes *how);
 
 #endif

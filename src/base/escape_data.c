@@ -1,3 +1,6 @@
+/* Implements base/escape_data.h, which escapes untrusted data values in a text or URL that was rendered from a
+ * template. A first pass flags the bytes that belong to an occurrence of a value, and a second pass escapes only
+ * flagged bytes. */
 #include "base/escape_data.h"
 
 #include "base/buf.h"
@@ -6,7 +9,8 @@
 
 #include <strings.h>
 
-/* A single character is no markup by itself; as a value, like the "<" of a comparison, it would be found in the author's. */
+/* Shorter values are ignored. A single character is not markup by itself, and a value such as the "<" of a comparison
+ * would also match the markup that the template's author wrote. */
 enum { VALUE_MIN_BYTES = 2 };
 
 static bool has_prefix_nocase(struct kap_str s, const char *prefix)
@@ -20,7 +24,8 @@ static struct kap_str slice_from(struct kap_str s, size_t at)
     return kap_strn(s.p + at, s.n - at);
 }
 
-/* All bytes outside ASCII count as equal. A false match only escapes more. */
+/* Returns a copy of `s` for case-insensitive searching. All non-ASCII bytes become the same byte, which is safe because
+ * a false match only escapes more. */
 static struct kap_str fold_case(struct kap_str s, struct kap_arena *arena)
 {
     char *copy = kap_arena_alloc(arena, s.n + 1);
@@ -29,8 +34,9 @@ static struct kap_str fold_case(struct kap_str s, struct kap_arena *arena)
     return kap_strn(copy, s.n);
 }
 
-/* Notes which characters of the text, between `first` and `end`, are those of values with one of `chars`. NULL: none.
- * Case is ignored, as templates change it. */
+/* Searches the bytes of `text` from `first` to `end` for those values that contain one of `chars`. Returns an array
+ * with a flag for each byte of the text, set where the byte is part of such a value, or NULL if none occurs. Case is
+ * ignored, because templates can change it. */
 static bool *find_values(struct kap_str text, size_t first, size_t end, const struct kap_str *values, size_t n,
                          const char *chars, struct kap_arena *arena)
 {
@@ -56,6 +62,7 @@ static bool *find_values(struct kap_str text, size_t first, size_t end, const st
     return is_data;
 }
 
+/* Returns the entry of `marks` whose sequence `rest` starts with, or NULL. */
 static const struct kap_markup_escape *match_markup(struct kap_str rest, const struct kap_markup_escape *marks)
 {
     while (marks->text && !has_prefix_nocase(rest, marks->text))
@@ -83,12 +90,14 @@ struct kap_str kap_escape_data_in_text(struct kap_str text, const struct kap_str
     return kap_arena_str(arena, kap_buf_str(&out));
 }
 
+/* Returns whether the index `at` is the end of the URL or holds a delimiter of path segments. */
 static bool ends_segment(struct kap_str url, size_t at)
 {
     return at >= url.n || strchr("/\\?#", url.p[at]);
 }
 
-/* Part of a segment "." or "..", which servers resolve however it is escaped. */
+/* Returns whether the dot at `at` is part of a path segment "." or "..". Servers resolve these even if they are
+ * percent-encoded, so the dots have to be replaced. */
 static bool is_dot_segment(struct kap_str url, size_t at)
 {
     size_t first = at, end = at + 1;
@@ -99,7 +108,7 @@ static bool is_dot_segment(struct kap_str url, size_t at)
     return end - first <= 2 && first > 0 && ends_segment(url, first - 1) && ends_segment(url, end);
 }
 
-/* How long the end of a template is that no data change. */
+/* Returns the length of the template's literal end, after its last "}}", which data cannot change. */
 static size_t literal_suffix_length(struct kap_str pattern)
 {
     size_t at = pattern.n;

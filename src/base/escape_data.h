@@ -1,23 +1,29 @@
-/* Texts made from a template and data. Markup that the template's author wrote works, while what came from data stays text: values
- * are looked for in the finished text, and the marks in them replaced.
- * Ownership: results live in the arena given, or are what was given. Threads: none of its own. */
+/* Prevents injection in texts and URLs that were rendered from a template and untrusted data, such as alert messages
+ * that contain tag values. Markup that the template's author wrote keeps working, while characters that came from the
+ * data are escaped.
+ *
+ * The functions work on the rendered text: they search it for the data values, and escape within the matches. They
+ * return the input itself if no value with a dangerous character occurs in it, and otherwise a copy in the arena. They
+ * only touch their arguments. */
 #ifndef KAP_BASE_ESCAPE_DATA_H
 #define KAP_BASE_ESCAPE_DATA_H
 
 #include "base/arena.h"
 #include "base/str.h"
 
-/* What a service takes for markup: "<!", "@here", "](", in any case. */
+/* A character sequence that a receiving service interprets as markup, and how to disable it. */
 struct kap_markup_escape {
-    const char *text;        /* NULL: the end of a list */
-    const char *replacement; /* of its first character */
+    const char *text; /* The sequence, such as "<!", "@here" or "](". It matches in any case. NULL ends a list. */
+    const char *replacement; /* Replacement for the first character of the sequence. */
 };
 
-/* `values`: all that came from data. */
+/* Returns `text` with the markup in the list `marks` disabled wherever it begins within one of the `n` data values. */
 struct kap_str kap_escape_data_in_text(struct kap_str text, const struct kap_str *values, size_t n,
                                        const struct kap_markup_escape *marks, struct kap_arena *arena);
-/* The same for a URL. Each value stays within the segment, parameter or host that `pattern`, the template, puts it into. Where the
- * template does not even name the scheme, data are meant to choose the URL. */
+/* Returns `url`, which was rendered from the template `pattern`, with the delimiters in the `n` data values
+ * percent-encoded. So each value stays within the path segment, parameter or host into which the template puts it. If
+ * the template does not begin with a literal scheme, the data are meant to supply the whole URL, and it is returned
+ * unchanged. */
 struct kap_str kap_escape_data_in_url(struct kap_str url, struct kap_str pattern, const struct kap_str *values,
                                       size_t n, struct kap_arena *arena);
 

@@ -1,3 +1,5 @@
+/* Implements the helpers for private and durable files of base/files.h. An atomic replacement writes PATH.new, syncs
+ * it, renames it, and then syncs the folder. */
 #include "base/files.h"
 
 #include "base/mem.h"
@@ -9,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* Creates one folder. It is not an error if the path already exists. */
 static enum kap_status make_one_folder(const char *path, unsigned mode, struct kap_error *err)
 {
     return mkdir(path, mode) == 0 || errno == EEXIST
@@ -37,6 +40,7 @@ void kap_make_private(const char *path)
         (void)chmod(path, st.st_mode & S_IRWXU);
 }
 
+/* Returns the folder part of a path, which the caller frees. */
 static char *folder_of(const char *path)
 {
     const char *name = strrchr(path, '/');
@@ -49,7 +53,7 @@ void kap_chown_like_folder(int fd, const char *path)
     KAP_AUTO_FREE char *folder = folder_of(path);
     if (geteuid() == 0 && stat(folder, &st) == 0 && st.st_uid != 0 && !(st.st_mode & S_ISVTX) &&
         fchown(fd, st.st_uid, st.st_gid) != 0)
-        return; /* it is private in any case */
+        return; /* A failure is ignored, because the file is still private. */
 }
 
 FILE *kap_create_private(const char *path)
@@ -65,7 +69,8 @@ FILE *kap_create_private(const char *path)
     return f;
 }
 
-/* Syncs and closes a file that was created, or not (NULL). After a failure it is removed, and errno says why. */
+/* Syncs and closes the new file `f` at `path`, and returns true on success. `f` is NULL if creating it failed, and
+ * `is_written` is false if writing failed. After any failure the new file is removed, and errno has the cause. */
 static bool finish_file(FILE *f, bool is_written, const char *path)
 {
     const bool is_synced = f && is_written && fflush(f) == 0 && fsync(fileno(f)) == 0;

@@ -1,5 +1,8 @@
-/* Folders and files on disk. What the server keeps holds passwords, tokens and users' data: it is for the server's own
- * user alone, also where an older version or another umask left it open. Threads: all. */
+/* Helpers for files and folders: creating them with safe permissions, and writing them durably. All functions are
+ * thread-safe.
+ *
+ * The server's files contain passwords, tokens and users' data. They must therefore be private, which means accessible
+ * only to the server's own user, even if an older version or another umask left them open. */
 #ifndef KAP_BASE_FILES_H
 #define KAP_BASE_FILES_H
 
@@ -7,30 +10,38 @@
 
 #include <stdio.h>
 
-/* Makes a folder with this mode and, with the usual one, those above it. One that is there stays as it is. */
+/* Creates a folder with `mode`, and any missing parent folders with the mode 0755. Existing folders are left
+ * unchanged. */
 enum kap_status kap_make_folder(const char *path, unsigned mode, struct kap_error *err);
-/* Takes the rights of group and others from a file or a folder of ours; a folder that is meant for all, as /tmp, and what
- * does not exist stay as they are. */
+/* Removes the permissions of group and others from a file or folder that this user owns. Does nothing if the path does
+ * not exist or has the sticky bit, as shared folders like /tmp do. */
 void kap_make_private(const char *path);
-/* What root makes in a folder of the server's user, as `kapacitord restore` may, is for that user. */
+/* If the process runs as root, gives the open file `fd` at `path` the same owner as its folder, unless that is a shared
+ * folder like /tmp. This keeps files that root creates, as in `kapacitord restore`, usable for the server's user. */
 void kap_chown_like_folder(int fd, const char *path);
-/* The file that a path leads to, for one that is written beside it and then takes its place: a symbolic link stays one. The
- * caller's. NULL: there is a device, a pipe or a folder, which nothing may take the place of. */
+/* Returns the path of the file that `path` leads to, which the caller frees. A caller that replaces a file by renaming
+ * uses this, so that a symbolic link stays a link. A path that does not exist is returned as it is. Returns NULL for a
+ * device, a pipe or a folder, which must not be replaced. */
 char *kap_resolve_file_to_replace(const char *path);
-/* For the start of a program: where standard input or output are closed, the next file or connection would be taken for them. */
+/* Opens /dev/null in place of any closed standard stream. Call it at the start of a program, because otherwise the next
+ * file or connection would get the descriptor of that stream. */
 void kap_open_standard_streams(void);
-/* Creates an empty file that only this user can read. NULL: see errno. */
+/* Creates or truncates a private file, and opens it for writing. Returns NULL and sets errno on failure. */
 FILE *kap_create_private(const char *path);
-/* Gives a private file these contents, wholly or not at all, also across a power cut. */
+/* Atomically replaces the file at `path` with a private file that contains `bytes`. Even after a power failure it has
+ * either the old or the new contents. */
 enum kap_status kap_file_replace(const char *path, struct kap_str bytes, struct kap_error *err);
-/* Copies into a private file, whose contents are on disk afterwards. A failure leaves no file. */
+/* Copies a file into a private file, and syncs the copy to disk. A failure leaves no partial copy. */
 enum kap_status kap_file_copy(const char *from, const char *to, struct kap_error *err);
-/* Makes the names in a folder durable, as is needed after a file was created or renamed. */
+/* Syncs a folder to disk, which is needed to make the creation or renaming of a file in it durable. */
 enum kap_status kap_folder_sync(const char *folder, struct kap_error *err);
 
-bool kap_write_at(int fd, uint64_t at, struct kap_str bytes); /* false: see errno; a part may be written */
-/* Replaces the contents of `to` by n bytes, or by as many as the file has. False: a read has failed. */
+/* Writes all bytes at the offset `at`. Returns false and sets errno on failure, after which a part may have been
+ * written. */
+bool kap_write_at(int fd, uint64_t at, struct kap_str bytes);
+/* Replaces the contents of `to` with `n` bytes from the offset `at`, or with fewer if the file ends before. Returns
+ * false if a read fails or `n` exceeds the buffer's limit. */
 bool kap_read_at(int fd, uint64_t at, size_t n, struct kap_buf *to);
-void kap_close(int *fd); /* unless it is -1, which it is afterwards */
+void kap_close(int *fd); /* Closes *fd unless it is -1, and sets it to -1. */
 
 #endif

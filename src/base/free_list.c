@@ -1,3 +1,5 @@
+/* Implements the cache of freed memory blocks of base/free_list.h. Each size class is a stack, linked through the first
+ * bytes of its blocks. Taking a block prefetches the next one. */
 #include "base/free_list.h"
 
 #include "base/prefetch.h"
@@ -5,9 +7,10 @@
 
 #include <stdbool.h>
 
+/* The distance between size classes, the size of a CPU cache line, and the most blocks that a list caches. */
 enum { STEP_BYTES = 256, CACHE_LINE_BYTES = 64, MAX_CACHED = 1024 };
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-static const bool is_caching_enabled = false; /* so that use after the end is noticed */
+static const bool is_caching_enabled = false; /* Free at once, so that the sanitizer detects use after free. */
 #else
 static const bool spares = true;
 #endif

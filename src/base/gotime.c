@@ -1,3 +1,6 @@
+/* Implements base/gotime.h: calendar arithmetic, and the formatting and parsing of times as in Go. A Go layout is a
+ * format string that spells out the example time "Mon Jan 2 15:04:05 MST 2006". Each of its elements, such as "Jan" or
+ * "15", is called a chunk here. */
 #include "base/gotime.h"
 #include "base/number.h"
 #include "base/duration.h"
@@ -8,7 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Days and civil dates: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms". */
+/* Returns the number of days from 1970-01-01 to a date. This function and kap_civil() follow Howard Hinnant,
+ * "chrono-Compatible Low-Level Date Algorithms". An era has 400 years, and years begin in March. `yoe` is the year of
+ * the era, `doe` its day, and `doy` the day of the year. */
 static int64_t days_from_civil(int64_t y, int m, int d)
 {
     y -= m <= 2;
@@ -38,7 +43,7 @@ struct kap_civil kap_civil(int64_t time_ns)
     c.hour = in_day / 3600;
     c.minute = in_day / 60 % 60;
     c.second = in_day % 60;
-    c.weekday = (int)((days % 7 + 11) % 7); /* 1970-01-01 was a Thursday */
+    c.weekday = (int)((days % 7 + 11) % 7); /* 1970-01-01 was a Thursday. */
     c.yday = (int)(days - days_from_civil(c.year, 1, 1)) + 1;
     return c;
 }
@@ -49,6 +54,7 @@ int64_t kap_civil_ns(const struct kap_civil *c)
     return ((days * 24 + c->hour) * 60 + c->minute) * KAP_MINUTE + c->second * KAP_S + c->nsec;
 }
 
+/* Appends the year, padded with zeros to four digits. */
 static void add_year(struct kap_buf *b, int64_t year)
 {
     if (year < 0)
@@ -59,7 +65,8 @@ static void add_year(struct kap_buf *b, int64_t year)
     kap_number_u64(b, size);
 }
 
-/* Fraction of a second: `digits` digits after `point`, trailing zeros (and a bare point) dropped when `trim`. */
+/* Appends the character `point` and the first `digits` digits of a fraction of a second. With `trim`, trailing zeros
+ * are dropped, and so is the point if no digit remains. */
 static void add_nsec(struct kap_buf *b, int nsec, int digits, bool trim, char point)
 {
     char text[9];
@@ -74,7 +81,8 @@ static void add_nsec(struct kap_buf *b, int nsec, int digits, bool trim, char po
     kap_buf_addn(b, text, (size_t)digits);
 }
 
-/* The digits of a second in place of those that stand there; what int64 nanoseconds can say is of the years 1677 to 2262. */
+/* Overwrites the digits in `text`, which has the form "1970-01-01T00:00:00", with those of `c`. The year always has
+ * four digits, because int64 nanoseconds only cover the years 1677 to 2262. */
 static void write_date_time_digits(char text[], struct kap_civil c)
 {
     const int pairs[] = { (int)c.year / 100, (int)c.year % 100, c.month, c.day, c.hour, c.minute, c.second };
@@ -85,7 +93,7 @@ static void write_date_time_digits(char text[], struct kap_civil c)
     }
 }
 
-/* Times that follow each other are mostly of the same second. */
+/* Consecutive calls are mostly for the same second, so each thread caches the text of the last second. */
 void kap_time_rfc3339nano(struct kap_buf *b, int64_t time_ns)
 {
     static _Thread_local struct {
@@ -111,6 +119,8 @@ static const char *const months[] = { "January", "February", "March",     "April
                                       "July",    "August",   "September", "October", "November", "December" };
 static const char *const weekdays[] = { "Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday" };
 
+/* The elements of a layout. ZERO means padded with zeros, and UNDER padded with spaces. An ISO zone is "Z" for UTC,
+ * whereas a NUM zone is always numeric. */
 enum chunk {
     C_LONG_MONTH,
     C_MONTH,
@@ -147,7 +157,7 @@ enum chunk {
     C_NUM_COLON_SECONDS_TZ,
 };
 
-/* Longest first among those with the same start. */
+/* The text of each chunk in a layout. Among texts with the same beginning, the longest comes first. */
 static const struct {
     const char *text;
     enum chunk chunk;
@@ -192,7 +202,7 @@ static bool starts_lower(struct kap_str s)
     return s.n && s.p[0] >= 'a' && s.p[0] <= 'z';
 }
 
-/* The layout element that s starts with, or -1. */
+/* Returns the index in `chunks` of the layout element that `s` starts with, or -1. */
 static int match_chunk(struct kap_str s)
 {
     for (size_t i = 0; i < KAP_COUNT(chunks); i++) {
@@ -201,15 +211,16 @@ static int match_chunk(struct kap_str s)
             continue;
         const struct kap_str rest = kap_strn(s.p + text.n, s.n - text.n);
         if ((chunks[i].chunk == C_MONTH || chunks[i].chunk == C_WEEKDAY) && starts_lower(rest))
-            continue; /* "Janet" is not a month */
+            continue; /* A word such as "Janet" is not a month. */
         if (chunks[i].chunk == C_UNDER_DAY && kap_str_has_prefix(s, KAP_STR("_2006")))
-            continue; /* an underscore and a year */
+            continue; /* This is a literal underscore followed by the year. */
         return (int)i;
     }
     return -1;
 }
 
-/* "+0100", "+01:00", "+01", "+010000"; `parts`: hours, minutes and seconds. */
+/* Appends a UTC offset such as "+0100", "+01:00", "+01" or "+010000". `parts` is 1 for hours only, 2 with minutes, and
+ * 3 with seconds. */
 static void add_zone(struct kap_buf *b, int ahead_s, const char *colon, int parts)
 {
     const int size = abs(ahead_s);
@@ -220,6 +231,7 @@ static void add_zone(struct kap_buf *b, int ahead_s, const char *colon, int part
         kap_buf_addf(b, "%s%02d", colon, size % 60);
 }
 
+/* Appends the field of `c` or `zone` that a layout element stands for. */
 static void add_chunk(struct kap_buf *b, enum chunk chunk, const struct kap_civil *c, const struct kap_local_zone *zone)
 {
     const int hour12 = c->hour % 12 == 0 ? 12 : c->hour % 12;
@@ -260,7 +272,8 @@ static void add_chunk(struct kap_buf *b, enum chunk chunk, const struct kap_civi
     }
 }
 
-/* ".000" or ",999" followed by no digit: the number of digits, else 0. */
+/* If the layout `s` starts with a fraction of a second, such as ".000" or ",999" with no other digit after it, returns
+ * its number of digits. Otherwise returns 0. */
 static size_t match_fraction(struct kap_str s)
 {
     if (s.n < 2 || (s.p[0] != '.' && s.p[0] != ',') || (s.p[1] != '0' && s.p[1] != '9'))
@@ -300,8 +313,8 @@ void kap_time_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout)
     kap_civil_format(b, kap_civil(time_ns), layout, &utc);
 }
 
-/* Go counts from the year 1; what matters is that instant's remainder, which whole seconds and their parts give without long
- * division. */
+/* Returns the time since 0001-01-01, from which Go counts, modulo `d_ns`. That time overflows 64 bits, so the remainder
+ * of the Unix epoch is computed separately. Multiples and divisors of a second need no 128-bit division for that. */
 static int64_t remainder_since_year_one(int64_t t_ns, int64_t d_ns)
 {
     const int64_t epoch_s = 62135596800;
@@ -328,7 +341,8 @@ int64_t kap_time_round(int64_t t_ns, int64_t d_ns)
     return r < d_ns - r ? t_ns - r : t_ns + (d_ns - r);
 }
 
-/* Times that follow each other are mostly of the same minute, within which no zone changes. */
+/* Consecutive calls are mostly for the same minute, within which no zone changes its offset, so each thread caches the
+ * last result. */
 struct kap_local_zone kap_local_zone(int64_t time_ns)
 {
     static _Thread_local struct {
@@ -362,6 +376,7 @@ void kap_local_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout)
     kap_civil_format(b, kap_local_civil(time_ns), layout, &zone);
 }
 
+/* Parses exactly `digits` decimal digits, and advances *s past them. Returns false if they are not there. */
 static bool take_number(struct kap_str *s, size_t digits, int64_t *ret)
 {
     if (s->n < digits)
@@ -377,6 +392,7 @@ static bool take_number(struct kap_str *s, size_t digits, int64_t *ret)
     return true;
 }
 
+/* Advances *s by one character and returns true if that character is among those of `any`. */
 static bool take_char(struct kap_str *s, const char *any)
 {
     if (!s->n || !s->p[0] || !strchr(any, s->p[0]))
@@ -386,6 +402,7 @@ static bool take_char(struct kap_str *s, const char *any)
     return true;
 }
 
+/* Parses the zone of an RFC 3339 time, "Z" or "+hh:mm". Returns false if it is invalid or is not the end of *s. */
 static bool take_zone(struct kap_str *s, int64_t *ret_offset_ns)
 {
     *ret_offset_ns = 0;

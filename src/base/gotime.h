@@ -1,38 +1,54 @@
-/* Calendar times as Go prints and reads them. Times are nanoseconds since the Unix epoch, UTC unless said. */
+/* Calendar arithmetic, formatting and parsing of times, with the same results as Go's time package, so that output
+ * matches that of Kapacitor 1.5.7. Times are nanoseconds since the Unix epoch, and are shown in UTC unless a function
+ * says otherwise.
+ *
+ * A layout is Go's kind of format string, which shows how the example time "Mon Jan 2 15:04:05 MST 2006" would be
+ * written. The formatting functions append to the buffer `b`. All functions are thread-safe. */
 #ifndef KAP_BASE_GOTIME_H
 #define KAP_BASE_GOTIME_H
 
 #include "base/buf.h"
 
+/* A time broken down into calendar fields. `month` and `day` count from 1, and `yday` is the day of the year. */
 struct kap_civil {
     int64_t year;
-    int month, day, hour, minute, second, nsec, weekday /* 0 Sunday */, yday /* 1.. */;
+    int month, day, hour, minute, second, nsec, weekday /* 0 is Sunday. */, yday /* From 1. */;
 };
 
-struct kap_civil kap_civil(int64_t time_ns);                   /* UTC, proleptic Gregorian, any int64 */
-int64_t kap_civil_ns(const struct kap_civil *c);               /* inverse; weekday and yday ignored */
-void kap_time_rfc3339nano(struct kap_buf *b, int64_t time_ns); /* 1970-01-01T00:00:01.5Z, no trailing zeros */
-void kap_time_string(struct kap_buf *b, int64_t time_ns);      /* Time.String(): 1970-01-01 00:00:01 +0000 UTC */
-/* Time.Format(layout) with Go's reference-time layouts; zone UTC. */
+/* Breaks any int64 time down into UTC fields of the proleptic Gregorian calendar. */
+struct kap_civil kap_civil(int64_t time_ns);
+int64_t kap_civil_ns(const struct kap_civil *c); /* The inverse of kap_civil(). It ignores `weekday` and `yday`. */
+/* Appends the time in the form "1970-01-01T00:00:01.5Z", without trailing zeros in the fraction. */
+void kap_time_rfc3339nano(struct kap_buf *b, int64_t time_ns);
+/* Appends the time like Go's Time.String(), as in "1970-01-01 00:00:01 +0000 UTC". */
+void kap_time_string(struct kap_buf *b, int64_t time_ns);
+/* Appends the time in UTC, like Go's Time.Format(layout). */
 void kap_time_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout);
 
-/* time.Time.Truncate and Round: multiples of d counted from 0001-01-01, halves go to the later time. d <= 0: t itself. */
+/* Round a time down, or to the nearest, to a multiple of `d_ns`, like Go's Time.Truncate() and Time.Round(). The
+ * multiples count from 0001-01-01, and a time halfway between two is rounded up. If `d_ns` is not positive, the time is
+ * returned unchanged. */
 int64_t kap_time_truncate(int64_t t_ns, int64_t d_ns);
 int64_t kap_time_round(int64_t t_ns, int64_t d_ns);
 
-/* The time zone of the process (TZ, /etc/localtime) at an instant. */
+/* The state of the process's time zone (from $TZ or /etc/localtime) at one instant. */
 struct kap_local_zone {
-    int ahead_s;   /* of UTC */
-    char name[12]; /* "CET" */
+    int ahead_s;   /* Offset from UTC in seconds, positive in the east. */
+    char name[12]; /* Abbreviation, such as "CET". */
 };
+
+/* Returns the offset and abbreviation of the process's time zone at an instant. */
 struct kap_local_zone kap_local_zone(int64_t time_ns);
+/* Like kap_civil() and kap_time_format(), but in the process's time zone. */
 struct kap_civil kap_local_civil(int64_t time_ns);
 void kap_local_format(struct kap_buf *b, int64_t time_ns, struct kap_str layout);
-/* `c` is the time in that zone, of any year. */
+/* Appends calendar fields according to a layout. `c` is already the local time in `zone`, and may be in any year. */
 void kap_civil_format(struct kap_buf *b, struct kap_civil c, struct kap_str layout, const struct kap_local_zone *zone);
-/* Whether the system's database has the time zone ("Europe/Berlin"; "", "UTC" and "Local" are always there). True as well
- * when there is no database to ask. */
+/* Returns whether the system's database has a time zone such as "Europe/Berlin". The names "", "UTC" and "Local" are
+ * always known, and so is every name if the system has no database. */
 bool kap_time_zone_known(struct kap_str name);
+/* Parses an RFC 3339 time such as "2006-01-02T15:04:05.5+01:00". Returns KAP_EINVAL if the text is invalid, or if the
+ * year is outside 1678 to 2261. */
 enum kap_status kap_time_parse_rfc3339(struct kap_str s, int64_t *ret_ns, struct kap_error *err);
 
 #endif

@@ -1,3 +1,5 @@
+/* Implements the gzip streams of base/gzip.h with Intel's ISA-L library. zlib is only used to parse gzip headers that
+ * have optional fields or arrive in parts. */
 #include "base/gzip.h"
 
 #include "base/mem.h"
@@ -6,14 +8,19 @@
 #include <isa-l.h>
 #include <zlib.h>
 
-#define GZIP_WINDOW_BITS (15 + 16) /* zlib: the largest window, with gzip's header */
+#define GZIP_WINDOW_BITS (15 + 16) /* zlib's windowBits: the largest window, and a gzip header. */
+/* The compression level, the output space that is reserved at a time, and the most input that is passed to a library in
+ * one call, since their lengths have 32 bits. */
 enum { LEVEL = 1, OUTPUT_STEP_BYTES = 16384, PART_BYTES = 1 << 30 };
-enum { PLAIN_HEADER_BYTES = 10, AT_BLOCK = 128 /* in zlib's data_type */ };
+
+/* The size of a gzip header without optional fields, and the bit of zlib's `data_type` that is set after the header. */
+enum { PLAIN_HEADER_BYTES = 10, AT_BLOCK = 128 };
 
 struct kap_packer {
     struct isal_zstream z;
     struct kap_buf *out;
-    uint8_t *tables; /* allocated separately: malloc caches blocks of up to 128 KiB */
+    /* ISA-L's work memory. It is allocated separately, because malloc() only caches blocks of up to 128 KiB. */
+    uint8_t *tables;
 };
 
 struct kap_packer *kap_packer_new(struct kap_buf *out)
@@ -28,6 +35,7 @@ struct kap_packer *kap_packer_new(struct kap_buf *out)
     return p;
 }
 
+/* Compresses one part of the input, and appends all output that is ready. `is_last` ends the stream. */
 static void compress_part(struct kap_packer *p, struct kap_str part, bool is_last)
 {
     p->z.next_in = (uint8_t *)(uintptr_t)part.p;
@@ -36,7 +44,7 @@ static void compress_part(struct kap_packer *p, struct kap_str part, bool is_las
     do {
         p->z.next_out = (uint8_t *)kap_buf_reserve(p->out, OUTPUT_STEP_BYTES);
         p->z.avail_out = OUTPUT_STEP_BYTES;
-        (void)isal_deflate(&p->z); /* it only refuses wrong settings */
+        (void)isal_deflate(&p->z); /* This fails only for invalid settings. */
         p->out->n += OUTPUT_STEP_BYTES - p->z.avail_out;
     } while (p->z.avail_out == 0);
 }
@@ -63,10 +71,14 @@ void kap_gzip(struct kap_str from, struct kap_buf *to)
 }
 
 struct kap_unpacker {
+    /* The first error, or NULL. Nothing more is read after an error. */
     const char *error;
-    z_stream
-        header; /* ISA-L 2.30 misreads a header with optional fields that arrives in parts, so zlib reads such ones. */
+    /* zlib's state for parsing a header. ISA-L 2.30 misreads a header with optional fields that arrives in parts, so
+     * zlib reads those. */
+    z_stream header;
+    /* `header` is initialized, and has not reached the end of the header yet. */
     bool is_in_header;
+    /* ISA-L's state for the compressed data. Its `block_state` is ISAL_BLOCK_FINISH between two gzip members. */
     struct inflate_state z;
 };
 
@@ -86,6 +98,8 @@ void kap_unpacker_free(struct kap_unpacker *u)
     kap_free(u);
 }
 
+/* Starts a gzip member (one of several concatenated streams). Skips a complete plain header, and prepares zlib for any
+ * other. */
 static void begin_member(struct kap_unpacker *u, struct kap_str *from)
 {
     isal_inflate_init(&u->z);
@@ -100,10 +114,12 @@ static void begin_member(struct kap_unpacker *u, struct kap_str *from)
         u->error = "gzip: out of memory";
 }
 
+/* Passes input to zlib until the header ends, and advances *from. */
 static void read_header(struct kap_unpacker *u, struct kap_str *from)
 {
     const uInt n = (uInt)KAP_MIN(from->n, (size_t)PART_BYTES);
-    u->header.next_in = u->header.next_out = (Bytef *)(uintptr_t)from->p; /* There is no room for output. */
+    /* zlib needs an output pointer, but writes nothing because `avail_out` is 0. */
+    u->header.next_in = u->header.next_out = (Bytef *)(uintptr_t)from->p;
     u->header.avail_in = n;
     if (inflate(&u->header, Z_BLOCK) != Z_OK)
         u->error = "gzip: invalid header";
@@ -113,6 +129,7 @@ static void read_header(struct kap_unpacker *u, struct kap_str *from)
         inflateEnd(&u->header);
 }
 
+/* Decompresses the data after the header into `to`, and advances *from. Returns the number of bytes written. */
 static size_t read_blocks(struct kap_unpacker *u, struct kap_str *from, char *to, size_t capacity)
 {
     const uint32_t n = (uint32_t)KAP_MIN(from->n, (size_t)PART_BYTES);

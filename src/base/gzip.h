@@ -1,27 +1,33 @@
-/* gzip: packing is quick rather than small. Threads: one at a time for a packer; the functions for whole texts are pure. */
+/* gzip compression and decompression, of whole texts or of streams that arrive in parts. Compression favours speed over
+ * size. Only one thread at a time may use a packer or an unpacker; kap_gzip() and kap_gunzip() are thread-safe. */
 #ifndef KAP_BASE_GZIP_H
 #define KAP_BASE_GZIP_H
 
 #include "base/buf.h"
 
-/* Compresses a text that arrives in parts, and appends to `out`. Owned: kap_packer_end() completes the text and
- * frees. */
+/* A streaming compressor, which appends gzip data to the buffer `out`. kap_packer_add() compresses the next part of the
+ * input. kap_packer_end() completes the output and frees the packer. */
 struct kap_packer;
 struct kap_packer *kap_packer_new(struct kap_buf *out);
 void kap_packer_add(struct kap_packer *p, struct kap_str part);
 void kap_packer_end(struct kap_packer *p);
 
-/* Inflates gzip that arrives in parts. It may have several members. */
+/* A streaming decompressor. Its input may consist of several concatenated gzip streams, which RFC 1952 calls
+ * members. */
 struct kap_unpacker;
 struct kap_unpacker *kap_unpacker_new(void);
-void kap_unpacker_free(struct kap_unpacker *u); /* NULL is fine */
-/* Takes bytes from the front of `*from`, and returns the number that it has written. If that is `room`, there may be more. */
+void kap_unpacker_free(struct kap_unpacker *u); /* Accepts NULL. */
+/* Decompresses bytes from the front of *from into `to`, and advances *from. Returns the number of bytes written. If
+ * that equals `capacity`, there may be more output, so call it again. */
 size_t kap_unpacker_read(struct kap_unpacker *u, struct kap_str *from, char *to, size_t capacity);
-const char *kap_unpacker_get_error(const struct kap_unpacker *u); /* in Go's words; NULL: none so far */
-bool kap_unpacker_is_complete(const struct kap_unpacker *u);      /* a member ends with the input so far */
+/* Returns the error message, worded as in Go, or NULL if there has been no error. */
+const char *kap_unpacker_get_error(const struct kap_unpacker *u);
+/* Returns whether the input so far is valid and ends exactly at the end of a gzip member. */
+bool kap_unpacker_is_complete(const struct kap_unpacker *u);
 
-void kap_gzip(struct kap_str from, struct kap_buf *to); /* appends */
-/* Appends; false: nothing was, as it is no text of `most` bytes at most. */
+void kap_gzip(struct kap_str from, struct kap_buf *to); /* Compresses `from`, and appends the result to `to`. */
+/* Decompresses `from`, and appends the result to `to`. Returns false and appends nothing if the input is invalid or
+ * incomplete, or if the result would exceed `max_bytes`. */
 bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to);
 
 #endif

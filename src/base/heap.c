@@ -1,3 +1,5 @@
+/* Implements the binary min-heap of base/heap.h in a growable array, in which the children of index i are at 2i + 1 and
+ * 2i + 2. */
 #include "base/heap.h"
 #include "base/mem.h"
 
@@ -13,6 +15,7 @@ void kap_heap_done(struct kap_heap *h)
     h->n = h->cap = 0;
 }
 
+/* Stores an item at index `i`, and reports that index to the `moved` callback. */
 static void store_item(struct kap_heap *h, size_t i, void *item)
 {
     h->items[i] = item;
@@ -20,6 +23,7 @@ static void store_item(struct kap_heap *h, size_t i, void *item)
         h->moved(item, i);
 }
 
+/* Fills the vacant index `i` with `item`, moving it toward the root while it is smaller than its parent. */
 static void sift_up(struct kap_heap *h, size_t i, void *item)
 {
     while (i > 0 && h->cmp(item, h->items[(i - 1) / 2]) < 0) {
@@ -29,6 +33,7 @@ static void sift_up(struct kap_heap *h, size_t i, void *item)
     store_item(h, i, item);
 }
 
+/* Fills the vacant index `i` with `item`, moving it toward the leaves while a child is smaller. */
 static void sift_down(struct kap_heap *h, size_t i, void *item)
 {
     for (;;) {

@@ -1,3 +1,4 @@
+/* Implements base/html.h: escaping of text, and short rounded durations, for the HTML that the server generates. */
 #include "base/html.h"
 
 #include "base/duration.h"

@@ -1,11 +1,14 @@
-/* Pieces of HTML that the server writes itself. Texts come from data: they stay text.
- * Ownership: the buffer is the caller's. Threads: none of its own. */
+/* Helpers for the HTML that the server generates itself, in console pages and reports. Both append to the caller's
+ * buffer `out`, and are thread-safe. */
 #ifndef KAP_BASE_HTML_H
 #define KAP_BASE_HTML_H
 
 #include "base/buf.h"
 
-void kap_html_text(struct kap_buf *out, struct kap_str s); /* also for attributes */
-void kap_html_duration(struct kap_buf *out, int64_t ns);   /* "31 min" */
+/* Appends `s` with HTML's special characters escaped. The result is safe both as element text and in a quoted
+ * attribute. */
+void kap_html_text(struct kap_buf *out, struct kap_str s);
+/* Appends a duration, rounded to a single unit, such as "31 min". A negative duration is shown as "0 s". */
+void kap_html_duration(struct kap_buf *out, int64_t ns);
 
 #endif

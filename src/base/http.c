@@ -1,3 +1,5 @@
+/* Implements base/http.h, the common libcurl settings for all outgoing HTTP requests: proxies from the environment,
+ * protection against dead connections, cancellation, and the cleaning of URLs and headers. */
 #include "base/http.h"
 
 #include "base/activity.h"
@@ -17,12 +19,14 @@
 #include <stdlib.h>
 #include <strings.h>
 
+/* Returns the environment variable `name`, or the variable `fallback` if the first is unset or empty. */
 static const char *getenv_with_fallback(const char *name, const char *fallback)
 {
     const char *value = getenv(name);
     return value && *value ? value : getenv(fallback);
 }
 
+/* Returns whether `port` is the URL's port, which may be the default port of its scheme. */
 static bool is_port_of(struct kap_str port, const char *url)
 {
     CURLU *u = curl_url();
@@ -35,8 +39,8 @@ static bool is_port_of(struct kap_str port, const char *url)
     return is_equal;
 }
 
-/* An entry of no_proxy as Go programs read it, for libcurl: "*.example.com" is ".example.com", "host:8080" is about this port
- * alone. Empty: it is not about the URL. */
+/* Converts one entry of no_proxy from Go's syntax to libcurl's. "*.example.com" becomes ".example.com", and "host:8080"
+ * applies only if the URL has that port. Returns an empty text if the entry is for another port. */
 static struct kap_str convert_no_proxy_entry(struct kap_str entry, const char *url)
 {
     if (entry.n > 2 && entry.p[0] == '*' && entry.p[1] == '.')
@@ -45,7 +49,7 @@ static struct kap_str convert_no_proxy_entry(struct kap_str entry, const char *u
     return !a.has_port || is_port_of(a.port, url) ? a.name : KAP_STR("");
 }
 
-/* The hosts that are asked directly. */
+/* Sets the hosts that are contacted without a proxy: those in no_proxy, and the loopback addresses. */
 static void set_no_proxy(CURL *h, const char *url)
 {
     const char *given = getenv_with_fallback("no_proxy", "NO_PROXY");
@@ -66,11 +70,11 @@ static void set_no_proxy(CURL *h, const char *url)
     curl_easy_setopt(h, CURLOPT_NOPROXY, all.p);
 }
 
-/* --- connections --- */
+/* --- Connections --- */
 
-enum { IDLE_MAX_S = 118 }; /* libcurl's default */
+enum { IDLE_MAX_S = 118 }; /* libcurl's default for the longest idle time of a reusable connection. */
 
-/* The start of the latest request that timed out on a reused connection, by the monotonic clock; 0: none did. */
+/* The monotonic start time of the latest request that timed out on a reused connection, or 0 if none has. */
 static _Atomic int64_t silent_since_ns;
 
 void kap_http_note_result(CURL *h, CURLcode code)
@@ -86,8 +90,9 @@ void kap_http_note_result(CURL *h, CURLcode code)
         silent_since_ns = kap_clock_mono(&kap_clock_system) - took_us * KAP_US;
 }
 
-/* A firewall that has forgotten one connection has forgotten the other idle ones too, and each would cost another time-out.
- * libcurl compares whole seconds, and its versions disagree about a limit of 0. */
+/* Keeps the handle from reusing connections that have been idle since `silent_since_ns`. A firewall that has dropped
+ * one idle connection has dropped the others too, and each would cost another timeout. libcurl compares whole seconds,
+ * and its versions disagree about a limit of 0, so a new connection is forced in that case. */
 static void avoid_silent_connections(CURL *h)
 {
     const int64_t since_ns = silent_since_ns;
@@ -103,10 +108,11 @@ void kap_http_set_up(CURL *h, struct kap_http_tls tls)
     curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(h, CURLOPT_USERAGENT, KAP_USER_AGENT);
-    /* With HTTP/2 a time-out ends only the stream, and the next request takes the same dead connection. */
+    /* With HTTP/2 a timeout only ends the stream, and the next request would use the same dead connection. */
     curl_easy_setopt(h, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     avoid_silent_connections(h);
-    /* A request ends without waiting for a silent name server. The thread of the lookup ends later by itself. */
+    /* Let a request end without waiting for an unresponsive name server. The thread of the lookup exits later by
+     * itself. */
     curl_easy_setopt(h, CURLOPT_QUICK_EXIT, 1L);
     curl_easy_setopt(h, CURLOPT_SSL_VERIFYPEER, tls.skip_verify ? 0L : 1L);
     curl_easy_setopt(h, CURLOPT_SSL_VERIFYHOST, tls.skip_verify ? 0L : 2L);
@@ -118,11 +124,15 @@ void kap_http_set_up(CURL *h, struct kap_http_tls tls)
 }
 
 enum {
+    /* How long sent TCP data may stay unacknowledged. */
     UNACKNOWLEDGED_MS = 5000,
-    RECEIVE_BUFFER_BYTES = 32 << 10, /* Usual ones have at least twice as many. */
-    CONNECT_MS = 12000,              /* The resolver needs 10 s to reach its third name server. */
+    /* A body of this size fits into a server's receive buffer, which is usually at least twice as large. */
+    RECEIVE_BUFFER_BYTES = 32 << 10,
+    /* Time limit for connecting. The resolver needs 10 s to get to its third name server. */
+    CONNECT_MS = 12000,
 };
 
+/* Sets TCP_USER_TIMEOUT on each new socket (CURLOPT_SOCKOPTFUNCTION). */
 static int limit_retransmission(void *ctx, curl_socket_t fd, curlsocktype purpose)
 {
     const unsigned limit_ms = UNACKNOWLEDGED_MS;
@@ -145,8 +155,9 @@ void kap_http_allow_slow_reader(CURL *h, size_t body_bytes)
     curl_easy_setopt(h, CURLOPT_FORBID_REUSE, 1L);
 }
 
-/* --- URLs --- */
+/* --- Requests, URLs and headers --- */
 
+/* libcurl's progress callback, which aborts the transfer by returning nonzero. `ctx` is the cancel flag, or NULL. */
 static int is_cancelled(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
 {
     const _Atomic bool *cancel = ctx;
@@ -175,8 +186,9 @@ void kap_http_follow(CURL *h)
     curl_easy_setopt(h, CURLOPT_POSTREDIR, (long)(CURL_REDIR_POST_301 | CURL_REDIR_POST_302));
 }
 
-/* As libcurl reads the variables, and HTTP_PROXY too, which a CGI script could not trust. The line end of a secret's file is no part
- * of an address. */
+/* Sets the proxy for a scheme from the environment. Unlike libcurl, this also reads the upper-case HTTP_PROXY, which is
+ * only unsafe in CGI scripts. The value is trimmed, because one that comes from a secret's file ends with a line
+ * break. */
 static void set_proxy(CURL *h, struct kap_str scheme)
 {
     const char *given = kap_str_is_nocase(scheme, "http")    ? getenv_with_fallback("http_proxy", "HTTP_PROXY")
@@ -197,7 +209,7 @@ void kap_http_url(CURL *h, struct kap_str url)
     curl_easy_setopt(h, CURLOPT_URL, b.p ? b.p : "");
     set_proxy(h, parts.scheme);
     set_no_proxy(h, b.p ? b.p : "");
-    /* libcurl also takes "host/path" and "http:/host" for HTTP. */
+    /* Guard everything except SMTP, because libcurl also treats "host/path" and "http:/host" as HTTP. */
     if (!kap_str_is(parts.scheme, "smtp") && !kap_str_is(parts.scheme, "smtps"))
         kap_blocked_guard(h);
 }
@@ -225,7 +237,7 @@ struct curl_slist *kap_http_header(struct curl_slist *list, const char *line)
     return curl_slist_append(list, b.p);
 }
 
-/* --- answers --- */
+/* --- Responses --- */
 
 bool kap_http_is_page(struct kap_str body)
 {

@@ -1,5 +1,8 @@
-/* Functions for all HTTP requests of this program: the set-up of a client, URLs, proxies, and headers of one line each.
- * Ownership: libcurl copies its arguments. Threads: none of its own; the environment must not change meanwhile. */
+/* Common settings and helpers for all outgoing HTTP requests, which are made with libcurl: client setup, URLs, proxies,
+ * timeouts and headers. They make the requests behave like those of Go programs such as Kapacitor 1.5.7.
+ *
+ * `h` is the caller's libcurl handle, and libcurl copies all strings that are set on it. Any thread may call these
+ * functions, provided that the environment variables do not change meanwhile. */
 #ifndef KAP_BASE_HTTP_H
 #define KAP_BASE_HTTP_H
 
@@ -10,40 +13,55 @@
 
 #define KAP_USER_AGENT "kapacitor/" KAP_VERSION
 
-/* Sets the request's URL, and the proxy that the environment names for it. As in Go programs, HTTP_PROXY counts in capital
- * letters too, and this machine's own addresses are asked directly, whatever no_proxy says.
- * Bytes that a URL cannot hold are written as %20, as if a browser's address line had them. */
+/* Sets the URL of the request, and the proxy that the environment specifies for it. As in Go programs, HTTP_PROXY also
+ * counts in upper case, and loopback addresses never use a proxy, whatever no_proxy says. Bytes that are not allowed in
+ * a URL are percent-encoded, as in a browser's address bar. Also makes the request respect the blocked addresses
+ * (base/blocked_addresses.h). */
 void kap_http_url(CURL *h, struct kap_str url);
-/* The request takes this proxy and no other, for every address; "": it takes none. After kap_http_url(). */
+/* Makes the request use this proxy for every address, regardless of the environment. "" means no proxy. Call it after
+ * kap_http_url(). */
 void kap_http_proxy(CURL *h, const char *proxy);
-/* The paths of PEM files; NULL and "" mean none. */
+/* The TLS settings of a client. The strings are paths of PEM files, and NULL or "" means that there is no such file. */
 struct kap_http_tls {
-    const char *ca_file;              /* see base/cert_authorities.h */
-    const char *cert_file, *key_file; /* of this client */
+    /* The certificate authorities to trust in place of the system's (base/cert_authorities.h). */
+    const char *ca_file;
+    /* The client's own certificate and private key. */
+    const char *cert_file, *key_file;
+    /* The server's certificate and host name are not verified. */
     bool skip_verify;
 };
-/* What every client of this program has: only HTTP/1.1, a User-Agent, no signals, no wait for the resolver beyond the time limit, and
- * TLS as given. Once for a handle, and after curl_easy_reset(); options that differ are set afterwards. */
+/* Applies the settings that all clients share: HTTP/1.1 only, the User-Agent, no signals, no waiting for the resolver
+ * beyond the timeout, and the given TLS settings. Call it once for a new handle and after each curl_easy_reset(),
+ * before setting any options that differ. */
 void kap_http_set_up(CURL *h, struct kap_http_tls tls);
-/* For requests that another member can make instead. They fail when packets stay unacknowledged for 5 s, also on a reused connection, and
- * when a connection takes 12 s with its name lookup. */
+/* Makes a request fail early on a dead network. This is for requests that another member of the cluster can make
+ * instead. The request fails when TCP packets stay unacknowledged for 5 s, also on a reused connection, or when
+ * connecting takes 12 s including the name lookup. */
 void kap_http_limit_silence(CURL *h);
-/* Afterwards. The kernel also counts the time for which a server does not read. So a body that may exceed its buffer gets a connection
- * of its own, with only the second limit. */
+/* Lifts the 5 s limit of kap_http_limit_silence() for a large body; call it after that function. The kernel also counts
+ * the time in which a server does not read. So a body that may exceed the server's receive buffer gets a connection of
+ * its own, with only the limit for connecting. */
 void kap_http_allow_slow_reader(CURL *h, size_t body_bytes);
-/* For requests of a multi handle. After a time-out on a reused connection, no request takes one that has been idle as long. */
+/* Records the result of a request that ran in a libcurl multi handle; kap_http_perform() does this itself. After a
+ * timeout on a reused connection, later requests avoid all connections that have been idle since then, because those
+ * are probably dead too. */
 void kap_http_note_result(CURL *h, CURLcode code);
-/* Follows redirects, as Go programs do; a POST remains a POST, with its body. */
+/* Makes the request follow redirects, as Go programs do. After a 301 or 302, a POST remains a POST and keeps its
+ * body. */
 void kap_http_follow(CURL *h);
-/* As curl_easy_perform(). CURLE_ABORTED_BY_CALLBACK within a second when *cancel becomes true (`cancel` may be NULL), and
- * when the stop of the server is overdue (base/stopping.h). */
+/* Performs the request like curl_easy_perform(), and blocks until it ends. Returns CURLE_ABORTED_BY_CALLBACK within a
+ * second when *cancel becomes true, or when the server's shutdown is overdue (base/stopping.h). `cancel` may be
+ * NULL. */
 CURLcode kap_http_perform(CURL *h, const _Atomic bool *cancel);
-/* Is it a web page, such as a login form or the error page of a proxy? Then the service itself did not answer. */
+/* Returns whether a response body is an HTML page, such as a login form or the error page of a proxy. Such a response
+ * did not come from the service itself. */
 bool kap_http_is_page(struct kap_str body);
-/* The readable text of an answer: a page's title, else its text. */
+/* Returns the part of a response body that suits an error message: the title of an HTML page, or else the whole trimmed
+ * body. The result points into `body`. */
 struct kap_str kap_http_error_text(struct kap_str body);
-/* Adds "Name: value". White space around the value is no part of it: secrets from files and texts from YAML blocks end
- * with a line end. One inside would begin another header, so it becomes a space. */
+/* Appends the header line "Name: value" to a libcurl list, and returns the list. White space around the value is
+ * removed, because secrets from files and texts from YAML blocks end with a line break. A line break within the value
+ * would start another header, so control characters become spaces. */
 struct curl_slist *kap_http_header(struct curl_slist *list, const char *line);
 
 #endif

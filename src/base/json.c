@@ -1,3 +1,6 @@
+/* Implements the JSON writer of base/json.h. Each function appends text to the writer's buffer, or passes the value to
+ * json_tree.c if the writer builds a tree. Strings are escaped with the tables of base/escape.h. Parsing is in
+ * json_read.c. */
 #include "base/json.h"
 #include "base/escape.h"
 #include "base/gotime.h"
@@ -11,6 +14,7 @@ void kap_json_init(struct kap_json *j, struct kap_buf *out, bool indent)
     j->first[0] = true;
 }
 
+/* Starts a new indented line, if the writer indents. */
 static void add_newline(struct kap_json *j)
 {
     if (!j->indent)
@@ -20,7 +24,8 @@ static void add_newline(struct kap_json *j)
         kap_buf_adds(j->out, "    ");
 }
 
-/* Before a value or a key: the comma and the line. */
+/* Writes what must precede a key or a value: a comma unless it is the first one, and a new line. A value after a key
+ * needs neither. */
 static void add_separator(struct kap_json *j)
 {
     if (j->after_key) {
@@ -86,7 +91,8 @@ void kap_json_array_end(struct kap_json *j)
     close_container(j, ']');
 }
 
-/* Control characters and what may not be UTF-8 are written one by one. */
+/* The actions of the two escape tables below. Each value from QUOTE on is an index into TEXTS, the replacements. STOP
+ * is for the other control characters and for non-ASCII bytes, which may be invalid UTF-8; add_runes() writes those. */
 enum { STOP = KAP_ESCAPE_STOP, QUOTE = 1, BACKSLASH, LINE_FEED, RETURN, TAB, LESS, GREATER, AMPERSAND };
 #define STOP8 STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP
 #define STOP64 STOP8, STOP8, STOP8, STOP8, STOP8, STOP8, STOP8, STOP8
@@ -102,6 +108,7 @@ static const struct kap_escapes plain_escapes = { { CONTROLS }, TEXTS };
 static const struct kap_escapes html_escapes = { { CONTROLS, ['<'] = LESS, ['>'] = GREATER, ['&'] = AMPERSAND },
                                                  TEXTS };
 
+/* Appends the escape \uXXXX for a UTF-16 code unit. */
 static void add_unicode_escape(struct kap_buf *out, uint32_t unit)
 {
     static const char hex[] = "0123456789abcdef";
@@ -109,7 +116,9 @@ static void add_unicode_escape(struct kap_buf *out, uint32_t unit)
     kap_buf_addn(out, text, sizeof text);
 }
 
-/* Runes that stay as they are, or one that does not, or a byte that is none; returns their length. */
+/* Appends the beginning of `s`, at which the escape table has stopped, and returns the number of bytes consumed. A run
+ * of valid non-ASCII characters is copied. A control character, U+2028 or U+2029 is escaped, and an invalid byte
+ * becomes \ufffd. */
 static size_t add_runes(struct kap_buf *out, struct kap_str s)
 {
     size_t same = 0, n = 0;
@@ -129,7 +138,8 @@ static size_t add_runes(struct kap_buf *out, struct kap_str s)
     return n ? n : 1;
 }
 
-/* Most texts are short and have nothing to escape. */
+/* The fast path for most strings: appends `s` in quotes if it is short and needs no escaping. Otherwise appends nothing
+ * and returns false. */
 static bool try_add_short(struct kap_buf *out, struct kap_str s, const struct kap_escapes *how)
 {
     enum { SHORT = 64 };

@@ -1,6 +1,9 @@
-/* JSON writer with Go's output: HTML-safe escapes (\u003c), numbers by kap_number_json. Reading is jansson's, as Go does it.
- * Compact by default; `indent` writes like json.MarshalIndent(v, "", "    ").
- * Ownership: writes into the caller's buffer. Threads: one at a time. Commas and colons are automatic. */
+/* A streaming JSON writer, and helpers for reading JSON with the jansson library. Both behave like Go's encoding/json,
+ * so that the API matches Kapacitor 1.5.7: the writer escapes characters that are special in HTML ('<' becomes \u003c),
+ * and formats numbers as Go does.
+ *
+ * The caller writes keys and values in order, and the writer adds commas and colons. It appends text to the caller's
+ * buffer, or builds a jansson tree (struct kap_json_tree). Only one thread at a time may use a writer. */
 #ifndef KAP_BASE_JSON_H
 #define KAP_BASE_JSON_H
 
@@ -8,52 +11,71 @@
 
 #include <jansson.h>
 
+/* Objects and arrays that are written must be nested less deeply than this. */
 #define KAP_JSON_DEPTH 64
 
 struct kap_json_tree;
 
+/* The state of a writer. */
 struct kap_json {
     struct kap_buf *out;
-    struct kap_json_tree *tree; /* NULL: values are written to `out` */
+    /* The tree that is being built, or NULL if text is written to `out`. */
+    struct kap_json_tree *tree;
+    /* `indent` puts each value on an indented line. `no_html_escape` leaves '<', '>' and '&' unescaped. */
     bool indent, no_html_escape;
-    bool bad_float; /* a NaN or Inf was asked for (written as null) */
+    /* A NaN or an infinity was passed, and was written as null. */
+    bool bad_float;
+    /* Number of open objects and arrays. */
     int depth;
+    /* `first` says for each depth that nothing was written there yet. `after_key` says that a key still lacks its
+     * value. */
     bool first[KAP_JSON_DEPTH], after_key;
 };
 
+/* Starts a writer that appends to `out`. The output is compact, or with `indent` like Go's json.MarshalIndent() with
+ * four spaces. */
 void kap_json_init(struct kap_json *j, struct kap_buf *out, bool indent);
+/* Open and close an object or an array. */
 void kap_json_object(struct kap_json *j);
 void kap_json_object_end(struct kap_json *j);
 void kap_json_array(struct kap_json *j);
 void kap_json_array_end(struct kap_json *j);
+/* Write the key of an object's member. The next call must write its value. */
 void kap_json_keyn(struct kap_json *j, struct kap_str key);
 static inline void kap_json_key(struct kap_json *j, const char *key)
 {
     kap_json_keyn(j, kap_str(key));
 }
+
+/* Each of the following functions writes one value. */
 void kap_json_str(struct kap_json *j, struct kap_str s);
-void kap_json_cstr(struct kap_json *j, const char *s); /* NULL writes null */
+void kap_json_cstr(struct kap_json *j, const char *s); /* Writes null if `s` is NULL. */
 void kap_json_i64(struct kap_json *j, int64_t i);
 void kap_json_u64(struct kap_json *j, uint64_t u);
 void kap_json_f64(struct kap_json *j, double f);
 void kap_json_bool(struct kap_json *j, bool b);
 void kap_json_null(struct kap_json *j);
-void kap_json_raw(struct kap_json *j, struct kap_str json); /* a complete value, copied as it is */
-void kap_json_time(struct kap_json *j, int64_t time_ns);    /* RFC3339Nano string, UTC */
+void kap_json_raw(struct kap_json *j, struct kap_str json); /* Copies a complete JSON value unchanged. */
+void kap_json_time(struct kap_json *j, int64_t time_ns);    /* Writes an RFC 3339 string in UTC, with nanoseconds. */
 
-/* The same calls build values for code of this process, which reads them without parsing a text:
+/* Makes a writer build a jansson tree in place of text. Code in this process can then use the output of any function
+ * that writes JSON, without parsing it:
  *     struct kap_json j;
  *     struct kap_json_tree tree;
  *     kap_json_tree_init(&j, &tree);
  *     kap_silence_json(s, &j);
  *     json_t *silence = kap_json_tree_done(&j); */
 struct kap_json_tree {
+    /* The top-level value, and the open object or array at each depth. */
     json_t *root, *open[KAP_JSON_DEPTH];
-    struct kap_buf key, text; /* text: of kap_json_raw(), which is parsed */
+    /* The key for the next value, and text from kap_json_raw() that is not parsed yet. */
+    struct kap_buf key, text;
 };
 void kap_json_tree_init(struct kap_json *j, struct kap_json_tree *tree);
-json_t *kap_json_tree_done(struct kap_json *j); /* the caller's; NULL: nothing was written */
-/* For json.c. They take the values. */
+/* Ends the writer and returns the tree, which the caller releases. Returns NULL if nothing was written. */
+json_t *kap_json_tree_done(struct kap_json *j);
+/* Internal: json.c calls these functions of json_tree.c when a writer builds a tree. They take over the references that
+ * are passed to them. */
 void kap_json_tree_sync(struct kap_json *j);
 void kap_json_tree_add(struct kap_json *j, json_t *v);
 void kap_json_tree_open(struct kap_json *j, json_t *container);
@@ -62,15 +84,18 @@ void kap_json_tree_key(struct kap_json *j, struct kap_str key);
 json_t *kap_json_tree_str(struct kap_str s);
 json_t *kap_json_tree_f64(double f);
 
-/* Appends s quoted and escaped; invalid UTF-8 becomes \ufffd. */
+/* Appends `s` as a quoted JSON string. Invalid UTF-8 becomes \ufffd. With `html`, the characters '<', '>' and '&' are
+ * escaped too. */
 void kap_json_escape(struct kap_buf *out, struct kap_str s, bool html);
 enum { KAP_JSON_READ_DEPTH = 32 };
-/* Any value. Integers beyond 64 bits are floats, texts may hold null characters. KAP_EINVAL with line and column;
- * KAP_ELIMIT: nested deeper than KAP_JSON_READ_DEPTH. */
+/* Parses any JSON value into *ret, which the caller releases. Integers beyond 64 bits become floats, and strings may
+ * contain NUL characters. Returns KAP_EINVAL with the line and column of a syntax error, or KAP_ELIMIT for nesting
+ * deeper than KAP_JSON_READ_DEPTH. */
 enum kap_status kap_json_read(struct kap_str text, json_t **ret, struct kap_error *err);
-/* Members whose names differ from one of `known` in nothing but capitals get that name, as Go reads them: "ID", "Topic". */
+/* Renames each member of `object` whose key differs only in case from one of the `n` names in `known`, so that it has
+ * that name. Go matches keys in this way, so clients may send "ID" for "id". */
 void kap_json_name_members(json_t *object, const char *const *known, size_t n);
-/* What Go's messages call a value that jansson has read: "object", "bool", "number".. */
+/* Returns the name of a value's type as it appears in Go's error messages, such as "object", "bool" or "number". */
 const char *kap_json_type(const json_t *v);
 
 #endif

@@ -1,9 +1,12 @@
-/* Members of JSON objects: the key and the value in one call, and strings that may be missing. */
+/* Shortcuts for the members (key and value) of JSON objects. The kap_json_member_ functions write a member in one call
+ * to the writer of base/json.h. The other functions read or set a member in a tree of the jansson library, and tolerate
+ * missing values. All functions only touch their arguments. */
 #ifndef KAP_BASE_JSON_MEMBER_H
 #define KAP_BASE_JSON_MEMBER_H
 
 #include "base/json.h"
 
+/* Each kap_json_member_ function writes `key` and then `value` into the object that is open in the writer `j`. */
 static inline void kap_json_member_str(struct kap_json *j, const char *key, struct kap_str value)
 {
     kap_json_key(j, key);
@@ -40,35 +43,38 @@ static inline void kap_json_member_bool(struct kap_json *j, const char *key, boo
     kap_json_bool(j, value);
 }
 
+/* Writes a member whose value is a time in nanoseconds since 1970, as an RFC 3339 string. */
 static inline void kap_json_member_time(struct kap_json *j, const char *key, int64_t value)
 {
     kap_json_key(j, key);
     kap_json_time(j, value);
 }
 
-/* These are empty if the value is missing or no string. The text is borrowed from the value. */
+/* Returns the text of a JSON string, borrowed from `v`. Returns an empty text if `v` is NULL or not a string. */
 static inline struct kap_str kap_json_text(const json_t *v)
 {
     return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
 }
 
+/* Returns the text of the member `key`, borrowed from the object, or an empty text if it is missing or not a string. */
 static inline struct kap_str kap_json_get_str(const json_t *object, const char *key)
 {
     return kap_json_text(json_object_get(object, key));
 }
 
+/* Like kap_json_get_str(), but returns a C string, which is never NULL. */
 static inline const char *kap_json_get_cstr(const json_t *object, const char *key)
 {
     return kap_json_get_str(object, key).p;
 }
 
-/* It is 0 if the value is missing or no integer. */
+/* Returns the value of the member `key`, or 0 if it is missing or not an integer. */
 static inline json_int_t kap_json_get_int(const json_t *object, const char *key)
 {
     return json_integer_value(json_object_get(object, key));
 }
 
-/* Sets the member to the text that kap_json_time() writes. */
+/* Sets the member `key` to the time as an RFC 3339 string in UTC, as kap_json_time() writes it. */
 void kap_json_set_time(json_t *object, const char *key, int64_t time_ns);
 
 #endif

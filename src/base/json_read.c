@@ -1,3 +1,5 @@
+/* Implements the reading functions of base/json.h. jansson does the parsing. This file adds what is needed to accept
+ * the same input as Go: very large integers, and keys in any case. It also limits the nesting depth. */
 #include "base/json.h"
 
 #include "base/error.h"
@@ -6,10 +8,11 @@
 
 #include <ctype.h>
 
-/* jansson keeps integers of 64 bits and refuses larger ones; Go takes them for floats. With an exponent they are. */
+/* Copies JSON text to `out`, appending "e0" to each integer that may not fit into 64 bits. jansson rejects such
+ * integers, whereas Go reads them as floats. The exponent makes jansson read them as floats too. */
 static void mark_large_integers(struct kap_str text, struct kap_buf *out)
 {
-    enum { SAFE_DIGITS = 18 }; /* digits */
+    enum { SAFE_DIGITS = 18 }; /* An integer with this many digits always fits into 64 bits. */
     bool quoted = false;
     for (size_t i = 0; i < text.n; i++) {
         const char c = text.p[i];
@@ -29,6 +32,7 @@ static void mark_large_integers(struct kap_str text, struct kap_buf *out)
     }
 }
 
+/* Returns whether `v` is nested at most `depth` levels deep. */
 static bool is_within_depth(const json_t *v, int depth)
 {
     bool within = depth >= 0;
@@ -64,6 +68,8 @@ enum kap_status kap_json_read(struct kap_str text, json_t **ret, struct kap_erro
     return KAP_OK;
 }
 
+/* Returns the name in `known` that differs from `key` only in case. Returns `key` itself if it matches exactly or not
+ * at all. */
 static const char *find_known_name(const char *key, const char *const *known, size_t n)
 {
     const char *found = NULL;

@@ -1,10 +1,15 @@
+/* The tree mode of the JSON writer (base/json.h), in which the writer builds jansson values in place of text. json.c
+ * calls these functions for each key, value and container.
+ *
+ * Callers can also write raw JSON text with kap_json_raw(). That text collects in the tree's `text` buffer, and is
+ * parsed and inserted before the next key or value. */
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 
 #include <math.h>
 
-/* What was written to `text` since the last value: complete JSON, from kap_json_raw(). */
+/* Parses and clears the collected raw text, which must be one complete value. Returns JSON null if it is invalid. */
 static json_t *parse_raw_text(struct kap_json_tree *t)
 {
     json_t *v = json_loadb(t->text.p, t->text.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
@@ -12,6 +17,7 @@ static json_t *parse_raw_text(struct kap_json_tree *t)
     return v ? v : json_null();
 }
 
+/* Inserts `v` into the open object (under the current key) or array, or makes it the root. Takes over the reference. */
 static void insert_value(struct kap_json *j, json_t *v)
 {
     struct kap_json_tree *t = j->tree;
@@ -26,6 +32,7 @@ static void insert_value(struct kap_json *j, json_t *v)
     }
 }
 
+/* Inserts any collected raw text as a value. */
 void kap_json_tree_sync(struct kap_json *j)
 {
     if (j->tree->text.n)
@@ -57,17 +64,19 @@ void kap_json_tree_key(struct kap_json *j, struct kap_str key)
     kap_buf_add(&j->tree->key, key);
 }
 
+/* Returns a new JSON string. Invalid UTF-8 is replaced with U+FFFD, as in the text mode. */
 json_t *kap_json_tree_str(struct kap_str s)
 {
     json_t *v = json_stringn(s.n ? s.p : "", s.n);
     if (v)
         return v;
-    KAP_AUTO_BUF struct kap_buf text = { 0 }; /* not UTF-8 */
+    KAP_AUTO_BUF struct kap_buf text = { 0 }; /* jansson has rejected invalid UTF-8, so escape the text and parse it. */
     kap_json_escape(&text, s, false);
     return json_loadb(text.p, text.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
 }
 
-/* A number without a fraction is an integer, as when JSON text is read. */
+/* Returns a new JSON number. A number without a fraction becomes an integer, as it would if it were written as text and
+ * parsed. */
 json_t *kap_json_tree_f64(double f)
 {
     const bool is_integer = trunc(f) == f && fabs(f) < 0x1p63;

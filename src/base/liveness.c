@@ -1,18 +1,23 @@
+/* Implements the failure detector of base/liveness.h, which decides whether another member of the cluster is alive. The
+ * evidence is the member's gossip status, failures of the RPC connection to it, and the time of its latest message. */
 #include "base/liveness.h"
 
 #include "base/timeouts.h"
 
-/* Gossip never declares a member failed that it has not seen. */
+/* Returns whether gossip can still be expected to declare the member failed. Gossip never does that for a member that
+ * it has not seen, but shortly after our start it may yet see the member. */
 static bool should_wait_for_gossip(struct kap_life_signs s)
 {
     return s.gossip != KAP_GOSSIP_UNSEEN || s.is_starting;
 }
 
+/* Classifies a member by its gossip status and the failures of its connection. */
 static enum kap_life classify_life(struct kap_life_signs s)
 {
     if (s.gossip == KAP_GOSSIP_GONE)
         return KAP_LIFE_DEAD;
-    /* A reset followed by a refusal: the process has ended. One of them and a failed probe mean the same. */
+    /* A reset followed by a refused connection means that the process has ended. So does one of them together with a
+     * failed gossip probe. */
     if (!s.link_is_up && s.hard_failures + (s.gossip == KAP_GOSSIP_SUSPECT) >= 2)
         return should_wait_for_gossip(s) ? KAP_LIFE_PRESUMED : KAP_LIFE_DEAD;
     return s.gossip != KAP_GOSSIP_UNSEEN || s.link_is_up ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN;

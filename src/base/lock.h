@@ -1,17 +1,20 @@
-/* Locks with a name, and waits on conditions.
+/* Mutexes, read-write locks and condition waits. All code uses these in place of the pthread functions, so that the
+ * order of locks can be checked.
  *
- * The name gives a lock its rank in the list of lock_order.c. A thread may take a lock only if it stands below all locks
- * that the thread holds, so no two threads can wait for each other. Debug builds check this at each lock, and abort.
- * An unlock only unlocks: work that has to follow it is the caller's. */
+ * Each lock has a name, which gives it a rank in the list in base/lock_order.c. A thread may only take a lock that is
+ * listed after all locks that it holds, which rules out deadlocks between locks. Debug builds check this whenever a
+ * lock is taken, and abort on a violation. Unlocking never runs deferred work; any work that has to follow it is up to
+ * the caller. */
 #ifndef KAP_BASE_LOCK_H
 #define KAP_BASE_LOCK_H
 
 #include <pthread.h>
 #include <stdint.h>
 
+/* The name of a lock, and its cached position in the order of locks. */
 struct kap_lock_rank {
     const char *name;
-    _Atomic int rank; /* 0 until a debug build has looked it up */
+    _Atomic int rank; /* Position in the list, counted from 1. It is 0 until a debug build has looked it up. */
 };
 
 typedef struct {
@@ -24,29 +27,33 @@ typedef struct {
     struct kap_lock_rank order;
 } kap_rwlock;
 
-/* For a mutex that needs no kap_mutex_init() and no kap_mutex_destroy(). */
+/* Static initializer for a mutex, which then needs neither kap_mutex_init() nor kap_mutex_destroy(). */
 #define KAP_MUTEX(lock_name) \
     { \
         .mutex = PTHREAD_MUTEX_INITIALIZER, .order.name = (lock_name) \
     }
 
-void kap_mutex_init(kap_mutex *m, const char *name); /* `name` is a literal */
+/* Initializes a mutex. `name` must be a string literal that is listed in base/lock_order.c. */
+void kap_mutex_init(kap_mutex *m, const char *name);
 void kap_mutex_destroy(kap_mutex *m);
 void kap_lock(kap_mutex *m);
 void kap_unlock(kap_mutex *m);
 
-/* A waiting writer goes before new readers, so a thread must not take the lock for reading twice. */
+/* Initializes a read-write lock. A waiting writer has priority over new readers, so a thread that takes the read lock
+ * twice can deadlock. */
 void kap_rwlock_init(kap_rwlock *l, const char *name);
 void kap_rwlock_destroy(kap_rwlock *l);
 void kap_lock_read(kap_rwlock *l);
 void kap_lock_write(kap_rwlock *l);
+/* Releases a read lock or a write lock. */
 void kap_unlock_rw(kap_rwlock *l);
 
-/* The control loop must not call these: see kap_wait_begin(). The timed ones return 0 or ETIMEDOUT. */
+/* Waits like pthread_cond_wait(). The control loop (the main thread's event loop) must never block, so this function
+ * and the two below abort if they are called on it. */
 void kap_cond_wait(pthread_cond_t *cond, kap_mutex *m);
-/* Waits for so long at most, also when the wall clock is set meanwhile. */
+/* Waits for at most `ns` nanoseconds, even if the wall clock is set meanwhile. Returns 0 or ETIMEDOUT. */
 int kap_cond_wait_for(pthread_cond_t *cond, kap_mutex *m, int64_t ns);
-/* `until` is a time of the clock that `cond` was made with. */
+/* Waits at most until `until`, a time of the clock that `cond` was created with. Returns 0 or ETIMEDOUT. */
 int kap_cond_wait_until(pthread_cond_t *cond, kap_mutex *m, const struct timespec *until);
 
 #endif

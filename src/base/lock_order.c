@@ -1,3 +1,5 @@
+/* The global order of all locks, and the check of that order in debug builds (base/lock_order.h). A thread may only
+ * take a lock that is listed after all locks that it holds, which rules out deadlocks between locks. */
 #include "base/lock_order.h"
 
 #include "base/activity.h"
@@ -6,8 +8,9 @@
 #include <stdatomic.h>
 #include <string.h>
 
-/* All locks, the outermost first. A name is the module that has the lock, and after a colon which one of several it is.
- * A new lock goes below those that are held when it is taken, and above those that are taken while it is held. */
+/* The names of all locks, the outermost first. A name is the one that is passed to kap_mutex_init(), kap_rwlock_init()
+ * or KAP_MUTEX(). It identifies the module, with a suffix after a colon if the module has several locks. Insert a new
+ * lock after all locks that are held when it is taken, and before all that are taken while it is held. */
 static const char *const order[] = {
     "tasks/task:change",
     "definitions/handlers:change",
@@ -130,9 +133,12 @@ static const char *const order[] = {
     "base/problems",
 };
 
+/* The `nheld` locks that this thread holds, in the order in which it took them. */
 static _Thread_local const struct kap_lock_rank *held[KAP_COUNT(order)];
 static _Thread_local size_t nheld;
 
+/* Returns the position of a lock in `order`, counted from 1, and caches it in the lock. Aborts if the name is not
+ * listed. */
 static int rank_of(struct kap_lock_rank *lock)
 {
     const int cached = atomic_load_explicit(&lock->rank, memory_order_relaxed);
@@ -146,7 +152,7 @@ static int rank_of(struct kap_lock_rank *lock)
     kap_abort("the lock %s is not in the list of lock_order.c", lock->name ? lock->name : "without a name");
 }
 
-/* The ranks of the held locks increase, so the last one decides, and `held` cannot overflow. */
+/* The ranks in `held` strictly increase. So only the last one has to be compared, and the array cannot overflow. */
 void kap_lock_order_taking(struct kap_lock_rank *lock)
 {
     const int rank = rank_of(lock);

@@ -1,3 +1,5 @@
+/* Implements the server's log (base/log.h) and the logging of crashes (base/log_fatal.h). This file formats lines as
+ * logfmt or JSON, passes them to the subscribers, and applies rate limits. log_output.c writes the finished lines. */
 #include "base/log.h"
 #include "base/clock.h"
 #include "base/duration.h"
@@ -13,14 +15,17 @@
 #include <stdio.h>
 
 #define SUBSCRIBERS_MAX 64
+/* A JSON line omits the fields that would make it longer than this. */
 #define JSON_LINE_BYTES 65536
 
 static _Atomic int log_level = KAP_LOG_INFO;
+/* Protects `subscribers` and `keeper`, and is held while their callbacks run. */
 static kap_mutex subscribers_lock = KAP_MUTEX("base/log:subscribers");
 static struct {
     kap_log_subscriber_fn fn;
     void *ctx;
 } subscribers[SUBSCRIBERS_MAX];
+/* Number of used elements of `subscribers`. It is also read without the lock. */
 static _Atomic int nsubscribers;
 
 static const char *const level_names[] = { "debug", "info", "warn", "error", "off" };
@@ -52,7 +57,7 @@ bool kap_log_level_parse(struct kap_str s, enum kap_log_level *ret)
     return false;
 }
 
-/* --- their text --- */
+/* --- Formatting and distributing lines --- */
 
 static _Atomic bool as_json;
 
@@ -69,6 +74,7 @@ static bool needs_quotes(struct kap_str s)
     return s.n == 0;
 }
 
+/* Appends a logfmt value, in quotes and with escapes if it needs them. */
 static void add_text(struct kap_buf *b, struct kap_str s)
 {
     if (needs_quotes(s))
@@ -77,6 +83,7 @@ static void add_text(struct kap_buf *b, struct kap_str s)
         kap_buf_add(b, s);
 }
 
+/* Appends a field in logfmt, as " key=value". */
 static void add_kv(struct kap_buf *b, const struct kap_kv *kv)
 {
     kap_buf_addc(b, ' ');
@@ -92,6 +99,7 @@ static void add_kv(struct kap_buf *b, const struct kap_kv *kv)
     }
 }
 
+/* Appends a field as a member of a JSON object, with a leading comma. */
 static void add_json_kv(struct kap_buf *b, const struct kap_kv *kv)
 {
     kap_buf_addc(b, ',');
@@ -116,7 +124,7 @@ static void add_json_kv(struct kap_buf *b, const struct kap_kv *kv)
     }
 }
 
-/* {"ts":"..","lvl":"info","msg":"..","service":"http",..} */
+/* Appends a whole line in the form {"ts":"...","lvl":"info","msg":"...","service":"http",...}. */
 static void write_json_line(struct kap_buf *b, enum kap_log_level level, int64_t now, const char *service,
                             const char *msg, const struct kap_kv *kvs)
 {
@@ -128,7 +136,7 @@ static void write_json_line(struct kap_buf *b, enum kap_log_level level, int64_t
     for (const struct kap_kv *kv = kvs; kv && kv->kind != KAP_KV_END; kv++) {
         const size_t n = b->n;
         add_json_kv(b, kv);
-        if (b->n > JSON_LINE_BYTES) { /* the object must stay whole */
+        if (b->n > JSON_LINE_BYTES) { /* Drop the whole field, so that the line remains valid JSON. */
             b->n = n;
             break;
         }
@@ -139,7 +147,7 @@ static void write_json_line(struct kap_buf *b, enum kap_log_level level, int64_t
 static struct {
     kap_log_keep_fn fn;
     void *ctx;
-} keeper; /* guarded by the lock of the subscribers */
+} keeper; /* Set by kap_log_keep(), under `subscribers_lock`. */
 
 void kap_log_keep(kap_log_keep_fn fn, void *ctx)
 {
@@ -172,7 +180,8 @@ static void notify_subscribers(enum kap_log_level level, int64_t now, const char
     kap_unlock(&subscribers_lock);
 }
 
-/* Returns whether the line has reached the output. */
+/* Formats a line, passes it to the keeper and the subscribers, and writes it if its level is high enough. Returns
+ * whether the line has reached the output. */
 static bool write_entry(enum kap_log_level level, const char *service, const char *msg, const struct kap_kv *kvs)
 {
     const int64_t now = kap_clock_wall(&kap_clock_system);
@@ -197,6 +206,8 @@ static bool write_entry(enum kap_log_level level, const char *service, const cha
     return kap_log_output_line(level, kap_buf_str(&line));
 }
 
+/* Logs how many lines the output has dropped since the last such report. It is called after a line was written
+ * successfully. */
 static void report_dropped_lines(void)
 {
     static _Atomic int64_t reported;
@@ -215,17 +226,19 @@ void kap_log_write(enum kap_log_level level, const char *service, const char *ms
         report_dropped_lines();
 }
 
-/* ---- the last lines ---- */
+/* --- Lines that are written during a crash --- */
 
+/* A line of `n` bytes in a fixed buffer, because a signal handler must not allocate. */
 struct fatal_line {
     bool is_json;
     size_t n;
     char p[8192];
 };
 
+/* Appends a field, truncated to the space that is left. Characters that would need an escape become '?'. */
 static void add_fatal_field(struct fatal_line *l, const char *key, const char *value, bool is_quoted)
 {
-    enum { SYNTAX_BYTES = 64 }; /* for the key, the quotes and the end of the line */
+    enum { SYNTAX_BYTES = 64 }; /* Space reserved for the key, the quotes and the end of the line. */
     if (l->n + SYNTAX_BYTES >= sizeof l->p)
         return;
     const char *quote = is_quoted || l->is_json ? "\"" : "";
@@ -257,7 +270,7 @@ void kap_log_fatal(const char *msg, const char *const *fields)
     kap_log_output_fatal(kap_strn(line.p, line.n));
 }
 
-/* ---- limits ---- */
+/* --- Rate limits and subscribers --- */
 
 bool kap_log_limit_allows(struct kap_log_limit *limit, int64_t now_ns, int64_t *ret_missed)
 {

@@ -1,3 +1,6 @@
+/* Implements base/log_output.h, which writes log lines without letting a slow reader stall the server, and
+ * kap_log_open(). A regular file is written directly. Any other output is polled before each write, within a budget of
+ * waiting time that all threads share. */
 #include "base/log_output.h"
 
 #include "base/clock.h"
@@ -18,18 +21,25 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-/* All threads together wait for the reader so long in each period. */
+/* All threads together wait for the reader for at most WAIT_NS in each PERIOD_NS. */
 #define WAIT_NS (100 * KAP_MS)
 #define PERIOD_NS KAP_S
 
+/* Flags for the traits of the output. IS_KNOWN means that they have been determined, IS_FILE a regular file, and
+ * IS_JOURNAL systemd's journal. */
 enum { IS_KNOWN = 1, IS_FILE = 2, IS_JOURNAL = 4 };
 
+/* The descriptor of the output, and its cached traits, which are 0 until they have been determined. */
 static _Atomic int log_fd = STDERR_FILENO, known_traits;
+/* Number of lines dropped since the start of the process. */
 static _Atomic int64_t dropped;
-static atomic_bool is_stalled;         /* the latest line was dropped, so the next one does not wait */
-static atomic_bool is_line_unfinished; /* the output ends within a line */
-/* Protects the two times, and keeps the room that poll() has found for its caller. Files need no lock. */
+static atomic_bool is_stalled; /* The latest line was dropped, so the next one does not wait for the reader. */
+/* The output ends in the middle of a line, so the next line must begin with a line feed. */
+static atomic_bool is_line_unfinished;
+/* Protects the two variables below, and keeps other threads from using up the space that poll() has found. Regular
+ * files need no lock. */
 static kap_mutex lock = KAP_MUTEX("base/log_output");
+/* The end of the current period, and the waiting time that is left in it. */
 static int64_t period_end_ns, wait_left_ns;
 
 enum kap_status kap_log_open(const char *path, struct kap_error *err)
@@ -56,7 +66,8 @@ enum kap_status kap_log_open(const char *path, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Systemd's journal reads the priority of a line from its beginning: "<3>". systemd.exec(5) has $JOURNAL_STREAM. */
+/* Returns whether `fd` leads to systemd's journal, by comparing it with $JOURNAL_STREAM as described in
+ * systemd.exec(5). The journal reads the priority of a line from a prefix such as "<3>". */
 static bool is_journal(int fd)
 {
     const char *journal = getenv("JOURNAL_STREAM");
@@ -68,6 +79,7 @@ static bool is_journal(int fd)
     return strcmp(journal, own) == 0;
 }
 
+/* Returns the traits of the output, which are determined on first use. */
 static int find_traits(int fd)
 {
     struct stat st;
@@ -80,7 +92,9 @@ static int find_traits(int fd)
     return traits;
 }
 
-/* Then a pipe or a socket takes PIPE_BUF bytes without blocking. O_NONBLOCK would also apply to other processes with this output. */
+/* Waits at most *left_ns until `fd` is writable, and subtracts the time spent. If it returns true, a pipe or socket
+ * accepts PIPE_BUF bytes without blocking. O_NONBLOCK is not used, because it would also affect other processes that
+ * share this output. */
 static bool wait_until_writable(int fd, int64_t *left_ns)
 {
     struct pollfd p = { .fd = fd, .events = POLLOUT };
@@ -93,10 +107,12 @@ static bool wait_until_writable(int fd, int64_t *left_ns)
     return ready > 0;
 }
 
-/* `left_ns` NULL: `fd` is a file, which takes the line in one piece. */
+/* Writes a line, with a priority prefix if the output is the journal. `left_ns` is the waiting time that is left, or
+ * NULL for a regular file, which accepts the line in one piece. Returns false, and counts the line as dropped, unless
+ * all of it was written. */
 static bool write_line(int fd, enum kap_log_level level, struct kap_str line, int64_t *left_ns)
 {
-    static const char priorities[] = { '7', '6', '4', '3' }; /* of syslog */
+    static const char priorities[] = { '7', '6', '4', '3' }; /* The syslog priority of each log level. */
     char head[] = { '\n', '<', priorities[level], '>' };
     const size_t from = is_line_unfinished ? 0 : 1, to = find_traits(fd) & IS_JOURNAL ? sizeof head : 1;
     size_t head_bytes = to - from, done = 0;
@@ -116,6 +132,7 @@ static bool write_line(int fd, enum kap_log_level level, struct kap_str line, in
     return done == line.n;
 }
 
+/* Writes a line within the waiting time of the current period. Returns false if the line was dropped. */
 static bool write_within_budget(enum kap_log_level level, struct kap_str line)
 {
     const int fd = log_fd;

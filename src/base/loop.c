@@ -1,31 +1,45 @@
+/* Implements the event loop of base/loop.h. Other threads append calls to a queue that a mutex protects, and wake the
+ * libuv loop with an async handle, whose callback runs the queued calls. */
 #include "base/loop.h"
 #include "base/activity.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
+/* A queued call of fn(arg). */
 struct call {
     struct call *next;
     kap_loop_fn fn;
     void *arg;
-    bool *done; /* of a waiting caller, protected by the lock; NULL: no caller waits */
+    /* Flag of the thread that waits in kap_loop_call(), set under the loop's lock. NULL if no thread waits. */
+    bool *done;
+    /* Where the waiting thread learns whether `fn` was run or refused. */
     bool *ran;
 };
 
 struct kap_loop {
     uv_loop_t uv;
+    /* Wakes the loop when a call is queued. */
     uv_async_t wake;
+    /* The thread that created the loop, and runs it. */
     pthread_t thread;
+    /* Protects all following fields. */
     kap_mutex lock;
+    /* Broadcast when a call for which a thread waits has finished. */
     pthread_cond_t finished;
+    /* The queue of calls. `last` points to the link at which the next call is appended. */
     struct call *first, **last;
-    bool is_draining; /* guarded by the lock, as the next two */
-    bool has_ended;   /* kap_loop_run() has returned, or will not be called */
-    bool is_awake;    /* it will check the calls again before it sleeps, so it need not be woken */
+    /* kap_loop_drain() has begun, so all new calls are refused. */
+    bool is_draining;
+    /* kap_loop_run() has returned or will never be called, so calls that wait are refused. */
+    bool has_ended;
+    /* The loop will check the queue again before it sleeps, so it need not be woken. */
+    bool is_awake;
 };
 
-enum { MAX_ROUNDS = 4 }; /* of calls before sockets get their turn */
+enum { MAX_ROUNDS = 4 }; /* How often one wakeup empties the queue before the loop serves its sockets again. */
 
-/* The calls waiting now, in order. NULL: there are none, and the next one has to wake the loop. */
+/* Removes all queued calls and returns them in order. Returns NULL if there are none; the next call then has to wake
+ * the loop. */
 static struct call *take_queued_calls(struct kap_loop *l)
 {
     kap_lock(&l->lock);
@@ -37,6 +51,7 @@ static struct call *take_queued_calls(struct kap_loop *l)
     return first;
 }
 
+/* Wakes the thread that waits for the call, if there is one, and frees the call. */
 static void finish_call(struct kap_loop *l, struct call *c, bool ran)
 {
     if (c->done) {
@@ -49,6 +64,7 @@ static void finish_call(struct kap_loop *l, struct call *c, bool ran)
     kap_free(c);
 }
 
+/* Runs the queued calls on the loop's thread. */
 static void on_wake(uv_async_t *wake)
 {
     struct kap_loop *l = wake->data;
@@ -63,14 +79,15 @@ static void on_wake(uv_async_t *wake)
             finish_call(l, c, true);
         }
     }
-    uv_async_send(wake); /* still awake: there may be more */
+    /* More calls may be queued, and `is_awake` is still set, so no other thread would wake the loop. */
+    uv_async_send(wake);
 }
 
 struct kap_loop *kap_loop_new(void)
 {
     struct kap_loop *l = KAP_NEW(struct kap_loop);
     if (uv_loop_init(&l->uv) != 0 || uv_async_init(&l->uv, &l->wake, on_wake) != 0)
-        abort(); /* no descriptors at start-up: nothing can work */
+        abort(); /* Without file descriptors at startup, nothing can work. */
     l->wake.data = l;
     l->last = &l->first;
     l->thread = pthread_self();
@@ -98,7 +115,8 @@ void kap_loop_run(struct kap_loop *l)
 {
     kap_set_on_loop(true);
     uv_run(&l->uv, UV_RUN_DEFAULT);
-    /* The loop's thread next waits for other threads to end, so none of them may wait for the loop any longer. */
+    /* This thread will next wait for other threads to exit, so none of them may keep waiting for the loop. Refuse new
+     * waiting calls, and run the queued ones. */
     kap_lock(&l->lock);
     l->has_ended = true;
     kap_unlock(&l->lock);
@@ -146,13 +164,15 @@ void kap_loop_drain(struct kap_loop *l)
     kap_unlock(&l->lock);
     if (!first_time)
         return;
-    while (l->first) /* nothing is added any more */
+    while (l->first) /* No lock is needed, because nothing is added any more. */
         on_wake(&l->wake);
     uv_close((uv_handle_t *)&l->wake, NULL);
     uv_run(&l->uv, UV_RUN_DEFAULT);
     uv_loop_close(&l->uv);
 }
 
+/* Queues a call and wakes the loop if necessary. `done` and `ran` are NULL unless the caller will wait. Returns false
+ * if the call is refused. */
 static bool enqueue(struct kap_loop *l, kap_loop_fn fn, void *arg, bool *done, bool *ran)
 {
     struct call *c = KAP_NEW(struct call);

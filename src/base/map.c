@@ -1,8 +1,9 @@
+/* Implements the hash map of base/map.h with two arrays. `entries` has the keys and values in order of insertion, which
+ * is the order of iteration. `slots` is an open-addressing index into it, with linear probing. */
 #include "base/map.h"
 #include "base/mem.h"
 
-/* Entries stand in order of insertion; slots hold entry numbers + 1 and are probed linearly. A deleted entry has
- * key.p NULL and is squeezed out when the table is rebuilt. */
+/* A key and its value. A deleted entry has a NULL `key.p`, and stays in the array until the next rebuild. */
 struct entry {
     struct kap_str key;
     uint64_t hash;
@@ -11,13 +12,18 @@ struct entry {
 
 struct kap_map {
     struct entry *entries;
-    size_t n, used, cap; /* n live of `used` entries */
+    /* Numbers of live entries, of entries including deleted ones, and of allocated entries. */
+    size_t n, used, cap;
+    /* Each slot is 0 if it is empty, TOMBSTONE, or the index of an entry plus 1. */
     uint32_t *slots;
-    size_t nslots; /* power of two */
+    /* Number of slots: a power of two, or 0. */
+    size_t nslots;
 };
 
+/* Marks the slot of a deleted entry. A search continues past it. */
 #define TOMBSTONE UINT32_MAX
-enum { EMPTY_CAPACITY_MAX = 1024 }; /* entries that an empty map has room for, at most */
+/* A map that becomes empty frees its arrays if they have space for more entries than this. */
+enum { EMPTY_CAPACITY_MAX = 1024 };
 
 struct kap_map *kap_map_new(void)
 {
@@ -35,6 +41,7 @@ void kap_map_free(struct kap_map *m)
     kap_free(m);
 }
 
+/* Returns the index of the slot that refers to the key, or SIZE_MAX if the key is absent. */
 static size_t find_slot(const struct kap_map *m, struct kap_str key, uint64_t hash)
 {
     if (!m->nslots)
@@ -51,6 +58,7 @@ static size_t find_slot(const struct kap_map *m, struct kap_str key, uint64_t ha
     }
 }
 
+/* Makes the first empty slot for the hash refer to the entry with the index `entry`. */
 static void insert_slot(struct kap_map *m, uint64_t hash, size_t entry)
 {
     size_t i = hash & (m->nslots - 1);
@@ -59,13 +67,14 @@ static void insert_slot(struct kap_map *m, uint64_t hash, size_t entry)
     m->slots[i] = (uint32_t)entry + 1;
 }
 
+/* Removes the deleted entries, and builds a new index that is at most half full. */
 static void rebuild(struct kap_map *m)
 {
     size_t live = 0;
     for (size_t i = 0; i < m->used; i++)
         if (m->entries[i].key.p)
             m->entries[live++] = m->entries[i];
-    /* Where keys come and go there is room for many before the next time. */
+    /* If keys are being deleted too, leave space for many more insertions before the next rebuild. */
     const size_t expected = live < m->used ? 2 * live + 64 : live + 1;
     m->used = live;
     size_t want = 8;

@@ -1,9 +1,13 @@
+/* Implements the allocation functions of base/mem.h, which wrap those of the C library and abort when memory runs
+ * out. */
 #include "base/mem.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+/* Returns `p`, the result of allocating `size` bytes. If it is NULL, prints a message without allocating, and
+ * aborts. */
 static void *check_allocation(void *p, size_t size)
 {
     if (p)
@@ -11,7 +15,7 @@ static void *check_allocation(void *p, size_t size)
     char text[96];
     const int n = snprintf(text, sizeof text, "out of memory: %zu bytes could not be had\n", size);
     if (n > 0 && write(STDERR_FILENO, text, (size_t)n) < 0) {
-        /* nothing is left to be done about it */
+        /* A failed write is ignored, because the process aborts anyway. */
     }
     abort();
 }
@@ -21,7 +25,8 @@ void *kap_alloc(size_t size)
     return check_allocation(malloc(size ? size : 1), size);
 }
 
-/* The calloc() of glibc does not use the thread's cache of free chunks, and takes a lock instead. */
+/* Small sizes use malloc() and are zeroed here, because glibc's calloc() bypasses the thread's cache of free chunks and
+ * takes a lock. */
 void *kap_calloc(size_t n, size_t size)
 {
     enum { CACHED_MAX = 1024 };
@@ -29,7 +34,7 @@ void *kap_calloc(size_t n, size_t size)
     if (__builtin_mul_overflow(n, size, &bytes) || bytes > CACHED_MAX)
         return check_allocation(calloc(n, size), n * size);
     void *p = kap_alloc(bytes);
-    explicit_bzero(p, bytes); /* The compiler would turn malloc() and memset() into calloc(). */
+    explicit_bzero(p, bytes); /* With memset(), the compiler would turn this back into calloc(). */
     return p;
 }
 

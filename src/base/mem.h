@@ -1,35 +1,44 @@
-/* Memory: allocation with one policy.
+/* Memory allocation, and small general-purpose macros. All functions are thread-safe.
  *
- * kap_alloc and friends never return NULL: requests of bounded size that fail end the process with a clear
- * message (what is durable survives; the supervisor restarts us). What outsiders can make large has a limit,
- * which is an error (KAP_ELIMIT).
- * Ownership words used in all headers: owned (caller frees), borrowed (valid until a named moment),
- * taken (callee frees, even on failure), shared (reference counted). */
+ * The allocation functions work like their namesakes in the C library, but never return NULL. If memory runs out, they
+ * abort the process with a clear message; durable data survive, and the supervisor restarts the server. Anything that
+ * outside input can make large must therefore have a limit, and exceeding it is an ordinary error (KAP_ELIMIT).
+ *
+ * All headers describe ownership with these words:
+ * - owned: the caller frees it.
+ * - borrowed: it is valid until a stated moment.
+ * - taken: the callee frees it, even on failure.
+ * - shared: it is reference counted. */
 #ifndef KAP_BASE_MEM_H
 #define KAP_BASE_MEM_H
 
 #include <stddef.h>
 #include <stdlib.h>
 
-void *kap_alloc(size_t size) __attribute__((malloc, returns_nonnull, alloc_size(1))); /* not zeroed */
+void *kap_alloc(size_t size) __attribute__((malloc, returns_nonnull, alloc_size(1))); /* The memory is not zeroed. */
 void *kap_calloc(size_t n, size_t size) __attribute__((malloc, returns_nonnull, alloc_size(1, 2)));
 void *kap_realloc(void *p, size_t size) __attribute__((returns_nonnull, alloc_size(2)));
 char *kap_strdup(const char *s) __attribute__((malloc, returns_nonnull));
+/* Copies exactly `n` bytes, even if they include a NUL, and appends a NUL. */
 char *kap_strndup(const char *s, size_t n) __attribute__((malloc, returns_nonnull));
 char *kap_asprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2), malloc, returns_nonnull));
 #define kap_free free
 
+/* Allocate one zeroed object, or a zeroed array of `n` objects. */
 #define KAP_NEW(type) ((type *)kap_calloc(1, sizeof(type)))
 #define KAP_ARRAY(type, n) ((type *)kap_calloc((n), sizeof(type)))
+/* The number of elements of an array. */
 #define KAP_COUNT(a) (sizeof(a) / sizeof((a)[0]))
 #define KAP_MIN(a, b) ((a) < (b) ? (a) : (b))
 #define KAP_MAX(a, b) ((a) > (b) ? (a) : (b))
 
-/* Scope cleanup: KAP_AUTO_FREE char *s = ...; */
+/* A variable that is declared as `KAP_AUTO_FREE char *s = ...;` is freed at the end of its scope, by this function.
+ * With KAP_AUTO(fn), `fn` is called with the variable's address instead. */
 void kap_cleanup_free(void *pp);
 #define KAP_AUTO_FREE __attribute__((cleanup(kap_cleanup_free)))
 #define KAP_AUTO(fn) __attribute__((cleanup(fn)))
-/* Takes a pointer out of a cleanup variable. */
+/* Returns the pointer `p` and sets the variable to NULL, for example to keep it from being freed at the end of its
+ * scope. */
 #define KAP_STEAL(p) \
     ({ \
         __typeof__(p) kap_stolen = (p); \
@@ -37,7 +46,8 @@ void kap_cleanup_free(void *pp);
         kap_stolen; \
     })
 
-/* Grows an array owned by the caller to hold at least `need` items: KAP_GROW(v, cap, n + 1). */
+/* Grows the heap array `ptr` to hold at least `need` elements, and updates its capacity `cap`. For example: KAP_GROW(v,
+ * cap, n + 1). */
 #define KAP_GROW(ptr, cap, need) \
     do { \
         if ((size_t)(need) > (size_t)(cap)) { \

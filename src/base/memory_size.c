@@ -1,4 +1,5 @@
-/* The memory of this process, as the kernel reports it. */
+/* Implements base/memory_size.h, which reports the memory limit and the memory use of this process, as the Linux kernel
+ * sees them. */
 #include "base/memory_size.h"
 
 #include "base/cgroup.h"
@@ -20,7 +21,8 @@ size_t kap_read_memory_limit(void)
     return (size_t)KAP_MIN(least, SIZE_MAX);
 }
 
-/* The file begins with three numbers of pages: all, resident ones, and those of them that belong to files. */
+/* /proc/self/statm begins with three numbers of pages: all pages, resident pages, and resident pages that are backed by
+ * files. */
 size_t kap_read_resident_bytes(void)
 {
     char text[128] = "", *at = text;

@@ -1,9 +1,13 @@
+/* Implements the sets of names and of HTTP headers of base/name_set.h. A small set is searched linearly. A larger one
+ * gets a hash table with linear probing. */
 #include "base/name_set.h"
 
 #include <ctype.h>
 
+/* Number of names from which a set has a hash table. */
 #define HASH_TABLE_MIN_NAMES 8
 
+/* Returns the slot that refers to the name, or else the empty slot where it belongs. */
 static uint32_t *find_slot(const struct kap_names *names, struct kap_str name)
 {
     size_t at = kap_str_hash(name);
@@ -14,7 +18,7 @@ static uint32_t *find_slot(const struct kap_names *names, struct kap_str name)
     }
 }
 
-/* At most half of the places are taken. */
+/* Builds a new hash table with four slots for each name. It is rebuilt when it is half full. */
 static void rebuild_slots(struct kap_names *names, struct kap_arena *arena)
 {
     names->nslots = 4 * names->n;
@@ -23,6 +27,7 @@ static void rebuild_slots(struct kap_names *names, struct kap_arena *arena)
         *find_slot(names, names->v[i]) = (uint32_t)i + 1;
 }
 
+/* Returns the index of the name, or `names->n` if it is absent. */
 static size_t find_index(const struct kap_names *names, struct kap_str name)
 {
     if (names->slots) {

@@ -1,28 +1,37 @@
-/* Names that come one by one and count once each: of headers, tags and attributes in scripts and files. They are numbered from 0
- * on, so that what belongs to them can stand in an array. The thousandth takes no longer than the first.
- * Ownership: embedded by value, zero has none; copies and memory are the arena's. Threads: one at a time. */
+/* A set of distinct names, such as the headers, tags or attributes in a script or file, and a set of HTTP headers that
+ * is built on it. Names are numbered from 0 in the order of insertion, so that the caller can keep related values in a
+ * parallel array. Adding a name takes constant time on average, even in a large set.
+ *
+ * A zeroed struct is an empty set. All its memory, including copies of the names, is in the arena that is passed in.
+ * Only one thread at a time may use a set. */
 #ifndef KAP_BASE_NAME_SET_H
 #define KAP_BASE_NAME_SET_H
 
 #include "base/arena.h"
 
 struct kap_names {
+    /* The `n` names in the order of insertion. */
     struct kap_str *v;
     size_t n;
-    uint32_t *slots; /* hash table of numbers + 1; NULL: they are few */
+    /* Hash table whose `nslots` slots hold an index into `v` plus 1, or 0 if empty. NULL while there are few names. */
+    uint32_t *slots;
     size_t nslots;
 };
 
-/* Its number; that is the old `n` when it has not been there. */
+/* Adds a name unless it is present, and returns its index. The name was new if the index equals the previous value of
+ * `names->n`. */
 size_t kap_names_add(struct kap_names *names, struct kap_arena *arena, struct kap_str name);
 
-/* Headers of a request. */
+/* The headers of an HTTP request. */
 struct kap_headers {
     struct kap_names names;
+    /* The value for each name, at the same index. */
     struct kap_str *values;
 };
-/* In place of one of that name, which may have other capitals. It is sent as Go programs do: "X-My-Key". */
+/* Sets a header, replacing any whose name differs only in case. The name is capitalized as Go programs send it, as in
+ * "X-My-Key". */
 void kap_headers_set(struct kap_headers *headers, struct kap_arena *arena, struct kap_str name, struct kap_str value);
-const char **kap_headers_lines(const struct kap_headers *headers, struct kap_arena *arena); /* ends with NULL */
+/* Returns the headers as "Name: value" lines, in a NULL-terminated array in the arena. */
+const char **kap_headers_lines(const struct kap_headers *headers, struct kap_arena *arena);
 
 #endif

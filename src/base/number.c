@@ -1,12 +1,17 @@
+/* Implements base/number.h, which formats and parses numbers as Go does. A double is first converted to decimal digits
+ * (struct decimal), which are then laid out with or without an exponent. Values with at most six decimals take a fast
+ * path with integer arithmetic, and all others are converted by base/charconv.h. */
 #include "base/number.h"
 #include "base/charconv.h"
 #include "base/mem.h"
 #include <math.h>
 #include <stdlib.h>
 
+/* As a digit count, this asks for the fewest digits that parse back to the same double. */
 enum { SHORTEST = 0 };
 
-/* A double as decimal digits d1 d2 .. dn and the position of the point: 0.d1d2..dn x 10^point. */
+/* A double as `n` decimal digits d1 d2 ... dn and the position of the decimal point. Its magnitude is 0.d1d2...dn *
+ * 10^`point`. */
 struct decimal {
     char digits[800];
     int n, point;
@@ -19,7 +24,7 @@ static void trim_zeros(struct decimal *d)
         d->n--;
 }
 
-/* `count` significant digits, correctly rounded, or the SHORTEST that read back as f. */
+/* Converts `f` to `count` correctly rounded significant digits, or to its shortest form if `count` is SHORTEST. */
 static void to_decimal(double f, int count, struct decimal *d)
 {
     char text[sizeof d->digits];
@@ -60,18 +65,19 @@ static const uint64_t power_of_ten[] = {
 
 static int count_digits(uint64_t n)
 {
-    const int at_least = (64 - __builtin_clzll(n | 1)) * 1233 >> 12; /* 1233 / 4096 is log10(2) */
+    const int at_least = (64 - __builtin_clzll(n | 1)) * 1233 >> 12; /* 1233 / 4096 approximates log10(2). */
     return at_least + ((n | 1) >= power_of_ten[at_least]);
 }
 
-/* Writes the last `count` digits of n, with leading zeros. Returns the end. */
+/* Writes the last `count` digits of `n`, padded with leading zeros. Returns the end of the digits. */
 static char *put_digits(char *to, uint64_t n, int count)
 {
     static const char pairs[] = "00010203040506070809101112131415161718192021222324252627282930313233343536373839"
                                 "40414243444546474849505152535455565758596061626364656667686970717273747576777879"
                                 "8081828384858687888990919293949596979899";
     int left = count;
-    for (; left >= 8; left -= 8, n /= 100000000) { /* these four pairs do not wait for each other's divisions */
+    /* Eight digits at a time, because the CPU can compute their four pairs in parallel. */
+    for (; left >= 8; left -= 8, n /= 100000000) {
         const uint32_t eight = (uint32_t)(n % 100000000), high = eight / 10000, low = eight % 10000;
         memcpy(to + left - 8, pairs + 2 * (high / 100), 2);
         memcpy(to + left - 6, pairs + 2 * (high % 100), 2);
@@ -85,8 +91,9 @@ static char *put_digits(char *to, uint64_t n, int count)
     return to + count;
 }
 
-/* Most measured values have few decimals. If f x 10^6 is an integer n of at most 15 digits, and n / 10^6 is f again, then
- * no other decimal of that length reads back as f. The division rounds as strtod() does. */
+/* Stores |f| * 10^6 in *n, and returns true if that is an integer of at most 15 digits whose division by 10^6 gives |f|
+ * again. This holds for most measured values, which have few decimals. No other decimal of that length then parses back
+ * to `f`, because the division rounds as strtod() does. */
 static bool as_millionths(double f, uint64_t *n)
 {
     const double a = fabs(f);
@@ -96,7 +103,8 @@ static bool as_millionths(double f, uint64_t *n)
     return (double)(int64_t)*n / 1e6 == a;
 }
 
-/* Writes the shortest form without an exponent. False: the number has many digits, and nothing is written. */
+/* The fast path for a value with at most six decimals: appends its shortest form without an exponent. Returns false and
+ * appends nothing for any other value. */
 static bool add_few_decimals(struct kap_buf *b, double f)
 {
     uint64_t n;
@@ -127,6 +135,7 @@ static bool add_few_decimals(struct kap_buf *b, double f)
     return true;
 }
 
+/* Converts `f` to the fewest digits that parse back to it. */
 static void to_shortest_decimal(double f, struct decimal *d)
 {
     uint64_t n;
@@ -141,6 +150,7 @@ static void to_shortest_decimal(double f, struct decimal *d)
     trim_zeros(d);
 }
 
+/* Appends the digits without a sign and without an exponent, as in "0.00125". */
 static void add_plain(struct kap_buf *b, const struct decimal *d)
 {
     const int whole = KAP_MAX(d->point, 1), decimals = KAP_MAX(d->n - d->point, 0);
@@ -157,6 +167,8 @@ static void add_plain(struct kap_buf *b, const struct decimal *d)
     b->n += n;
 }
 
+/* Appends the number without a sign in scientific notation, with `digits` significant digits, the letter `e`, and an
+ * exponent of at least `exponent_width` digits. */
 static void add_scientific(struct kap_buf *b, const struct decimal *d, char e, int digits, int exponent_width)
 {
     kap_buf_addc(b, d->digits[0]);
@@ -168,6 +180,7 @@ static void add_scientific(struct kap_buf *b, const struct decimal *d, char e, i
     kap_buf_addf(b, "%c%c%0*d", e, exponent < 0 ? '-' : '+', exponent_width, abs(exponent));
 }
 
+/* Appends "NaN", "+Inf" or "-Inf" and returns true if `f` is not finite. */
 static bool add_non_finite(struct kap_buf *b, double f)
 {
     if (isfinite(f))
@@ -194,7 +207,8 @@ void kap_number_json(struct kap_buf *b, double f)
         add_plain(b, &d);
 }
 
-/* %g as strconv has it: the exponent form from 1e6 on in the shortest form (from 10^precision else), below 1e-4. */
+/* Appends `f` in Go's format 'g'. It uses an exponent below 1e-4, and from 10^`precision` on, or from 1e6 on for the
+ * shortest form. `d` is scratch space. */
 static void format_general(struct kap_buf *b, double f, struct decimal *d, char e, int precision)
 {
     int limit = 6;
@@ -270,7 +284,8 @@ bool kap_number_parse(const char *p, size_t n, double *ret)
 {
     const size_t sign = n > 0 && (*p == '-' || *p == '+');
     double value;
-    if (n == sign || (p[sign] != '.' && (p[sign] < '0' || p[sign] > '9'))) /* "inf", "nan", a second sign */
+    /* Reject "inf", "nan" and a second sign, which kap_read_double() would accept. */
+    if (n == sign || (p[sign] != '.' && (p[sign] < '0' || p[sign] > '9')))
         return false;
     if (!kap_read_double(p + sign, p + n, &value))
         return false;

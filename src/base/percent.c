@@ -1,5 +1,8 @@
+/* Implements the percent-encoding of base/percent.h. All encoders are kap_percent_encode() with different sets of
+ * characters to keep. */
 #include "base/percent.h"
 
+/* Returns whether `s` has a '%' and two hexadecimal digits at index `i`. */
 static bool has_escape_at(struct kap_str s, size_t i)
 {
     return s.p[i] == '%' && i + 2 < s.n && kap_hex_digit(s.p[i + 1]) >= 0 && kap_hex_digit(s.p[i + 2]) >= 0;
@@ -58,6 +61,7 @@ void kap_url_escape_part(struct kap_buf *out, struct kap_str s)
 
 void kap_link_escape(struct kap_buf *out, struct kap_str segment)
 {
-    const bool dots = kap_str_is(segment, ".") || kap_str_is(segment, ".."); /* which lead elsewhere */
+    /* These segments are encoded, because they would otherwise be resolved as a relative path. */
+    const bool dots = kap_str_is(segment, ".") || kap_str_is(segment, "..");
     kap_percent_encode(out, segment, dots ? "" : KAP_URL_UNRESERVED "!$&'()*+,:;=@[]", KAP_PERCENT_KEEP_UTF8);
 }

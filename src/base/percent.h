@@ -1,32 +1,40 @@
-/* Percent encoding (RFC 3986, 2.1) of URLs, forms and file names.
- * Ownership: encoders append to the caller's buffer. Threads: pure functions. */
+/* Percent-encoding (RFC 3986, section 2.1) for URLs, HTML forms and file names. The encoders append to the caller's
+ * buffer `out`. All functions are thread-safe. */
 #ifndef KAP_BASE_PERCENT_H
 #define KAP_BASE_PERCENT_H
 
 #include "base/arena.h"
 #include "base/buf.h"
 
+/* The characters besides letters and digits that never need encoding in a URL. */
 #define KAP_URL_UNRESERVED "-._~"
 
 enum {
-    KAP_PERCENT_FORM = 1,         /* '+' stands for a space */
-    KAP_PERCENT_KEEP_UTF8 = 2,    /* bytes above 127 stay */
-    KAP_PERCENT_KEEP_ESCAPES = 4, /* '%' stays if two hexadecimal digits follow */
+    /* A space is written as '+', as in forms. */
+    KAP_PERCENT_FORM = 1,
+    /* Bytes above 127 are not encoded. */
+    KAP_PERCENT_KEEP_UTF8 = 2,
+    /* A '%' is not encoded if two hexadecimal digits follow it. */
+    KAP_PERCENT_KEEP_ESCAPES = 4,
+    /* Hexadecimal digits are written in lower case. */
     KAP_PERCENT_LOWER_CASE = 8,
 };
 
-/* Encodes all bytes but ASCII letters, digits and those of `kept`. */
+/* Appends `s` with all bytes encoded except ASCII letters, digits and the characters in `kept`. `flags` combines the
+ * KAP_PERCENT_ values. */
 void kap_percent_encode(struct kap_buf *out, struct kap_str s, const char *kept, unsigned flags);
+/* Appends the byte as "%XX", whatever its value. */
 void kap_percent_encode_byte(struct kap_buf *out, char c);
-/* Returns a terminated copy. A '%' without two hexadecimal digits stays. `flags`: 0 or KAP_PERCENT_FORM. */
+/* Returns a decoded, NUL-terminated copy in the arena. A '%' without two hexadecimal digits is kept. `flags` is 0 or
+ * KAP_PERCENT_FORM. */
 struct kap_str kap_percent_decode(struct kap_arena *arena, struct kap_str s, unsigned flags);
 
-/* A value of a form or a query, as Go's url.QueryEscape writes it. */
+/* Encodes a value of a form or a query string, like Go's url.QueryEscape(). A space becomes '+'. */
 void kap_url_escape(struct kap_buf *out, struct kap_str s);
-/* The same with %20 for a space, which is right in each part of a URL. */
+/* Like kap_url_escape(), but a space becomes "%20", which is correct in every part of a URL. */
 void kap_url_escape_part(struct kap_buf *out, struct kap_str s);
-/* One segment of the path of a link. Letters of all languages stay as they are: clients that escape a link once more, as the stock one
- * does, then still find what has an ordinary name. */
+/* Encodes one path segment of a link in an API response. Non-ASCII characters and most punctuation are kept, so that
+ * ordinary names still work with clients that encode a link a second time, as the client of Kapacitor 1.5.7 does. */
 void kap_link_escape(struct kap_buf *out, struct kap_str segment);
 
 #endif

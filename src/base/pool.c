@@ -1,3 +1,5 @@
+/* Implements the thread pools of base/pool.h. A pool is a queue of jobs under one mutex, and a thread is added whenever
+ * a new job would find no idle one. */
 #include "base/pool.h"
 
 #include "base/mem.h"
@@ -5,6 +7,7 @@
 
 struct job {
     struct job *next;
+    /* The name that the thread takes when it runs the job. */
     const char *name;
     kap_job_fn fn;
     void *arg;
@@ -13,21 +16,28 @@ struct job {
 struct kap_pool {
     const char *name;
     size_t max_threads;
-    kap_mutex lock; /* of all below */
+    /* Protects all following fields. */
+    kap_mutex lock;
+    /* Signalled when a job is queued or the pool is stopping. */
     pthread_cond_t work_available;
+    /* The queue of jobs. `end` points to the link at which the next job is appended. */
     struct job *first, **end;
     pthread_t *threads;
+    /* The length and capacity of `threads`, and the numbers of running jobs and of queued jobs. */
     size_t nthreads, cap, busy, waiting;
+    /* The pool is being freed, so its threads exit when the queue is empty. */
     bool is_stopping;
 };
 
+/* The pool of kap_run_in_background(). It is never freed. */
 static struct kap_pool background = { .name = "background",
                                       .max_threads = SIZE_MAX,
                                       .lock = KAP_MUTEX("base/pool"),
                                       .work_available = PTHREAD_COND_INITIALIZER,
                                       .end = &background.first };
 
-/* With the lock held. NULL: the pool ends. */
+/* Waits for a job and removes it from the queue. Returns NULL if the pool is stopping and no job is left. The caller
+ * holds the lock. */
 static struct job *take_job(struct kap_pool *p)
 {
     while (!p->first && !p->is_stopping)
@@ -38,6 +48,7 @@ static struct job *take_job(struct kap_pool *p)
     return job;
 }
 
+/* The main function of a pool's thread. */
 static void *run_jobs(void *arg)
 {
     struct kap_pool *p = arg;
@@ -58,7 +69,8 @@ static void *run_jobs(void *arg)
     return NULL;
 }
 
-/* With the lock held. False: a further job would have to wait for another one to end. */
+/* Makes sure that a thread is free for one more job, starting a new one if necessary. Returns false if the job would
+ * have to wait for another one to end. The caller holds the lock. */
 static bool provide_thread(struct kap_pool *p)
 {
     if (p->busy + p->waiting < p->nthreads)
@@ -71,6 +83,7 @@ static bool provide_thread(struct kap_pool *p)
     return started;
 }
 
+/* Queues a job and returns true. If no thread is free for it and `may_wait` is false, returns false instead. */
 static bool add_job(struct kap_pool *p, struct job job, bool may_wait)
 {
     kap_lock(&p->lock);

@@ -1,5 +1,9 @@
-/* A pool of threads that run jobs in the order in which they were added. Threads are started when jobs need them, and
- * stay until the pool is freed. A job may wait. Threads: all; adding a job never waits, so the control loop may do it. */
+/* Thread pools for jobs that may block. Jobs start in the order in which they were added. Threads are created on
+ * demand, and remain until the pool is freed. Besides the pools that modules create, the process has one background
+ * pool without a limit on its threads.
+ *
+ * All functions are thread-safe. Adding a job never blocks, so the control loop (the main thread's event loop) may do
+ * it. */
 #ifndef KAP_BASE_POOL_H
 #define KAP_BASE_POOL_H
 
@@ -10,14 +14,18 @@ struct kap_pool;
 
 typedef void (*kap_job_fn)(void *arg);
 
-/* `name` is a literal, see kap_thread_start(). NULL: the first thread cannot be started. */
+/* Creates a pool of at most `max_threads` threads. `name` becomes their thread name, and must be a string literal of at
+ * most 15 characters. Returns NULL if the first thread cannot be started. */
 struct kap_pool *kap_pool_new(const char *name, unsigned max_threads);
+/* Queues the job fn(arg). It waits in the queue while all threads are busy. */
 void kap_pool_run(struct kap_pool *p, kap_job_fn fn, void *arg);
-size_t kap_pool_waiting(struct kap_pool *p); /* jobs that have not begun */
-void kap_pool_free(struct kap_pool *p);      /* runs the waiting jobs first; NULL is fine */
+size_t kap_pool_waiting(struct kap_pool *p); /* Returns the number of jobs that have not started yet. */
+/* Waits until all queued and running jobs are done, and frees the pool. Accepts NULL. */
+void kap_pool_free(struct kap_pool *p);
 
-/* Runs a job at once, in the pool of the process, which has as many threads as it has jobs. So the caller must limit the
- * number of its jobs. The thread takes the `name`, a literal. False: no thread can be started, and the job does not run. */
+/* Starts fn(arg) at once in the background pool. That pool has a thread for each running job, so the caller must limit
+ * the number of its jobs. The thread takes the name `name`, a string literal. Returns false, and does not run the job,
+ * if no thread can be started. */
 bool kap_run_in_background(const char *name, kap_job_fn fn, void *arg);
 
 #endif

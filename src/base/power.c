@@ -1,21 +1,23 @@
+/* Implements base/power.h with the algorithms of Go's math.Pow() and math.Pow10(), to get the same rounding. kap_pow()
+ * splits the exponent: its fraction is handled with exp() and log(), and its integer part by repeated squaring. */
 #include "base/power.h"
 
 #include <math.h>
 #include <stdbool.h>
 #include <stdlib.h>
 
-/* fraction * 2^exponent */
+/* The number `fraction` * 2^`exponent`. The separate exponent keeps intermediate results from overflowing. */
 struct scaled {
     double fraction;
     int64_t exponent;
 };
 
-/* x^n of a fraction between 0.5 and 1. */
+/* Returns `factor` * x^n by repeated squaring. The magnitude of `x.fraction` must be between 0.5 and 1. */
 static struct scaled scaled_power(struct scaled x, int64_t n, double factor)
 {
     struct scaled result = { factor, 0 };
     for (; n; n >>= 1) {
-        if (llabs(x.exponent) > 1 << 12) { /* far beyond what a double can have */
+        if (llabs(x.exponent) > 1 << 12) { /* The result is certain to overflow or underflow, so stop early. */
             result.exponent += x.exponent;
             break;
         }
@@ -33,7 +35,8 @@ static struct scaled scaled_power(struct scaled x, int64_t n, double factor)
     return result;
 }
 
-/* The same products without scaling, which changes no digit while they stay within the range of a double. */
+/* Returns x^n by the same multiplications as scaled_power(), but without scaling. The digits are the same as long as
+ * the products stay within the range of a double. */
 static double small_power(double x, unsigned n)
 {
     double result = 1;
@@ -50,7 +53,7 @@ double kap_pow(double x, double y)
     double whole;
     double rest = modf(fabs(y), &whole);
     if (!isfinite(x) || !isfinite(y) || x == 0 || y == 0 || whole >= 0x1p63 || (rest != 0 && x < 0))
-        return pow(x, y); /* the same in both */
+        return pow(x, y); /* In these special cases, C and Go agree. */
     if (y == 0.5 || y == -0.5)
         return y > 0 ? sqrt(x) : 1 / sqrt(x);
     if (rest > 0.5) {

@@ -1,4 +1,6 @@
-/* Prefetches memory that is read or written soon, and that another processor has used last. */
+/* Hints that make the CPU load a cache line before it is needed. Hot paths use them for memory that they will access
+ * soon, and that another processor has used last. They never change the behaviour of the program, and any thread may
+ * call them. */
 #ifndef KAP_BASE_PREFETCH_H
 #define KAP_BASE_PREFETCH_H
 
@@ -7,9 +9,11 @@ static inline void kap_prefetch(const void *p)
     __builtin_prefetch(p);
 }
 
+/* Prefetches the cache line at `p` for exclusive access, because it is about to be written. */
 static inline void kap_prefetch_for_write(const void *p)
 {
-#ifdef __x86_64__ /* without -mprfchw compilers prefetch for reading only */
+/* On x86-64, __builtin_prefetch() only prefetches for reading unless the compiler is given -mprfchw. */
+#ifdef __x86_64__
     __asm__ volatile("prefetchw %0" : : "m"(*(const char *)p));
 #else
     __builtin_prefetch(p, 1);

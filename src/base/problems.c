@@ -1,3 +1,6 @@
+/* Implements base/problems.h, the list of faults that the server reports about itself. Each kind of problem has a map
+ * from subject to entry, and one mutex protects them all. Expired entries are only removed when they are next looked up
+ * or listed. */
 #include "base/problems.h"
 
 #include "base/buf.h"
@@ -10,6 +13,7 @@
 #include <limits.h>
 #include <stdatomic.h>
 
+/* The special values in the table of base/problem_kinds.h. */
 enum { NEVER = INT_MAX, VARIES = INT_MAX, POLLED = KAP_PROBLEM_POLLED };
 
 const struct kap_problem_type kap_problem_types[KAP_PROBLEM_KINDS] = {
@@ -19,17 +23,26 @@ const struct kap_problem_type kap_problem_types[KAP_PROBLEM_KINDS] = {
 #undef KIND
 };
 
+/* One open problem. */
 struct entry {
     struct kap_buf text;
-    int64_t since_ns;          /* by the wall clock */
-    int64_t first_ns, last_ns; /* of the raises; monotonic */
-    uint64_t generation;       /* at the last raise */
+    /* When the problem began, by the wall clock. */
+    int64_t since_ns;
+    /* Monotonic times of the first and the latest raise. */
+    int64_t first_ns, last_ns;
+    /* The value of `latest_generation` at the latest raise. */
+    uint64_t generation;
+    /* Seconds until the problem causes an alert. kap_problem_limit_delay() can lower it. */
     int alert_s;
 };
 
-static kap_mutex lock = KAP_MUTEX("base/problems"); /* Protects all below. `has_any` is also read without it. */
-static struct kap_map *entries[KAP_PROBLEM_KINDS];  /* by subject; NULL while the kind has none */
+/* Protects all variables below. `has_any` is also read without it. */
+static kap_mutex lock = KAP_MUTEX("base/problems");
+/* For each kind, a map from subject to struct entry, or NULL while the kind has no problem. */
+static struct kap_map *entries[KAP_PROBLEM_KINDS];
+/* For each kind, whether its map has an entry. */
 static atomic_bool has_any[KAP_PROBLEM_KINDS];
+/* Counts the calls of kap_problems_new_generation(). */
 static uint64_t latest_generation;
 static const struct kap_clock *clock_in_use = &kap_clock_system;
 
@@ -50,7 +63,7 @@ static void remove_entry(enum kap_problem_kind kind, struct kap_str subject)
         kap_map_free(KAP_STEAL(entries[kind]));
 }
 
-/* Removes the entries that have expired, and those that were last raised before `mark` was taken. */
+/* Removes the entries of a kind that have expired, or that were last raised before `generation` began. */
 static void remove_old_entries(enum kap_problem_kind kind, uint64_t generation, int64_t now_ns)
 {
     struct kap_str subject;
@@ -60,6 +73,7 @@ static void remove_old_entries(enum kap_problem_kind kind, uint64_t generation, 
             remove_entry(kind, subject);
 }
 
+/* Returns the entry of an open problem, or NULL. An expired entry is removed. */
 static struct entry *find_entry(enum kap_problem_kind kind, struct kap_str subject, int64_t now_ns)
 {
     struct entry *e = entries[kind] ? kap_map_get(entries[kind], subject) : NULL;
@@ -69,7 +83,7 @@ static struct entry *find_entry(enum kap_problem_kind kind, struct kap_str subje
     return NULL;
 }
 
-/* NULL: the kind has too many. */
+/* Adds the entry for a new problem and returns it. Returns NULL if the kind already has too many. */
 static struct entry *add_entry(enum kap_problem_kind kind, struct kap_str subject, int64_t now_ns)
 {
     if (!entries[kind])
@@ -150,6 +164,7 @@ void kap_problems_end_older(enum kap_problem_kind kind, uint64_t generation)
     kap_unlock(&lock);
 }
 
+/* Appends copies of the open problems of one kind to `list`. */
 static void copy_entries(enum kap_problem_kind kind, int64_t now_ns, struct kap_arena *arena,
                          struct kap_problem_list *list)
 {

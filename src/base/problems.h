@@ -1,9 +1,13 @@
-/* The list of this server's problems. Whatever impairs alerting is raised here, and ended when it works again.
- * `kapacitor-ctl status`, the console, /metrics, the log and the alerts of the topic `kapacitor` are views of the list.
+/* The list of this server's problems. A problem is a fault that impairs alerting, and that the server reports about
+ * itself. Any module raises a problem when it finds the fault, and ends it when things work again. `kapacitor-ctl
+ * status`, the web console, /metrics, the server's log and the alerts of the topic `kapacitor` all present this list.
  *
- * A problem is identified by its kind (base/problem_kinds.h) and its subject. The subject is the cause, such as the store
- * that fails, and not each task that suffers from it. Subjects and texts are shown to all readers: pass no credentials.
- * Threads: all, also the control loop and with any lock held. Nothing here waits or logs. */
+ * A problem is identified by its kind (base/problem_kinds.h) and its subject. The subject names the cause, such as the
+ * database that fails, and not each task that suffers from it. Subjects and texts are shown to all readers, so they
+ * must not contain credentials.
+ *
+ * Any thread may call these functions, including the control loop, and with any lock held. Nothing here blocks or
+ * logs. */
 #ifndef KAP_BASE_PROBLEMS_H
 #define KAP_BASE_PROBLEMS_H
 
@@ -11,6 +15,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 
+/* One constant for each row of base/problem_kinds.h. KAP_PROBLEM_KINDS is their number. */
 enum kap_problem_kind {
 #define KIND(constant, ...) KAP_PROBLEM_##constant,
 #include "base/problem_kinds.h"
@@ -18,48 +23,64 @@ enum kap_problem_kind {
     KAP_PROBLEM_KINDS
 };
 
-/* Begins the problem, or replaces its text. The text is a sentence without a full stop that names the subject, as in
- * "InfluxDB main answers no queries: connection refused". `subject` is empty if the kind has no tag. */
+/* Opens a problem, or replaces its text if it is already open. The text is a sentence without a full stop that names
+ * the subject, as in "InfluxDB main answers no queries: connection refused". `subject` is empty if the kind has no
+ * tag. */
 void kap_problem_raise(enum kap_problem_kind kind, struct kap_str subject, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* Takes no lock while the kind has no problem, so it can be called after each success. */
+/* Ends a problem if it is open. This takes no lock while the kind has no open problem, so it is cheap enough to call
+ * after each success. */
 void kap_problem_end(enum kap_problem_kind kind, struct kap_str subject);
-/* An open problem gets its alert at the latest when it has lasted for `alert_s`. */
+/* Shortens the alert delay of an open problem, so that it causes an alert at the latest when it has lasted for
+ * `alert_s` seconds. */
 void kap_problem_limit_delay(enum kap_problem_kind kind, struct kap_str subject, int alert_s);
-/* Whether the problem was raised and has not ended, even if it is not shown yet. */
+/* Returns whether the problem was raised and has not ended, even if it is not shown yet. */
 bool kap_problem_is_open(enum kap_problem_kind kind, struct kap_str subject);
 
-/* For a check that finds all problems of a kind: take a mark, raise what is found, and end what was not raised since. */
+/* These two functions serve a check that finds all problems of a kind at once. The check begins a generation, raises
+ * each problem that it finds, and passes the generation to kap_problems_end_older(), which ends the problems of the
+ * kind that were not raised since. */
 uint64_t kap_problems_new_generation(void);
 void kap_problems_end_older(enum kap_problem_kind kind, uint64_t generation);
 
-/* --- for the views --- */
+/* --- For the code that presents the problems --- */
 
+/* How the problems of a cluster's members (servers) turn into alerts. */
 enum kap_problem_scope {
-    KAP_SCOPE_MEMBER,  /* each member has its own alert, with the tag `host` */
-    KAP_SCOPE_CLUSTER, /* one alert, as long as any member has the problem */
+    KAP_SCOPE_MEMBER,  /* Each member has its own alert, with the tag `host`. */
+    KAP_SCOPE_CLUSTER, /* There is one alert for as long as any member has the problem. */
 };
 
+/* The effect of a problem on `kapacitor-ctl status` and on the level of its alert. */
 enum kap_problem_severity {
-    KAP_SEVERITY_WARNING,  /* a "Warning:" of `status`, which keeps its exit code; the alert is a WARNING */
-    KAP_SEVERITY_ERROR,    /* `status` fails; the alert is a WARNING */
-    KAP_SEVERITY_CRITICAL, /* `status` fails; the alert is CRITICAL */
+    KAP_SEVERITY_WARNING,  /* `status` prints a warning, but keeps its exit code. The alert is a WARNING. */
+    KAP_SEVERITY_ERROR,    /* `status` fails. The alert is a WARNING. */
+    KAP_SEVERITY_CRITICAL, /* `status` fails. The alert is CRITICAL. */
 };
 
-struct kap_problem_type { /* a line of base/problem_kinds.h */
+/* The properties of a kind: one row of base/problem_kinds.h, which explains them in full. */
+struct kap_problem_type {
+    /* The name of the kind's alert, and the alert's tag that holds the subject. */
     const char *name, *tag;
     enum kap_problem_scope scope;
     enum kap_problem_severity severity;
+    /* Seconds until a problem is shown, until it causes an alert, and (if positive) until it expires after its last
+     * raise. */
     int show_s, alert_s, lasts_s;
 };
-enum { KAP_PROBLEM_POLLED = -1 }; /* as `lasts_s` */
+enum { KAP_PROBLEM_POLLED = -1 }; /* The `lasts_s` of a kind that periodic checks raise and end. */
 extern const struct kap_problem_type kap_problem_types[KAP_PROBLEM_KINDS];
 
+/* A copy of one open problem. */
 struct kap_listed_problem {
     enum kap_problem_kind kind;
-    struct kap_str subject, text; /* both end with a zero byte */
-    int64_t since_ns;             /* by the wall clock */
-    bool is_shown, has_alert;     /* it has lasted for `show_s`, and for `alert_s` */
+    /* Both are NUL-terminated. */
+    struct kap_str subject, text;
+    /* When the problem began, by the wall clock. */
+    int64_t since_ns;
+    /* Whether the problem has lasted long enough to be shown (`show_s`), and whether long enough to cause an alert
+     * (`alert_s`). */
+    bool is_shown, has_alert;
 };
 
 struct kap_problem_list {
@@ -67,12 +88,12 @@ struct kap_problem_list {
     size_t n;
 };
 
-/* Further subjects of a kind are ignored until one ends. */
+/* The most open problems of one kind. Further subjects are ignored until one ends. */
 enum { KAP_PROBLEMS_OF_KIND_MAX = 10000 };
 
-/* Copies the open problems into `arena`, ordered by kind and then by their beginning. */
+/* Returns copies of the open problems in `arena`, ordered by kind and then by their beginning. */
 struct kap_problem_list kap_problems_list(struct kap_arena *arena);
-/* Ends all problems, and uses `clock` from now on. The default is the system's. */
+/* Ends all problems, and uses `clock` in place of the system's clock from then on. */
 void kap_problems_reset(const struct kap_clock *clock);
 
 #endif

@@ -1,4 +1,5 @@
-/* The processors of this process, by its affinity and its control group. */
+/* Implements base/processors.h, which counts the processors that this process can use, from its CPU affinity and its
+ * control group. */
 #include "base/processors.h"
 
 #include "base/cgroup.h"
@@ -7,6 +8,7 @@
 #include <sched.h>
 #include <unistd.h>
 
+/* The most processors that Linux supports. sched_getaffinity() fails if the set is too small for the kernel. */
 enum { KERNEL_PROCESSORS_MAX = 8192 };
 
 unsigned kap_count_processors(void)

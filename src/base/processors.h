@@ -1,8 +1,10 @@
-/* How many processors this process can keep busy. In a container these are often far fewer than the machine has. Threads: all. */
+/* Reports how many processors this process can keep busy. In a container that is often far fewer than the machine has.
+ * Thread-safe. */
 #ifndef KAP_BASE_PROCESSORS_H
 #define KAP_BASE_PROCESSORS_H
 
-/* The smaller of the affinity and the quota of the control group; at least 1. Each call reads files. */
+/* Returns the number of processors in the process's CPU affinity or the CPU quota of its control group, whichever is
+ * smaller, and at least 1. Each call reads files. */
 unsigned kap_count_processors(void);
 
 #endif

@@ -1,8 +1,10 @@
+/* Implements base/prom_duration.h, the parser of Prometheus durations such as "1h30m". It walks through the table of
+ * units only once, which rejects units that are repeated or out of order. */
 #include "base/prom_duration.h"
 
 #include "base/mem.h"
 
-/* Cuts the leading digits, or the leading other characters, off the text. */
+/* Removes the leading digits from *s, or the leading non-digits if `digits` is false, and returns them. */
 static struct kap_str take_run(struct kap_str *s, bool digits)
 {
     struct kap_str run = { s->p, 0 };

@@ -1,12 +1,16 @@
+/* Implements base/quarantine.h, the list of work that must not run because it has crashed the server. The list is an
+ * array under a mutex, searched by the name of the work. A bit mask lets the usual case, with nothing quarantined, skip
+ * the lock. */
 #include "base/quarantine.h"
 
 #include "base/lock.h"
 #include "base/mem.h"
 
+/* Protects `notices` and `nnotices`. */
 static kap_mutex lock = KAP_MUTEX("base/quarantine");
 static struct kap_crash_notice *notices;
 static size_t nnotices;
-static _Atomic unsigned quarantined_kinds; /* a bit for each kind of work that the notices have */
+static _Atomic unsigned quarantined_kinds; /* Has bit k set if some work of the enum kap_work_kind k is in `notices`. */
 
 bool kap_is_quarantined(const struct kap_work *w)
 {

@@ -1,9 +1,11 @@
+/* Implements the random numbers of base/random.h. The seeded generator is xoshiro256** 1.0 by Blackman and Vigna
+ * (public domain). Its state is initialized with splitmix64, as they advise. */
 #include "base/random.h"
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
-/* xoshiro256** 1.0 by Blackman and Vigna (public domain algorithm), seeded with splitmix64 as they advise. */
+/* Rotates `x` left by `k` bits. */
 static uint64_t rotl(uint64_t x, int k)
 {
     return x << k | x >> (64 - k);
@@ -35,7 +37,8 @@ uint64_t kap_random_below(struct kap_random *r, uint64_t n)
 {
     if (n == 0)
         return 0;
-    const uint64_t threshold = (0 - n) % n; /* 2^64 mod n: the draws that would favour small results */
+    /* This is 2^64 mod n. Draws below it are rejected, because they would favour small results. */
+    const uint64_t threshold = (0 - n) % n;
     uint64_t draw;
     do
         draw = kap_random_u64(r);
@@ -54,7 +57,7 @@ void kap_random_system(void *p, size_t n)
     while (n > 0) {
         const ssize_t got = getrandom(at, n, 0);
         if (got < 0 && errno != EINTR)
-            abort(); /* no identity or key can be made safely without it */
+            abort(); /* Without randomness, no ID or key can be generated safely. */
         if (got > 0) {
             at += got;
             n -= (size_t)got;

@@ -1,17 +1,22 @@
-/* Shadow mode (kapacitord -shadow): the server processes the same data as a production server beside it, and changes
- * nothing outside itself. The few places where something leaves the process ask here: notifications
- * (alerts/notify/dispatch_run), what nodes do outside (stream/runtime/shadow_services), queries and queues of InfluxDB
- * (net/influxdb), subscriptions (inputs/listeners/subscriptions).
- * Threads: set once, before there are others; then all. */
+/* The flag for shadow mode (`kapacitord -shadow`). In this mode the server processes the same data as a production
+ * server that runs beside it, but changes nothing outside itself. The few modules with external effects check the flag:
+ *
+ * - alerts/notify/dispatch_run.c, for notifications
+ * - stream/runtime/shadow_services.c, for the external effects of tasks
+ * - net/influxdb, for queries and write queues
+ * - inputs/listeners/subscriptions.c, for InfluxDB subscriptions
+ *
+ * The flag is set once at startup, before other threads exist. After that, any thread may read it. */
 #ifndef KAP_BASE_SHADOW_H
 #define KAP_BASE_SHADOW_H
 
 #include <stdbool.h>
 
-/* Stands in the history where the endpoint's answer would be. */
+/* The text that the history shows in place of the endpoint's response to a notification. */
 #define KAP_SHADOW_RESPONSE "would have been sent: this server runs in shadow mode"
 
-/* Also sets KAPACITOR_SHADOW=true for programs that the server starts, such as user defined functions. */
+/* Turns shadow mode on. Also sets KAPACITOR_SHADOW=true for the programs that the server starts, such as user-defined
+ * functions. */
 void kap_shadow_begin(void);
 bool kap_is_shadow(void);
 

@@ -1,3 +1,6 @@
+/* Implements base/small_alloc.h, a slab allocator for small objects. It reserves one large region of address space, and
+ * divides it into pages of 16 KiB. A page has a header, followed by slots of one size. Each size class has a lock and a
+ * list of its pages with free slots. Pages are aligned, so the page of an object is found by masking its address. */
 #include "base/small_alloc.h"
 
 #include "base/prefetch.h"
@@ -11,42 +14,58 @@
 #include <sys/mman.h>
 
 #define PAGE_BYTES ((size_t)16384)
+/* The distance between size classes, and the largest size that is served from pages. */
 #define STEP_BYTES ((size_t)8)
 #define LARGEST_BYTES ((size_t)512)
-#define REGION_BYTES (STEP_BYTES << 31) /* of addresses, which cost nothing; what is more comes from malloc */
-#define SUPPLY_BYTES ((size_t)1 << 20)  /* made usable at a time */
+/* Size of the reserved address space, which costs no memory. When it is full, objects come from malloc(). */
+#define REGION_BYTES (STEP_BYTES << 31)
+#define SUPPLY_BYTES ((size_t)1 << 20) /* How much of the region is made accessible at a time. */
 enum { SIZE_CLASSES = LARGEST_BYTES / STEP_BYTES };
-/* Empty pages that keep their memory. To return a page and to touch it again costs as much as a thousand allocations. */
+/* The most empty pages that keep their memory. Returning a page to the system and touching it again costs as much as a
+ * thousand allocations. */
 enum { KEPT_MAX = 64 };
 
-struct free_slot { /* a free one */
+/* A free slot, which is linked into the free list of its page. */
+struct free_slot {
     struct free_slot *next;
 };
 
-struct page {                 /* its head; things of one size stand behind it */
-    struct page *next, *prev; /* with room, of the same size */
+/* The header of a page. The slots follow it. */
+struct page {
+    /* Links in the size class's list of pages with free slots. */
+    struct page *next, *prev;
+    /* The slots that were used and freed again. */
     struct free_slot *free;
-    uint32_t size, used, first_unused; /* fresh: from here on nothing was ever there */
+    /* The size of a slot in bytes, the number of slots in use, and the index of the first slot that was never used. */
+    uint32_t size, used, first_unused;
 };
+
+/* Bytes of a page that are available for slots. */
 #define PAGE_CAPACITY (PAGE_BYTES - sizeof(struct page))
 
+/* A size class. Its lock also protects the headers of its pages. */
 struct size_class {
     kap_mutex lock;
-    struct page *first; /* with room */
+    struct page *first; /* List of the pages with free slots. */
 };
 
 static struct size_class size_classes[SIZE_CLASSES];
 static pthread_once_t once = PTHREAD_ONCE_INIT;
-static char *region; /* NULL: there is none */
+static char *region; /* Start of the reserved region, or NULL if reserving it failed. */
+/* Protects the variables from `usable` to `nkept`. */
 static kap_mutex supply_lock = KAP_MUTEX("base/small:supply");
-static size_t usable, handed_out; /* bytes of the region */
-static struct page **released;    /* pages that hold nothing */
+/* Bytes at the start of the region that are accessible, and that have been divided into pages. */
+static size_t usable, handed_out;
+static struct page **released; /* Empty pages whose memory was returned to the system. */
 static size_t nreleased, released_cap;
+/* Empty pages that still have their memory. */
 static struct page *kept[KEPT_MAX];
 static size_t nkept;
+/* Number of pages that belong to a size class. */
 static _Atomic size_t pages_in_use;
 
-/* With a sanitizer things come from malloc, behind a head: so it notices use after the end, and who frees them otherwise. */
+/* With a sanitizer, objects come from malloc(), so that it detects use after free. They are offset by SANITIZER_OFFSET,
+ * so that it also detects an object that is passed to the wrong free function. */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 static const bool has_own_pages = false;
 #else
@@ -54,6 +73,7 @@ static const bool has_own_pages = true;
 #endif
 enum { SANITIZER_OFFSET = 16 };
 
+/* Initializes the locks and reserves the region. It runs once, before the first allocation. */
 static void reserve_region(void)
 {
     for (size_t i = 0; i < SIZE_CLASSES; i++)
@@ -70,7 +90,8 @@ static bool is_in_region(const void *p)
     return region && (uintptr_t)p - (uintptr_t)region < REGION_BYTES - SUPPLY_BYTES;
 }
 
-/* NULL: the region is full, or the system gives no more. */
+/* Returns an empty page for slots of `size` bytes, reusing one if possible. Returns NULL if the region is full or the
+ * system has no more memory. */
 static struct page *new_page(size_t size)
 {
     struct page *p = NULL;
@@ -96,6 +117,7 @@ static struct page *new_page(size_t size)
     return p;
 }
 
+/* Returns the memory of an empty page to the system, and remembers its address for reuse. */
 static void release_page(struct page *p)
 {
     madvise(p, PAGE_BYTES, MADV_DONTNEED);
@@ -105,6 +127,7 @@ static void release_page(struct page *p)
     kap_unlock(&supply_lock);
 }
 
+/* Takes back a page that has become empty. It keeps its memory unless KEPT_MAX pages already do. */
 static void retire_page(struct page *p)
 {
     pages_in_use--;
@@ -150,6 +173,7 @@ static bool is_full(const struct page *p)
     return !p->free && (p->first_unused + 1) * (size_t)p->size > PAGE_CAPACITY;
 }
 
+/* Allocates a slot in a page that is not full, preferring one that was freed. */
 static void *take_slot(struct page *p)
 {
     struct free_slot *s = p->free;
@@ -201,7 +225,8 @@ void kap_small_free_paged(void *object)
         link_page(k, p);
     s->next = p->free;
     p->free = s;
-    const bool is_empty = --p->used == 0 && (p->next || p->prev); /* the last one with room stays */
+    /* An empty page stays in its size class if no other page there has free slots. */
+    const bool is_empty = --p->used == 0 && (p->next || p->prev);
     if (is_empty)
         unlink_page(k, p);
     kap_unlock(&k->lock);

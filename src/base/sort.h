@@ -1,5 +1,7 @@
-/* qsort() for arrays that are mostly short, as the fields of a point are: these are sorted in place by insertion, with the
- * comparison inlined. Equal elements keep their order. Ownership: none. Threads: none of its own. */
+/* kap_sort() replaces qsort() for arrays that are usually short, such as the fields of a point, and takes the same
+ * arguments. Short arrays of small elements get an insertion sort, into which the compiler can inline the comparison,
+ * and in which equal elements keep their order. All other arrays are passed to qsort(). The function only touches its
+ * arguments. */
 #ifndef KAP_BASE_SORT_H
 #define KAP_BASE_SORT_H
 

@@ -1,7 +1,10 @@
+/* Implements base/stats.h by forwarding each statistic to the callbacks of the writer's output format, with the tags
+ * that identify this server. */
 #include "base/stats.h"
 
 #include "base/mem.h"
 
+/* The most tags that a caller can give to a statistic. Further ones are ignored. */
 #define MAX_TAGS 16
 
 void kap_stat_begin(struct kap_stat_writer *w, const char *name, const char *const *tags)

@@ -1,4 +1,7 @@
-/* The server's statistics. Each module writes its own, in whichever form they are shown. */
+/* The interface through which modules report their statistics, independently of the output format. A statistic has a
+ * name, tags and named values, like an InfluxDB point. A module writes its statistics to a struct kap_stat_writer,
+ * whose callbacks render them for /debug/vars, /metrics or another output (api/v1). Only one thread at a time may use a
+ * writer. */
 #ifndef KAP_BASE_STATS_H
 #define KAP_BASE_STATS_H
 
@@ -6,35 +9,45 @@
 
 #include <stdint.h>
 
+/* Receives one named integer value of the current statistic. */
 typedef void (*kap_stat_value_fn)(void *ctx, const char *name, int64_t v);
 
-/* begin(), any number of value(), end(), for each statistic. `tags`: names and values in turn, NULL at the
- * end, with cluster_id, host and server_id. */
+/* The callbacks of an output format. For each statistic, `begin` is called, then a callback for each value, and then
+ * `end`. `tags` has alternating names and values, includes cluster_id, host and server_id, and ends with NULL. */
 struct kap_stats_form {
     void (*begin)(void *ctx, const char *name, const char *const *tags);
     kap_stat_value_fn value;
     void (*end)(void *ctx);
-    void (*real)(void *ctx, const char *name, double v); /* not a whole number; NULL: they are left out */
-    kap_stat_value_fn time_ns;                           /* a time span; NULL: as any other value */
-    kap_stat_value_fn counter;                           /* one that only grows; NULL: as any other value */
+    /* Receives a floating-point value. If it is NULL, such values are omitted. */
+    void (*real)(void *ctx, const char *name, double v);
+    /* Receives a duration. If it is NULL, `value` is called. */
+    kap_stat_value_fn time_ns;
+    /* Receives a counter. If it is NULL, `value` is called. */
+    kap_stat_value_fn counter;
 };
 
+/* An output format, together with the identity of this server, which is added to the tags of each statistic. */
 struct kap_stat_writer {
     const struct kap_stats_form *form;
-    void *ctx; /* of the form */
+    void *ctx; /* Passed to the callbacks of `form`. */
     kap_uuid cluster_id, server_id;
     const char *hostname;
 };
 
-/* Writing one statistic of /debug/vars: begin, any number of values, end. `tags` are names and values in
- * turn, NULL at the end; host and IDs are added. */
+/* Begins a statistic. Write its values next, and then call kap_stat_end(). `tags` has alternating names and values and
+ * ends with NULL, or is NULL itself. The tags for the host and the IDs are added. */
 void kap_stat_begin(struct kap_stat_writer *w, const char *name, const char *const *tags);
 /* A counter only grows while the server runs; a gauge may go down. */
 enum kap_stat_type { KAP_STAT_COUNTER, KAP_STAT_GAUGE };
+
+/* Writes an integer value of the current statistic. */
 void kap_stat(struct kap_stat_writer *w, enum kap_stat_type type, const char *name, int64_t v);
-void kap_stat_real(struct kap_stat_writer *w, const char *name, double v); /* a gauge */
+/* Writes a floating-point value, which is a gauge. */
+void kap_stat_real(struct kap_stat_writer *w, const char *name, double v);
 void kap_stat_end(struct kap_stat_writer *w);
 
-enum { KAP_CURVE_POINTS = 120, KAP_CURVE_STEP_S = 30 }; /* an hour of points a second */
+/* The console's curve of points per second has this many samples at this interval, which covers one hour
+ * (history/point_rate.h). */
+enum { KAP_CURVE_POINTS = 120, KAP_CURVE_STEP_S = 30 };
 
 #endif

@@ -1,3 +1,5 @@
+/* Implements base/steady_clock.h: a clock that counts from 1970 but never jumps, and an age limit for records that
+ * resists jumps of the wall clock. Both keep their time as an offset from the monotonic clock. */
 #include "base/steady_clock.h"
 
 #include "base/duration.h"
@@ -9,16 +11,20 @@
 #include <string.h>
 #include <unistd.h>
 
+/* The contents of the file FOLDER/clock: the boot ID, and simultaneous readings of the monotonic, steady and wall
+ * clocks. */
 struct saved_clocks {
     char boot[KAP_BOOT_ID];
     int64_t mono_ns, steady_ns, wall_ns;
 };
 
+/* Returns the path of the clock file in a folder, which the caller frees. */
 static char *make_clock_path(const char *folder)
 {
     return kap_asprintf("%s/clock", folder);
 }
 
+/* Reads the folder's clock file. Returns false if it is missing, is damaged or has an unknown version. */
 static bool read_saved_clocks(const char *folder, struct saved_clocks *ret)
 {
     enum { BOOT, MONO, STEADY, WALL, PARTS };
@@ -39,6 +45,7 @@ static bool read_saved_clocks(const char *folder, struct saved_clocks *ret)
            kap_str_to_i64(kap_str(parts[1 + WALL]), &ret->wall_ns);
 }
 
+/* Reads the ID that the kernel generates at each boot. Stores "-" if it is not available. */
 static void read_boot_id(char ret[KAP_BOOT_ID])
 {
     FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
@@ -82,8 +89,9 @@ int64_t kap_steady_wall(const struct kap_steady *s, int64_t date_ns)
     return date_ns + kap_clock_wall(s->system) - kap_steady_now(s);
 }
 
-/* --- records that are dated by the wall clock --- */
+/* --- Age limit for records with wall-clock times --- */
 
+/* Returns how long the wall clock must stay ahead before it is trusted. */
 static int64_t trust_delay_ns(const struct kap_retention *r)
 {
     return KAP_MIN(r->age_ns, 24 * KAP_HOUR);

@@ -1,13 +1,14 @@
-/* A clock for the age of data on disk. It counts from 1970, as the wall clock does, but continues evenly when that
- * is set: a jump does not make data older. A file keeps it across restarts:
+/* Two ways to measure the age of data on disk, so that a jump of the wall clock does not make the data expire early:
+ * the steady clock, and struct kap_retention for records that carry wall-clock times.
  *
- *   FOLDER/clock   one line: "1", the boot ID of the system, its monotonic clock, this clock and the wall clock at one
- *                  moment, in ns
+ * The steady clock counts nanoseconds from 1970 like the wall clock, but continues evenly when the wall clock is set. A
+ * file preserves it across restarts. FOLDER/clock has one line with the format version "1", the system's boot ID, and
+ * simultaneous readings in nanoseconds of the monotonic clock, the steady clock and the wall clock.
  *
- * While the system runs, the monotonic clock shows how long the server was down; after a restart of the system the
- * wall clock does. Without the file this clock starts with the wall clock.
- * Ownership: a value without parts. Threads: one keeps the clock of a folder at a time; the other functions from
- * any. */
+ * If the system has not rebooted since the file was written, the monotonic clock shows how long the server was down.
+ * After a reboot the wall clock has to show it. Without the file, the steady clock starts at the wall clock's time.
+ *
+ * Any thread may read a steady clock, but only one at a time may save it to a given folder. */
 #ifndef KAP_BASE_STEADY_CLOCK_H
 #define KAP_BASE_STEADY_CLOCK_H
 
@@ -15,33 +16,47 @@
 
 #include <stdbool.h>
 
+/* Size of the kernel's boot ID, including the terminating NUL. */
 enum { KAP_BOOT_ID = 37 };
 
+/* A steady clock. It owns no memory, and may be copied. */
 struct kap_steady {
     const struct kap_clock *system;
-    int64_t ahead_ns; /* of the monotonic clock */
+    /* The steady time minus the monotonic time. */
+    int64_t ahead_ns;
+    /* The current boot ID, or "-" if it is unknown. */
     char boot[KAP_BOOT_ID];
 };
 
-struct kap_steady kap_steady_open(const char *folder, const struct kap_clock *system); /* NULL: there is no folder */
-/* Notes the present moment in the folder; false: it could not be written, and the last note stays. */
+/* Returns a steady clock that continues from the file in `folder`. If `folder` is NULL, the clock starts at the wall
+ * clock's time. */
+struct kap_steady kap_steady_open(const char *folder, const struct kap_clock *system);
+/* Saves the current readings to the file in `folder`. Returns false if the file cannot be written, in which case the
+ * old one remains. */
 bool kap_steady_save(const struct kap_steady *s, const char *folder);
 int64_t kap_steady_now(const struct kap_steady *s);
-/* That date, as the wall clock counts at present. */
+/* Converts the steady time `date_ns` to a time of the wall clock, as that is currently set. */
 int64_t kap_steady_wall(const struct kap_steady *s, int64_t date_ns);
 
-/* The age limit of records that are dated by the wall clock. A clock that is ahead, at the start or after a step, is believed only when
- * it has stayed so for a day, or for the age if that is shorter. Until then the time continues evenly. Threads: one at a time. */
+/* Computes the age limit for records that carry wall-clock times. A wall clock that is ahead, at startup or after a
+ * jump, is only trusted once it has stayed ahead for a day, or for `age_ns` if that is shorter. Until then the trusted
+ * time continues evenly. Only one thread at a time may use the struct. */
 struct kap_retention {
     const struct kap_clock *system;
+    /* How long records are kept, or 0 to keep them forever. */
     int64_t age_ns;
-    int64_t ahead_ns, trusted_at_ns; /* of the monotonic clock; when the wall clock was not further ahead */
+    /* The trusted time minus the monotonic time, and the monotonic time at which the wall clock was last trusted. */
+    int64_t ahead_ns, trusted_at_ns;
+    /* kap_retention_note_record() has derived `ahead_ns` from a stored record. */
     bool is_from_record;
 };
 
-struct kap_retention kap_retention_begin(const struct kap_clock *system, int64_t age_ns); /* age 0: any */
-/* Next, for the stored records. The time continues from the newest one that the present clock cannot have dated. */
+/* Returns the state for keeping records for `age_ns`. An age of 0 keeps them forever. */
+struct kap_retention kap_retention_begin(const struct kap_clock *system, int64_t age_ns);
+/* Call this after kap_retention_begin() with the time of each stored record. The trusted time then continues from the
+ * newest record that is too old to have been stamped by a wall clock that is still distrusted. */
 void kap_retention_note_record(struct kap_retention *r, int64_t time_ns);
-int64_t kap_retention_find_limit(struct kap_retention *r); /* Records before this time may be deleted. */
+/* Returns the time before which records may be deleted, or INT64_MIN if they are kept forever. */
+int64_t kap_retention_find_limit(struct kap_retention *r);
 
 #endif

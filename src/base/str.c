@@ -1,3 +1,5 @@
+/* Implements the functions on string slices of base/str.h: comparing, hashing (with the xxHash library), parsing
+ * numbers, UTF-8, glob patterns and edit distance. */
 #include "base/str.h"
 #include "base/mem.h"
 #include "base/number.h"
@@ -16,7 +18,8 @@ int kap_str_cmp(struct kap_str a, struct kap_str b)
 
 bool kap_str_is_nocase(struct kap_str a, const char *b)
 {
-    if (a.n > 0 && (a.p[0] | 0x20) != (b[0] | 0x20)) /* Searches in lists reject most names by their first letter. */
+    /* Fast path: in a search through a list, most names already differ in the first letter. */
+    if (a.n > 0 && (a.p[0] | 0x20) != (b[0] | 0x20))
         return false;
     return a.n == strlen(b) && (a.n == 0 || strncasecmp(a.p, b, a.n) == 0);
 }
@@ -60,12 +63,12 @@ uint64_t kap_str_hash(struct kap_str s)
     return XXH3_64bits(s.p ? s.p : "", s.n);
 }
 
-/* struct kap_hash is a name for the library's state. */
+/* struct kap_hash is never defined. A pointer to it is really a pointer to xxHash's state. */
 struct kap_hash *kap_hash_new(void)
 {
     XXH3_state_t *h = XXH3_createState();
     if (!h || XXH3_64bits_reset(h) != XXH_OK)
-        abort(); /* as kap_alloc() does */
+        abort(); /* Out of memory is fatal, as in kap_alloc(). */
     return (struct kap_hash *)(void *)h;
 }
 
@@ -103,6 +106,7 @@ bool kap_str_to_i64(struct kap_str s, int64_t *ret)
     return true;
 }
 
+/* Parses "inf", "infinity" or "nan", in any case and with an optional sign. Returns false for anything else. */
 static bool parse_special_float(struct kap_str s, double *ret)
 {
     const bool negative = s.n && s.p[0] == '-';
@@ -121,7 +125,7 @@ bool kap_str_to_f64(struct kap_str s, double *ret)
     if (!kap_number_parse(s.p, s.n, &value))
         return parse_special_float(s, ret);
     if (isinf(value))
-        return false; /* out of range */
+        return false; /* The number is too large for a double. */
     *ret = value;
     return true;
 }
@@ -176,7 +180,8 @@ struct kap_str kap_utf8_cut(struct kap_str s, size_t max)
     if (s.n <= max)
         return s;
     size_t n = max;
-    while (n > 0 && max - n < 3 && ((unsigned char)s.p[n] & 0xc0) == 0x80) /* in the middle of a character */
+    /* Step back over continuation bytes to the start of the character. */
+    while (n > 0 && max - n < 3 && ((unsigned char)s.p[n] & 0xc0) == 0x80)
         n--;
     return kap_strn(s.p, n);
 }
@@ -189,7 +194,8 @@ int kap_hex_digit(char c)
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* One [..] class at p[*i] (after the bracket) against c: 1, 0, -1 bad; *i is left behind the closing bracket. */
+/* Matches the character `c` against the class "[...]" of the pattern `p`, whose contents begin at index *i. Returns 1
+ * for a match, 0 for none, and -1 for an invalid class. Advances *i past the closing bracket. */
 static int glob_match_class(struct kap_str p, size_t *i, uint32_t c)
 {
     bool negated = false, hit = false, any = false;
@@ -224,6 +230,7 @@ static int glob_match_class(struct kap_str p, size_t *i, uint32_t c)
     return hit != negated;
 }
 
+/* Returns whether all escapes and character classes in a pattern are well formed. */
 static bool is_valid_glob(struct kap_str p)
 {
     for (size_t i = 0; i < p.n;) {
@@ -238,7 +245,8 @@ static bool is_valid_glob(struct kap_str p)
     return true;
 }
 
-/* Matches the single-character pattern item at p[*pi] against s[*si]; moves both on success. */
+/* Matches one pattern item ('?', a class or a literal byte) at index *pi of `p` against `s` at index *si. On a match it
+ * advances both indexes and returns true. */
 static bool glob_match_item(struct kap_str p, size_t *pi, struct kap_str s, size_t *si)
 {
     uint32_t c;
@@ -267,6 +275,8 @@ static bool glob_match_item(struct kap_str p, size_t *pi, struct kap_str s, size
     return true;
 }
 
+/* After a mismatch, the latest '*' absorbs one more byte, though never a '/', and matching resumes behind it. `star` is
+ * the pattern index after that '*', and `star_end` is the end of the text that it has absorbed. */
 int kap_glob(struct kap_str p, struct kap_str s)
 {
     if (!is_valid_glob(p))
@@ -277,7 +287,7 @@ int kap_glob(struct kap_str p, struct kap_str s)
             star = ++pi;
             star_end = si;
         } else if (pi < p.n && glob_match_item(p, &pi, s, &si)) {
-            /* moved on */
+            /* glob_match_item() has advanced both indexes. */
         } else if (star != SIZE_MAX && s.p[star_end] != '/') {
             pi = star;
             si = ++star_end;
@@ -290,6 +300,8 @@ int kap_glob(struct kap_str p, struct kap_str s)
     return pi == p.n;
 }
 
+/* Returns the Levenshtein distance between two names, ignoring case. Returns `limit` + 1 at once if their lengths
+ * differ by more than `limit`, or if one has more than 63 bytes. */
 static size_t edit_distance(const char *a, const char *b, size_t limit)
 {
     const size_t n = strlen(a), m = strlen(b);

@@ -1,27 +1,35 @@
+/* Implements the interned strings (symbols) of base/sym.h. Readers search a hash table without a lock, and a mutex
+ * serializes the threads that add symbols. A second structure maps IDs to symbols. */
 #include "base/sym.h"
 #include "base/arena.h"
 #include "base/mem.h"
 #include "base/lock.h"
 #include <stdatomic.h>
 
-/* Readers probe a table that never changes in place except by adding: a grown table is published whole and the old
- * one stays for readers that still hold it (tables double, so all old ones together are smaller than the new). */
+/* A hash table with linear probing, whose size is a power of two. Its only change is that empty slots get filled, so
+ * readers need no lock. A larger table is filled first and then published. The old one is never freed, because readers
+ * may still use it. Sizes double, so all old tables together are smaller than the current one. */
 struct table {
     size_t nslots;
     _Atomic(struct kap_sym *) slots[];
 };
 
 static _Atomic(struct table *) current_table;
+/* Held while a symbol is added. It protects the variables below, and all changes of the table. */
 static kap_mutex add_lock = KAP_MUTEX("base/sym:adding");
+/* Number of symbols, which is also the latest ID. */
 static uint32_t nsymbols;
-static struct kap_arena *symbols; /* A write has hundreds of names, which should lie in few pages. */
-static struct table **retired;    /* kept reachable on purpose */
+/* Memory of all symbols. One write uses hundreds of names, which should lie in few pages. */
+static struct kap_arena *symbols;
+static struct table **retired; /* The replaced tables, which are deliberately kept reachable. */
 static size_t nretired, retired_cap;
 
-/* By id: each piece is as large as all before it together, so that none ever moves. */
+/* `by_id` maps IDs to symbols. It consists of separately allocated pieces, so that no element ever moves. The first
+ * piece has 2^FIRST_PIECE_BITS elements, and each further piece is as large as all earlier ones together. */
 enum { FIRST_PIECE_BITS = 10, PIECES = 33 - FIRST_PIECE_BITS };
 static struct kap_sym **by_id[PIECES];
 
+/* Returns the element of `by_id` for an ID. With `may_allocate`, its piece is allocated if it is missing. */
 static struct kap_sym **find_id_slot(uint32_t id, bool may_allocate)
 {
     const unsigned piece = id >> FIRST_PIECE_BITS ? 32 - FIRST_PIECE_BITS - (unsigned)__builtin_clz(id) : 0;
@@ -31,13 +39,14 @@ static struct kap_sym **find_id_slot(uint32_t id, bool may_allocate)
     return &by_id[piece][id - first];
 }
 
-/* A symbol without text, which needs no room for one but its end. */
+/* The symbol for the empty text. The union provides the byte for its terminating NUL. */
 static const union {
     struct kap_sym sym;
     char bytes[sizeof(struct kap_sym) + 1];
 } empty;
 const struct kap_sym *const kap_sym_empty = &empty.sym;
 
+/* Returns the symbol for the text `s` from the table, or NULL if it is absent. `t` may be NULL. */
 static struct kap_sym *find_symbol(const struct table *t, struct kap_str s, uint64_t hash)
 {
     if (!t)
@@ -51,6 +60,7 @@ static struct kap_sym *find_symbol(const struct table *t, struct kap_str s, uint
     }
 }
 
+/* Stores a fully initialized symbol in the table, which makes it visible to readers. The caller holds `add_lock`. */
 static void insert_symbol(struct table *t, struct kap_sym *y)
 {
     size_t i = y->hash & (t->nslots - 1);
@@ -59,6 +69,7 @@ static void insert_symbol(struct table *t, struct kap_sym *y)
     atomic_store_explicit(&t->slots[i], y, memory_order_release);
 }
 
+/* Publishes and returns a table of twice the size, or the first table if `old` is NULL. The caller holds `add_lock`. */
 static struct table *grow_table(struct table *old)
 {
     const size_t nslots = old ? old->nslots * 2 : 1024;
@@ -125,7 +136,7 @@ const struct kap_sym *kap_sym_c(const char *s)
     return kap_sym(kap_str(s));
 }
 
-/* An ID comes from a symbol that was complete. */
+/* No lock is needed: the caller got the ID from a published symbol, whose element of `by_id` was set before that. */
 const struct kap_sym *kap_sym_at(uint32_t id)
 {
     return id ? *find_id_slot(id, false) : kap_sym_empty;

@@ -1,3 +1,9 @@
+/* Implements the compact hash table of base/table.h, with open addressing and linear probing. A slot refers to its item
+ * by a 32-bit number. That is the item's kap_small_number() if it has one, and otherwise IS_OTHER plus an index into
+ * the pointer array `others`.
+ *
+ * A removed item leaves a tombstone. Tables are normally dense, to save memory. A small table with many removals is
+ * kept sparse instead, so that tombstones do not lengthen its searches. */
 #include "base/table.h"
 
 #include "base/prefetch.h"
@@ -6,12 +12,14 @@
 
 enum {
     MIN_SLOTS = 8,
-    EMPTY_SLOTS_MAX = 4096, /* places that an empty table keeps, at most */
-    SPARSE_MAX = 16384,     /* A table with more entries always stays dense, to save memory. */
+    EMPTY_SLOTS_MAX = 4096, /* A table that becomes empty frees its memory if it has more slots than this. */
+    SPARSE_MAX = 16384,     /* A table with more items than this always stays dense, to save memory. */
 };
-#define TOMBSTONE UINT32_MAX         /* stands where a item was, so that those behind it are found */
-#define IS_OTHER (UINT32_C(1) << 31) /* the rest is a place in `others` */
-#define MIX UINT32_C(0x9e3779b1)     /* hashes may be small numbers */
+
+/* The number in a tombstone. A search continues past it, and so finds the items behind it. */
+#define TOMBSTONE UINT32_MAX
+#define IS_OTHER (UINT32_C(1) << 31) /* Flag in an item's number: the other bits are an index into `others`. */
+#define MIX UINT32_C(0x9e3779b1)     /* Multiplier that spreads the hashes, which may be small numbers. */
 
 void kap_table_done(struct kap_table *t)
 {
@@ -20,9 +28,10 @@ void kap_table_done(struct kap_table *t)
     *t = (struct kap_table){ 0 };
 }
 
-/* ---- numbers of items ---- */
+/* --- Item numbers --- */
 
-/* A free place among the others holds the next free one + 1. */
+/* Returns the number for an item that is being added, and stores its pointer in `others` if necessary. The free
+ * elements of `others` form a list, in which each holds the index of the next one plus 1. */
 static uint32_t assign_number(struct kap_table *t, void *item)
 {
     const uint32_t number = kap_small_number(item);
@@ -39,11 +48,13 @@ static uint32_t assign_number(struct kap_table *t, void *item)
     return IS_OTHER | index;
 }
 
+/* Returns the item that a number refers to. */
 static void *item_of(const struct kap_table *t, uint32_t number)
 {
     return number & IS_OTHER ? t->others[number & ~IS_OTHER] : kap_small_at(number);
 }
 
+/* Frees the element of `others` that a number uses, if any. */
 static void release_number(struct kap_table *t, uint32_t number)
 {
     if (!(number & IS_OTHER))
@@ -53,14 +64,16 @@ static void release_number(struct kap_table *t, uint32_t number)
     t->free_other = index + 1;
 }
 
-/* ---- places ---- */
+/* --- Slots --- */
 
+/* Returns the index of the slot that is `step` slots after the first one for this hash, wrapping around at the end. */
 static size_t slot_index(const struct kap_table *t, uint64_t hash, size_t step)
 {
     const size_t home = (uint64_t)((uint32_t)hash * MIX) * t->nslots >> 32, index = home + step;
     return index < t->nslots ? index : index - t->nslots;
 }
 
+/* Stores a hash and an item number in the first empty slot for the hash. */
 static void insert_slot(struct kap_table *t, struct kap_table_slot added)
 {
     size_t step = 0, index;
@@ -70,13 +83,14 @@ static void insert_slot(struct kap_table *t, struct kap_table_slot added)
     t->used++;
 }
 
-/* Each removal leaves a tombstone, which lengthens searches until the table is rebuilt. */
+/* Returns whether the table should be sparse, because it is small and has many tombstones. Tombstones lengthen searches
+ * until the next rebuild. */
 static bool should_be_sparse(const struct kap_table *t)
 {
     return t->n <= SPARSE_MAX && t->used - t->n > t->n / 4;
 }
 
-/* Drops the tombstones. The load factor is then 3/5, or 1/4 for a sparse table. */
+/* Moves the items into a new array without tombstones. The load factor is then 3/5, or 1/4 for a sparse table. */
 static void rebuild(struct kap_table *t, bool is_sparse)
 {
     const struct kap_table old = *t;
@@ -130,7 +144,7 @@ void kap_table_prefetch(const struct kap_table *t, uint64_t hash)
         kap_prefetch(&t->slots[slot_index(t, hash, 0)]);
 }
 
-/* NULL: it is not there. */
+/* Returns the slot of an item, or NULL if the item is not in the table. */
 static struct kap_table_slot *find_slot(const struct kap_table *t, uint64_t hash, const void *item)
 {
     const void *found;
@@ -160,7 +174,7 @@ void kap_table_remove(struct kap_table *t, uint64_t hash, const void *item)
         t->rebuilt = rebuilt + 1;
         return;
     }
-    /* Where nothing stands behind it, nothing has to be found over it. */
+    /* A tombstone before an empty slot is not needed by any search. Clear such tombstones, going backwards. */
     for (size_t i = (size_t)(p - t->slots); t->slots[i].item == TOMBSTONE; i = (i ? i : t->nslots) - 1) {
         if (t->slots[i + 1 < t->nslots ? i + 1 : 0].item)
             break;

@@ -1,3 +1,6 @@
+/* Implements base/text.h, which reads text files that people have edited. Decoding detects the encoding, converts
+ * UTF-16 and UTF-32 to UTF-8, validates the result, and then normalizes the line endings. BOM stands for the byte-order
+ * mark U+FEFF. */
 #include "base/text.h"
 
 #include "base/mem.h"
@@ -6,20 +9,22 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-/* --- encodings --- */
+/* --- Detecting and converting encodings --- */
 
 struct encoding {
     const char *name;
-    unsigned width; /* bytes of a unit; 1: UTF-8 */
+    unsigned width; /* Bytes in a code unit: 1 for UTF-8, 2 for UTF-16, and 4 for UTF-32. */
     bool big_endian;
-    size_t bom_bytes; /* bytes */
+    size_t bom_bytes; /* Length of the file's BOM, or 0 if it has none. */
 };
 
-/* By the mark; without one by the first character, which is ASCII in scripts, YAML, JSON and TOML. */
+/* Detects the encoding of a file by its BOM. Without a BOM it uses the zero bytes of the first character, which is
+ * ASCII in scripts, YAML, JSON and TOML. */
 static struct encoding detect_encoding(struct kap_str s)
 {
     static const struct {
-        char mark[5], first[5]; /* x: a byte that is not zero */
+        /* The BOM, and the pattern of an ASCII character, in which 'x' is a nonzero byte and '0' a zero byte. */
+        char mark[5], first[5];
         struct encoding is;
     } known[] = {
         { "\xff\xfe\0\0", "x000", { "UTF-32", 4, false, 4 } },
@@ -41,6 +46,7 @@ static struct encoding detect_encoding(struct kap_str s)
     return (struct encoding){ "UTF-8", 1, false, kap_utf8_bom_length(s) };
 }
 
+/* Returns the code unit at the byte offset `at`. */
 static uint32_t unit_at(const struct encoding *e, struct kap_str s, size_t at)
 {
     uint32_t unit = 0;
@@ -49,7 +55,8 @@ static uint32_t unit_at(const struct encoding *e, struct kap_str s, size_t at)
     return unit;
 }
 
-/* Bytes of the character at `at`, 0: there is none. */
+/* Decodes the UTF-16 or UTF-32 character at the byte offset `at` into *ret. Returns its length in bytes, or 0 if it is
+ * invalid or incomplete. */
 static size_t decode_rune(const struct encoding *e, struct kap_str s, size_t at, uint32_t *ret)
 {
     if (s.n - at < e->width)
@@ -66,6 +73,7 @@ static size_t decode_rune(const struct encoding *e, struct kap_str s, size_t at,
     return 4;
 }
 
+/* Appends the UTF-16 or UTF-32 text `s` to `out` as UTF-8, without its BOM. */
 static enum kap_status convert_to_utf8(const struct encoding *e, struct kap_str s, struct kap_buf *out,
                                        struct kap_error *err)
 {
@@ -84,9 +92,10 @@ static enum kap_status convert_to_utf8(const struct encoding *e, struct kap_str 
     return KAP_OK;
 }
 
-/* --- what is left is UTF-8 --- */
+/* --- Validating and normalizing UTF-8 --- */
 
-/* The bytes from 0x80 to 0x9f; those above are the same in Unicode. */
+/* Returns the code point of a non-ASCII byte in Windows-1252, or 0 if it has none. Only the bytes 0x80 to 0x9f differ
+ * from Unicode. */
 static uint32_t decode_windows_1252(uint8_t byte)
 {
     static const uint16_t runes[32] = { 0x20ac, 0,      0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021,
@@ -96,6 +105,7 @@ static uint32_t decode_windows_1252(uint8_t byte)
     return byte >= 0xa0 ? byte : runes[byte - 0x80];
 }
 
+/* Returns the error for a byte that is not UTF-8. The message shows the character that it probably stands for. */
 static enum kap_status fail_not_utf8(size_t line, uint8_t byte, struct kap_error *err)
 {
     char utf8[5] = "";
@@ -110,9 +120,11 @@ static enum kap_status fail_not_utf8(size_t line, uint8_t byte, struct kap_error
         line, byte, utf8);
 }
 
+/* The code point of the BOM, and the end-of-file character of DOS (Ctrl-Z). */
 enum { BOM = 0xfeff, DOS_END = 0x1a };
 
-/* `is_clean`: it can be taken as it is, see normalize_text(). */
+/* Checks that `s` is valid UTF-8 without NUL characters. Sets *is_clean if normalize_text() would have nothing to
+ * change. */
 static enum kap_status validate_utf8(struct kap_str s, bool *is_clean, struct kap_error *err)
 {
     size_t line = 1;
@@ -131,8 +143,9 @@ static enum kap_status validate_utf8(struct kap_str s, bool *is_clean, struct ka
     return KAP_OK;
 }
 
-/* Without the mark; CR LF and CR become LF. Where files were put one behind the other, the marks of the later ones stand at the
- * beginning of a line, and `copy a+b` of Windows has added a character for the end. */
+/* Copies `s` over the contents of `text`, which must have enough space and may contain `s`. Unless `is_clean` is set,
+ * it turns CR LF and CR into LF, and removes the traces of concatenating files: BOMs at the start of a line, and the
+ * Ctrl-Z that `copy a+b` appends on Windows. */
 static void normalize_text(struct kap_str s, bool is_clean, struct kap_buf *text)
 {
     size_t n = 0;
@@ -164,7 +177,7 @@ enum kap_status kap_text_decode(struct kap_buf *text, struct kap_error *err)
         s = kap_buf_str(&converted);
     }
     KAP_TRY(validate_utf8(s, &is_clean, err));
-    if (s.n > text->n) { /* UTF-16 of texts that need three bytes for a character */
+    if (s.n > text->n) { /* The text has grown, because some characters take two bytes in UTF-16 but three in UTF-8. */
         kap_buf_done(text);
         kap_buf_add(text, s);
     }
@@ -204,7 +217,7 @@ void kap_text_add_valid(struct kap_buf *out, struct kap_str s)
     }
 }
 
-/* --- files --- */
+/* --- Reading files --- */
 
 enum kap_status kap_data_read_file(const char *path, size_t max, struct kap_buf *out, struct kap_error *err)
 {
@@ -236,7 +249,7 @@ enum kap_status kap_text_read_file(const char *path, size_t max, struct kap_buf 
     return KAP_OK;
 }
 
-/* --- characters that are not what they look like --- */
+/* --- Characters that are invisible or look like others --- */
 
 const char *kap_text_look_alike(uint32_t rune)
 {

@@ -1,29 +1,35 @@
-/* Texts that people save: files in any of Unicode's encodings, with the line ends of any system. What programs send (line
- * protocol, recordings) is never converted.
- * Ownership: buffers are the caller's. Threads: pure functions. */
+/* Reads text files that people have saved with an editor, such as scripts and configuration. They may be in any Unicode
+ * encoding and have the line endings of any system. The module also helps error messages point out characters that only
+ * look like ASCII. Data that programs send, such as line protocol and recordings, are never converted.
+ *
+ * All buffers belong to the caller, and all functions are thread-safe. */
 #ifndef KAP_BASE_TEXT_H
 #define KAP_BASE_TEXT_H
 
 #include "base/buf.h"
 
-/* Converts the bytes of a file to UTF-8 without a byte-order mark, with lines that end with a line feed. UTF-16 and
- * UTF-32 are converted. KAP_EINVAL names the line with a byte of an 8-bit code page (which one cannot be
- * determined), a null character, or an incomplete character. The text is unchanged then. */
+/* Converts the bytes of a file in place to UTF-8 without a byte-order mark, and with line feeds as line endings. The
+ * input may be UTF-8, UTF-16 or UTF-32. Returns KAP_EINVAL with the line number, and leaves the text unchanged, if it
+ * has a NUL character, an incomplete character, or a byte of an 8-bit code page. Code pages are not converted, because
+ * the right one cannot be determined. */
 enum kap_status kap_text_decode(struct kap_buf *text, struct kap_error *err);
-/* Gives a text the byte-order mark and the line ends of the UTF-8 file that it takes the place of. */
+/* Gives `text` the same byte-order mark and line endings as `file`, the contents of the UTF-8 file that it is going to
+ * replace. */
 void kap_text_save_like(struct kap_buf *text, struct kap_str file);
-/* Appends a file's text, decoded; KAP_ELIMIT: it has more than `max` bytes. Messages begin with the path. */
+/* Reads a file, converts it with kap_text_decode(), and appends it to `out`. Returns KAP_ENOTFOUND if the file does not
+ * exist, and KAP_ELIMIT if it has more than `max` bytes. Error messages include the path. */
 enum kap_status kap_text_read_file(const char *path, size_t max, struct kap_buf *out, struct kap_error *err);
-/* The same for a file of data, as it is. */
+/* Like kap_text_read_file(), but appends the bytes without any conversion. */
 enum kap_status kap_data_read_file(const char *path, size_t max, struct kap_buf *out, struct kap_error *err);
 
-/* The name of a character that looks like another one or is invisible, as word processors and web pages insert it
- * into scripts: "a non-breaking space"; NULL: it is none of them. */
+/* Returns a description such as "a non-breaking space" if a character is invisible or looks like an ASCII one, and NULL
+ * otherwise. Such characters get into scripts that are copied from word processors and web pages. */
 const char *kap_text_look_alike(uint32_t rune);
-/* Appends " (the line has “, U+201C, a typographic quotation mark)" for the first of these in a line, counted from 1. */
+/* Appends a hint about the first such character in the line number `line` of `text`, counted from 1. Appends nothing if
+ * there is none. An example is " (the line has “, U+201C, a typographic quotation mark)". */
 void kap_text_explain_line(struct kap_str text, size_t line, struct kap_buf *out);
 
-/* Appends s; each byte that is not UTF-8 becomes U+FFFD. */
+/* Appends `s`, replacing each byte that is not valid UTF-8 with U+FFFD. */
 void kap_text_add_valid(struct kap_buf *out, struct kap_str s);
 
 #endif

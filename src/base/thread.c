@@ -1,3 +1,5 @@
+/* Implements base/thread.h on top of pthreads. Each new thread starts in run_thread(), which names it and gives it an
+ * alternate signal stack for crash reports. */
 #include "base/thread.h"
 
 #include "base/activity.h"
@@ -10,19 +12,21 @@
 #include <sys/mman.h>
 #include <time.h>
 
-/* Signals for a thread's own faults: blocked, they would end the process without a message. And the timer of a
- * profile, which interrupts the running thread. */
+/* The signals that threads do not block. A fault would end the process without a message if its signal were blocked,
+ * and the profiler's SIGPROF must interrupt whichever thread is running. */
 static const int unblocked_signals[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGPROF };
 
+/* The arguments for a new thread, which frees this struct. */
 struct thread_args {
     void *(*fn)(void *arg);
     void *arg;
-    char name[16]; /* as the kernel has them */
+    char name[16]; /* The kernel allows 15 characters and a NUL. */
 };
 
 enum { SIGNAL_STACK_BYTES = 128 << 10 };
 
-/* The pages are not touched before a crash. NULL: the thread has a stack for signals already, as with a sanitizer. */
+/* Gives the calling thread an alternate stack for signal handlers, and returns its memory. The pages are not touched
+ * before a crash. Returns NULL on failure, or if the thread already has such a stack, as with a sanitizer. */
 static void *add_signal_stack(void)
 {
     stack_t present;
@@ -40,7 +44,8 @@ void kap_thread_signal_stack(void)
     (void)add_signal_stack();
 }
 
-/* The thread names itself, which is one call; for others it would take a file of /proc. */
+/* The entry point of every new thread. The thread sets its own name, which takes one system call; naming another thread
+ * would mean writing a file in /proc. */
 static void *run_thread(void *arg)
 {
     const struct thread_args s = *(const struct thread_args *)arg;
@@ -66,7 +71,7 @@ int kap_thread_start(pthread_t *ret, const char *name, void *(*fn)(void *arg), v
     s->fn = fn;
     s->arg = arg;
     snprintf(s->name, sizeof s->name, "%s", name);
-    pthread_sigmask(SIG_BLOCK, &all, &before); /* inherited by the new thread */
+    pthread_sigmask(SIG_BLOCK, &all, &before); /* The new thread inherits this mask. */
     const int rc = pthread_create(ret, NULL, run_thread, s);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (rc != 0)

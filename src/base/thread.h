@@ -1,5 +1,6 @@
-/* Threads with a name that debuggers, top -H and profilers show, and the ways to wait. Threads leave signals to the main
- * thread. */
+/* Starts named threads, and wraps the blocking waits. The names appear in debuggers, `top -H` and profilers. New
+ * threads block all signals except those for their own faults, profiling and stack dumps, so the main thread handles
+ * the rest. All functions are thread-safe. */
 #ifndef KAP_BASE_THREAD_H
 #define KAP_BASE_THREAD_H
 
@@ -8,20 +9,22 @@
 #include <semaphore.h>
 #include <stdbool.h>
 
-/* As pthread_create(); returns 0 or an errno value. `name`: at most 15 characters. */
+/* Starts a thread like pthread_create(), and returns 0 or an errno value. `name` is truncated to 15 characters. */
 int kap_thread_start(pthread_t *ret, const char *name, void *(*fn)(void *arg), void *arg);
 
 /* The signal that makes a thread log its stack (server/crash/signals.h). */
 #define KAP_SIGNAL_STACK SIGRTMIN
-/* Gives the main thread a stack for signal handlers, so that an overflow of its own stack can be reported.
- * kap_thread_start() does the same for the others. */
+/* Gives the main thread an alternate stack for signal handlers, so that an overflow of its own stack can be reported.
+ * kap_thread_start() does the same for all other threads. */
 void kap_thread_signal_stack(void);
 
-/* Whether this thread is running the control loop. base/loop sets it. */
+/* Returns whether the calling thread is running an event loop of base/loop.h, such as the main thread's control loop,
+ * and so must not block. kap_loop_run() sets this with kap_set_on_loop(). */
 bool kap_on_loop(void);
 void kap_set_on_loop(bool on);
 
-/* The control loop must not call these: see kap_wait_begin() in base/activity.h. */
+/* Blocking waits, which the watchdog does not mistake for a hang (kap_wait_begin() in base/activity.h). They continue
+ * after a signal, and abort if they are called on the control loop. */
 void kap_thread_join(pthread_t thread);
 void kap_sem_wait(sem_t *sem);
 void kap_sleep(int64_t ns);

@@ -1,8 +1,11 @@
+/* Implements base/time_input.h, which parses times and durations that people type. A time without a zone is recognized
+ * by its length. It is completed to RFC 3339, parsed as UTC, and then converted from the given time zone. */
 #include "base/time_input.h"
 
 #include "base/duration.h"
 #include "base/gotime.h"
 
+/* The lengths of "2027-01-04", "2027-01-04 18:00" and "2027-01-04 18:00:30". */
 enum { DAY_CHARS = 10, MINUTE_CHARS = 16, SECOND_CHARS = 19 };
 
 bool kap_parse_typed_time(struct kap_str text, const struct kap_tz *zone, int64_t *ret_ns)

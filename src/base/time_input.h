@@ -1,12 +1,14 @@
-/* Times and durations as people type them in commands and definitions. Threads: all. */
+/* Parses times and durations leniently, in the forms that people type in commands and definitions. Thread-safe. */
 #ifndef KAP_BASE_TIME_INPUT_H
 #define KAP_BASE_TIME_INPUT_H
 
 #include "base/tz.h"
 
-/* "2027-01-04", "2027-01-04 18:00" and "2027-01-04 18:00:30" are times in `zone`. RFC 3339 has its own offset. */
+/* Parses a time into nanoseconds since 1970, and returns false if it is invalid. The forms "2027-01-04", "2027-01-04
+ * 18:00" and "2027-01-04 18:00:30" are local times in `zone`. An RFC 3339 time has its own offset. */
 bool kap_parse_typed_time(struct kap_str text, const struct kap_tz *zone, int64_t *ret_ns);
-/* Accepts both spellings of base/duration.h: "1.5h" and "1w2d". */
+/* Parses a duration in either syntax of base/duration.h, that of InfluxQL ("1w2d") or that of Go ("1.5h"). Returns
+ * KAP_EINVAL if it is neither. */
 enum kap_status kap_parse_typed_duration(struct kap_str text, int64_t *ret_ns, struct kap_error *err);
 
 #endif

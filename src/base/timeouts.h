@@ -1,44 +1,57 @@
-/* All timeouts by which a member decides whether another one is slow, cut off or down. Gossip has its own, which are
- * those of SWIM (net/gossip/swim.c). base/liveness.h decides with them, and docs/internals/protocol.md shows the main ones in order. */
+/* All timeouts by which a member (one server of the cluster) decides whether another member is slow, cut off or down.
+ * They are in one file because they depend on each other, as the assertions at the end show. Only gossip has its own
+ * timeouts, those of the SWIM protocol (net/gossip/swim.c). The failure detector (base/liveness.h) applies them, and
+ * docs/internals/protocol.md shows the main ones on a time line.
+ *
+ * Members that reach each other form a view. One of them is the leader, which orders the entries of the replicated log
+ * and sends the notifications. It may only send while it has a lease, which the responses of the other members
+ * renew. */
 #ifndef KAP_BASE_TIMEOUTS_H
 #define KAP_BASE_TIMEOUTS_H
 
 #include "base/duration.h"
 
-/* ---- since the last message of another member ---- */
+/* --- Measured from the last message exchanged with another member --- */
 
-#define KAP_HEARTBEAT_NS (500 * KAP_MS)          /* the longest time between two messages about alerts */
-#define KAP_FAST_HEARTBEAT_NS (100 * KAP_MS)     /* the same to members that are missed */
-#define KAP_WRITE_WAIT_NS (800 * KAP_MS)         /* a write is answered without it */
-#define KAP_SILENCE_NS (2 * KAP_HEARTBEAT_NS)    /* it is slow or cut off, or this member is */
-#define KAP_LEASE_NS (1500 * KAP_MS)             /* the leader stops sending alerts */
-#define KAP_FRESH_NS (2 * KAP_S)                 /* what it said last is out of date */
-#define KAP_KEEP_ALIVE_NS (2 * KAP_S)            /* its connection is probed */
-#define KAP_SLOW_LEASE_NS (3500 * KAP_MS)        /* the lease while all members answer slowly */
-#define KAP_TAKEOVER_NS (4 * KAP_S)              /* it is removed from the view; the next member leads */
-#define KAP_LINK_DOWN_NS (3 * KAP_KEEP_ALIVE_NS) /* its connection is closed */
-#define KAP_MOVE_NS (15 * KAP_S)                 /* its tasks run on other members by then */
-#define KAP_CUT_OFF_NS (60 * KAP_S)              /* its silence no longer means that this member may be cut off */
-#define KAP_RESPONSE_NS (5 * KAP_MINUTE)         /* the responses to its external calls are forgotten */
+#define KAP_HEARTBEAT_NS (500 * KAP_MS) /* Longest interval between two messages of the replicated log to a member. */
+/* Shorter heartbeat interval, used while a member is missing from the view or contact with it is in doubt. */
+#define KAP_FAST_HEARTBEAT_NS (100 * KAP_MS)
+#define KAP_WRITE_WAIT_NS (800 * KAP_MS) /* A write is acknowledged without waiting any longer for the silent member. */
+#define KAP_SILENCE_NS (2 * KAP_HEARTBEAT_NS) /* Either the silent member or this one is considered slow or cut off. */
+#define KAP_LEASE_NS (1500 * KAP_MS)          /* The leader's lease expires, and it stops sending notifications. */
+#define KAP_FRESH_NS (2 * KAP_S)              /* What the silent member reported last is out of date. */
+#define KAP_KEEP_ALIVE_NS (2 * KAP_S)         /* The RPC connection to the silent member is probed. */
+#define KAP_SLOW_LEASE_NS (3500 * KAP_MS)     /* Length of the lease while all members respond slowly. */
+/* The silent member is removed from the view. If it was the leader, the next member takes over. */
+#define KAP_TAKEOVER_NS (4 * KAP_S)
+#define KAP_LINK_DOWN_NS (3 * KAP_KEEP_ALIVE_NS) /* The RPC connection to the silent member is closed. */
+#define KAP_MOVE_NS (15 * KAP_S)                 /* By this time the tasks of the silent member run on other members. */
+/* The silence of a member no longer suggests that this member is the one that is cut off. */
+#define KAP_CUT_OFF_NS (60 * KAP_S)
+/* The stored responses to a member's shared calls (requests that one member makes for all) are discarded. */
+#define KAP_RESPONSE_NS (5 * KAP_MINUTE)
 
-/* ---- since the return of this member's network ---- */
+/* --- Measured from the moment when this member's network works again --- */
 
-#define KAP_HEARD_AGAIN_NS (3 * KAP_S) /* the other members are heard by then */
+#define KAP_HEARD_AGAIN_NS (3 * KAP_S) /* By this time messages from the other members have arrived again. */
 
-/* ---- since the last check of the lease ---- */
+/* --- Measured from the last check of the lease --- */
 
-#define KAP_LATE_NS KAP_S /* a delivery that leaves later may arrive after those of the next leader */
+#define KAP_LATE_NS KAP_S /* A notification that is sent later than this may arrive after those of the next leader. */
 
-/* ---- since the time of an entry of the input ---- */
+/* --- Measured from the time of an input entry in the replicated log --- */
 
-/* A position that is at most this much later becomes the time of its entry. Positions get further ahead if the clock of a member does. */
+/* Each entry has a time by the clock, and a position, which is a strictly increasing time. A position that is at most
+ * this much later than the entry's time also becomes its time. Positions get further ahead than this if the clock of a
+ * member does. */
 #define KAP_POSITION_AHEAD_NS (100 * KAP_MS)
 
-/* ---- since the start of this member, for members that were not heard yet ---- */
+/* --- Measured from the start of this member, while no message has arrived from some other members --- */
 
-#define KAP_START_NS (3 * KAP_S)         /* tasks begin with their own checkpoints */
-#define KAP_START_LEAD_NS (5 * KAP_S)    /* this member leads */
-#define KAP_START_ABSENT_NS (10 * KAP_S) /* they count as absent, also those that have newer states */
+/* Tasks stop waiting for state from those members, and start from their local checkpoints. */
+#define KAP_START_NS (3 * KAP_S)
+#define KAP_START_LEAD_NS (5 * KAP_S)    /* This member stops waiting for those members, and becomes the leader. */
+#define KAP_START_ABSENT_NS (10 * KAP_S) /* Those members count as absent, even if they have newer task states. */
 
 _Static_assert(KAP_LEASE_NS >= 3 * KAP_HEARTBEAT_NS, "a lease survives a lost heartbeat");
 _Static_assert(KAP_SLOW_LEASE_NS < KAP_TAKEOVER_NS, "two leaders never send at the same time");

@@ -1,3 +1,6 @@
+/* Implements the timers of base/timer.h. One scheduler thread, named "timers", sleeps until the earliest timer is due,
+ * and then starts its run in the background pool. A thread that changes a timer also starts the run itself if that is
+ * due at once. */
 #include "base/timer.h"
 
 #include "base/activity.h"
@@ -8,15 +11,17 @@
 
 #include <time.h>
 
-#define RETRY_NS (100 * KAP_MS) /* when the system has no thread for a run */
+#define RETRY_NS (100 * KAP_MS) /* Delay before the next attempt if no thread can be started for a run. */
 
-static kap_mutex lock = KAP_MUTEX("base/timer"); /* of all timers, and of what follows */
+static kap_mutex lock = KAP_MUTEX("base/timer"); /* Protects all timers and the variables below. */
+/* `schedule_changed` wakes the scheduler thread, and `run_ended` wakes the callers of kap_timer_stop(). */
 static pthread_cond_t schedule_changed = PTHREAD_COND_INITIALIZER, run_ended = PTHREAD_COND_INITIALIZER;
-static struct kap_timer *timers; /* A server has about fifteen. */
+static struct kap_timer *timers; /* The started timers. A list is enough, because a server has about fifteen. */
+/* The scheduler thread has been started. It never exits. */
 static bool has_thread;
-static int64_t next_wake_ns = KAP_TIMER_IDLE; /* when the thread looks at the timers next */
+static int64_t next_wake_ns = KAP_TIMER_IDLE; /* When the scheduler thread next checks the timers. */
 
-/* The clock of kap_cond_wait_for(). */
+/* Returns the time in nanoseconds by CLOCK_MONOTONIC, the clock that kap_cond_wait_for() uses. */
 static int64_t read_monotonic_ns(void)
 {
     struct timespec t;
@@ -26,7 +31,8 @@ static int64_t read_monotonic_ns(void)
 
 static void run_timer(void *arg);
 
-/* With the lock held. Begins the run if it is due, and else makes sure that the thread wakes in time. */
+/* Moves the timer's next run to at most `within_ns` from now; KAP_TIMER_IDLE leaves it as it is. Then starts the run if
+ * it is due, or else makes sure that the scheduler thread wakes in time. The caller holds the lock. */
 static void schedule_timer(struct kap_timer *t, int64_t within_ns)
 {
     const int64_t now_ns = read_monotonic_ns();
@@ -44,6 +50,7 @@ static void schedule_timer(struct kap_timer *t, int64_t within_ns)
     }
 }
 
+/* The pool job that runs a timer's callback without the lock, and then schedules the next run. */
 static void run_timer(void *arg)
 {
     struct kap_timer *t = arg;
@@ -55,7 +62,7 @@ static void run_timer(void *arg)
         const int64_t next_ns = fn(t->ctx);
         kap_lock(&lock);
         schedule_timer(t, next_ns);
-        t->is_running = t->due_ns <= read_monotonic_ns(); /* A run that is due already keeps this thread. */
+        t->is_running = t->due_ns <= read_monotonic_ns(); /* If the next run is already due, do it on this thread. */
     }
     t->is_running = false;
     schedule_timer(t, KAP_TIMER_IDLE);
@@ -63,6 +70,7 @@ static void run_timer(void *arg)
     kap_unlock(&lock);
 }
 
+/* The main function of the scheduler thread. */
 static void *run_scheduler(void *arg)
 {
     kap_lock(&lock);

@@ -1,3 +1,6 @@
+/* Implements the time zones of base/tz.h. A TZif file (RFC 8536) lists the instants at which a zone's offset from UTC
+ * has changed. It ends with a rule in the syntax of the POSIX variable TZ, which gives the yearly changes for daylight
+ * saving time after the last listed one. An offset is found by binary search in the list, or computed from the rule. */
 #include "base/tz.h"
 
 #include "base/duration.h"
@@ -10,10 +13,15 @@
 #define ZONEINFO_FOLDER "/usr/share/zoneinfo/"
 enum { FILE_MAX_BYTES = 1 << 20, DAY_S = 86400 };
 
-struct yearly_change { /* M3.5.0/2, J60, 59 */
+/* The yearly date on which daylight saving time begins or ends. Its `kind` is one of:
+ * - NEVER: the zone has no daylight saving time.
+ * - WEEKDAY: "M3.5.0" is the weekday `day` (0 is Sunday) in the week `week` (5 is the last) of `month`.
+ * - DAY_WITHOUT_LEAP: "J60" is the day of the year, counted from 1 and without February 29.
+ * - DAY: "59" is the day of the year, counted from 0. */
+struct yearly_change {
     enum { NEVER, WEEKDAY, DAY_WITHOUT_LEAP, DAY } kind;
     int month, week, day;
-    int64_t at_s; /* of the day, by the clocks before */
+    int64_t at_s; /* Time of day in seconds, in the local time before the change. */
 };
 
 struct abbreviation {
@@ -21,26 +29,38 @@ struct abbreviation {
 };
 
 struct kap_tz {
+    /* Number of listed changes. */
     size_t n;
-    int64_t *at_s;    /* changes, rising */
-    int32_t *ahead_s; /* from each on */
-    int32_t first_s;  /* before the first */
-    /* after the last one */
+    /* The instant of each change, in ascending order. */
+    int64_t *at_s;
+    /* The offset from each change on. */
+    int32_t *ahead_s;
+    /* The offset before the first change. */
+    int32_t first_s;
+    /* The zone has a rule for the time after the last change, which the next four fields describe. */
     bool has_rule;
+    /* The offsets of standard time and of daylight saving time. */
     int64_t standard_s, summer_s;
-    struct yearly_change begin, end; /* of summer; NEVER: there is none */
-    struct abbreviation *names;      /* before the first change, and from each on; NULL: the zone has no file */
+    /* When daylight saving time begins and ends. Their kind is NEVER if the zone has none. */
+    struct yearly_change begin, end;
+    /* The abbreviation before the first change, and then one for each change. NULL if the zone does not come from a
+     * file. */
+    struct abbreviation *names;
 };
 
+/* A placeholder that is recognized by its address. The C library supplies its offsets. */
 const struct kap_tz kap_tz_local = { 0 };
 
-/* --- the file --- */
+/* --- Parsing a TZif file --- */
 
 struct reader {
+    /* The input that is not consumed yet. */
     struct kap_str in;
+    /* The input is truncated or invalid. Once this is set, nothing more is consumed. */
     bool has_failed;
 };
 
+/* Consumes and returns `n` bytes. If there are fewer, it sets `has_failed` and returns an empty slice. */
 static struct kap_str take_bytes(struct reader *r, uint64_t n)
 {
     if (n > r->in.n)
@@ -52,6 +72,7 @@ static struct kap_str take_bytes(struct reader *r, uint64_t n)
     return s;
 }
 
+/* Returns the signed big-endian integer in the `n` bytes at `p`. */
 static int64_t decode_big_endian(const char *p, size_t n)
 {
     uint64_t u = (unsigned char)p[0] & 0x80 ? UINT64_MAX : 0;
@@ -60,10 +81,13 @@ static int64_t decode_big_endian(const char *p, size_t n)
     return (int64_t)u;
 }
 
+/* The counts in a TZif header: UT indicators, standard time indicators, leap seconds, changes, local time types, and
+ * bytes of abbreviations. */
 struct counts {
     uint32_t isut, isstd, leap, time, type, letters;
 };
 
+/* Reads a TZif header into *c, and returns its version character. */
 static char read_header(struct reader *r, struct counts *c)
 {
     const struct kap_str head = take_bytes(r, 44);
@@ -77,12 +101,15 @@ static char read_header(struct reader *r, struct counts *c)
     return head.p[4];
 }
 
+/* Returns the size of the data block after a header. `time_size` is the size of a timestamp, 4 or 8. */
 static uint64_t body_bytes(const struct counts *c, uint64_t time_size)
 {
     return c->time * (time_size + 1) + c->type * UINT64_C(6) + c->letters + c->leap * (time_size + 4) + c->isstd +
            c->isut;
 }
 
+/* Returns the abbreviation of the local time type with the index `kind`. `types` points to the 6-byte records of the
+ * types, which the abbreviations follow. */
 static struct abbreviation read_abbreviation(const struct counts *c, const char *types, size_t kind)
 {
     struct abbreviation name = { { 0 } };
@@ -92,6 +119,7 @@ static struct abbreviation read_abbreviation(const struct counts *c, const char 
     return name;
 }
 
+/* Reads the data block after a header into the zone's list of changes. */
 static void read_body(struct reader *r, const struct counts *c, size_t time_size, struct kap_tz *tz)
 {
     const struct kap_str body = take_bytes(r, body_bytes(c, time_size));
@@ -115,13 +143,14 @@ static void read_body(struct reader *r, const struct counts *c, size_t time_size
     }
 }
 
-/* --- the rule at its end: CET-1CEST,M3.5.0,M10.5.0/3 --- */
+/* --- Parsing the rule at the end of the file, such as "CET-1CEST,M3.5.0,M10.5.0/3" --- */
 
 static char peek(const struct reader *r)
 {
     return r->in.n ? r->in.p[0] : '\0';
 }
 
+/* Consumes the next character and returns true if it is `c`. */
 static bool skip_char(struct reader *r, char c)
 {
     if (peek(r) != c || !r->in.n)
@@ -130,6 +159,7 @@ static bool skip_char(struct reader *r, char c)
     return true;
 }
 
+/* Skips an abbreviation such as "CET" or "<+03>". */
 static void skip_abbreviation(struct reader *r)
 {
     if (skip_char(r, '<')) {
@@ -152,7 +182,7 @@ static int read_number(struct reader *r)
     return n;
 }
 
-/* [+-]hh[:mm[:ss]] in seconds. */
+/* Parses [+-]hh[:mm[:ss]], and returns it in seconds. */
 static int64_t read_hours(struct reader *r)
 {
     const bool minus = skip_char(r, '-');
@@ -166,6 +196,7 @@ static int64_t read_hours(struct reader *r)
     return minus ? -s : s;
 }
 
+/* Parses a date with an optional time, such as "M10.5.0/3". The default time is 02:00. */
 static struct yearly_change read_change(struct reader *r)
 {
     struct yearly_change c = { .kind = DAY, .at_s = 7200 };
@@ -186,6 +217,7 @@ static struct yearly_change read_change(struct reader *r)
     return c;
 }
 
+/* Parses the rule into the zone, if the file has one. POSIX counts offsets westward, so their signs are inverted. */
 static void read_rule(struct reader *r, struct kap_tz *tz)
 {
     if (!skip_char(r, '\n') || peek(r) == '\n' || !r->in.n)
@@ -209,7 +241,8 @@ enum kap_status kap_tz_read(struct kap_str file, struct kap_tz **ret, struct kap
     struct counts c;
     struct kap_tz *tz = KAP_NEW(struct kap_tz);
     const char version = read_header(&r, &c);
-    if (!r.has_failed && version >= '2') { /* once more with 64 bits, and the rule */
+    /* From version 2 on, the 32-bit data are followed by the same with 64-bit times, and by the rule. */
+    if (!r.has_failed && version >= '2') {
         (void)take_bytes(&r, body_bytes(&c, 4));
         (void)read_header(&r, &c);
         if (!r.has_failed)
@@ -227,7 +260,7 @@ enum kap_status kap_tz_read(struct kap_str file, struct kap_tz **ret, struct kap
     return KAP_OK;
 }
 
-/* --- by name --- */
+/* --- Creating and freeing zones --- */
 
 enum kap_status kap_tz_new(struct kap_str name, struct kap_tz **ret, struct kap_error *err)
 {
@@ -270,14 +303,15 @@ void kap_tz_free(struct kap_tz *tz)
     kap_free(tz);
 }
 
-/* --- looking --- */
+/* --- Looking up offsets --- */
 
+/* Returns the start of a date in seconds since 1970-01-01 00:00. */
 static int64_t day_start_s(int64_t year, int month, int day)
 {
     return kap_civil_ns(&(struct kap_civil){ .year = year, .month = month, .day = day }) / KAP_S;
 }
 
-/* The instant of a change in a year, as seconds of the clocks on the wall before it. */
+/* Returns when a yearly change happens in `year`, as a local time by the offset before the change. */
 static int64_t change_local_s(const struct yearly_change *c, int64_t year)
 {
     const bool leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
@@ -286,7 +320,7 @@ static int64_t change_local_s(const struct yearly_change *c, int64_t year)
     if (c->kind == DAY_WITHOUT_LEAP)
         return day_start_s(year, 1, 1) + (c->day - 1 + (leap && c->day >= 60)) * (int64_t)DAY_S + c->at_s;
     const int64_t first = day_start_s(year, c->month, 1);
-    const int weekday = (int)((first / DAY_S + 4) % 7); /* 1970 began on a Thursday */
+    const int weekday = (int)((first / DAY_S + 4) % 7); /* 1970-01-01 was a Thursday. */
     int64_t day = (c->day - weekday + 7) % 7 + (c->week - 1) * 7;
     const int64_t next = c->month == 12 ? day_start_s(year + 1, 1, 1) : day_start_s(year, c->month + 1, 1);
     while (first + day * DAY_S >= next)
@@ -294,6 +328,8 @@ static int64_t change_local_s(const struct yearly_change *c, int64_t year)
     return first + day * DAY_S + c->at_s;
 }
 
+/* Returns the offset that the zone's rule gives for an instant. In the southern hemisphere, daylight saving time spans
+ * the new year. */
 static int64_t offset_by_rule(const struct kap_tz *tz, int64_t at_s)
 {
     if (tz->begin.kind == NEVER)
@@ -313,7 +349,7 @@ int64_t kap_tz_ahead_s(const struct kap_tz *tz, int64_t time_ns)
         return kap_local_zone(time_ns).ahead_s;
     const int64_t at_s = time_ns / KAP_S - (time_ns % KAP_S < 0);
     size_t low = 0, high = tz->n;
-    while (low < high) { /* the number of changes that have been */
+    while (low < high) { /* Find the number of changes at or before `at_s`. */
         const size_t mid = low + (high - low) / 2;
         if (tz->at_s[mid] <= at_s)
             low = mid + 1;
@@ -335,7 +371,7 @@ const char *kap_tz_find_abbreviation(const struct kap_tz *tz, int64_t ahead_s)
     return tz->first_s == ahead_s ? tz->names[0].text : "";
 }
 
-/* --- local times --- */
+/* --- Converting between local times and instants --- */
 
 int64_t kap_instant_ns(int64_t instant_s)
 {
@@ -366,7 +402,8 @@ int64_t kap_tz_find_change(const struct kap_tz *tz, int64_t from_s, int64_t to_s
     return to_s;
 }
 
-/* An offset is less than a day, and changes at most once in two days. So only two offsets can apply. */
+/* An offset is less than a day, and changes at most once in two days. So only the offsets of a day earlier and a day
+ * later can apply. Both fit a repeated local time, and neither fits a skipped one. */
 int64_t kap_tz_to_utc(const struct kap_tz *tz, int64_t local_s, enum kap_tz_choice choice)
 {
     const int64_t by_old_s = local_s - find_offset(tz, local_s - DAY_S);
@@ -381,7 +418,8 @@ int64_t kap_tz_to_utc(const struct kap_tz *tz, int64_t local_s, enum kap_tz_choi
     return new_fits && !old_fits ? by_new_s : by_old_s;
 }
 
-/* The year is fixed, and late enough to follow each zone's present rule. */
+/* Hashes the offset on each day of one year. The year is fixed, and late enough for every zone to follow its current
+ * rule. */
 uint64_t kap_tz_hash_local(void)
 {
     const int64_t begin_of_2037_s = 2114380800;

@@ -1,3 +1,5 @@
+/* Implements base/url.h: splitting any text into the parts of a URL, finding passwords in malformed URLs so that they
+ * can be hidden, and validating URLs that users type. */
 #include "base/url.h"
 
 #include "base/address.h"
@@ -18,6 +20,7 @@ static bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
+/* Removes the first `n` bytes from *s, and returns them. */
 static struct kap_str take_prefix(struct kap_str *s, size_t n)
 {
     const struct kap_str first = kap_strn(s->p, n);
@@ -25,7 +28,7 @@ static struct kap_str take_prefix(struct kap_str *s, size_t n)
     return first;
 }
 
-/* The length of the beginning that has none of these characters. */
+/* Returns the length of the longest prefix of `s` without any of the `characters`, like strcspn(). */
 static size_t length_before(struct kap_str s, const char *characters)
 {
     size_t n = 0;
@@ -34,7 +37,8 @@ static size_t length_before(struct kap_str s, const char *characters)
     return n;
 }
 
-/* The first `login_bytes` after the scheme belong to the login in any case. */
+/* Splits a URL whose address ends at the first of the characters in `address_ends`. The first `login_bytes` bytes after
+ * "://" belong to the login, even if they include such a character. */
 static struct kap_url split_url(struct kap_str text, size_t login_bytes, const char *address_ends)
 {
     struct kap_str s = text.p ? text : KAP_STR("");
@@ -66,7 +70,9 @@ struct kap_url kap_url_split_at_slash(struct kap_str text)
     return split_url(text, 0, "/");
 }
 
-/* Whether the address and `before`, the rest up to an '@', look like the end of a password. */
+/* Guesses whether the URL was split within a password that has an unescaped '/', '?' or '#'. `before` is the text from
+ * the supposed end of the address to a later '@'. For example, "http://user:pa/ss@host" at first seems to have the
+ * address "user:pa", whose port is invalid. */
 static bool is_within_password(const struct kap_url *url, struct kap_str before)
 {
     const struct kap_address a = kap_address_split(url->address);
@@ -84,7 +90,9 @@ static bool is_within_password(const struct kap_url *url, struct kap_str before)
 
 struct kap_url kap_url_split_leniently(struct kap_str text)
 {
-    enum { TRIES = 16 }; /* Then the last '@' is taken, which keeps the time linear. */
+    /* The most '@' characters that are tried one by one. After that the last one is taken, which keeps the time
+     * linear. */
+    enum { TRIES = 16 };
     struct kap_url url = kap_url_split(text);
     for (int i = 0;; i++) {
         const char *at = i < TRIES ? memchr(url.rest.p, '@', url.rest.n) : memrchr(url.rest.p, '@', url.rest.n);
@@ -113,8 +121,9 @@ bool kap_url_is_http(struct kap_str text)
     return kap_str_is_nocase(scheme, "http") || kap_str_is_nocase(scheme, "https");
 }
 
-/* --- validation --- */
+/* --- Validation --- */
 
+/* Fails if the text has invalid UTF-8 or a control character. */
 static enum kap_status check_characters(struct kap_str s, struct kap_error *err)
 {
     while (s.n) {
@@ -129,7 +138,8 @@ static enum kap_status check_characters(struct kap_str s, struct kap_error *err)
     return KAP_OK;
 }
 
-/* "[::1]", or with the name of an interface "[fe80::1%25eth0]". */
+/* Returns whether a host that begins with '[' is a valid IPv6 address, such as "[::1]", or "[fe80::1%25eth0]" with an
+ * interface name. */
 static bool is_ipv6(struct kap_str host)
 {
     char text[INET6_ADDRSTRLEN] = "";
@@ -144,6 +154,8 @@ static bool is_ipv6(struct kap_str host)
     return inet_pton(AF_INET6, text, &address) == 1;
 }
 
+/* Fails unless the host is an IPv6 address in brackets or a plausible name, which may have non-ASCII letters. The text
+ * must be valid UTF-8. */
 static enum kap_status check_host(struct kap_str host, struct kap_error *err)
 {
     if (host.n == 0)
@@ -172,8 +184,8 @@ static bool is_scheme(struct kap_str s)
     return s.n && is_letter(s.p[0]);
 }
 
-/* A path or a query may contain another URL. One that follows a space, or a comma in the path, is a second item of a
- * list. */
+/* Returns whether the text looks like a list of URLs. A path or a query may legitimately contain another URL, so a
+ * "://" only counts after a space, or after a comma or semicolon that precedes the query. */
 static bool has_second_url(struct kap_str s)
 {
     bool in_query = false, is_separated = false;
@@ -186,6 +198,7 @@ static bool has_second_url(struct kap_str s)
     return false;
 }
 
+/* Validates the login, the host and the port. */
 static enum kap_status check_authority(const struct kap_url *url, struct kap_error *err)
 {
     const struct kap_address a = kap_address_split(url->address);
@@ -206,7 +219,8 @@ enum kap_status kap_url_parse(struct kap_str text, struct kap_url *ret, struct k
     KAP_TRY(check_characters(s, err));
     if (!is_scheme(url.scheme))
         return kap_fail(err, KAP_EINVAL, BAD_SCHEME);
-    if (has_second_url(kap_strn(url.address.p, url.address.n + url.rest.n))) /* a password may contain a comma */
+    /* The login is left out, because a password may contain a comma. */
+    if (has_second_url(kap_strn(url.address.p, url.address.n + url.rest.n)))
         return kap_fail(err, KAP_EINVAL, "the URL is followed by another one");
     KAP_TRY(check_authority(&url, err));
     *ret = url;

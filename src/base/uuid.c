@@ -1,6 +1,8 @@
+/* Implements base/uuid.h, which generates version 4 UUIDs from 16 random bytes and validates their text form. */
 #include "base/uuid.h"
 #include <ctype.h>
 
+/* Writes 16 random bytes as a UUID, setting the version bits in byte 6 and the variant bits in byte 8. */
 static void format_uuid(const unsigned char bytes[16], kap_uuid out)
 {
     static const char hex[] = "0123456789abcdef";

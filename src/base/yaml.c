@@ -1,3 +1,9 @@
+/* Implements base/yaml.h with the event API of libyaml. The reader builds a jansson tree by recursive descent, and
+ * resolves anchors and merges itself. Much of the code explains typical editing mistakes, such as tabs or typographic
+ * spaces, in the error messages.
+ *
+ * The reader has two modes. Normally it reads the first document, and gives types to plain (unquoted) scalars. When it
+ * records line numbers, for kap_yaml_read_located(), it reads all documents and keeps scalars as strings. */
 #include "base/yaml.h"
 
 #include "base/json.h"
@@ -12,7 +18,7 @@
 #include <stdlib.h>
 #include <yaml.h>
 
-/* --- plain scalars --- */
+/* --- Types of plain scalars --- */
 
 static const char *const true_words[] = { "y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON" };
 static const char *const false_words[] = { "n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF" };
@@ -26,6 +32,7 @@ static bool is_one_of(struct kap_str s, const char *const *words, size_t n)
     return false;
 }
 
+/* Returns the base of an integer by its prefix ("0x", "0b", "0o" or "0"), and advances *digits past the prefix. */
 static int parse_base_prefix(const char **digits)
 {
     const char *p = *digits;
@@ -50,7 +57,7 @@ static bool read_integer(const char *s, json_int_t *ret)
     return true;
 }
 
-/* NULL: it is none. */
+/* Returns a new JSON number for a scalar that is not empty, or NULL if it is not a number. Underscores are ignored. */
 static json_t *read_number(struct kap_str s)
 {
     char plain[64];
@@ -68,7 +75,7 @@ static json_t *read_number(struct kap_str s)
     return kap_str_to_f64(kap_strn(plain, n), &f) && isfinite(f) ? json_real(f) : NULL;
 }
 
-/* What a scalar without quotes means. */
+/* Returns the JSON value that a plain scalar stands for: null, a boolean, a number, or else a string. */
 static json_t *read_plain(struct kap_str s)
 {
     if (is_one_of(s, null_words, KAP_COUNT(null_words)))
@@ -81,26 +88,37 @@ static json_t *read_plain(struct kap_str s)
     return number ? number : json_stringn(s.p, s.n);
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
+/* A value with an anchor ("&name"), to which aliases ("*name") can refer. */
 struct anchor {
     json_t *tree;
+    /* Number of values in the tree, counting those that its aliases expand to. */
     size_t values;
 };
 
 struct reader {
     yaml_parser_t parser;
+    /* The whole input, for error messages. */
     struct kap_str text;
+    /* Optional callback that selects the members whose values stay strings. */
     kap_yaml_is_text_fn is_text;
-    size_t values;  /* read so far, aliases as often as they stand there */
-    size_t aliased; /* of these, by aliases */
+    /* Number of values read so far, counting each expansion of an alias. */
+    size_t values;
+    /* How many of those came from aliases. */
+    size_t aliased;
+    /* Maps names to struct anchor. */
     struct kap_map *anchors;
-    struct kap_map *lines; /* by struct line_key; NULL: only the first document is read, without its lines */
+    /* Maps a struct line_key to a line number. If it is NULL, no lines are recorded, and only the first document is
+     * read. */
+    struct kap_map *lines;
     struct kap_error *err;
 };
 
+/* Identifies a value, or a member of an object, in the map of line numbers. */
 struct line_key {
-    uint64_t value, key; /* an address, and a hash or 0 */
+    /* The address of the JSON value, and the hash of the member's key or 0 for the value itself. */
+    uint64_t value, key;
 };
 
 static struct line_key make_line_key(const json_t *value, const char *key)
@@ -108,6 +126,8 @@ static struct line_key make_line_key(const json_t *value, const char *key)
     return (struct line_key){ (uintptr_t)value, key ? kap_str_hash(kap_str(key)) : 0 };
 }
 
+/* Records the line of a value, or of its member `key`, if lines are being recorded. Null is skipped, because all nulls
+ * share one address. */
 static void note_line(const struct reader *r, const json_t *value, const char *key, size_t line)
 {
     if (!r->lines || json_is_null(value))
@@ -127,7 +147,8 @@ static enum kap_status fail_at(const struct reader *r, const yaml_mark_t *at, co
     return kap_fail(r->err, KAP_EINVAL, "yaml: line %zu column %zu: %s", at->line + 1, at->column + 1, why);
 }
 
-/* The one where the parser stands, which counts characters. */
+/* Appends the character at which the parser has failed to an error message. libyaml gives its position in characters,
+ * not in bytes. */
 static void add_offending_character(const struct reader *r, struct kap_buf *out)
 {
     uint32_t rune = 0;
@@ -143,6 +164,7 @@ static void add_offending_character(const struct reader *r, struct kap_buf *out)
         kap_buf_addf(out, ": '%.*s'", (int)n, r->text.p + at);
 }
 
+/* Returns the number of line feeds before the byte offset `at`. */
 static size_t lines_before(struct kap_str text, size_t at)
 {
     size_t n = 0;
@@ -151,13 +173,14 @@ static size_t lines_before(struct kap_str text, size_t at)
     return n;
 }
 
+/* Returns whether a character looks like a space or is invisible, but is not white space for YAML. */
 static bool is_typographic_space(uint32_t rune)
 {
     return rune == 0xa0 || (rune >= 0x2000 && rune <= 0x200d) || rune == 0x202f || rune == 0x3000;
 }
 
-/* Fails if a line up to `last_line` has a typographic space behind its first colon. For YAML such a line has no key, but begins a text
- * that may go on for many lines, so the parser notices late or never. */
+/* Fails if a line up to `last_line` has a typographic space after its first colon. For YAML such a line has no key, but
+ * begins a string that may continue over many lines, so the parser would report it late or never. */
 static enum kap_status check_colons(const struct reader *r, size_t last_line)
 {
     size_t line = 1;
@@ -175,7 +198,7 @@ static enum kap_status check_colons(const struct reader *r, size_t last_line)
     return KAP_OK;
 }
 
-/* Such a space before or behind a key would become a part of it. */
+/* Fails if a key begins or ends with a typographic space, which would silently become part of the key. */
 static enum kap_status check_key_ends(const struct reader *r, const yaml_mark_t *at, struct kap_str key)
 {
     uint32_t rune;
@@ -188,6 +211,8 @@ static enum kap_status check_key_ends(const struct reader *r, const yaml_mark_t 
     return KAP_OK;
 }
 
+/* Reads the parser's next event, which the caller deletes. For a syntax error it adds a hint about the likely cause to
+ * the message. */
 static enum kap_status next_event(struct reader *r, yaml_event_t *ev)
 {
     if (yaml_parser_parse(&r->parser, ev))
@@ -216,7 +241,7 @@ static void free_anchor(struct anchor *a)
     kap_free(a);
 }
 
-/* The last one of a name counts. */
+/* Registers a tree under the anchor `name`, unless that is NULL. It replaces an earlier anchor with the same name. */
 static void register_anchor(struct reader *r, const yaml_char_t *name, json_t *tree, size_t values)
 {
     if (!name)
@@ -226,7 +251,8 @@ static void register_anchor(struct reader *r, const yaml_char_t *name, json_t *t
     free_anchor(kap_map_put(r->anchors, kap_str((const char *)name), a));
 }
 
-/* The anchor's own tree, until the document was read as a whole. */
+/* Stores in *ret a new reference to the tree of the alias's anchor. The tree is shared, and is copied at the earliest
+ * when the whole document has been read. Fails if aliases expand to too many values. */
 static enum kap_status read_alias(struct reader *r, const yaml_event_t *ev, json_t **ret)
 {
     const struct anchor *a = kap_map_get(r->anchors, kap_str((const char *)ev->data.alias.anchor));
@@ -241,11 +267,13 @@ static enum kap_status read_alias(struct reader *r, const yaml_event_t *ev, json
     return KAP_OK;
 }
 
+/* Returns whether a scalar has neither quotes nor a tag, so that its text determines its type. */
 static bool is_plain(const yaml_event_t *ev)
 {
     return ev->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && ev->data.scalar.plain_implicit;
 }
 
+/* Converts a scalar event to a JSON value. `key` is the key of the enclosing member. */
 static enum kap_status read_scalar(struct reader *r, const yaml_event_t *ev, const char *key, json_t **ret)
 {
     const struct kap_str s = kap_strn((const char *)ev->data.scalar.value, ev->data.scalar.length);
@@ -257,6 +285,7 @@ static enum kap_status read_scalar(struct reader *r, const yaml_event_t *ev, con
 
 static enum kap_status read_node(struct reader *r, const yaml_event_t *ev, const char *key, int depth, json_t **ret);
 
+/* Reads the items of a sequence into the array `into`, up to and including the event that ends it. */
 static enum kap_status read_sequence(struct reader *r, const char *key, int depth, json_t *into)
 {
     for (bool more = true; more;) {
@@ -273,6 +302,8 @@ static enum kap_status read_sequence(struct reader *r, const char *key, int dept
     return KAP_OK;
 }
 
+/* Adds to `into` those members of `from` that it lacks, with their line numbers. Returns false if `from` is not an
+ * object. */
 static bool merge_object(const struct reader *r, json_t *into, json_t *from)
 {
     for (void *it = r->lines ? json_object_iter(from) : NULL; it; it = json_object_iter_next(from, it)) {
@@ -283,7 +314,8 @@ static bool merge_object(const struct reader *r, json_t *into, json_t *from)
     return json_object_update_missing(into, from) == 0;
 }
 
-/* What stands beside `<<` wins, and of a list the first. */
+/* Applies the merge key `<<`, whose value `from` is a mapping or a list of mappings. A mapping's own members take
+ * precedence over merged ones, and an earlier mapping of the list over a later one. */
 static enum kap_status apply_merge_key(const struct reader *r, const yaml_mark_t *at, json_t *into, json_t *from)
 {
     if (merge_object(r, into, from))
@@ -294,7 +326,8 @@ static enum kap_status apply_merge_key(const struct reader *r, const yaml_mark_t
     return json_is_array(from) ? KAP_OK : fail_at(r, at, "only maps can be merged");
 }
 
-/* As in programs, which neither YAML nor JSON has: it would become a part of the text behind it. */
+/* Fails if a plain scalar begins like a C comment. Neither YAML nor JSON has such comments, so it would become part of
+ * the text after it. */
 static enum kap_status reject_c_comment(const struct reader *r, const yaml_event_t *ev)
 {
     const char *s = (const char *)ev->data.scalar.value;
@@ -303,7 +336,8 @@ static enum kap_status reject_c_comment(const struct reader *r, const yaml_event
     return fail_at(r, &ev->start_mark, "a remark with // or /*: YAML has #, JSON has none");
 }
 
-/* Keys are texts: the `n` and `y` of YAML 1.1 are no booleans here. */
+/* Reads the value for the key event `name`, and sets that member in the object `into`. Keys are always strings, so `n`
+ * and `y` are not booleans here, unlike in YAML 1.1. */
 static enum kap_status read_member(struct reader *r, const yaml_event_t *name, int depth, json_t *into)
 {
     if (name->type == YAML_MAPPING_START_EVENT && name->data.mapping_start.style == YAML_FLOW_MAPPING_STYLE)
@@ -315,7 +349,8 @@ static enum kap_status read_member(struct reader *r, const yaml_event_t *name, i
     yaml_event_t ev;
     json_t *v = NULL;
     if (strlen(key) != n)
-        return fail_at(r, &name->start_mark, "a key cannot hold a null character"); /* as in JSON */
+        /* The JSON reader rejects such keys too. */
+        return fail_at(r, &name->start_mark, "a key cannot hold a null character");
     if (name->start_mark.line != name->end_mark.line)
         KAP_TRY(reject_c_comment(r, name));
     if (is_plain(name))
@@ -334,6 +369,7 @@ static enum kap_status read_member(struct reader *r, const yaml_event_t *name, i
     return json_object_set_new(into, key, v) == 0 ? KAP_OK : fail_at(r, &name->start_mark, "key is not valid UTF-8");
 }
 
+/* Fails if the key is in the object `seen`, and otherwise adds it. Does nothing if `seen` is NULL. */
 static enum kap_status refuse_repeated_key(const struct reader *r, const yaml_event_t *name, json_t *seen)
 {
     const char *key = name->type == YAML_SCALAR_EVENT ? (const char *)name->data.scalar.value : NULL;
@@ -346,7 +382,8 @@ static enum kap_status refuse_repeated_key(const struct reader *r, const yaml_ev
     return KAP_OK;
 }
 
-/* `seen` gets the keys that are not merged. NULL: keys may be repeated. */
+/* Reads the members of a mapping into the object `into`. `seen` collects the keys that are not merged, to detect
+ * repeated ones. It is NULL if keys may be repeated. */
 static enum kap_status read_mapping(struct reader *r, int depth, json_t *into, json_t *seen)
 {
     for (bool more = true; more;) {
@@ -362,7 +399,8 @@ static enum kap_status read_mapping(struct reader *r, int depth, json_t *into, j
     return KAP_OK;
 }
 
-/* `key`: of the member that it belongs to. */
+/* Reads the value that begins with the event `ev` into *ret. `key` is the key of the enclosing member, for the
+ * `is_text` callback. */
 static enum kap_status read_node(struct reader *r, const yaml_event_t *ev, const char *key, int depth, json_t **ret)
 {
     const size_t before = r->values++;
@@ -398,6 +436,7 @@ static enum kap_status read_node(struct reader *r, const yaml_event_t *ev, const
     return KAP_OK;
 }
 
+/* Reads the next document into *ret. Returns KAP_ENOTFOUND at the end of the input. */
 static enum kap_status read_document(struct reader *r, json_t **ret)
 {
     for (;;) {
@@ -420,6 +459,7 @@ static enum kap_status read_document(struct reader *r, json_t **ret)
     }
 }
 
+/* Appends all documents that are not null to the array `into`. */
 static enum kap_status read_documents(struct reader *r, json_t *into)
 {
     enum kap_status st;
@@ -429,7 +469,8 @@ static enum kap_status read_documents(struct reader *r, json_t *into)
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
-/* Numbers and booleans that a JSON file has where a text belongs, "id": 7. */
+/* Converts numbers and booleans to strings in the members that `is_text` selects, for JSON input such as {"id": 7}.
+ * Changes containers in place, and returns a new reference to `v` or to its replacement. */
 static json_t *convert_to_strings(json_t *v, const char *key, kap_yaml_is_text_fn is_text)
 {
     const char *name;
@@ -451,7 +492,8 @@ static bool begins_as_json(struct kap_str text)
     return s.n > 0 && (s.p[0] == '{' || s.p[0] == '[');
 }
 
-/* A value that begins with a typographic quotation mark or the like: YAML would take it for a letter. */
+/* Returns whether a key or value in JSON text begins with a typographic quotation mark or a similar character. YAML
+ * would accept that as an ordinary letter, which would hide the mistake. */
 static bool is_misquoted(struct kap_str s)
 {
     bool quoted = false, expected = false;
@@ -470,7 +512,7 @@ static bool is_misquoted(struct kap_str s)
     return false;
 }
 
-/* KAP_ENOTFOUND: it is no JSON, but may be YAML. */
+/* Tries to read the text as JSON. Returns KAP_ENOTFOUND if it is not JSON, but may be YAML. */
 static enum kap_status read_json(struct kap_str text, kap_yaml_is_text_fn is_text, json_t **ret, struct kap_error *err)
 {
     json_t *tree;
@@ -484,6 +526,8 @@ static enum kap_status read_json(struct kap_str text, kap_yaml_is_text_fn is_tex
     return KAP_OK;
 }
 
+/* Parses the text with libyaml. If `lines` is not NULL, it reads all documents into an array, and records their line
+ * numbers there. */
 static enum kap_status read_yaml(struct kap_str text, kap_yaml_is_text_fn is_text, struct kap_map *lines, json_t **ret,
                                  struct kap_error *err)
 {
@@ -505,7 +549,8 @@ static enum kap_status read_yaml(struct kap_str text, kap_yaml_is_text_fn is_tex
     return st;
 }
 
-/* Lines that look empty but hold a tab, which YAML takes for a wrong indentation, are empty in `out`. False: there is none. */
+/* Copies the text to `out`, emptying the lines that look blank but have a tab, which YAML rejects as indentation.
+ * Returns whether there was such a line. */
 static bool clear_blank_lines(struct kap_str text, struct kap_buf *out)
 {
     bool any = false;
@@ -521,6 +566,8 @@ static bool clear_blank_lines(struct kap_str text, struct kap_buf *out)
     return any;
 }
 
+/* The common part of both readers. Tries JSON unless lines are recorded, then YAML, and after a syntax error YAML again
+ * without the tabs in blank lines. If that fails too, the first YAML error is reported. */
 static enum kap_status read_text(struct kap_str text, kap_yaml_is_text_fn is_text, struct kap_map *lines, json_t **ret,
                                  struct kap_error *err)
 {
@@ -568,20 +615,24 @@ enum kap_status kap_yaml_name_file(struct kap_error *err, const char *path)
     return kap_fail(err, was.status, "%s:%.*s%s", path, (int)strspn(line, "0123456789"), line, cause);
 }
 
-/* --- writing --- */
+/* --- Writing --- */
 
+/* libyaml's output callback, which appends to the struct kap_buf in `ctx`. */
 static int write_piece(void *ctx, unsigned char *piece, size_t n)
 {
     kap_buf_addn(ctx, piece, n);
     return 1;
 }
 
+/* Emits an event. `is_initialized` is the result of the libyaml call that has filled it in. Returns false if either
+ * step fails. */
 static bool emit(yaml_emitter_t *e, yaml_event_t *ev, int is_initialized)
 {
     return is_initialized && yaml_emitter_emit(e, ev);
 }
 
-/* Texts that would be read as something else are quoted, those of several lines are blocks. */
+/* Emits a string as a literal block if it has several lines, and otherwise in quotes, so that it cannot be read back as
+ * another type. */
 static bool emit_text(yaml_emitter_t *e, const char *s, size_t n)
 {
     yaml_event_t ev;
@@ -599,7 +650,7 @@ static bool emit_plain(yaml_emitter_t *e, const char *s)
         yaml_scalar_event_initialize(&ev, NULL, NULL, (yaml_char_t *)(uintptr_t)s, -1, 1, 0, YAML_PLAIN_SCALAR_STYLE));
 }
 
-/* Needs no quotes. */
+/* Returns whether a key can be written without quotes. */
 static bool is_plain_key(const char *s)
 {
     const struct kap_str t = kap_str(s);
@@ -643,7 +694,7 @@ static bool emit_value(yaml_emitter_t *e, const json_t *v)
     case JSON_FALSE: kap_buf_adds(&b, "false"); break;
     case JSON_NULL: kap_buf_adds(&b, "null"); break;
     }
-    if (json_is_real(v) && !strpbrk(b.p, ".eE")) /* stays a float */
+    if (json_is_real(v) && !strpbrk(b.p, ".eE")) /* Append ".0", so that the number is read back as a float. */
         kap_buf_adds(&b, ".0");
     return emit_plain(e, kap_buf_str(&b).p);
 }

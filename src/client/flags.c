@@ -1,3 +1,5 @@
+/* Implements the parsing of command-line flags in the syntax of Go's package flag. flags.h describes the syntax and the
+ * functions. */
 #include "client/flags.h"
 
 #include "base/mem.h"
@@ -20,6 +22,7 @@ bool kap_flags_is_help(const char *arg)
     return strcmp(arg, "-h") == 0 || strcmp(arg, "-help") == 0 || strcmp(arg, "--help") == 0;
 }
 
+/* Returns the flag whose name is the first `n` bytes of `name`, or NULL. */
 static const struct kap_flag *find_flag(const struct kap_flag *flags, const char *name, size_t n)
 {
     for (; flags->kind != KAP_FLAG_END; flags++) {
@@ -29,6 +32,7 @@ static const struct kap_flag *find_flag(const struct kap_flag *flags, const char
     return NULL;
 }
 
+/* Stores `value` in the flag's variable, or appends it if the variable is a list. */
 static enum kap_status set_flag(const struct kap_flag *f, const char *value, struct kap_error *err)
 {
     if (f->kind == KAP_FLAG_BOOL) {

@@ -1,3 +1,5 @@
+/* Formats the API's JSON responses about tasks, templates, recordings, topics and statistics as the text that the
+ * `kapacitor` client prints. format.h describes the exported functions. The helpers append to the buffer `out`. */
 #include "client/format.h"
 
 #include "base/duration.h"
@@ -8,9 +10,11 @@
 
 #include <time.h>
 
-/* --- sorting --- */
+/* --- Sorting --- */
 
-static const char *sort_key; /* qsort has no context; the clients have one thread */
+/* The JSON key that compare_by_sort_key() compares. It is global because qsort() passes no context, which is safe as
+ * the clients have one thread. */
+static const char *sort_key;
 
 static int compare_by_sort_key(const void *a, const void *b)
 {
@@ -18,7 +22,8 @@ static int compare_by_sort_key(const void *a, const void *b)
                   kap_json_get_cstr(*(const json_t *const *)b, sort_key));
 }
 
-/* The elements in the order of a member; owned array. */
+/* Returns the `*ret_n` objects of a JSON array, sorted by their string `key`. The caller frees the result; the objects
+ * are borrowed. */
 static const json_t **sort_objects(const json_t *array, const char *key, size_t *ret_n)
 {
     const size_t n = json_array_size(array);
@@ -36,7 +41,7 @@ static int compare_strings(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* The names of an object's members in order; owned array of borrowed names. */
+/* Returns the `*ret_n` keys of a JSON object, sorted. The caller frees the result; the keys are borrowed. */
 static const char **list_sorted_keys(const json_t *object, size_t *ret_n)
 {
     const size_t n = json_object_size(object);
@@ -50,9 +55,9 @@ static const char **list_sorted_keys(const json_t *object, size_t *ret_n)
     return v;
 }
 
-/* --- values --- */
+/* --- Values --- */
 
-/* ["db"."rp" "db2"."rp2"] */
+/* Appends a list of databases and retention policies, as in ["db"."rp" "db2"."rp2"]. */
 static void add_dbrps(const json_t *list, struct kap_buf *out)
 {
     size_t i;
@@ -68,12 +73,13 @@ static void add_dbrps(const json_t *list, struct kap_buf *out)
     kap_buf_addc(out, ']');
 }
 
-/* 02 Jan 06 15:04 MST, in UTC or in the local zone. */
+/* Appends an RFC 3339 time in the layout "02 Jan 06 15:04 MST", in the local zone if `local` is set and otherwise in
+ * UTC. */
 static void add_date(const char *rfc3339, bool local, struct kap_buf *out)
 {
     int64_t ns;
     if (kap_time_parse_rfc3339(kap_str(rfc3339), &ns, NULL) != KAP_OK) {
-        kap_buf_adds(out, "01 Jan 01 00:00 UTC"); /* the time that is no time */
+        kap_buf_adds(out, "01 Jan 01 00:00 UTC"); /* This is Go's zero time, which means that the time is not set. */
         return;
     }
     if (!local) {
@@ -105,6 +111,7 @@ static void add_var_list(const json_t *list, struct kap_buf *out)
     kap_buf_addc(out, ']');
 }
 
+/* Appends the value of a TICKscript variable, or "<required>" if it has none. */
 static void add_var_value(const json_t *var, struct kap_buf *out)
 {
     const json_t *v = json_object_get(var, "value");
@@ -123,12 +130,15 @@ static void add_var_value(const json_t *var, struct kap_buf *out)
     }
 }
 
+/* Appends the table to `out`, and frees it. */
 static void print_and_free_table(struct kap_text_table *t, struct kap_buf *out)
 {
     kap_text_table_print(t, out);
     kap_text_table_free(t);
 }
 
+/* Appends a table of TICKscript variables. `with_description` is for templates, whose variables have a default value
+ * and a description. */
 static void add_var_table(const json_t *vars, bool with_description, struct kap_buf *out)
 {
     const struct kap_text_column columns[] = {
@@ -151,7 +161,7 @@ static void add_var_table(const json_t *vars, bool with_description, struct kap_
     print_and_free_table(t, out);
 }
 
-/* --- lists --- */
+/* --- Lists --- */
 
 void kap_format_tasks(const json_t *tasks, struct kap_buf *out)
 {
@@ -196,7 +206,7 @@ void kap_format_templates(const json_t *templates, struct kap_buf *out)
     print_and_free_table(t, out);
 }
 
-/* "82 B", "1.2 kB", "10 MB" */
+/* Appends a size in decimal units, such as "82 B", "1.2 kB" or "10 MB". */
 static void add_size(int64_t bytes, struct kap_buf *out)
 {
     static const char *const units[] = { "B", "kB", "MB", "GB", "TB", "PB", "EB" };
@@ -288,7 +298,7 @@ void kap_format_topic_handlers(const json_t *handlers, struct kap_buf *out)
     print_and_free_table(t, out);
 }
 
-/* --- one --- */
+/* --- Details of one object, and resource use --- */
 
 static void add_line(struct kap_buf *out, const char *name, const char *value)
 {
@@ -307,7 +317,8 @@ static void add_seconds(double cpu_ns, struct kap_buf *out)
     kap_buf_addf(out, "%.3f s", cpu_ns / 1e9);
 }
 
-/* Memory and processor time of the task and of its nodes. */
+/* Appends a table of the memory and CPU time of a task. The first pass of the loop adds the row for the whole task, and
+ * the second a row for each node. */
 static void add_cost_table(const json_t *cost, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = {
@@ -335,11 +346,15 @@ static void add_cost_table(const json_t *cost, struct kap_buf *out)
     print_and_free_table(t, out);
 }
 
+/* The resource use of one task between two samples, which is a row of `kapacitor top`. */
 struct task_usage {
-    const char *id, *node; /* and the node that took most of it */
+    /* The task's ID, and the name of its node that used the most CPU time. */
+    const char *id, *node;
+    /* The task's current memory, its CPU time between the samples, and the part of that time that `node` used. */
     int64_t bytes, cpu_ns, node_ns;
 };
 
+/* Orders tasks by descending CPU time, then by descending memory, then by ID. */
 static int compare_usage(const void *a, const void *b)
 {
     const struct task_usage *x = a, *y = b;
@@ -350,6 +365,7 @@ static int compare_usage(const void *a, const void *b)
     return strcmp(x->id, y->id);
 }
 
+/* Returns the "cost" object of the task with this ID in an array of tasks, or NULL. */
 static const json_t *find_task_cost(const json_t *tasks, const char *id)
 {
     for (size_t i = 0; i < json_array_size(tasks); i++)
@@ -358,13 +374,16 @@ static const json_t *find_task_cost(const json_t *tasks, const char *id)
     return NULL;
 }
 
-/* A task that was started anew meanwhile counts from there. */
+/* Returns the CPU time between two "cost" objects. If the counter has decreased, the task was restarted, and the time
+ * since the restart is returned. */
 static int64_t get_cpu_delta_ns(const json_t *before, const json_t *now)
 {
     const int64_t then_ns = kap_json_get_int(before, "cpu_ns"), now_ns = kap_json_get_int(now, "cpu_ns");
     return now_ns >= then_ns ? now_ns - then_ns : now_ns;
 }
 
+/* Computes a task's usage from its "cost" objects in the two samples. `before` is NULL if the task is only in the
+ * second. */
 static struct task_usage compute_usage(const char *id, const json_t *before, const json_t *now)
 {
     struct task_usage s = {
@@ -460,6 +479,7 @@ static int compare_event_times(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
+/* Appends a table of a topic's events, oldest first. */
 static void add_event_table(const json_t *events, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = { { "Event", 6, false, false },
@@ -495,7 +515,7 @@ void kap_format_topic(const json_t *topic, const json_t *events, const json_t *h
     add_event_table(events, out);
 }
 
-/* "by [alertname, site], wait 30s, interval 5m" */
+/* Appends how a handler groups alerts, as in "by [alertname, site], wait 30s, interval 5m". */
 static void add_handler_group(const json_t *group, struct kap_buf *out)
 {
     const json_t *by = json_object_get(group, "by");
@@ -508,7 +528,7 @@ static void add_handler_group(const json_t *group, struct kap_buf *out)
     kap_duration_format_influx(out, kap_json_get_int(group, "interval"));
 }
 
-/* The settings that Kapacitor 1.x lacks have a line only if they are set. */
+/* Appends the handler's settings that Kapacitor 1.x does not have. Each gets a line only if it is set. */
 static void add_handler_settings(const json_t *handler, struct kap_buf *out)
 {
     static const char *const settings[][2] = { { "fallback", "Fallback" },
@@ -553,7 +573,7 @@ void kap_format_topic_handler(const char *topic, const json_t *handler, struct k
     free(options);
 }
 
-/* --- statistics --- */
+/* --- Statistics --- */
 
 void kap_format_general_stats(const json_t *vars, struct kap_buf *out)
 {
@@ -567,6 +587,7 @@ void kap_format_general_stats(const json_t *vars, struct kap_buf *out)
     kap_buf_addf(out, "%-30s%-30s\n", "Version:", kap_json_get_cstr(vars, "version"));
 }
 
+/* Orders ingress statistics by database, retention policy and measurement. */
 static int compare_ingress_tags(const void *a, const void *b)
 {
     static const char *const keys[] = { "database", "retention_policy", "measurement" };
@@ -609,5 +630,3 @@ void kap_format_ingress_stats(const json_t *vars, struct kap_buf *out)
     kap_free(v);
     print_and_free_table(t, out);
 }
-
-/* --- the cluster --- */

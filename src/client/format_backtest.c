@@ -1,3 +1,7 @@
+/* Formats the report of `kapacitor backtest` (format_backtest.h). A backtest runs an alerting rule over past data, and
+ * may compare it with a second rule. An alert is "lost" if the tested rule does not raise it at the level that the
+ * second rule does, and "new" in the opposite case. It is "long" if it lasts at least the duration given in the result.
+ * In all functions, `r` is the backtest's JSON result. */
 #include "client/format_backtest.h"
 
 #include "base/duration.h"
@@ -9,9 +13,9 @@
 #include <inttypes.h>
 
 #define KAP_DAY (24 * KAP_HOUR)
-#define MAX_RULES 2 /* at most: the rule, and the one that it is compared with */
+#define MAX_RULES 2 /* Maximum number of rules in a result: the tested rule, and the one that it is compared with. */
 
-/* 6,048,000 */
+/* Appends an integer with thousands separators, as in 6,048,000. */
 static void add_with_commas(struct kap_buf *b, int64_t n)
 {
     char digits[32];
@@ -23,9 +27,10 @@ static void add_with_commas(struct kap_buf *b, int64_t n)
     }
 }
 
-/* --- the first line --- */
+/* --- The heading --- */
 
-/* "7 days until 2026-12-22 01:44 UTC"; what is no round time: "2026-12-22 01:44:10 to 2026-12-22 03:12:50 UTC" */
+/* Appends a time range. A whole number of days or hours is written as "7 days until 2026-12-22 01:44 UTC", and any
+ * other range as "2026-12-22 01:44:10 to 2026-12-22 03:12:50 UTC". */
 static void add_range(struct kap_buf *b, int64_t from_ns, int64_t to_ns)
 {
     const int64_t ns = to_ns - from_ns, unit_ns = ns % KAP_DAY == 0 && ns > KAP_DAY ? KAP_DAY : KAP_HOUR;
@@ -40,6 +45,8 @@ static void add_range(struct kap_buf *b, int64_t from_ns, int64_t to_ns)
     kap_time_format(b, to_ns, KAP_STR("2006-01-02 15:04:05 UTC"));
 }
 
+/* Appends the time range, number and source of the tested points, with notes about missing data and unreadable
+ * lines. */
 static void add_heading(struct kap_buf *out, const json_t *r)
 {
     int64_t from_ns = 0, to_ns = 0;
@@ -61,14 +68,17 @@ static void add_heading(struct kap_buf *out, const json_t *r)
         kap_buf_addf(out, "%lld lines could not be read\n", kap_json_get_int(r, "bad-lines"));
 }
 
-/* --- the rules side by side --- */
+/* --- Comparison of the rules --- */
 
+/* A table under construction, with one column of counts for each rule. */
 struct comparison {
     struct kap_text_table *t;
+    /* The results of the `n` rules, with the tested rule first. */
     const json_t *rules[MAX_RULES];
     size_t n;
 };
 
+/* Adds a row with a name, one value for each rule, and a remark. */
 static void add_row(const struct comparison *s, const char *name, const int64_t *values, const char *remark)
 {
     char cells[MAX_RULES][32];
@@ -81,6 +91,7 @@ static void add_row(const struct comparison *s, const char *name, const int64_t 
     kap_text_table_add_row(s->t, row);
 }
 
+/* Adds a row with the count that each rule's result has under `key`. */
 static void add_count_row(const struct comparison *s, const char *name, const char *key, const char *remark)
 {
     int64_t values[MAX_RULES] = { 0 };
@@ -89,6 +100,7 @@ static void add_count_row(const struct comparison *s, const char *name, const ch
     add_row(s, name, values, remark);
 }
 
+/* Adds a row with the number of notifications for each handler that occurs in either rule. */
 static void add_handler_rows(const struct comparison *s)
 {
     for (size_t i = 0; i < s->n; i++) {
@@ -108,6 +120,8 @@ static void add_handler_rows(const struct comparison *s)
     }
 }
 
+/* Returns a remark such as "  12 fewer", which compares the tested rule's notifications with the other's, or "". The
+ * caller frees it. */
 static char *describe_difference(const struct comparison *s)
 {
     const int64_t more = s->n < 2 ? 0
@@ -117,6 +131,7 @@ static char *describe_difference(const struct comparison *s)
                 : kap_strdup("");
 }
 
+/* Appends the table with the numbers of notifications and alerts of each rule. */
 static void add_comparison_table(struct kap_buf *out, const json_t *r)
 {
     struct comparison s = { .n = json_array_size(json_object_get(r, "rules")) };
@@ -144,6 +159,7 @@ static void add_comparison_table(struct kap_buf *out, const json_t *r)
     kap_text_table_free(s.t);
 }
 
+/* Appends each rule's errors, and the parts of the task that the backtest left out. */
 static void add_errors(struct kap_buf *out, const json_t *r)
 {
     size_t i;
@@ -162,7 +178,8 @@ static void add_errors(struct kap_buf *out, const json_t *r)
     }
 }
 
-/* Whether the backtest can be trusted. */
+/* Appends how many of the alerts that the server really raised were reproduced, which shows whether the backtest can be
+ * trusted. */
 static void add_reproduced_count(struct kap_buf *out, const json_t *r)
 {
     const json_t *found = json_object_get(r, "found-again");
@@ -172,6 +189,8 @@ static void add_reproduced_count(struct kap_buf *out, const json_t *r)
                      (int64_t)json_integer_value(json_array_get(found, 1)));
 }
 
+/* Appends a sentence about the number of lost or new alerts, if there are any. `key` is "lost" or "new", and `verb`
+ * says what happens to them. */
 static void add_change(struct kap_buf *out, const json_t *r, const char *key, const char *verb)
 {
     KAP_AUTO_FREE char *longest = kap_asprintf("longest-%s", key);
@@ -181,8 +200,9 @@ static void add_change(struct kap_buf *out, const json_t *r, const char *key, co
                      kap_json_get_cstr(r, longest), key);
 }
 
-/* --- other values --- */
+/* --- Alternative values of a variable --- */
 
+/* Appends a table of the outcome for each tested value of a script variable, if the backtest tried several. */
 static void add_values(struct kap_buf *out, const json_t *r)
 {
     const struct kap_text_column columns[] = {
@@ -218,8 +238,9 @@ static void add_values(struct kap_buf *out, const json_t *r)
     kap_text_table_free(t);
 }
 
-/* --- single alerts --- */
+/* --- Individual alerts --- */
 
+/* Appends a table of the alerts that `show` selects: "lost", "new" or "all". */
 static void add_alerts(struct kap_buf *out, const json_t *r, const char *show)
 {
     const struct kap_text_column columns[] = { { .title = "begin (UTC)" }, { .title = "duration" },

@@ -1,5 +1,6 @@
-/* What `kapacitor backtest` prints, from the result that `POST /backtests` and kap_backtest_run() give.
- * Ownership: writes into the caller's buffer. */
+/* Formats the report of the command `kapacitor backtest`. A backtest runs an alerting rule (a task) over past data
+ * without sending anything, and may compare it with a second rule, such as its previous version. The input is the JSON
+ * result of POST /backtests or kap_backtest_run(). The functions append to `out`, and keep no state. */
 #ifndef KAP_CLIENT_FORMAT_BACKTEST_H
 #define KAP_CLIENT_FORMAT_BACKTEST_H
 
@@ -7,9 +8,11 @@
 
 #include <jansson.h>
 
-/* `show`: single alerts: "lost", "new" or "all"; NULL: none. */
+/* Appends the report of one backtest. `show` adds a list of individual alerts: "lost" for those that only the compared
+ * rule raises, "new" for those that only the tested rule raises, or "all". If it is NULL, no alerts are listed. */
 void kap_format_backtest(const json_t *result, const char *show, struct kap_buf *out);
-/* One line for each member of an object of results. */
+/* Appends a summary table with one row for each backtest, followed by their errors. `results` is a JSON object that
+ * maps rule IDs to results. */
 void kap_format_backtests(json_t *results, struct kap_buf *out);
 
 #endif

@@ -1,3 +1,6 @@
+/* Formats the API's JSON responses about the cluster as the text that `kapacitor-ctl` prints: its members (servers),
+ * health, placement of tasks and topics, databases and gossip keys. format.h describes the exported functions. The
+ * helpers append to the buffer `out`. */
 #include "client/format.h"
 
 #include "base/json_member.h"
@@ -14,12 +17,15 @@ static void add_line(struct kap_buf *out, const char *key, const char *value)
     kap_buf_addf(out, "%s: %s\n", key, value);
 }
 
+/* Appends the table to `out`, and frees it. */
 static void print_and_free_table(struct kap_text_table *t, struct kap_buf *out)
 {
     kap_text_table_print(t, out);
     kap_text_table_free(t);
 }
 
+/* Appends a table of the observers, if there are any. An observer, such as a Serf agent, takes part in the gossip
+ * without being a member. */
 static void add_observers(const json_t *cluster, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = { { "Observer", 40, false, false },
@@ -76,7 +82,9 @@ void kap_format_removed_member(const json_t *member, struct kap_buf *out)
     kap_buf_adds(out, " a cluster of its own, with its tasks kept and disabled\n");
 }
 
-/* With the names under which the manual lists them. Servers of release 0.3.0 send none. */
+/* Appends a line with `label` for each text in the array `key`, which is "problems" or "warnings". A text is followed
+ * by the name under which the manual lists the problem, taken from "problem-list". Servers of release 0.3.0 send no
+ * names. */
 static void print_problems(const json_t *status, const char *key, const char *label, struct kap_buf *out)
 {
     const json_t *texts = get_array(status, key), *named = get_array(status, "problem-list");
@@ -124,7 +132,9 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
     print_problems(status, "warnings", "Warning", out);
 }
 
-/* One row for each thing: its name, and the API addresses of its members in their order. */
+/* Appends a table with one row for each topic or task in `items`: its name (under `key`), and its members (under
+ * `list_key`) in their order. A member is shown by its API address, or by its ID if it has none. `title` and
+ * `list_title` are the column titles. */
 static void add_assignment_table(const json_t *items, const char *title, const char *key, const char *list_key,
                                  const char *list_title, struct kap_buf *out)
 {

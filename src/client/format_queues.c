@@ -1,3 +1,6 @@
+/* Formats the output of the `kapacitor-ctl queue` commands. A queue has the points that a member has yet to write to
+ * one database and retention policy of an InfluxDB. The input is the JSON response of GET /influxdb/queues; format.h
+ * describes the exported functions. */
 #include "client/format.h"
 
 #include "base/clock.h"
@@ -7,6 +10,7 @@
 #include "base/mem.h"
 #include "client/table.h"
 
+/* Appends a size in decimal units, such as "82 B" or "1.2 kB". */
 static void add_bytes(struct kap_buf *out, double bytes)
 {
     static const char *const units[] = { "B", "kB", "MB", "GB", "TB" };
@@ -16,7 +20,8 @@ static void add_bytes(struct kap_buf *out, double bytes)
     kap_buf_addf(out, i && bytes < 10 ? "%.1f %s" : "%.0f %s", bytes, units[i]);
 }
 
-/* How long ago, in whole seconds; "-": nothing waits. */
+/* Appends how long ago an RFC 3339 time was, in whole seconds. Appends "-" if there is no valid time, as for an empty
+ * queue. */
 static void add_age(struct kap_buf *out, const char *time)
 {
     int64_t then_ns;

@@ -1,3 +1,6 @@
+/* Implements the HTTP client of the command-line programs, which http.h describes. All requests of a client reuse one
+ * libcurl easy handle. Options stay set on the handle between requests, so each request sets or resets those that it
+ * depends on. */
 #include "client/http.h"
 
 #include "base/duration.h"
@@ -13,12 +16,13 @@
 
 struct kap_client {
     CURL *curl;
-    char *base, *query; /* without and with the '?' */
-    char *public_url;   /* for messages: the base without the login */
-    long timeout_ms;    /* 0: none */
+    char *base, *query; /* The server's URL up to its query, and the query including the '?', or "" if there is none. */
+    char *public_url;   /* The base URL without credentials, for error messages. */
+    long timeout_ms;    /* Time limit of a request, or 0 for none. */
 };
 
-/* Without what every path begins with: people copy it from the API's pages. */
+/* Returns an allocated copy of the URL without trailing slashes and without a trailing /kapacitor/v1. Each request adds
+ * that prefix itself, but users copy it from the API's documentation. */
 static char *make_base_url(struct kap_str url)
 {
     const size_t prefix_len = strlen(KAP_HTTP_BASE);
@@ -31,7 +35,8 @@ static char *make_base_url(struct kap_str url)
     return kap_strndup(url.p, url.n);
 }
 
-/* Passwords are pasted as they are, also with characters that would end the login. */
+/* Appends the URL with its user and password percent-encoded. Users paste passwords unencoded, even with characters
+ * such as '/' that would end the login. */
 static void encode_login(const char *text, struct kap_buf *out)
 {
     const struct kap_url url = kap_url_split_leniently(kap_str(text));
@@ -43,7 +48,7 @@ static void encode_login(const char *text, struct kap_buf *out)
 
 enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err)
 {
-    url += strspn(url, " \t\r\n"); /* of a secret's file, say */
+    url += strspn(url, " \t\r\n"); /* A URL that was read from a file, such as a secret, may begin with white space. */
     KAP_AUTO_BUF struct kap_buf public_url = { 0 }, encoded = { 0 };
     kap_url_add_public(&public_url, kap_str(url));
     if (!kap_url_is_http(kap_str(url)))
@@ -63,7 +68,7 @@ enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_cli
         return kap_fail(err, KAP_EINTERNAL, "cannot start an HTTP client");
     }
     kap_http_set_up(c->curl, (struct kap_http_tls){ .skip_verify = skip_verify });
-    curl_easy_setopt(c->curl, CURLOPT_PATH_AS_IS, 1L); /* a topic may be called ".." */
+    curl_easy_setopt(c->curl, CURLOPT_PATH_AS_IS, 1L); /* Keep ".." in paths, because a topic may have that name. */
     *ret = c;
     return KAP_OK;
 }
@@ -100,6 +105,8 @@ void kap_client_escape(struct kap_buf *out, const char *s)
     kap_url_escape_part(out, kap_str(s));
 }
 
+/* libcurl's write callback, which appends to the buffer `ctx`. It aborts the transfer if the buffer exceeds its
+ * limit. */
 static size_t receive_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *b = ctx;
@@ -107,7 +114,8 @@ static size_t receive_body(char *p, size_t size, size_t n, void *ctx)
     return b->failed ? 0 : size * n;
 }
 
-/* What the server says: {"error": ".."}, or its text. */
+/* Converts an error response to a status and a message. The message is the "error" of a JSON body, or else the body's
+ * readable text. */
 static enum kap_status report_error_response(long status, const struct kap_buf *response, struct kap_error *err)
 {
     const enum kap_status st = status == 404 ? KAP_ENOTFOUND : status == 400 ? KAP_EINVAL : KAP_EIO;
@@ -128,6 +136,8 @@ static enum kap_status report_error_response(long status, const struct kap_buf *
     return st;
 }
 
+/* Appends the URL of a request: the base URL, the API's prefix unless `path` has one, `path`, and the query of the
+ * server's URL. */
 static void build_url(const struct kap_client *c, const char *path, struct kap_buf *url)
 {
     kap_buf_addf(url, "%s%s%s", c->base, strncmp(path, "/kapacitor/", 11) == 0 ? "" : KAP_HTTP_BASE, path);
@@ -135,14 +145,20 @@ static void build_url(const struct kap_client *c, const char *path, struct kap_b
         kap_buf_addf(url, "%c%s", strchr(path, '?') ? '&' : '?', c->query + 1);
 }
 
+/* The state of a streaming request. */
 struct response_stream {
     struct kap_client *client;
+    /* The caller's callback for each piece of the body, and its context. */
     bool (*fn)(void *ctx, struct kap_str piece);
     void *ctx;
-    struct kap_buf error_body; /* the answer, when it is an error */
+    /* The response's body if its status is an error. */
+    struct kap_buf error_body;
+    /* The callback has returned false, so the aborted transfer is not a failure. */
     bool is_stopped;
 };
 
+/* libcurl's write callback for streaming. It passes the data to the caller's callback, or collects it if the status is
+ * an error. */
 static size_t receive_piece(char *p, size_t size, size_t n, void *ctx)
 {
     struct response_stream *f = ctx;
@@ -155,9 +171,10 @@ static size_t receive_piece(char *p, size_t size, size_t n, void *ctx)
     return f->is_stopped ? 0 : size * n;
 }
 
+/* Makes the next request a POST of `body`, or a GET if `body` is NULL. */
 static void set_method(const struct kap_client *c, const struct kap_str *body, const struct curl_slist *headers)
 {
-    curl_easy_setopt(c->curl, CURLOPT_CUSTOMREQUEST, NULL); /* what a call before left behind */
+    curl_easy_setopt(c->curl, CURLOPT_CUSTOMREQUEST, NULL); /* Clear the method of an earlier request. */
     curl_easy_setopt(c->curl, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(c->curl, body ? CURLOPT_POST : CURLOPT_HTTPGET, 1L);
     if (body) {
@@ -166,7 +183,8 @@ static void set_method(const struct kap_client *c, const struct kap_str *body, c
     }
 }
 
-/* `body` NULL: GET. */
+/* Sends a request, and passes the response's body to `fn` piece by piece. The request is a POST of `body`, or a GET if
+ * that is NULL. Reaching the time limit `for_ns` is not a failure. */
 static enum kap_status stream_response(struct kap_client *c, const char *path, const struct kap_str *body,
                                        int64_t for_ns, bool (*fn)(void *ctx, struct kap_str piece), void *ctx,
                                        struct kap_error *err)
@@ -224,14 +242,15 @@ enum kap_status kap_client_follow_post(struct kap_client *c, const char *path, s
     return stream_response(c, path, &body, 0, fn, ctx, err);
 }
 
-/* What the server wants to be known beside its answer. */
+/* libcurl's header callback, which prints the server's X-Kapacitor-Warning headers to standard error. */
 static size_t receive_header(char *p, size_t size, size_t n, void *ctx)
 {
     static const char name[] = "X-Kapacitor-Warning:";
     const struct kap_str line = kap_strn(p, size * n);
     (void)ctx;
     if (kap_str_has_prefix(line, KAP_STR("X-Kapacitor-Warning: validation: ")))
-        return line.n; /* Commands ask for these when all their definitions are in place. */
+        /* Skip validation warnings. Commands request them later, once all their definitions are stored. */
+        return line.n;
     if (line.n > sizeof name && strncasecmp(line.p, name, sizeof name - 1) == 0)
         fprintf(stderr, "Warning: %.*s\n",
                 KAP_STR_ARG(kap_str_trim(kap_strn(line.p + sizeof name - 1, line.n - sizeof name + 1))));

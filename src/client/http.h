@@ -1,7 +1,10 @@
-/* The HTTP API from a client's side, over libcurl. One server, one thread.
- * The URL may hold credentials: http://user:password@host:9092, or ?u=USER&p=PASSWORD, which goes on every
- * request. Failures carry the server's own message; KAP_ENOTFOUND for 404, KAP_EINVAL for 400, KAP_ETIMEOUT:
- * it cannot be reached, or does not respond in time. */
+/* A blocking client for the server's HTTP API, built on libcurl, for the command-line programs `kapacitor` and
+ * `kapacitor-ctl`. A client talks to one server and is used by one thread.
+ *
+ * The server's URL may contain credentials, which are sent with every request: http://user:password@host:9092, or
+ * ?u=USER&p=PASSWORD. A failed request reports the server's own message, with KAP_ENOTFOUND for HTTP status 404,
+ * KAP_EINVAL for 400 and KAP_EIO for others. KAP_ETIMEOUT means that the server cannot be reached or does not respond
+ * in time. */
 #ifndef KAP_CLIENT_HTTP_H
 #define KAP_CLIENT_HTTP_H
 
@@ -12,31 +15,37 @@
 
 struct kap_client;
 
-/* Owned; free with kap_client_free(). Fails when the URL is none. */
+/* Creates a client without connecting yet. Fails if `url` is not an HTTP or HTTPS URL. `skip_verify` turns off the
+ * check of the server's TLS certificate. The caller frees the result with kap_client_free(). */
 enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err);
-void kap_client_free(struct kap_client *c); /* NULL is fine */
-/* Sends the token with each request, unless the URL has credentials. Other hosts do not get it after a redirect. */
+void kap_client_free(struct kap_client *c); /* Frees a client. Accepts NULL. */
+/* Sends the bearer token with each request, unless the URL has credentials. The token is not sent to other hosts after
+ * a redirect. */
 void kap_client_set_token(struct kap_client *c, struct kap_str token);
-/* Limits each call that does not stream, and connecting for those that do. 0, as at first: there is no limit. */
+/* Sets the time limit of each request. For streaming requests it limits only connecting. The default, 0, means no
+ * limit. */
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns);
-/* `path` is below /kapacitor/v1 ("/tasks?pattern=a"); or a whole path when it starts with /kapacitor/. `body`
- * NULL: none. The answer is appended to `out`, which may be NULL. */
+/* Sends a request and waits for the response, whose body is appended to `out`. Both `body` and `out` may be NULL.
+ * `path` is relative to /kapacitor/v1, as in "/tasks?pattern=a", unless it starts with /kapacitor/. */
 enum kap_status kap_client_call(struct kap_client *c, const char *method, const char *path, const struct kap_str *body,
                                 struct kap_buf *out, struct kap_error *err);
-/* The same with JSON both ways; `ret` (owned) may be NULL, and is NULL for an empty answer. */
+/* Like kap_client_call(), but with JSON bodies. Unless `ret` is NULL, `*ret` is set to the parsed response, which the
+ * caller releases with json_decref(), or to NULL if the response is empty. */
 enum kap_status kap_client_call_json(struct kap_client *c, const char *method, const char *path, const json_t *body,
                                      json_t **ret, struct kap_error *err);
-/* GETs an endless answer: each piece is passed to fn as it arrives, until fn returns false, the server ends it or
- * `for_ns` have passed (0: no limit). */
+/* Streams the response of a GET request, which may be endless. Each piece is passed to `fn` as it arrives, until `fn`
+ * returns false, the server ends the response, or `for_ns` has passed. A `for_ns` of 0 means no limit. */
 enum kap_status kap_client_follow(struct kap_client *c, const char *path, int64_t for_ns,
                                   bool (*fn)(void *ctx, struct kap_str piece), void *ctx, struct kap_error *err);
-/* The same for a file, which may take long, but fails when nothing has arrived for the time limit. */
+/* Like kap_client_follow(), but for downloading a file. It may take any time, but fails if nothing arrives for the
+ * client's time limit. */
 enum kap_status kap_client_download(struct kap_client *c, const char *path, bool (*fn)(void *ctx, struct kap_str piece),
                                     void *ctx, struct kap_error *err);
-/* The same for the answer to a POST of JSON. */
+/* Like kap_client_follow(), but streams the response of a POST request with a JSON body, without a limit on its
+ * duration. */
 enum kap_status kap_client_follow_post(struct kap_client *c, const char *path, struct kap_str body,
                                        bool (*fn)(void *ctx, struct kap_str piece), void *ctx, struct kap_error *err);
-/* Escapes a segment of a path, or a value of a query. */
+/* Appends `s` percent-encoded, for use as a segment of a path or as the value of a query parameter. */
 void kap_client_escape(struct kap_buf *out, const char *s);
 
 #endif

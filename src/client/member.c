@@ -1,14 +1,18 @@
+/* Resolves a user's name for a member (server) of the cluster to its ID, by searching the member list from GET
+ * /cluster. member.h describes the function. */
 #include "client/member.h"
 
 #include "base/address.h"
 #include "base/mem.h"
 
+/* Returns true if `address` has the form "host:port" and its host is `name`. */
 static bool is_host_of(const char *name, const char *address)
 {
     const struct kap_address a = kap_address_split(kap_str(address));
     return a.has_port && kap_str_is(a.host, name);
 }
 
+/* Returns true if `name` is the member's ID, one of its addresses, or the host of one of them. */
 static bool matches_member(const json_t *member, const char *name)
 {
     static const char *const keys[] = { "id", "rpc-address", "api-address", "gossip-address" };

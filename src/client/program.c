@@ -1,3 +1,5 @@
+/* Implements the common code of the command-line clients `kapacitor` and `kapacitor-ctl`: settings from the
+ * environment, reading files, secrets and times, and printing. program.h describes the functions. */
 #include "client/program.h"
 
 #include "base/duration.h"
@@ -11,11 +13,14 @@
 #include <unistd.h>
 
 #define DEFAULT_URL "http://localhost:9092"
-#define DEFAULT_TIMEOUT_NS KAP_MINUTE /* longer than the removal of a member that does not respond */
+/* This must be longer than the server takes to remove a cluster member that does not respond. */
+#define DEFAULT_TIMEOUT_NS KAP_MINUTE
 #define MAX_FILE_BYTES (16 << 20)
 
 const char *kap_program_timeout;
 
+/* Returns the time limit of requests in `*ret_ns`: from the flag -timeout, else from KAPACITOR_TIMEOUT, else the
+ * default. */
 static enum kap_status read_timeout(int64_t *ret_ns, struct kap_error *err)
 {
     const bool is_flag = kap_program_timeout != NULL;
@@ -27,6 +32,8 @@ static enum kap_status read_timeout(int64_t *ret_ns, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Returns the token in KAPACITOR_TOKEN, which may be empty, without a byte order mark or surrounding white space. Fails
+ * if it contains spaces, quotes or control characters. */
 static enum kap_status read_token(struct kap_str *ret, struct kap_error *err)
 {
     const char *value = getenv("KAPACITOR_TOKEN");
@@ -85,6 +92,7 @@ bool kap_program_read_secret(const char *question, char *ret, size_t size)
 enum kap_status kap_program_parse_time(const char *flag, const char *text, int64_t now_ns, int64_t *ret,
                                        struct kap_error *err)
 {
+    /* Length of a time of day without a date, such as "14:30". */
     enum { TIME_OF_DAY_LEN = 5 };
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
     const size_t n = strlen(text);

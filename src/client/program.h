@@ -1,37 +1,45 @@
-/* What the two client programs share: the server's address from flags and environment, reading files,
- * leaving. Exit codes are those of the stock client: 0 fine, 1 usage, 2 arguments missing, 3 the command
- * failed, 4 no client; and 6, the server cannot be reached. */
+/* Common code of the command-line clients `kapacitor` and `kapacitor-ctl`: setting up the HTTP client from flags and
+ * environment variables, reading input, printing output, and exit codes. It is used on the program's only thread. */
 #ifndef KAP_CLIENT_PROGRAM_H
 #define KAP_CLIENT_PROGRAM_H
 
 #include "client/flags.h"
 #include "client/http.h"
 
+/* Exit codes: wrong usage, missing or invalid arguments, a failed command, failure to create the HTTP client, and an
+ * unreachable server. All but the last are those of Kapacitor 1.5.7's client. */
 enum { KAP_EXIT_USAGE = 1, KAP_EXIT_ARGUMENTS = 2, KAP_EXIT_FAILED = 3, KAP_EXIT_CLIENT = 4, KAP_EXIT_UNREACHABLE = 6 };
 
-/* The value of -timeout, for kap_program_connect(). NULL: KAPACITOR_TIMEOUT, then one minute. */
+/* The value of the flag -timeout, which kap_program_connect() reads. If it is NULL, KAPACITOR_TIMEOUT applies, or else
+ * one minute. */
 extern const char *kap_program_timeout;
+/* The entry for -timeout in a program's array of `struct kap_flag`. */
 #define KAP_PROGRAM_TIMEOUT_FLAG \
     { \
         KAP_FLAG_STRING, "timeout", &kap_program_timeout, \
             "Time limit of a request, or of connecting if it streams; 0: none. Default: KAPACITOR_TIMEOUT, then 1m." \
     }
 
-/* `url` and `skip_verify` as the flags gave them (NULL, false: not given), then KAPACITOR_URL and
- * KAPACITOR_UNSAFE_SSL, then http://localhost:9092. */
+/* Creates the HTTP client, which the caller frees with kap_client_free(). `url` and `skip_verify` come from the flags.
+ * If they are NULL or false, KAPACITOR_URL and KAPACITOR_UNSAFE_SSL apply, and the default URL is
+ * http://localhost:9092. The client also gets the token in KAPACITOR_TOKEN and the time limit. */
 enum kap_status kap_program_connect(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err);
-/* Appends a file's text; at most 16 MiB. */
+/* Appends the text of a file to `out`. Fails if the file is larger than 16 MiB. */
 enum kap_status kap_program_read_file(const char *path, struct kap_buf *out, struct kap_error *err);
-/* What must not stand in an argument, where others could see it: asked for at the terminal, without an echo; else the first line of
- * standard input. False: there is none. */
+/* Reads a secret such as a password into `ret`; as a command-line argument, other users could see it. On a terminal it
+ * prints `question` and turns off the echo. Otherwise it reads one line of standard input. Returns false if the line is
+ * missing or empty. */
 bool kap_program_read_secret(const char *question, char *ret, size_t size);
-/* The time that a flag was given, in UTC: "2026-12-20", "2026-12-20 14:30", RFC 3339, or "14:30" for the last one before
- * `now_ns`. */
+/* Parses the value `text` of a flag as a time in UTC, and sets `*ret` in nanoseconds. It accepts "2026-12-20",
+ * "2026-12-20 14:30", RFC 3339, and "14:30", which means the latest such time up to `now_ns`. `flag` is the flag's
+ * name, for the error message. */
 enum kap_status kap_program_parse_time(const char *flag, const char *text, int64_t now_ns, int64_t *ret,
                                        struct kap_error *err);
-/* "Error: .." on standard error; returns KAP_EXIT_FAILED, or KAP_EXIT_UNREACHABLE for KAP_ETIMEOUT. */
+/* Prints "Error: .." to standard error, and returns the exit code: KAP_EXIT_UNREACHABLE for KAP_ETIMEOUT, and otherwise
+ * KAP_EXIT_FAILED. */
 int kap_program_report_error(const struct kap_error *err);
-/* Writes to standard output; false: it is closed or full. */
+/* Writes the text to standard output and flushes it. Returns false if that fails, for example because the output is
+ * closed or full. */
 bool kap_program_print(const struct kap_buf *text);
 
 #endif

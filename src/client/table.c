@@ -1,3 +1,5 @@
+/* Implements text tables with aligned columns, which table.h describes. The cells are stored and the column widths
+ * updated as rows are added, so that printing can pad each cell. */
 #include "client/table.h"
 
 #include "base/mem.h"
@@ -10,12 +12,17 @@
 
 struct kap_text_table {
     struct kap_text_column *columns;
+    /* Number of columns. */
     size_t n;
+    /* Current width of each column, in terminal columns. */
     int *widths;
-    char **cells; /* n for each row */
+    /* Copies of all cells, row by row, with `n` for each row. */
+    char **cells;
+    /* Used and allocated length of `cells`. */
     size_t ncells, cap;
 };
 
+/* A UTF-8 locale for wcwidth(), opened on first use. It is 0 if the system has none. */
 static locale_t utf8_locale;
 static pthread_once_t utf8_locale_once = PTHREAD_ONCE_INIT;
 
@@ -24,7 +31,8 @@ static void open_utf8_locale(void)
     utf8_locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
 }
 
-/* Columns of the terminal: Chinese characters and emojis take two, accents of their own none. */
+/* Returns the width of a text in terminal columns. Chinese characters and emojis take two, and combining accents
+ * none. */
 static int measure_width(const char *text)
 {
     struct kap_str s = kap_str(text);
@@ -39,6 +47,7 @@ static int measure_width(const char *text)
     return width;
 }
 
+/* Widens column `i` to fit the cell and one space, unless the column is fixed. */
 static void widen_column(struct kap_text_table *t, size_t i, const char *cell)
 {
     if (!t->columns[i].is_fixed && measure_width(cell) + 1 > t->widths[i])

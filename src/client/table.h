@@ -1,6 +1,9 @@
-/* Tables with aligned columns. A column is as wide as its longest cell and one more, or its least width; the
- * last one is filled up only when it has a least width. Widths are those of a terminal; what would control it is shown as \n or \x1b. Ownership: cells
- * are copied. Threads: one at a time. */
+/* Text tables with aligned columns, for the output of the command-line clients. Create a table, add its rows, and then
+ * print it.
+ *
+ * A column is one wider than its widest cell or title, but at least as wide as its `width`. The last column is padded
+ * with spaces only if it has a `width`. Widths count terminal columns, not bytes. Control characters in cells are shown
+ * as \n or \x1b, so that data cannot control the terminal. A table is used by one thread at a time. */
 #ifndef KAP_CLIENT_TABLE_H
 #define KAP_CLIENT_TABLE_H
 
@@ -8,16 +11,19 @@
 
 struct kap_text_column {
     const char *title;
-    int width;             /* at least */
-    bool is_fixed;         /* does not grow */
-    bool is_right_aligned; /* aligned to the right, within `width` */
+    int width;             /* Minimum width, including the gap to the next column. */
+    bool is_fixed;         /* The column keeps `width` even if a cell is wider. Such a cell is not truncated. */
+    bool is_right_aligned; /* Cells are aligned to the right. */
 };
 
 struct kap_text_table;
 
+/* Returns an empty table with `n` columns. The array is copied, but the titles are borrowed. */
 struct kap_text_table *kap_text_table_new(const struct kap_text_column *columns, size_t n);
 void kap_text_table_free(struct kap_text_table *t);
-void kap_text_table_add_row(struct kap_text_table *t, const char *const *cells); /* one for each column */
+/* Adds a row. `cells` has one string for each column, and the strings are copied. */
+void kap_text_table_add_row(struct kap_text_table *t, const char *const *cells);
+/* Appends a line with the titles, and then one line for each row. */
 void kap_text_table_print(const struct kap_text_table *t, struct kap_buf *out);
 
 #endif

@@ -1,3 +1,4 @@
+/* Implements config/certificates.h. The expiry times are read from the configured PEM files with OpenSSL. */
 #include "config/certificates.h"
 
 #include "base/mem.h"
@@ -7,8 +8,9 @@
 #include <openssl/pem.h>
 #include <time.h>
 
-/* A chain ends with the first of its certificates. A file of CAs has the old and the new one during a renewal, and ends
- * with the last. 0: the file has no certificate. */
+/* Returns the Unix time at which a PEM file expires, or 0 if it has no readable certificate. A chain expires with its
+ * earliest certificate. A file of CAs expires with its latest one, because it has both the old and the new CA during a
+ * renewal. */
 static int64_t read_expiry(const char *path, bool is_chain)
 {
     int64_t expires_s = 0;
@@ -25,6 +27,7 @@ static int64_t read_expiry(const char *path, bool is_chain)
     return expires_s;
 }
 
+/* Returns the configuration key, path and recorded expiry of a certificate. The path is NULL if it is not in use. */
 static struct kap_certificate_expiry describe_certificate(const struct kap_certificates *c,
                                                           enum kap_certificate_use use)
 {
@@ -44,12 +47,16 @@ void kap_certificates_record(struct kap_certificates *c, enum kap_certificate_us
     c->expires_s[use] = file ? read_expiry(file, use != KAP_CERTIFICATE_RPC_CA) : 0;
 }
 
+/* State of kap_certificates_each() while it visits the client certificates. */
 struct walk {
     void (*fn)(void *ctx, const struct kap_certificate_expiry *c);
     void *ctx;
-    struct kap_buf seen; /* "KEY FILE\n", as elements of a section may share a file */
+    /* A line "KEY FILE" for each certificate reported so far, because several elements of a section may share a
+     * file. */
+    struct kap_buf seen;
 };
 
+/* Passes a client certificate to the caller's function, unless it is unreadable or was reported already. */
 static void report_client_certificate(void *ctx, const char *section, const char *file)
 {
     struct walk *w = ctx;

@@ -1,4 +1,7 @@
-/* Whether sections are sound, each for itself and together. */
+/* Validates a loaded configuration: first each element (one occurrence of a section) by itself, then the rules that
+ * span several. It also adds notes, which are warnings that do not prevent the start, about valid settings that will
+ * not work. The functions are declared in config/internal.h, except kap_config_client_certificates() in
+ * config/tls.h. */
 #include "alerts/notify/link.h"
 #include "base/mem.h"
 #include "config/internal.h"
@@ -11,13 +14,14 @@
 #include <errno.h>
 #include <unistd.h>
 
+/* Returns whether a key, which is a string or a list of strings, is empty in this element. */
 static bool is_empty(const struct kap_prop *p, const void *element)
 {
     const void *at = (const char *)element + p->offset;
     return p->kind == KAP_PROP_STRING ? ((const struct kap_str *)at)->n == 0 : ((const struct kap_strings *)at)->n == 0;
 }
 
-/* Certificates and keys that cannot be read would make every connection fail. */
+/* Checks that the TLS files of an element are readable. Otherwise each of its connections would fail later. */
 static enum kap_status check_tls_files(const struct kap_section *def, const void *element, struct kap_error *err)
 {
     static const char *const options[][2] = { { "ssl-ca", "TLS CA" },
@@ -28,7 +32,8 @@ static enum kap_status check_tls_files(const struct kap_section *def, const void
         const struct kap_str *path = p ? (const void *)((const char *)element + p->offset) : NULL;
         if (path == NULL || path->n == 0 || access(path->p, R_OK) == 0)
             continue;
-        const char *why = strerror(errno); /* the reference begins it with a small letter */
+        /* Kapacitor 1.5.7 begins this text with a small letter, so the message does too. */
+        const char *why = strerror(errno);
         return kap_fail(err, KAP_EINVAL, "Could not load %s: open %s: %c%s", options[i][1], path->p, tolower(why[0]),
                         why + 1);
     }
@@ -63,7 +68,8 @@ void kap_config_client_certificates(const struct kap_config *c,
     }
 }
 
-/* What is switched off is as its author left it: an example, or what a newer version writes for "not used". */
+/* Validates all enabled elements. Disabled ones are skipped, because they often contain example values, or the
+ * placeholders that later versions of Kapacitor write for an unused section. */
 static enum kap_status check_elements(const struct kap_config *c, struct kap_error *err)
 {
     for (size_t k = 0; k < c->nstates; k++) {
@@ -77,6 +83,8 @@ static enum kap_status check_elements(const struct kap_config *c, struct kap_err
     return KAP_OK;
 }
 
+/* Checks that the names of the [[prometheus]] elements are unique. They are visited in sorted order, so duplicates are
+ * adjacent. */
 static enum kap_status check_prometheus_names(const struct kap_config *c, struct kap_error *err)
 {
     struct kap_str name, previous = { 0 };
@@ -86,7 +94,8 @@ static enum kap_status check_prometheus_names(const struct kap_config *c, struct
     return KAP_OK;
 }
 
-/* Names are unique, and which of several is the default one is clear. */
+/* Checks that the names of the [[influxdb]] elements are unique, and that exactly one is the default if several are
+ * enabled. */
 static enum kap_status check_influxdbs(const struct kap_config *c, struct kap_error *err)
 {
     size_t n, nenabled = 0;
@@ -119,6 +128,7 @@ static enum kap_status check_rpc(const struct kap_config *c, struct kap_error *e
     return KAP_OK;
 }
 
+/* Checks [cluster], and the keys of [alert] that concern replication. */
 static enum kap_status check_cluster(const struct kap_config *c, struct kap_error *err)
 {
     const struct kap_config_cluster *cluster = kap_config_section(c, "cluster");
@@ -136,6 +146,7 @@ static enum kap_status check_cluster(const struct kap_config *c, struct kap_erro
     return KAP_OK;
 }
 
+/* Checks [http] together with the sections that depend on it: [tls], [auth] and [sso]. */
 static enum kap_status check_http(const struct kap_config *c, struct kap_error *err)
 {
     const struct kap_config_http *http = kap_config_section(c, "http");
@@ -162,6 +173,7 @@ static enum kap_status check_http(const struct kap_config *c, struct kap_error *
     return KAP_OK;
 }
 
+/* For strict mode: fails with the texts of all notes, if there are any. */
 static enum kap_status fail_on_notes(const struct kap_config *c, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -185,6 +197,7 @@ enum kap_status kap_config_check_all(const struct kap_config *c, bool strict, st
     return check_http(c, err);
 }
 
+/* Returns whether a key has its default value in this element. Always returns false for lists and tables. */
 static bool has_default_value(const struct kap_section *def, const struct kap_prop *p, const void *element)
 {
     KAP_AUTO_FREE char *defaults = kap_calloc(1, def->size);
@@ -202,8 +215,9 @@ static bool has_default_value(const struct kap_section *def, const struct kap_pr
     }
 }
 
-/* Keys that are only accepted for files of other versions, as their description says. Sample files have them with
- * their defaults, which is not worth a note. */
+/* Adds a note for each key of element `i` that was set, although its documentation says that it has no effect. Such
+ * keys are accepted for the files of other versions. Sample files list them with their defaults, so a default value
+ * gets no note. */
 static void note_unused_keys(struct kap_config *c, const struct kap_config_state *s, size_t i)
 {
     for (size_t k = 0; s->def->props[k].kind != KAP_PROP_END; k++) {
@@ -215,7 +229,8 @@ static void note_unused_keys(struct kap_config *c, const struct kap_config_state
     }
 }
 
-/* A link is not worth a server that does not start. */
+/* Adds a warning for each URL of console-url that is invalid or lacks a scheme. This is not an error, because missing
+ * links in notifications should not keep the server from starting. */
 static void note_console_urls(struct kap_config *c)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();

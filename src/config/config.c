@@ -1,4 +1,6 @@
-/* The sections that there are, and the configuration as a whole. */
+/* Loads a configuration, and gives access to its sections; config/config.h explains the terms. Loading registers the
+ * known sections, applies the file (read.c), the environment (environment.c) and the command line, and validates the
+ * result (check.c). */
 #include "config/config.h"
 
 #include "base/address.h"
@@ -14,9 +16,8 @@
 
 extern char **environ;
 
-/* --- which sections there are --- */
+/* --- Registering sections --- */
 
-/* Capitals do not matter, as for keys. */
 struct kap_config_state *kap_config_find_section(const struct kap_config *c, struct kap_str name)
 {
     for (size_t i = 0; i < c->nstates; i++) {
@@ -32,6 +33,8 @@ static void add_section(struct kap_config *c, const struct kap_section *def)
     c->states[c->nstates++] = (struct kap_config_state){ .def = def };
 }
 
+/* Returns the key that names the elements of a handler's repeatable section, or NULL if it has none of the usual
+ * ones. */
 static const char *find_element_key(const struct kap_handler_type *type)
 {
     static const char *const names[] = { "workspace", "endpoint", "id", "name" };
@@ -44,6 +47,8 @@ static const char *find_element_key(const struct kap_handler_type *type)
     return NULL;
 }
 
+/* Registers an overridable section for each handler type that has one. If types share a section, the first one
+ * describes it. */
 static void add_handler_sections(struct kap_config *c, const struct kap_handler_type *const *handlers)
 {
     for (; handlers && *handlers; handlers++) {
@@ -69,7 +74,7 @@ static void add_handler_sections(struct kap_config *c, const struct kap_handler_
     }
 }
 
-/* --- elements --- */
+/* --- Elements and their keys --- */
 
 size_t kap_config_count_props(const struct kap_section *def)
 {
@@ -104,7 +109,8 @@ void kap_config_add_element(struct kap_config *c, struct kap_config_state *s)
     s->n++;
 }
 
-/* The stock server takes keys in any case when none fits exactly; of some it mixes the spellings. */
+/* The second, lenient pass is for compatibility: Kapacitor 1.5.7 accepts a key in any case if none matches exactly, and
+ * spells some keys inconsistently. */
 const struct kap_prop *kap_config_find_prop(const struct kap_section *def, struct kap_str key)
 {
     for (const struct kap_prop *p = def->props; p->kind != KAP_PROP_END; p++) {
@@ -124,9 +130,10 @@ bool kap_config_is_on(const struct kap_section *def, const void *element, const 
     return p == NULL || *(const bool *)((const char *)element + p->offset);
 }
 
-/* --- the file --- */
+/* --- Loading --- */
 
-/* The usual places, in order; NULL when there is no file. */
+/* Returns the path of the configuration file: the `given` one, KAPACITOR_CONFIG_PATH, or the first readable one of the
+ * standard locations. Returns NULL if there is none. */
 static const char *find_file(const struct kap_config *c, const char *given)
 {
     if (given && *given)
@@ -144,7 +151,7 @@ static const char *find_file(const struct kap_config *c, const char *given)
     return access(path, R_OK) == 0 ? path : NULL;
 }
 
-/* Without a file the server keeps its data in the user's home, as the stock server does. */
+/* Puts the data directories below ~/.kapacitor, as Kapacitor 1.5.7 does when there is no configuration file. */
 static void use_home_directories(struct kap_config *c)
 {
     const char *home = kap_config_getenv(c, "HOME");
@@ -157,7 +164,7 @@ static void use_home_directories(struct kap_config *c)
     load->dir = kap_str(kap_arena_printf(c->arena, "%s/load", dir));
 }
 
-/* "exec, mqtt" */
+/* Splits a comma-separated list such as "exec, mqtt" into its trimmed, non-empty items. */
 static struct kap_strings split_list(struct kap_arena *arena, const char *text)
 {
     struct kap_strings list = { KAP_ARENA_ARRAY(arena, struct kap_str, strlen(text) + 1), 0 };
@@ -172,6 +179,7 @@ static struct kap_strings split_list(struct kap_arena *arena, const char *text)
     return list;
 }
 
+/* Applies the command line flags, which take precedence over the file and the environment. */
 static void apply_flags(struct kap_config *c, const struct kap_config_args *args)
 {
     struct kap_config_root *top = kap_config_element_at(kap_config_find_section(c, KAP_STR("")), 0);
@@ -184,7 +192,9 @@ static void apply_flags(struct kap_config *c, const struct kap_config_args *args
     top->shadow |= args->shadow;
 }
 
-/* The file is usually that of a production server: its ports are taken, and its cluster must not get a shadow. */
+/* In shadow mode, resets [cluster] and [rpc] to their defaults, with free ports on the loopback address. A shadow
+ * server usually runs with the file of a production server, whose ports are in use and whose cluster it must not
+ * join. */
 static void isolate_shadow_server(struct kap_config *c)
 {
     const struct kap_config_root *top = kap_config_element_at(kap_config_find_section(c, KAP_STR("")), 0);
@@ -200,6 +210,7 @@ static void isolate_shadow_server(struct kap_config *c)
     cluster->advertise_address = rpc->advertise_address = KAP_STR("127.0.0.1:0");
 }
 
+/* Fills the registered sections from all sources, and validates the result. */
 static enum kap_status load_sections(struct kap_config *c, const struct kap_config_args *args, struct kap_error *err)
 {
     c->path = find_file(c, args->path);
@@ -219,7 +230,7 @@ static enum kap_status load_sections(struct kap_config *c, const struct kap_conf
     isolate_shadow_server(c);
     kap_config_note_bad_hostname(c);
     struct kap_config_auth *auth = kap_config_element_at(kap_config_find_section(c, KAP_STR("auth")), 0);
-    if (auth->bcrypt_cost == 0) /* as Kapacitor 1.6 and later write it */
+    if (auth->bcrypt_cost == 0) /* Kapacitor 1.6 and later write 0 to mean the default. */
         auth->bcrypt_cost = KAP_CONFIG_BCRYPT_COST;
     KAP_TRY(kap_config_check_all(c, args->strict, err));
     kap_config_precheck(c);

@@ -1,15 +1,17 @@
-/* The configuration: sections described by tables, filled from their defaults, the file and the environment,
- * in this order; the command line wins over all of them.
+/* The server's configuration (kapacitor.conf). It is loaded at the start and at SIGHUP from these sources, of which the
+ * later ones win: the defaults, the TOML file, environment variables, and the command line. Changes made through the
+ * API ("overrides") are applied on top of that, and result in a new configuration.
  *
- * A section is a plain struct and a table of properties (`option` names a key). The same tables drive
- * reading, checking, environment overrides (KAPACITOR_HTTP_BIND_ADDRESS, KAPACITOR_INFLUXDB_0_URLS_0),
- * printing and redaction; a handler brings its own (lang/pipeline/handler.h).
+ * Terms:
+ * - A section is a plain struct with a table of properties (struct kap_prop), each of which describes one key. The
+ *   table drives reading, checking, environment variables (KAPACITOR_HTTP_BIND_ADDRESS), printing and redaction. Each
+ *   type of alert handler supplies its own section (lang/pipeline/handler.h).
+ * - An element is one instance of a section's struct. [http] has one, and [[influxdb]] has one for each occurrence.
+ * - A note is a finding that does not prevent the start, such as an unknown key or an unsupported section of Kapacitor
+ *   1.5.7. A value of the wrong type is an error instead, whose message has the file, line and key.
  *
- * What is wrong: a value of a wrong type is an error with file, line and key. An unknown key is a warning
- * with its place and a hint; a section of stock files that is not built yet is a notice; both are notes, and
- * errors in strict mode.
- *
- * Ownership: everything handed out is borrowed from the configuration. Threads: read-only once loaded. */
+ * All returned pointers are borrowed from the configuration. A loaded configuration is immutable, so any thread may
+ * read it. */
 #ifndef KAP_CONFIG_CONFIG_H
 #define KAP_CONFIG_CONFIG_H
 
@@ -17,197 +19,299 @@
 #include "config/toml.h"
 #include "lang/pipeline/descriptor.h"
 
-struct kap_handler_type; /* lang/pipeline/handler.h */
-struct kap_handler_need; /* likewise */
+struct kap_handler_type; /* Defined in lang/pipeline/handler.h. */
+struct kap_handler_need; /* Defined in lang/pipeline/handler.h. */
 struct kap_config;
-struct kap_json; /* base/json.h */
+struct kap_json; /* Defined in base/json.h. */
 
+/* The static description of a section. */
 struct kap_section {
-    const char *name;             /* "http"; "" is the top level */
-    const char *doc;              /* a sentence or two */
-    const char *page;             /* of docs/ that has more about it; NULL: none */
-    size_t size;                  /* of the struct of one element */
-    void (*init)(void *config);   /* defaults; may be NULL */
-    const struct kap_prop *props; /* KAP_PROP_CALL: set() gets (key, value) for each entry of a table */
-    bool is_repeatable;           /* [[name]]; [name] is one element */
-    bool env_without_index;  /* many: KAPACITOR_NAME_KEY is about the only element, as well as KAPACITOR_NAME_0_KEY */
-    bool has_default;        /* many: there is one element with defaults when the file has none */
-    const char *element_key; /* the option that names an element: "endpoint" */
-    bool is_overridable;     /* the API may change it while the server runs */
-    /* many, as tables of a table: "a.b" is [a.b.KEY]. The key goes to the struct kap_str at key_offset. */
+    /* Such as "http". The keys at the top of the file belong to the section "". */
+    const char *name;
+    /* One or two sentences for the documentation. */
+    const char *doc;
+    /* Path of a page in docs/ with more details, or NULL. */
+    const char *page;
+    /* Size of the struct of one element. */
+    size_t size;
+    /* Sets the defaults of a zeroed element. May be NULL. */
+    void (*init)(void *config);
+    /* The keys, ended by KAP_PROP_END. For a TOML table (KAP_PROP_CALL), set() is called with the key and value of each
+     * entry. */
+    const struct kap_prop *props;
+    /* The section may occur several times, as [[name]]. A plain [name] then counts as one element. */
+    bool is_repeatable;
+    /* If a repeatable section has only one element, KAPACITOR_NAME_KEY is accepted as well as KAPACITOR_NAME_0_KEY. */
+    bool env_without_index;
+    /* A repeatable section gets one element with the defaults if the file has none. */
+    bool has_default;
+    /* The key whose value names an element, such as "endpoint", or NULL. */
+    const char *element_key;
+    /* The API may change the section while the server runs. */
+    bool is_overridable;
+    /* The elements of this repeatable section are written as named subtables, such as [udf.functions.NAME]. */
     bool is_keyed;
+    /* In a keyed section, the offset of the struct kap_str that receives the subtable's name. */
     size_t key_offset;
-    const struct kap_handler_need *needs; /* ends with an empty one; may be NULL */
-    /* What the tables cannot say of an element; may be NULL. */
+    /* Keys that must not be empty in an enabled element, ended by a zeroed entry. May be NULL. */
+    const struct kap_handler_need *needs;
+    /* Validates an element beyond what `props` and `needs` express. May be NULL. */
     enum kap_status (*check)(const void *config, struct kap_error *err);
-    const char *(*precheck)(const void *options,
-                            const void *config); /* of a handler (lang/pipeline/handler.h); may be NULL */
+    /* For a handler's section, returns why no event can be delivered with this valid element, or NULL if no reason is
+     * known. It is called with NULL for `options`, and its result becomes a note. May be NULL. */
+    const char *(*precheck)(const void *options, const void *config);
 };
 
+/* The arguments of kap_config_load(), most of which are command line flags. */
 struct kap_config_args {
-    const char *path;     /* -config; NULL: KAPACITOR_CONFIG_PATH, then the usual places, then no file */
-    const char *hostname; /* -hostname; NULL: not given */
-    const char *disable_handlers, *blacklist_cidrs; /* flags: lists with commas; NULL: not given */
-    bool shadow;                                    /* -shadow */
-    const char *const *env;                         /* "NAME=value", NULL at the end; NULL: the process's */
-    const struct kap_handler_type *const *handlers; /* NULL at the end; may be NULL */
-    const struct kap_section *const *sections;      /* besides kap_config_sections; the same */
-    bool strict;                                    /* notes are errors */
+    /* The flag -config. If NULL, KAPACITOR_CONFIG_PATH and the standard locations are tried; a file is not required. */
+    const char *path;
+    /* The flag -hostname, or NULL. */
+    const char *hostname;
+    /* The flags of these names, as comma-separated lists, or NULL. */
+    const char *disable_handlers, *blacklist_cidrs;
+    /* The flag -shadow. */
+    bool shadow;
+    /* NULL-terminated list of "NAME=value". If NULL, the environment of the process is used. */
+    const char *const *env;
+    /* NULL-terminated list of the handler types whose sections are accepted. May be NULL. */
+    const struct kap_handler_type *const *handlers;
+    /* NULL-terminated list of sections in addition to kap_config_sections. May be NULL. */
+    const struct kap_section *const *sections;
+    /* Notes about unknown keys, sections and variables, or about a bad hostname, make the load fail. */
+    bool strict;
 };
 
-/* Something worth saying about a configuration that works. */
+/* A finding about a configuration that is nevertheless usable. */
 struct kap_config_note {
-    enum kap_log_level level; /* KAP_LOG_WARN: unknown key; KAP_LOG_INFO: known, not built yet */
-    struct kap_str text;      /* "/etc/kapacitor/kapacitor.conf:12:3: unknown key ..." */
+    /* KAP_LOG_WARN for a probable mistake, KAP_LOG_INFO for a harmless setting without effect. */
+    enum kap_log_level level;
+    /* Such as "/etc/kapacitor/kapacitor.conf:12:3: unknown key ...". */
+    struct kap_str text;
 };
 
-/* Owned; free with kap_config_free(). */
+/* Reads and validates the configuration. The caller frees *ret with kap_config_free(). */
 enum kap_status kap_config_load(const struct kap_config_args *args, struct kap_config **ret, struct kap_error *err);
 void kap_config_free(struct kap_config *c);
 
-const char *kap_config_path(const struct kap_config *c); /* of the file read; NULL: built-in defaults */
+/* Returns the path of the file that was read, or NULL if there was none. */
+const char *kap_config_path(const struct kap_config *c);
+/* Sets *ret to the array of notes, and returns their number. */
 size_t kap_config_notes(const struct kap_config *c, const struct kap_config_note **ret);
-/* The struct of a section; of its first element when there may be many. NULL: no such section, or no element.
- */
+/* Returns the struct of a section, or its first element if it is repeatable. Returns NULL if the section is unknown or
+ * has no element. */
 const void *kap_config_section(const struct kap_config *c, const char *name);
-/* All elements as one array of structs of the section's size. */
+/* Returns all elements of a section as an array of its struct, or NULL if there are none. */
 const void *kap_config_elements(const struct kap_config *c, const char *name, size_t *ret_n);
-/* Was it in the file or set by the environment? */
+/* Returns whether the section was set by the file, the environment or an override. */
 bool kap_config_is_given(const struct kap_config *c, const char *name);
-/* The effective configuration as TOML, with all secrets. */
+/* Appends the effective configuration as TOML, including all secrets. */
 void kap_config_print(const struct kap_config *c, struct kap_buf *out);
-/* The same as `kapacitord config` prints it: secrets that were read from files are named by their files. */
+/* Like kap_config_print(), but a secret that was read from a file is printed as KEY-file = PATH. This is the output of
+ * `kapacitord config`. */
 void kap_config_print_with_paths(const struct kap_config *c, struct kap_buf *out);
-/* Keys of sections that the API cannot change (overridable) whose values differ; key "": the number of elements does. */
+/* Calls `fn` for each key whose value differs between `a` and `b`, except in overridable sections. If the number of a
+ * section's elements differs, `fn` is called with the key "". Both configurations must have the same list of
+ * sections. */
 void kap_config_each_difference(const struct kap_config *a, const struct kap_config *b,
                                 void (*fn)(void *ctx, const char *section, const char *key), void *ctx);
+/* The text that is shown in place of a credential. */
 #define KAP_CONFIG_HIDDEN "xxxxx"
-/* Appends a value as people may see it: the passwords of a URL are KAP_CONFIG_HIDDEN. */
+/* Appends `value`. If it is a URL, its password and credentials in its query are replaced by KAP_CONFIG_HIDDEN. */
 void kap_config_redact_url(struct kap_str value, struct kap_buf *out);
-/* One element as the API shows it: options as a JSON object, secrets as true (set) or false, and what others hold of secrets as
- * KAP_CONFIG_HIDDEN. `redacted` gets an array of the names of secrets; may be NULL. False: no such element. */
+/* Writes the keys of one element to `options` as a JSON object, the way the API shows them. A secret key is written as
+ * true if it is set and false if not. Credentials within other values (URLs, headers) are replaced by
+ * KAP_CONFIG_HIDDEN. `redacted`, unless NULL, receives an array of the names of the secret keys. Returns false if there
+ * is no such element. */
 bool kap_config_show(const struct kap_config *c, const char *section, size_t element, struct kap_json *options,
                      struct kap_json *redacted);
-/* The same options without KAP_CONFIG_HIDDEN; not for people. */
+/* Like kap_config_show(), but credentials within URLs and headers are not replaced. The output must not be shown to
+ * users. */
 bool kap_config_reveal(const struct kap_config *c, const char *section, size_t element, struct kap_json *options);
 
-/* --- overrides: what was set through the API, on top of file and environment --- */
+/* --- Overrides: values set through the API, on top of the file and the environment --- */
 
-struct json_t; /* jansson */
+struct json_t; /* Defined by jansson. */
 
+/* One override, which sets keys of an element or adds an element. */
 struct kap_config_change {
-    struct kap_str section, element; /* element: the value of the section's key; "" where it has none */
-    bool create;                     /* one more element, of this name */
-    const struct json_t *options;    /* object: option and value */
+    /* `element` is the value of the section's `element_key`. If it is empty and `create` is false, all elements are
+     * changed. */
+    struct kap_str section, element;
+    /* A new element with this name is added. */
+    bool create;
+    /* JSON object of the keys to set and their values. */
+    const struct json_t *options;
 };
 
-/* `base` with the changes applied, as a configuration of its own; owned. `base` must outlive it. The message is
- * the reference's: "failed to override configuration talk/: unknown options [x] in section talk". */
+/* Makes a copy of `base` with the changes applied. The caller frees *ret, and `base` must outlive it. Error messages
+ * match Kapacitor 1.5.7: "failed to override configuration talk/: unknown options [x] in section talk". */
 enum kap_status kap_config_override(const struct kap_config *base, const struct kap_config_change *changes, size_t n,
                                     struct kap_config **ret, struct kap_error *err);
-/* The i-th section that can be overridden, in byte order of the names; NULL past the end. */
+/* Returns the i-th overridable section in byte order of the names, or NULL past the end. */
 const struct kap_section *kap_config_overridable_at(const struct kap_config *c, size_t i);
-/* The i-th element of a section in byte order of their names; false past the end. *ret_element is its index for
- * kap_config_show(). */
+/* Finds the i-th element of a section in byte order of the element names. Sets *ret_name to its name, and *ret_element
+ * to its index for kap_config_show(). Returns false past the end. */
 bool kap_config_element_name(const struct kap_config *c, const char *section, size_t i, struct kap_str *ret_name,
                              size_t *ret_element);
 
-/* "host:port" that others reach a service at: `advertise` as it is, else `hostname` and the port of `bind`.
- */
+/* Appends the "host:port" at which others reach a service. That is `advertise` if it is not empty, and otherwise
+ * `hostname` with the port of `bind`. */
 void kap_config_advertised_address(struct kap_str advertise, struct kap_str bind, struct kap_str hostname,
                                    struct kap_buf *out);
 
-/* --- sections; strings are never NULL --- */
+/* --- The structs of the sections, whose keys are all described in sections.c and section_NAME.c --- */
 
-struct kap_config_root {     /* section "" */
-    struct kap_str hostname; /* "localhost" */
-    struct kap_str data_dir; /* "" : must be set to run */
+/* The keys before the first section. Here and in the structs below, each field holds the key of the same name, and an
+ * unset string is empty instead of NULL. */
+struct kap_config_root {
+    /* Name under which others reach this server. */
+    struct kap_str hostname;
+    /* Directory of all data. The server does not start if it is empty. */
+    struct kap_str data_dir;
     bool skip_config_overrides;
     struct kap_str default_retention_policy;
-    struct kap_strings disable_handlers, blacklist_cidrs; /* kinds of handlers; "10.0.0.0/8" or "private" */
-    bool shadow;                                          /* base/shadow.h */
+    /* The kinds of handlers that send nothing, and the networks that HTTP requests must not reach ("10.0.0.0/8" or
+     * "private"). */
+    struct kap_strings disable_handlers, blacklist_cidrs;
+    /* Shadow mode: the server processes data, but changes nothing outside itself (base/shadow.h). */
+    bool shadow;
 };
-struct kap_config_http {         /* [http] */
-    struct kap_str console_url;  /* "": this member's API address */
-    struct kap_str bind_address; /* ":9092" */
+
+/* [http]: the HTTP API and the console. */
+struct kap_config_http {
+    /* Comma-separated base URLs for links to the console. If empty, {{ .Link }} uses this member's API address. */
+    struct kap_str console_url;
+    /* Listening address, such as ":9092". */
+    struct kap_str bind_address;
     struct kap_str advertise_address;
     bool auth_enabled, log_enabled, log_accepted_writes, write_tracing, pprof_enabled, https_enabled;
     struct kap_str https_certificate, https_private_key, shared_secret;
-    struct kap_strings allowed_origins; /* web pages of others that may call; ours */
-    struct kap_str user_header;         /* "": none */
-    struct kap_strings trusted_proxies; /* networks */
+    /* Origins of other web sites that may call the API. Kapacitor 1.5.7 lacks this key. */
+    struct kap_strings allowed_origins;
+    /* Header in which a trusted proxy names the user, or empty. */
+    struct kap_str user_header;
+    /* Networks of the proxies whose `user_header` is trusted. */
+    struct kap_strings trusted_proxies;
     int64_t shutdown_timeout_ns;
-    int64_t max_write_bytes; /* of one /write body, unpacked; ours */
-    int64_t max_connections; /* ours */
+    /* Limit of one /write body after decompression. Kapacitor 1.5.7 lacks this key. */
+    int64_t max_write_bytes;
+    /* Limit of concurrent connections. Kapacitor 1.5.7 lacks this key. */
+    int64_t max_connections;
 };
-struct kap_config_tls { /* [tls]: of the HTTPS server */
+
+/* [tls]: cipher suites and protocol versions of the HTTPS server. */
+struct kap_config_tls {
     struct kap_strings ciphers;
     struct kap_str min_version, max_version;
 };
+
+/* The default of [auth] bcrypt-cost. */
 #define KAP_CONFIG_BCRYPT_COST 10
-struct kap_config_auth { /* [auth] */
-    bool enabled;        /* accepted; [http] auth-enabled decides */
+/* [auth]: users of the API. The `meta_` keys of InfluxDB Enterprise have no effect. */
+struct kap_config_auth {
+    /* Has no effect; [http] auth-enabled turns authentication on. */
+    bool enabled;
     int64_t cache_expiration_ns, bcrypt_cost;
     struct kap_str meta_addr, meta_username, meta_password, meta_internal_shared_secret, meta_ca, meta_cert, meta_key;
     bool meta_use_tls, meta_insecure_skip_verify;
-    struct kap_str first_admin, first_admin_password; /* api/http/first_admin.h */
+    /* An admin who is created at the start if there is none yet (api/http/first_admin.h). */
+    struct kap_str first_admin, first_admin_password;
 };
-struct kap_config_cluster {      /* [cluster] */
-    struct kap_str bind_address; /* ":9090" */
+
+/* [cluster]: gossip, joining, and the number of replicas. */
+struct kap_config_cluster {
+    /* Listening address of gossip, such as ":9090". */
+    struct kap_str bind_address;
     struct kap_str advertise_address;
-    struct kap_strings roles;        /* "worker" */
-    int64_t gossip_members;          /* 0: 3 */
-    int64_t gossip_interval_ns;      /* 0: 200 ms */
-    int64_t gossip_sync_interval_ns; /* 0: 30 s */
-    int64_t task_redundancy;         /* 0: all members */
+    /* The only valid role is "worker". */
+    struct kap_strings roles;
+    /* Members that each gossip round is sent to; 0 selects 3. */
+    int64_t gossip_members;
+    /* Time between gossip rounds; 0 selects 200 ms. */
+    int64_t gossip_interval_ns;
+    /* Time between exchanges of the full member list; 0 selects 30 s. */
+    int64_t gossip_sync_interval_ns;
+    /* Number of members that run each task; 0 means all. */
+    int64_t task_redundancy;
     bool select_measurements;
-    struct kap_strings join;        /* RPC addresses of the servers that form the cluster */
-    struct kap_str shared_secret;   /* that they prove to each other */
-    struct kap_strings gossip_join; /* addresses of what gossips with us without being a member */
-    struct kap_strings gossip_keys; /* base64, the first one seals; none: the cluster makes its own */
+    /* RPC addresses of the servers that form the cluster. */
+    struct kap_strings join;
+    /* Secret that servers must prove to each other in order to join. */
+    struct kap_str shared_secret;
+    /* Gossip addresses of observers that are not members, such as Serf agents. */
+    struct kap_strings gossip_join;
+    /* Base64 keys, of which the first encrypts and all decrypt. If there are none, the cluster creates a key. */
+    struct kap_strings gossip_keys;
     bool gossip_plain_text;
 };
-struct kap_config_rpc {          /* [rpc] */
-    struct kap_str bind_address; /* ":9091" */
+
+/* [rpc]: calls between members. */
+struct kap_config_rpc {
+    /* Listening address, such as ":9091". */
+    struct kap_str bind_address;
     struct kap_str advertise_address;
-    bool enable_grpc_logging;                 /* each connection as it begins and ends */
-    struct kap_str tls_ca, tls_cert, tls_key; /* PEM files of the operator's own CA; all or none */
+    /* Log when a connection opens or closes. */
+    bool enable_grpc_logging;
+    /* PEM files for TLS with the operator's own CA. Either all three are set or none. */
+    struct kap_str tls_ca, tls_cert, tls_key;
     bool plain_text;
 };
-struct kap_config_alert { /* [alert] */
+
+/* [alert]: alert events and topics. */
+struct kap_config_alert {
     bool persist_topics;
     int64_t topic_buffer_length;
-    int64_t redundancy; /* 0: all members */
+    /* Members that must have an event before it is sent; 0 means all. */
+    int64_t redundancy;
     int64_t delay_per_member_ns, full_sync_interval_ns;
-    int64_t give_up_after_ns; /* 0: never */
-    int64_t forget_after_ns;  /* 0: never */
+    /* Age at which an undelivered event becomes a dead letter; 0 means never. */
+    int64_t give_up_after_ns;
+    /* Time after which an idle event ID in the state OK is deleted; 0 means never. */
+    int64_t forget_after_ns;
     int64_t resolve_timeout_ns;
-    int64_t single_messages; /* 0: all */
+    /* Messages about single alerts that mail and chats get in 10 s, before further alerts are combined; 0 means no
+     * limit. */
+    int64_t single_messages;
+    /* Notifications contain action links, which acknowledge or silence an alert without a login. */
     bool answer_links;
-    int64_t history_size, history_age_ns; /* bytes, 0: none is kept; 0: any age */
+    /* Limits of the alert history. A size of 0 bytes disables the history, and an age of 0 means no limit. */
+    int64_t history_size, history_age_ns;
 };
-struct kap_config_storage { /* [storage] */
-    struct kap_str boltdb;  /* accepted: names the stock server's file, for adoption */
+
+/* [storage]: the import of Kapacitor 1.x data. */
+struct kap_config_storage {
+    struct kap_str boltdb; /* Path of the database of Kapacitor 1.x, which is imported at the first start. */
 };
-struct kap_config_task { /* [task] */
-    struct kap_str dir;  /* accepted, without effect */
+
+/* [task]: limits and defaults of tasks. */
+struct kap_config_task {
+    struct kap_str dir; /* Has no effect. */
     int64_t snapshot_interval_ns;
-    int64_t memory_budget; /* bytes that a task may hold; 0: any */
-    bool fill;             /* tasks begin with the past from InfluxDB */
+    int64_t memory_budget; /* Bytes from which a task refuses new groups. With 0, tasks share the machine's memory. */
+    bool fill;             /* Stream tasks are backfilled with past points from the input log and InfluxDB. */
     int64_t max_point_age_ns;
     bool keep_level_on_error, fill_absent_counts;
-    int64_t forget_groups_after_ns; /* 0: never */
+    int64_t forget_groups_after_ns; /* Time without data after which a group's state is deleted; 0 means never. */
 };
+
+/* [replay]: the directory of recordings. */
 struct kap_config_replay {
     struct kap_str dir;
 };
+
+/* [load]: the load directory, from whose files tasks, handlers and other definitions are read. */
 struct kap_config_load {
     bool enabled;
     struct kap_str dir;
 };
+
+/* [logging]: the server's log. */
 struct kap_config_logging {
-    struct kap_str file, level, format; /* "logfmt" or "json" */
+    struct kap_str file, level, format; /* `file` may also be "STDERR" or "STDOUT". `format` is "logfmt" or "json". */
 };
+
+/* [stats]: the server's own statistics, written as points. */
 struct kap_config_stats {
     bool enabled;
     int64_t interval_ns;
@@ -215,33 +319,38 @@ struct kap_config_stats {
     double timing_sample_rate;
     int64_t timing_movavg_size;
 };
+
+/* [deadman]: defaults of the alerts about missing data. */
 struct kap_config_deadman {
     int64_t interval_ns;
     double threshold;
     struct kap_str id, message;
     bool global;
 };
+
+/* [config-override]: whether the API may change the configuration. */
 struct kap_config_override {
     bool enabled;
 };
 
-/* A key of a table and its value or values, in the configuration's arena. */
+/* One entry of a table whose keys the user chooses, such as `headers`. It is allocated in the configuration's arena. */
 struct kap_config_pair {
     struct kap_str key;
-    struct kap_str value;      /* of a string */
-    struct kap_strings values; /* of a list of strings */
+    struct kap_str value;      /* Used in a table of strings. */
+    struct kap_strings values; /* Used in a table of lists of strings. */
 };
 struct kap_config_pairs {
     struct kap_config_pair *v;
     size_t n, cap;
 };
 
-/* For the set() of a table: adds its (key, value), or replaces the value of a key. `lists`: values are lists of strings,
- * else strings. */
+/* Helper for the set() function of a table property. Adds the key and value in `args` to `pairs`, or replaces the value
+ * of an existing key. The value must be a list of strings if `has_lists` is true, and a string otherwise. */
 enum kap_status kap_config_add_pair(struct kap_config_pairs *pairs, struct kap_arena *arena, const struct kap_arg *args,
                                     size_t nargs, bool has_lists, struct kap_error *err);
 
-struct kap_config_influxdb { /* [[influxdb]] */
+/* [[influxdb]]: an InfluxDB that tasks query and write to, and whose new points the server subscribes to. */
+struct kap_config_influxdb {
     bool enabled, is_default;
     struct kap_str name;
     struct kap_strings urls;
@@ -252,37 +361,47 @@ struct kap_config_influxdb { /* [[influxdb]] */
     struct kap_str compression;
     bool disable_subscriptions;
     struct kap_str subscription_protocol, subscription_mode, subscription_path;
-    struct kap_config_pairs subscriptions, excluded_subscriptions; /* database: policies */
+    /* Both map a database to a list of retention policies. */
+    struct kap_config_pairs subscriptions, excluded_subscriptions;
     struct kap_str kapacitor_hostname, udp_bind;
     int64_t http_port, udp_buffer, udp_read_buffer, subscriptions_sync_interval_ns;
+    /* Points are queued on disk while this InfluxDB does not accept them. */
     bool queue;
-    struct kap_str queue_max_size; /* as kap_size_parse() has it; "0": no limit */
+    /* A size for kap_size_parse(), such as "10g". "0" means no limit. */
+    struct kap_str queue_max_size;
     int64_t queue_max_age_ns;
 };
 
-struct kap_config_influxdb_queue { /* [influxdb-queue] */
+/* [influxdb-queue]: the directory of the disk queues, and the space that they leave free. */
+struct kap_config_influxdb_queue {
     struct kap_str dir, min_free;
 };
 
-struct kap_config_backtest { /* [backtest] */
+/* [backtest]: running tasks on past data. */
+struct kap_config_backtest {
     bool enabled, low_priority;
     struct kap_str cache_size;
 };
 
-struct kap_config_heartbeat { /* [heartbeat] */
-    struct kap_str url;       /* "": none */
+/* [heartbeat]: a periodic request to an external monitor, which raises an alarm when the requests stop. */
+struct kap_config_heartbeat {
+    /* If empty, no heartbeat is sent. */
+    struct kap_str url;
     struct kap_str method, body;
     struct kap_config_pairs headers;
     int64_t interval_ns;
-    int64_t data_timeout_ns, delivery_timeout_ns; /* 0: not checked */
+    /* The heartbeat stops if no task has processed data, or a handler has failed, for this long. 0 disables the
+     * check. */
+    int64_t data_timeout_ns, delivery_timeout_ns;
 };
 
-struct kap_config_udp { /* [[udp]] */
+/* [[udp]]: a listener for points in line protocol. */
+struct kap_config_udp {
     bool enabled;
     struct kap_str bind_address, database, retention_policy;
     int64_t read_buffer, buffer;
 };
 
-extern const struct kap_section *const kap_config_sections[]; /* ends with NULL */
+extern const struct kap_section *const kap_config_sections[]; /* The built-in sections, terminated by NULL. */
 
 #endif

@@ -1,4 +1,7 @@
-/* The environment over the file: KAPACITOR_HTTP_BIND_ADDRESS, KAPACITOR_INFLUXDB_0_URLS_0. */
+/* Applies environment variables to the configuration, on top of the values of the file. A variable's name consists of
+ * the section and the key: KAPACITOR_HTTP_BIND_ADDRESS. Occurrences ("elements") of a repeatable section and items of a
+ * list are selected by their index: KAPACITOR_INFLUXDB_0_URLS_0. Each value is converted to a TOML value, and then set
+ * like one of the file. The exported functions are declared in config/internal.h. */
 #include "base/mem.h"
 #include "base/number.h"
 #include "config/internal.h"
@@ -17,11 +20,12 @@ const char *kap_config_getenv(const struct kap_config *c, const char *name)
     return NULL;
 }
 
-/* Variables of clients, images and start scripts. */
+/* Variables of clients, container images and start scripts. They set no key, but are not reported as unknown. */
 static const char *const other_variables[] = { "KAPACITOR_URL",  "KAPACITOR_UNSAFE_SSL", "KAPACITOR_CONFIG_PATH",
                                                "KAPACITOR_OPTS", "KAPACITOR_VERSION",    "KAPACITOR_JOIN_TOKEN" };
 
-/* Kubernetes and Docker set such variables for each service: KAPACITOR_SERVICE_HOST, KAPACITOR_PORT_9092_TCP_ADDR. */
+/* Returns whether the name looks like one that Kubernetes or Docker sets for each service, such as
+ * KAPACITOR_SERVICE_HOST or KAPACITOR_PORT_9092_TCP_ADDR. */
 static bool is_service_variable(struct kap_str name)
 {
     static const char *const parts[] = { "_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP", "_ENV_" };
@@ -31,7 +35,8 @@ static bool is_service_variable(struct kap_str name)
     return kap_str_has_suffix(name, KAP_STR("_PORT")) || kap_str_has_suffix(name, KAP_STR("_NAME"));
 }
 
-/* After all others were read: misspelt ones. */
+/* Adds a warning for each non-empty KAPACITOR_ variable that was never looked up, and is therefore probably misspelt.
+ * Must run after all keys are set. */
 static void note_unknown_variables(struct kap_config *c)
 {
     for (const char *const *e = c->env; *e; e++) {
@@ -47,7 +52,7 @@ static void note_unknown_variables(struct kap_config *c)
     }
 }
 
-/* A section or key as it stands in a variable's name. */
+/* Converts the name of a section or key to its spelling in a variable: "bind-address" becomes "BIND_ADDRESS". */
 static const char *make_env_name(struct kap_arena *arena, const char *s)
 {
     char *name = kap_arena_strdup(arena, s);
@@ -64,7 +69,7 @@ static struct kap_toml *new_toml_value(struct kap_config *c, enum kap_toml_kind 
     return v;
 }
 
-/* The text of a variable as the value that the key wants. */
+/* Converts the text of a variable to a TOML value of the type that property `p` expects. */
 static enum kap_status parse_env_value(struct kap_config *c, const struct kap_prop *p, const char *text,
                                        struct kap_toml **ret, struct kap_error *err)
 {
@@ -93,7 +98,8 @@ static enum kap_status parse_env_value(struct kap_config *c, const struct kap_pr
     return KAP_OK;
 }
 
-/* NAME_0, NAME_1, ..: elements that exist are replaced, the next one may be added. NULL: none is set. */
+/* Returns the list `current` as a TOML array, with its items replaced by the variables NAME_0, NAME_1 and so on.
+ * Variables with the next consecutive indexes append items. Returns NULL if the result is empty. */
 static struct kap_toml *read_env_list(struct kap_config *c, const char *name, const struct kap_strings *current)
 {
     struct kap_toml *list = NULL;
@@ -112,7 +118,8 @@ static struct kap_toml *read_env_list(struct kap_config *c, const char *name, co
     return list;
 }
 
-/* NAME_KEY for the keys that a table of the file has, as they are written there or in capital letters. NULL: none is set. */
+/* Returns a copy of the table `given`, with its values replaced by the variables NAME_KEY. KEY is spelt as in the file,
+ * or in capital letters. Variables cannot add keys. Returns NULL if none is set. */
 static struct kap_toml *read_env_table(struct kap_config *c, const char *name, const struct kap_toml *given)
 {
     struct kap_toml *table = NULL;
@@ -134,6 +141,8 @@ static struct kap_toml *read_env_table(struct kap_config *c, const char *name, c
     return table;
 }
 
+/* Sets one key of element `i` from its variable, if that is set. A secret may instead be read from the file that
+ * NAME_FILE names. */
 static enum kap_status apply_env_to_key(struct kap_config *c, struct kap_config_state *s, size_t i,
                                         const struct kap_prop *p, const char *prefix, struct kap_error *err)
 {
@@ -145,7 +154,7 @@ static enum kap_status apply_env_to_key(struct kap_config *c, struct kap_config_
     if (p->kind == KAP_PROP_STRINGS || p->kind == KAP_PROP_STRINGS_ADD) {
         const void *at = (const char *)kap_config_element_at(s, i) + p->offset;
         v = read_env_list(c, name, at);
-        /* an unchanged list comes back when no variable named it */
+        /* read_env_list() also returns the list if no variable is set. The key must not count as given then. */
         bool has_variable = false;
         for (size_t e = 0; v && e < v->nitems && !has_variable; e++)
             has_variable = kap_config_getenv(c, kap_arena_printf(c->arena, "%s_%zu", name, e)) != NULL;
@@ -173,6 +182,7 @@ static enum kap_status apply_env_to_key(struct kap_config *c, struct kap_config_
     return KAP_OK;
 }
 
+/* Sets the keys of element `i` from the variables that begin with `prefix`. */
 static enum kap_status apply_env_to_element(struct kap_config *c, struct kap_config_state *s, size_t i,
                                             const char *prefix, struct kap_error *err)
 {
@@ -182,7 +192,8 @@ static enum kap_status apply_env_to_element(struct kap_config *c, struct kap_con
     return KAP_OK;
 }
 
-/* KAPACITOR_INFLUXDB_1_URLS_0 where the file has one [[influxdb]]: there is a second one. */
+/* Appends the elements of a repeatable section that only the environment mentions. For example,
+ * KAPACITOR_INFLUXDB_1_URLS_0 adds a second [[influxdb]] if the file has one. */
 static void add_env_elements(struct kap_config *c, struct kap_config_state *s)
 {
     const char *section = make_env_name(c->arena, s->def->name);

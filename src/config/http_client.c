@@ -1,3 +1,4 @@
+/* Implements config/http_client.h, the HTTP requests of inputs, with libcurl's easy interface. */
 #include "config/http_client.h"
 
 #include "base/buf.h"
@@ -6,7 +7,9 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 
+/* Longest part of a plain-text error response that is quoted in a message. */
 #define MAX_REASON_BYTES ((size_t)200)
+/* Limit of a response body. */
 #define MAX_BODY_BYTES ((size_t)64 << 20)
 #define NS_PER_MS 1000000
 
@@ -16,8 +19,9 @@ void kap_input_tls_init(struct kap_input_tls *tls)
     *tls = (struct kap_input_tls){ none, none, none, none, false };
 }
 
-/* libcurl checks a certificate against the URL's host: the URL gets the name, and the connection goes to the address that
- * was there. */
+/* Makes an HTTPS request verify the server's certificate against `name` instead of the URL's host. libcurl always
+ * verifies the URL's host, so `name` is put into the URL, while the connection and the Host header keep the original
+ * address. */
 static void set_tls_server_name(struct kap_input_request *r, const char *url, const struct kap_str *name)
 {
     char *host = NULL, *port = NULL, *scheme = NULL, *new_url = NULL;
@@ -93,8 +97,9 @@ void kap_input_request_end(struct kap_input_request *r)
     *r = (struct kap_input_request){ 0 };
 }
 
-/* ---- answers in JSON ---- */
+/* --- Sending, and reading the response --- */
 
+/* The write callback of libcurl. Appends to the buffer `ctx`, and aborts the transfer if that exceeds its limit. */
 static size_t on_body_data(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *body = ctx;
@@ -109,7 +114,12 @@ static enum kap_status read_json(struct kap_str body, json_t **ret, struct kap_e
     return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "the response is no JSON: %s", why.text);
 }
 
-/* {"message": ".."}, nested as at Google and Azure, OAuth's {"error": "..", "error_description": ".."}, or plain text. */
+/* Returns the reason that an error response gives, or an empty string. `response` is the parsed body, or NULL if that
+ * is not JSON. These forms are recognised:
+ * - {"message": ".."}
+ * - {"error": {"message": ".."}}, from Google and Azure
+ * - {"error": "..", "error_description": ".."}, from OAuth
+ * - a single line of plain text that is not HTML */
 static struct kap_str find_error_reason(const json_t *response, struct kap_str body)
 {
     const struct kap_str reasons[] = { kap_json_get_str(response, "message"),
@@ -124,6 +134,7 @@ static struct kap_str find_error_reason(const json_t *response, struct kap_str b
     return kap_strn(text.p, is_line ? KAP_MIN(text.n, MAX_REASON_BYTES) : 0);
 }
 
+/* Converts a response with a status other than 200 to an error. */
 static enum kap_status fail_with_status(long status, struct kap_str body, struct kap_error *err)
 {
     json_t *response = json_loadb(body.p ? body.p : "", body.n, 0, NULL);

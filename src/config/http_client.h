@@ -1,5 +1,9 @@
-/* What requests of inputs over HTTP share: TLS as the configuration has it, and answers in JSON.
- * Ownership: options are borrowed until the request is over. Threads: a request belongs to one at a time. */
+/* A thin wrapper around libcurl for the HTTP requests of inputs (scrapers, service discovery) and similar clients. It
+ * applies the TLS keys of their configuration sections, and reads JSON responses.
+ *
+ * A request is started by kap_input_request_begin(), and is then either sent by one of the blocking functions below, or
+ * added to the caller's own curl multi handle. All arguments are borrowed until the request ends. Only one thread at a
+ * time may use a request. */
 #ifndef KAP_CONFIG_HTTP_CLIENT_H
 #define KAP_CONFIG_HTTP_CLIENT_H
 
@@ -10,14 +14,21 @@
 #include <jansson.h>
 #include <stdatomic.h>
 
+/* The TLS settings of a client. */
 struct kap_input_tls {
-    struct kap_str ca, cert, key; /* PEM files; "": the system's, none */
-    struct kap_str server_name;   /* that the certificate must be for; "": the URL's host */
+    /* Paths of PEM files. An empty `ca` selects the system's CAs; with an empty `cert` and `key`, no client certificate
+     * is sent. */
+    struct kap_str ca, cert, key;
+    /* Host name that the server's certificate must have. If empty, it is the URL's host. */
+    struct kap_str server_name;
     bool insecure_skip_verify;
 };
+
+/* Sets the defaults: empty strings, and verification of the server. */
 void kap_input_tls_init(struct kap_input_tls *tls);
 
-/* For a configuration with a member `tls`. */
+/* The properties of the TLS keys, for a configuration section whose struct `type` has a struct kap_input_tls named
+ * `tls`. */
 #define KAP_INPUT_TLS_PROPS(type) \
     KAP_PROP_PATH(STRING, type, tls.ca, "ssl-ca", "PEM file of the certificate authorities to trust."), \
         KAP_PROP_PATH(STRING, type, tls.cert, "ssl-cert", "PEM file of the client certificate."), \
@@ -28,24 +39,30 @@ void kap_input_tls_init(struct kap_input_tls *tls);
                     "Do not verify the certificate of the server.")
 
 struct kap_input_request {
-    CURL *easy; /* NULL: there is none */
+    /* The libcurl handle, or NULL if no request is in progress. */
+    CURL *easy;
+    /* The lists for CURLOPT_HTTPHEADER and CURLOPT_CONNECT_TO, which the request owns. */
     struct curl_slist *headers, *connect_to;
 };
-/* False: the HTTP client could not be set up. */
+/* Prepares a GET request that follows redirects. Returns false if libcurl cannot create a handle. */
 bool kap_input_request_begin(struct kap_input_request *r, const char *url, const struct kap_input_tls *tls);
-/* "NAME: VALUE"; nothing for a value "". All of them before the request is sent. */
+/* Adds the header "NAME: VALUE", unless the value is empty. Must be called before the request is sent. */
 void kap_input_request_add_header(struct kap_input_request *r, const char *name, struct kap_str value);
+/* Sets the credentials for basic authentication, unless `username` is empty. */
 void kap_input_request_set_login(struct kap_input_request *r, struct kap_str username, struct kap_str password);
+/* Frees the resources of the request. It may be called again, or on a zeroed request. */
 void kap_input_request_end(struct kap_input_request *r);
 
-/* What it sends with it; GET with nothing unless called. Borrowed until the request is over. */
+/* Sets the method and the body, which is not copied. Without this call the request is a GET. */
 void kap_input_request_set_body(struct kap_input_request *r, const char *method, struct kap_str body);
 
-/* Sends it and waits for the answer, at most timeout_ns or until `cancel` (NULL: never). Ends the request. */
+/* Sends the request, waits for the response, and ends the request. Fails after `timeout_ns`, or when *cancel becomes
+ * true; `cancel` may be NULL. Any HTTP status counts as success, and is stored in *ret_status. */
 enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
                                        long *ret_status, struct kap_buf *ret_body, struct kap_error *err);
-/* The same for an answer in JSON, which is owned. KAP_EIO: its status is not 200, KAP_ENOTFOUND: it is 404,
- * KAP_ESTATE: 403, KAP_ETIMEOUT: 410, what was asked for has expired; with the reason that the answer gives. */
+/* Like kap_input_request_send(), but expects the status 200 and a JSON body. The caller owns *ret. For another status,
+ * the error has the server's reason, and the result is KAP_ENOTFOUND for 404, KAP_ESTATE for 403, KAP_ETIMEOUT for 410
+ * (the resource has expired), and otherwise KAP_EIO. */
 enum kap_status kap_input_request_send_json(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
                                             json_t **ret, struct kap_error *err);
 

@@ -1,4 +1,7 @@
-/* Overrides: a configuration made of another one and of options from JSON. */
+/* Builds a new configuration from a base and a list of overrides, which are the changes made through the API
+ * (kap_config_override() in config/config.h). The base is copied, each JSON value is converted to a TOML value and
+ * recorded as given, and the changed element (one occurrence of a section) is rebuilt and validated.
+ * config/definitions/overrides.h stores the overrides. */
 #include "base/duration.h"
 #include "base/mem.h"
 #include "config/internal.h"
@@ -6,8 +9,9 @@
 #include <jansson.h>
 #include <math.h>
 
-/* --- values; types are converted as far as the reference does, with its words where it does not --- */
+/* --- Converting JSON to TOML, with the conversions and error messages of Kapacitor 1.5.7 --- */
 
+/* Returns Go's name for the type of a JSON value, for error messages. */
 static const char *go_kind_name(const json_t *v)
 {
     switch (json_typeof(v)) {
@@ -59,7 +63,8 @@ static void convert_pairs(struct kap_toml *t, const json_t *v, struct kap_arena 
     }
 }
 
-/* NULL: null, or nested too deeply; neither means anything in a configuration. */
+/* Converts a JSON value to a TOML value of the same type. Returns NULL for null and for values that are nested too
+ * deeply, since neither has a meaning in a configuration. */
 static struct kap_toml *convert_any(const json_t *v, struct kap_arena *arena, int depth)
 {
     struct kap_toml *t = KAP_ARENA_NEW(arena, struct kap_toml);
@@ -94,6 +99,7 @@ static struct kap_toml *convert_any(const json_t *v, struct kap_arena *arena, in
     return t;
 }
 
+/* Makes `t` an integer. Accepts integers, reals, which are truncated, and numeric strings. */
 static enum kap_status convert_int(const json_t *v, struct kap_toml *t, struct kap_error *err)
 {
     const double real = json_real_value(v);
@@ -109,6 +115,7 @@ static enum kap_status convert_int(const json_t *v, struct kap_toml *t, struct k
     return KAP_OK;
 }
 
+/* Makes `t` a float. Accepts numbers and numeric strings. */
 static enum kap_status convert_float(const json_t *v, struct kap_toml *t, struct kap_error *err)
 {
     t->kind = KAP_TOML_FLOAT;
@@ -121,6 +128,7 @@ static enum kap_status convert_float(const json_t *v, struct kap_toml *t, struct
     return KAP_OK;
 }
 
+/* Converts a JSON value to the TOML type that property `p` expects, or fails. */
 static enum kap_status convert_for_prop(const struct kap_prop *p, const json_t *v, struct kap_arena *arena,
                                         struct kap_toml **ret, struct kap_error *err)
 {
@@ -144,8 +152,9 @@ static enum kap_status convert_for_prop(const struct kap_prop *p, const json_t *
     }
 }
 
-/* --- elements --- */
+/* --- Changing elements --- */
 
+/* Returns the name of element `i`, which is the value of the section's `element_key`, or "" if it has no such key. */
 static struct kap_str get_element_name(const struct kap_config_state *s, size_t i)
 {
     const char *key = s->def->element_key;
@@ -156,7 +165,8 @@ static struct kap_str get_element_name(const struct kap_config_state *s, size_t 
     return KAP_STR("");
 }
 
-/* Defaults, then all that was given: setters of tables add to what is there, so a change starts over. */
+/* Resets element `i` to its defaults, and sets all its given values again. Setting only the changed keys would be
+ * wrong, because the setters of tables add to the existing entries. */
 static enum kap_status rebuild_element(struct kap_config *c, struct kap_config_state *s, size_t i,
                                        struct kap_error *err)
 {
@@ -187,7 +197,8 @@ static bool has_option(const struct kap_section *def, const char *name)
     return false;
 }
 
-/* The unknown options: all of them when `def` is NULL. */
+/* Fails with a sorted list of the options in `change` that the section does not have. If `def` is NULL, all of them are
+ * unknown. */
 static enum kap_status check_option_names(const struct kap_config_change *change, const struct kap_section *def,
                                           struct kap_error *err)
 {
@@ -210,6 +221,8 @@ static enum kap_status check_option_names(const struct kap_config_change *change
                              KAP_STR_ARG(change->section));
 }
 
+/* Applies the options of `change` to element `i`. Its array of given values is copied first, because it is shared with
+ * the base. */
 static enum kap_status change_element(struct kap_config *c, struct kap_config_state *s, size_t i,
                                       const struct kap_config_change *change, struct kap_error *err)
 {
@@ -233,12 +246,14 @@ static enum kap_status change_element(struct kap_config *c, struct kap_config_st
     return rebuild_element(c, s, i, err);
 }
 
-/* Without a name all elements are meant. */
+/* Returns whether `change` addresses element `i`. A change without an element name addresses all elements, unless it
+ * creates one. */
 static bool is_target_element(const struct kap_config_state *s, size_t i, const struct kap_config_change *change)
 {
     return (change->element.n == 0 && !change->create) || kap_str_eq(get_element_name(s, i), change->element);
 }
 
+/* Applies one change to the elements that it addresses, or to a new one, and validates them. */
 static enum kap_status apply_change(struct kap_config *c, const struct kap_config_change *change, struct kap_error *err)
 {
     struct kap_config_state *s = kap_config_find_section(c, change->section);
@@ -254,7 +269,8 @@ static enum kap_status apply_change(struct kap_config *c, const struct kap_confi
     if (change->create) {
         kap_config_add_listed_element(c, s, false);
     } else if (i == s->n) {
-        return check_option_names(change, NULL, err); /* nothing can be set there */
+        /* There is no such element, so every option is reported as unknown. */
+        return check_option_names(change, NULL, err);
     }
     s->is_given = true;
     for (const size_t first = i; i < s->n; i++) {
@@ -267,8 +283,10 @@ static enum kap_status apply_change(struct kap_config *c, const struct kap_confi
     return KAP_OK;
 }
 
-/* --- the whole --- */
+/* --- Copying and listing the configuration --- */
 
+/* Copies the sections and elements of `base`, without its notes. Strings and TOML values are shared, so `base` must
+ * outlive the copy. */
 static struct kap_config *copy_config(const struct kap_config *base)
 {
     struct kap_config *c = KAP_NEW(struct kap_config);
@@ -312,7 +330,7 @@ enum kap_status kap_config_override(const struct kap_config *base, const struct 
 const struct kap_section *kap_config_overridable_at(const struct kap_config *c, size_t i)
 {
     const struct kap_section *at = NULL;
-    for (size_t rank = 0; rank <= i; rank++) { /* the next name above the last one */
+    for (size_t rank = 0; rank <= i; rank++) { /* Each round finds the smallest name above the previous one. */
         const struct kap_section *next = NULL;
         for (size_t k = 0; k < c->nstates; k++) {
             const struct kap_section *def = c->states[k].def;

@@ -1,4 +1,6 @@
-/* Printing the effective configuration: as TOML for people, as JSON for the API. */
+/* Writes the effective configuration as TOML, or one element of a section as JSON for the API, and compares two
+ * configurations. config/config.h documents the exported functions. A parameter `given` is the TOML value that set a
+ * key, or NULL if the key has its default; tables are printed from it, and other values from the section's struct. */
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -26,6 +28,7 @@ static void print_string(struct kap_buf *out, struct kap_str s)
     kap_buf_addc(out, '"');
 }
 
+/* Appends a TOML float, with ".0" added if it would otherwise read as an integer. */
 static void print_float(struct kap_buf *out, double f)
 {
     const size_t start = out->n;
@@ -105,7 +108,8 @@ void kap_config_print_key(struct kap_buf *out, const struct kap_prop *p, const v
     kap_buf_addc(out, '\n');
 }
 
-/* A secret that was read from a file: its path. Of a table, entries of the configuration itself stay beside it. */
+/* Prints a key whose value was read from a file as KEY-file = PATH. For a table, the entries that did not come from
+ * that file are printed as well, under KEY. */
 static void print_file_key(struct kap_buf *out, const struct kap_prop *p, const void *element,
                            const struct kap_toml *given, struct kap_arena *arena)
 {
@@ -122,6 +126,8 @@ static void print_file_key(struct kap_buf *out, const struct kap_prop *p, const 
     kap_buf_addc(out, '\n');
 }
 
+/* Prints all sections. With `shows_files`, secrets that were read from files are replaced by the paths of these
+ * files. */
 static void print_all(const struct kap_config *c, bool shows_files, struct kap_buf *out)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -156,8 +162,9 @@ void kap_config_print_with_paths(const struct kap_config *c, struct kap_buf *out
     print_all(c, true, out);
 }
 
-/* --- what changed --- */
+/* --- Comparing two configurations --- */
 
+/* Returns whether a key of element `i` prints identically in both sections. */
 static bool has_same_value(const struct kap_prop *p, const struct kap_config_state *a, const struct kap_config_state *b,
                            size_t i)
 {
@@ -184,9 +191,10 @@ void kap_config_each_difference(const struct kap_config *a, const struct kap_con
     }
 }
 
-/* --- JSON --- */
+/* --- JSON for the API --- */
 
-/* For people, or as it is. */
+/* Whether credentials within URLs and headers are redacted or written unchanged. The values of secret keys are never
+ * written. */
 enum redaction { HIDE, REVEAL };
 
 static void show_text(struct kap_json *j, enum redaction redaction, struct kap_str text)
@@ -197,6 +205,8 @@ static void show_text(struct kap_json *j, enum redaction redaction, struct kap_s
     kap_json_str(j, redaction == HIDE ? kap_buf_str(&shown) : text);
 }
 
+/* Writes the TOML value of property `p` as JSON. With HIDE, strings from a secret file are written as "", and
+ * credentials in headers as KAP_CONFIG_HIDDEN. */
 static void show_toml(struct kap_json *j, enum redaction redaction, const struct kap_prop *p, const struct kap_toml *v)
 {
     switch (v->kind) {
@@ -228,7 +238,7 @@ static void show_toml(struct kap_json *j, enum redaction redaction, const struct
     }
 }
 
-/* null: it was not set. */
+/* Writes a list of strings as an array, or as null if it was never set. */
 static void show_strings(struct kap_json *j, enum redaction redaction, const struct kap_strings *list)
 {
     if (list->v == NULL) {
@@ -241,7 +251,7 @@ static void show_strings(struct kap_json *j, enum redaction redaction, const str
     kap_json_array_end(j);
 }
 
-/* Was a secret set? Nothing else is shown. */
+/* Returns whether a secret key has a value, which is all that the API shows of it. `at` points to its field. */
 static bool is_secret_set(const struct kap_prop *p, const void *at, const struct kap_toml *given)
 {
     switch (p->kind) {
@@ -252,6 +262,7 @@ static bool is_secret_set(const struct kap_prop *p, const void *at, const struct
     }
 }
 
+/* Writes one key of an element as a member of the current JSON object. */
 static void show_key(struct kap_json *j, enum redaction redaction, const struct kap_prop *p, const void *element,
                      const struct kap_toml *given)
 {

@@ -1,20 +1,25 @@
-/* Puts what the file says into the sections. */
+/* Copies the values of the parsed TOML file into the structs of the sections (kap_config_read() in config/internal.h).
+ * Each table of the file becomes one element, that is one instance of a section's struct. Unknown keys and sections are
+ * reported as notes (unknown_keys.c), while invalid values are errors. */
 #include "base/mem.h"
 #include "config/internal.h"
 
-/* `httppost = []`: so the stock server writes that there is none. */
+/* Returns whether the value is an empty array. Kapacitor 1.5.7 prints a section without elements that way: `httppost =
+ * []`. */
 static bool is_empty_array(const struct kap_toml *v)
 {
     return v->kind == KAP_TOML_ARRAY && !v->is_table_array && v->nitems == 0;
 }
 
-/* Of the top level: not an option of its own. */
+/* Returns whether an entry at the top level of the file is a section, as opposed to a plain key such as `hostname`. */
 static bool is_section(const struct kap_config *c, const struct kap_toml_pair *pair)
 {
     return pair->value->kind == KAP_TOML_TABLE || pair->value->is_table_array ||
            (is_empty_array(pair->value) && pair->key.n && kap_config_find_section(c, pair->key));
 }
 
+/* Sets the keys of element `i` from a TOML table. A key such as "password-file" sets "password" to the content of that
+ * file. */
 static enum kap_status read_element(struct kap_config *c, struct kap_config_state *s, size_t i,
                                     const struct kap_toml *table, struct kap_error *err)
 {
@@ -44,7 +49,8 @@ static enum kap_status read_element(struct kap_config *c, struct kap_config_stat
     return KAP_OK;
 }
 
-/* Takes an option's default away from the newest element, also for when it is made anew. */
+/* Replaces the default of a boolean or string key of the newest element by false or "". The value is also recorded as
+ * given, so that it survives when an override rebuilds the element. Does nothing if the section has no such key. */
 static void clear_default(struct kap_config_state *s, const char *option)
 {
     static const struct kap_toml no = { .kind = KAP_TOML_BOOL }, none = { .kind = KAP_TOML_STRING, .s = { "", 0 } };
@@ -59,8 +65,9 @@ static void clear_default(struct kap_config_state *s, const char *option)
     s->given_values[s->n - 1][p - s->def->props] = p->kind == KAP_PROP_BOOL ? &no : &none;
 }
 
-/* Without any section there is one element with defaults. Of several sections, the default one is the one that says
- * so; each has its own address, and each must be enabled. */
+/* The defaults of a section with `has_default` describe the single element that exists when the file lists none. They
+ * do not all suit listed elements: each must have its own URL, say whether it is the default one, and be enabled
+ * explicitly if there are several. */
 void kap_config_add_listed_element(struct kap_config *c, struct kap_config_state *s, bool is_only_one)
 {
     kap_config_add_element(c, s);
@@ -72,6 +79,7 @@ void kap_config_add_listed_element(struct kap_config *c, struct kap_config_state
         clear_default(s, "enabled");
 }
 
+/* Reads [name] as one element, or [[name]] as one element for each occurrence. */
 static enum kap_status read_section(struct kap_config *c, struct kap_config_state *s, const struct kap_toml_pair *pair,
                                     struct kap_error *err)
 {
@@ -94,7 +102,8 @@ static enum kap_status read_section(struct kap_config *c, struct kap_config_stat
     return KAP_OK;
 }
 
-/* Whether `name` is [a] of the keyed section "a.b"; *ret_rest is "b". */
+/* Returns whether `name` is the parent table of the keyed section `def`. For "udf.functions" the parent is "udf", and
+ * *ret_rest is set to "functions". */
 static bool is_parent_table(const struct kap_section *def, struct kap_str name, struct kap_str *ret_rest)
 {
     const struct kap_str full = kap_str(def->name);
@@ -104,6 +113,7 @@ static bool is_parent_table(const struct kap_section *def, struct kap_str name, 
     return true;
 }
 
+/* Reads a keyed section, whose elements are named subtables such as [udf.functions.NAME]. */
 static enum kap_status read_keyed_section(struct kap_config *c, struct kap_config_state *s,
                                           const struct kap_toml *tables, struct kap_error *err)
 {
@@ -120,7 +130,8 @@ static enum kap_status read_keyed_section(struct kap_config *c, struct kap_confi
     return KAP_OK;
 }
 
-/* A table that holds keyed sections. */
+/* Reads the keyed sections below a top-level table such as [udf]. Sets *ret_found to true if it is the parent of any
+ * keyed section. */
 static enum kap_status read_parent_table(struct kap_config *c, const struct kap_toml_pair *pair, bool *ret_found,
                                          struct kap_error *err)
 {

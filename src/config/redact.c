@@ -1,5 +1,6 @@
-/* Values that are no secrets, and may hold one: a URL with a password, a table of headers with credentials. What is shown has
- * KAP_CONFIG_HIDDEN in its place. */
+/* Hides credentials inside configuration values that are not secret as a whole: the password and query parameters of a
+ * URL, and entries of a table of headers. The API shows KAP_CONFIG_HIDDEN in their place. The functions are declared in
+ * config/config.h and config/internal.h. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/url.h"
@@ -7,7 +8,8 @@
 
 #include <strings.h>
 
-/* Of a header, or of a URL's parameter. */
+/* Returns whether the name of a header or URL parameter suggests that its value is a credential. "p" is InfluxDB's
+ * password parameter. */
 static bool is_credential(struct kap_str name)
 {
     static const char *const parts[] = { "auth", "token", "secret", "passw",   "pwd",
@@ -19,7 +21,8 @@ static bool is_credential(struct kap_str name)
     return found;
 }
 
-/* "?a=b&token=secret" */
+/* Appends the rest of a URL from its '?' on, with the values of credentials hidden: "?a=b&token=secret" becomes
+ * "?a=b&token=xxxxx". */
 static void add_redacted_query(struct kap_buf *out, struct kap_str s)
 {
     while (s.n && s.p[0] != '#') {
@@ -43,7 +46,8 @@ void kap_config_redact_url(struct kap_str value, struct kap_buf *out)
         kap_buf_add(out, value);
         return;
     }
-    const char *end = value.p + value.n, *question_mark = memchr(url.rest.p, '?', url.rest.n); /* also in a fragment */
+    /* A '?' in the fragment also counts as the start of a query. */
+    const char *end = value.p + value.n, *question_mark = memchr(url.rest.p, '?', url.rest.n);
     const char *query = question_mark ? question_mark : end;
     kap_buf_addn(out, value.p, (size_t)((url.has_password ? url.password.p : url.address.p) - value.p));
     kap_buf_adds(out, url.has_password ? KAP_CONFIG_HIDDEN "@" : "");

@@ -1,5 +1,6 @@
-/* Secrets that stand in files of their own: `password-file` beside `password`, and so for every secret key; of a list, one on
- * each line; of a table such as `headers`, "name: value" on each line. */
+/* Reads secrets of the configuration from separate files. Each secret key KEY may be given as KEY-file, such as
+ * `password-file` instead of `password`. For a list the file has one item on each line, and for a table such as
+ * `headers` it has lines of "name: value". The functions are declared in config/internal.h. */
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/internal.h"
@@ -24,13 +25,15 @@ const struct kap_prop *kap_config_find_file_prop(const struct kap_section *def, 
     return NULL;
 }
 
-/* systemd hands credentials to a service in a folder that it names. */
+/* Returns the path of a secret's file. A relative path is resolved against $CREDENTIALS_DIRECTORY if that is set,
+ * because systemd passes credentials to a service there. */
 static const char *resolve_secret_path(const struct kap_config *c, struct kap_str path)
 {
     const char *folder = path.n > 0 && path.p[0] != '/' ? kap_config_getenv(c, "CREDENTIALS_DIRECTORY") : NULL;
     return kap_arena_printf(c->arena, "%s%s%.*s", folder ? folder : "", folder ? "/" : "", KAP_STR_ARG(path));
 }
 
+/* Returns a TOML string that is marked as secret, and has the line and column of `origin`. */
 static struct kap_toml *new_secret_value(struct kap_arena *arena, struct kap_str text, const struct kap_toml *origin)
 {
     struct kap_toml *v = KAP_ARENA_NEW(arena, struct kap_toml);
@@ -40,6 +43,7 @@ static struct kap_toml *new_secret_value(struct kap_arena *arena, struct kap_str
     return v;
 }
 
+/* Returns a TOML array of the non-empty lines of a string. */
 static struct kap_toml *split_lines(struct kap_arena *arena, const struct kap_toml *text)
 {
     struct kap_toml *list = new_secret_value(arena, KAP_STR(""), text);
@@ -57,6 +61,7 @@ static struct kap_toml *split_lines(struct kap_arena *arena, const struct kap_to
     return list;
 }
 
+/* Parses lines of "name: value" into a TOML table. */
 static enum kap_status parse_table(struct kap_arena *arena, const struct kap_toml *text, struct kap_toml **ret,
                                    struct kap_error *err)
 {
@@ -107,9 +112,11 @@ enum kap_status kap_config_read_secret(const struct kap_config *c, const struct 
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (kap_data_read_file(name, MAX_SECRET_BYTES, &text, err) != KAP_OK)
         return KAP_EINVAL;
-    (void)kap_text_decode(&text, NULL); /* a password of another encoding stays as it is */
-    while (text.n > 0 &&
-           (text.p[text.n - 1] == '\n' || text.p[text.n - 1] == '\r')) /* as editors and `echo` end a file */
+    /* Converts the text to UTF-8. If that fails, the bytes are used unchanged, since a password may have another
+     * encoding. */
+    (void)kap_text_decode(&text, NULL);
+    /* Editors and `echo` end a file with a newline, which is not part of the secret. */
+    while (text.n > 0 && (text.p[text.n - 1] == '\n' || text.p[text.n - 1] == '\r'))
         text.n--;
     *ret = new_secret_value(c->arena, kap_arena_str(c->arena, kap_buf_str(&text)), path);
     if (p->kind == KAP_PROP_STRINGS || p->kind == KAP_PROP_STRINGS_ADD)

@@ -1,3 +1,5 @@
+/* Defines the section [audit] of kapacitor.conf: its defaults, validation and keys. Its struct is in
+ * config/section_audit.h. */
 #include "config/section_audit.h"
 
 #include "base/duration.h"

@@ -1,4 +1,6 @@
-/* [heartbeat] */
+/* Defines the section [heartbeat] of kapacitor.conf: its defaults, validation and keys. The heartbeat is a periodic
+ * request to an external monitor, which raises an alarm when the requests stop. The section's struct is in
+ * config/config.h. */
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/url.h"
@@ -14,6 +16,7 @@ static void set_defaults(void *config)
                                                                             .delivery_timeout_ns = 5 * KAP_MINUTE };
 }
 
+/* Adds one entry of the table `headers`. `args` has its name and value. */
 static enum kap_status add_header(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                   struct kap_error *err)
 {

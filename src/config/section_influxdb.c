@@ -1,4 +1,6 @@
-/* [[influxdb]] and [influxdb-queue]. */
+/* Defines two sections of kapacitor.conf, each with its defaults, validation and keys. [[influxdb]] describes an
+ * InfluxDB that tasks query and write to, and whose new points the server subscribes to. [influxdb-queue] configures
+ * the disk queues for points that an InfluxDB does not accept yet. Their structs are in config/config.h. */
 #include "config/section.h"
 
 #include "base/duration.h"
@@ -10,6 +12,8 @@
 
 static struct kap_str default_urls[] = { { "http://localhost:8086", 21 } };
 static struct kap_str autogen[] = { { "autogen", 7 } };
+
+/* The default of excluded-subscriptions: the database of the server's own statistics. */
 static struct kap_config_pair default_exclusions[] = {
     { .key = { "_kapacitor", 10 }, .value = { "", 0 }, .values = { autogen, 1 } }
 };
@@ -41,11 +45,15 @@ static void influxdb_init(void *config)
         .queue_max_age_ns = 7 * 24 * KAP_HOUR,
     };
 }
+
+/* Adds one entry of the table `subscriptions`. `args` has a database and its list of retention policies. */
 static enum kap_status add_subscription(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                         struct kap_error *err)
 {
     return kap_config_add_pair(&((struct kap_config_influxdb *)config)->subscriptions, arena, args, nargs, true, err);
 }
+
+/* Adds one entry of the table `excluded-subscriptions`. The first entry replaces the default. */
 static enum kap_status add_exclusion(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                      struct kap_error *err)
 {
@@ -54,7 +62,8 @@ static enum kap_status add_exclusion(void *config, struct kap_arena *arena, cons
         *pairs = (struct kap_config_pairs){ 0 };
     return kap_config_add_pair(pairs, arena, args, nargs, true, err);
 }
-/* Letters of any alphabet, digits, '.', '-' and '_'. */
+/* Returns whether `s` is a valid name of an [[influxdb]] element. It may have letters, digits, '.', '-', '_' and any
+ * non-ASCII characters. */
 static bool is_valid_name(struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -65,6 +74,7 @@ static bool is_valid_name(struct kap_str s)
     return true;
 }
 
+/* Returns whether `s` is in the NULL-terminated list `words`. */
 static bool is_one_of(struct kap_str s, const char *const *words)
 {
     while (*words && !kap_str_is(s, *words))
@@ -108,6 +118,8 @@ static enum kap_status check_influxdb(const void *config, struct kap_error *err)
                         c->ssl_cert.n ? "cert" : "key");
     return KAP_OK;
 }
+
+/* Shorthands for KEY() and SET() of config/section.h. */
 #define INFLUXDB(k, member, option, text) KEY(k, struct kap_config_influxdb, member, option, text)
 #define INFLUXDB_SET(k, member, option, value, text) SET(k, struct kap_config_influxdb, member, option, value, text)
 static const struct kap_prop influxdb_props[] = {

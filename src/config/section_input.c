@@ -1,9 +1,12 @@
+/* Defines the section [input] of kapacitor.conf, which limits the input log: its defaults, validation and keys. Its
+ * struct is in config/section_input.h. */
 #include "config/section_input.h"
 
 #include "base/duration.h"
 #include "base/size.h"
 #include "config/section.h"
 
+/* Smallest size of an input log that is not disabled. */
 #define MIN_LOG_BYTES (1u << 20)
 
 static void set_defaults(void *config)

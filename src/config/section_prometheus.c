@@ -1,4 +1,6 @@
-/* [[prometheus]] */
+/* Defines the section [[prometheus]] of kapacitor.conf: its defaults, validation and keys. Each occurrence describes a
+ * Prometheus-compatible server ("store") that the node queryProm and rule files query. Its struct is in
+ * lang/pipeline/prometheus_store.h. */
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/url.h"
@@ -26,6 +28,7 @@ static void set_defaults(void *config)
     };
 }
 
+/* Adds or replaces the key and value in `args`. `table` is a flat list in which keys and values alternate. */
 static enum kap_status set_entry(struct kap_strings *table, struct kap_arena *arena, const struct kap_arg *args,
                                  size_t nargs, struct kap_error *err)
 {

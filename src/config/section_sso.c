@@ -1,4 +1,5 @@
-/* The keys of [sso]. */
+/* Defines the section [sso] of kapacitor.conf (single sign-on by a proxy): its defaults, validation and keys.
+ * config/section_sso.h explains it. */
 #include "config/section_sso.h"
 
 #include "base/duration.h"
@@ -14,6 +15,7 @@ static void set_defaults(void *config)
                                                                 .max_token_ns = 7 * 24 * KAP_HOUR };
 }
 
+/* Checks that at least one group has a permission, and that each listed group can appear in the proxy's header. */
 static enum kap_status check_groups(const struct kap_config_sso *c, struct kap_error *err)
 {
     const struct kap_strings lists[] = { c->admin, c->api, c->respond, c->read, c->config, c->write, c->exec, c->file };

@@ -1,5 +1,9 @@
-/* The server's own sections of kapacitor.conf. Keys and defaults are those of the reference, except where a comment
- * says otherwise. */
+/* Defines the built-in sections of kapacitor.conf, and lists them in kap_config_sections. Each section has a function
+ * NAME_init() that sets its defaults, a table NAME_props of its keys (macros in config/section.h), optionally a check
+ * function, and a struct kap_section that combines these. The structs that receive the values are in config/config.h.
+ * Further sections are in the files section_NAME.c.
+ *
+ * Keys that Kapacitor 1.5.7 also has keep its names and defaults, unless a comment says otherwise. */
 #include "base/address.h"
 #include "base/cidr.h"
 #include "base/duration.h"
@@ -10,7 +14,7 @@
 #include "config/section_sso.h"
 #include "config/section_input.h"
 
-/* --- top level --- */
+/* --- Keys before the first section --- */
 
 static void root_init(void *config)
 {
@@ -97,7 +101,7 @@ static const struct kap_prop http_props[] = {
     KEY(INT, struct kap_config_http, max_connections, "max-connections", "Largest number of concurrent connections."),
     END,
 };
-/* "https://host:port", "host" or "*". */
+/* Checks one entry of allowed-origins. Valid forms are "https://host:port", "host" and "*". */
 static enum kap_status check_origin(struct kap_str origin, struct kap_error *err)
 {
     bool is_valid = origin.n > 0 && (origin.n == 1 || !memchr(origin.p, '*', origin.n));
@@ -111,6 +115,7 @@ static enum kap_status check_origin(struct kap_str origin, struct kap_error *err
                      KAP_STR_ARG(origin));
 }
 
+/* Checks that trusted-proxies are valid networks, and that there are some if user-header is set. */
 static enum kap_status check_proxies(const struct kap_config_http *c, struct kap_error *err)
 {
     struct kap_cidrs list = { 0 };
@@ -182,6 +187,8 @@ static void auth_init(void *config)
                                                                   .first_admin = KAP_STR(""),
                                                                   .first_admin_password = KAP_STR("") };
 }
+
+/* Documentation of the keys that are accepted only for compatibility with InfluxDB Enterprise. */
 #define UNUSED "Of InfluxDB Enterprise; accepted, without effect."
 static const struct kap_prop auth_props[] = {
     KEY(BOOL, struct kap_config_auth, enabled, "enabled", "Accepted, without effect: see [http] auth-enabled."),
@@ -367,7 +374,7 @@ static const struct kap_section alert_section = { .name = "alert",
                                                   .props = alert_props,
                                                   .check = check_alert };
 
-/* --- storage and tasks --- */
+/* --- [storage], [task], [replay], [load] --- */
 
 static void storage_init(void *config)
 {
@@ -457,7 +464,7 @@ static const struct kap_section load_section = { .name = "load",
                                                  .props = load_props,
                                                  .check = check_load };
 
-/* --- what the server says about itself --- */
+/* --- [logging], [stats], [reporting], [enterprise], [deadman], [config-override] --- */
 
 static void logging_init(void *config)
 {
@@ -515,7 +522,8 @@ static const struct kap_section stats_section = { .name = "stats",
                                                   .init = stats_init,
                                                   .props = stats_props };
 
-/* Nothing is reported; the section is in every stock file. */
+/* [reporting] has no effect, since this server sends no usage reports. It is accepted because every file of Kapacitor
+ * 1.5.7 has it. */
 struct reporting {
     bool enabled;
     struct kap_str url;
@@ -535,7 +543,8 @@ static const struct kap_section reporting_section = { .name = "reporting",
                                                       .init = reporting_init,
                                                       .props = reporting_props };
 
-/* Licences of the enterprise product: its files must start. */
+/* [enterprise] has the licence keys of Kapacitor Enterprise. It has no effect, and is accepted so that the files of
+ * that product load. */
 struct enterprise {
     bool registration_enabled;
     struct kap_str registration_server_url, license_key, license_path;
@@ -600,7 +609,7 @@ static const struct kap_section override_section = { .name = "config-override",
                                                      .init = override_init,
                                                      .props = override_props };
 
-/* --- tables of keys that users choose --- */
+/* --- Tables whose keys the user chooses --- */
 
 enum kap_status kap_config_add_pair(struct kap_config_pairs *pairs, struct kap_arena *arena, const struct kap_arg *args,
                                     size_t nargs, bool has_lists, struct kap_error *err)

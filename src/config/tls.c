@@ -1,9 +1,12 @@
+/* Translates the section [tls] of kapacitor.conf to a GnuTLS priority string (config/tls.h). */
 #include "config/tls.h"
 
 #include "base/mem.h"
 
 static const struct {
-    const char *name, *kx, *cipher, *mac; /* kx NULL: a suite of TLS 1.3 */
+    /* `kx` is NULL for the suites of TLS 1.3, which do not fix the key exchange. */
+    const char *name, *kx, *cipher, *mac;
+    /* The supported cipher suites: the name in kapacitor.conf, and GnuTLS's names of the key exchange, cipher and MAC. */
 } suites[] = {
     { "TLS_RSA_WITH_AES_128_CBC_SHA", "RSA", "AES-128-CBC", "SHA1" },
     { "TLS_RSA_WITH_AES_256_CBC_SHA", "RSA", "AES-256-CBC", "SHA1" },
@@ -26,7 +29,8 @@ static const struct {
     { "TLS_CHACHA20_POLY1305_SHA256", NULL, "CHACHA20-POLY1305", "AEAD" },
 };
 
-/* 12 or 13; 0: neither. "1.2", "TLS1.2", "tls1.2". */
+/* Parses a version such as "1.2", "TLS1.2" or "tls1.2". Returns 12 or 13, `fallback` if the name is empty, and 0 for
+ * any other name. */
 static int parse_version(struct kap_str name, int fallback)
 {
     if (name.n == 0)
@@ -36,6 +40,7 @@ static int parse_version(struct kap_str name, int fallback)
     return kap_str_is(name, "1.2") ? 12 : kap_str_is(name, "1.3") ? 13 : 0;
 }
 
+/* Appends the start of the priority string, which enables only the versions from min-version to max-version. */
 static enum kap_status add_versions(const struct kap_config_tls *tls, struct kap_buf *out, struct kap_error *err)
 {
     const int lowest = parse_version(tls->min_version, 12), highest = parse_version(tls->max_version, 13);
@@ -53,6 +58,7 @@ static enum kap_status add_versions(const struct kap_config_tls *tls, struct kap
     return KAP_OK;
 }
 
+/* Appends the keywords that enable one cipher suite. */
 static enum kap_status add_cipher(struct kap_str name, struct kap_buf *out, struct kap_error *err)
 {
     for (size_t i = 0; i < KAP_COUNT(suites); i++) {

@@ -1,17 +1,21 @@
-/* Keys, arrays, tables and their headers. */
+/* The grammar of the TOML parser (config/toml.h): keys, arrays, inline tables and table headers, parsed by recursive
+ * descent. The read_ functions start at the reader's position, and leave it after what they have read. Strings and
+ * other scalars are parsed by toml_string.c and toml_scalar.c. */
 #include "config/toml_reader.h"
 
 #include "base/mem.h"
 
 static enum kap_status read_value(struct toml_reader *r, struct kap_toml **ret);
 
-/* --- keys --- */
+/* --- Keys --- */
 
-struct path { /* names parted by dots */
+/* A dotted key such as a.b.c, split into its parts. */
+struct path {
     struct toml_key keys[KAP_TOML_DEPTH];
     size_t n;
 };
 
+/* Reads one part of a dotted key, bare or quoted. */
 static enum kap_status read_key(struct toml_reader *r, struct toml_key *key)
 {
     key->line = r->line;
@@ -40,6 +44,7 @@ static enum kap_status read_path(struct toml_reader *r, struct path *path)
     }
 }
 
+/* Reports that `key` already has the value `first`. */
 static enum kap_status fail_duplicate_key(struct toml_reader *r, const struct toml_key *key,
                                           const struct kap_toml *first)
 {
@@ -55,8 +60,9 @@ static struct kap_toml *new_table(struct toml_reader *r, const struct toml_key *
     return table;
 }
 
-/* The table that all names of a path but the last one lead to, from `table` on; those that are missing are made. `header`:
- * the path is a section's, for which an array of tables stands for its last element. */
+/* Follows all parts of `path` except the last, starting at `table`, and sets *ret to the table reached. Missing tables
+ * are created. `is_header` says that the path is that of a [header], in which an array of tables stands for its last
+ * element. */
 static enum kap_status find_parent_table(struct toml_reader *r, const struct path *path, bool is_header,
                                          struct kap_toml *table, struct kap_toml **ret)
 {
@@ -79,9 +85,9 @@ static enum kap_status find_parent_table(struct toml_reader *r, const struct pat
     return KAP_OK;
 }
 
-/* --- values --- */
+/* --- Values --- */
 
-/* key = value, in `table`. */
+/* Reads `key = value`, and adds it to `table`. */
 static enum kap_status read_pair(struct toml_reader *r, struct kap_toml *table)
 {
     struct path path;
@@ -121,7 +127,7 @@ static enum kap_status read_array(struct toml_reader *r, struct kap_toml *array)
     return KAP_OK;
 }
 
-/* Closes an inline table and the tables that its dotted keys opened. */
+/* Marks an inline table as not extensible, along with the tables that its dotted keys have created. */
 static void close_table(struct kap_toml *table)
 {
     table->is_closed = true;
@@ -166,9 +172,9 @@ static enum kap_status read_value(struct toml_reader *r, struct kap_toml **ret)
     return KAP_OK;
 }
 
-/* --- headers: *current is the table that the keys below go into --- */
+/* --- Table headers, which set *current to the table that receives the following keys --- */
 
-/* [[name]]: one more element. */
+/* Handles [[name]], by appending a new table to the array `key` of `parent`. */
 static enum kap_status open_array_element(struct toml_reader *r, struct kap_toml *parent, const struct toml_key *key,
                                           struct kap_toml **current)
 {
@@ -186,7 +192,7 @@ static enum kap_status open_array_element(struct toml_reader *r, struct kap_toml
     return KAP_OK;
 }
 
-/* [name] */
+/* Handles [name], by defining the table `key` of `parent`. */
 static enum kap_status open_table(struct toml_reader *r, struct kap_toml *parent, const struct toml_key *key,
                                   struct kap_toml **current)
 {
@@ -197,7 +203,8 @@ static enum kap_status open_table(struct toml_reader *r, struct kap_toml *parent
     } else if (table->kind != KAP_TOML_TABLE || table->is_closed || table->is_defined) {
         return fail_duplicate_key(r, key, table);
     }
-    table->line = key->line; /* [a.b] may have made it */
+    /* An earlier header such as [name.sub] may have created the table, with its own position. */
+    table->line = key->line;
     table->column = key->column;
     table->is_defined = true;
     *current = table;

@@ -1,3 +1,5 @@
+/* The lowest level of the TOML parser: moves the cursor over blanks, comments and line ends, and formats errors with
+ * their line and column. The functions are documented in config/toml_reader.h. */
 #include "config/toml_reader.h"
 
 #include "base/buf.h"
@@ -74,6 +76,8 @@ void toml_fail_at(struct toml_reader *r, int line, int column, const char *fmt, 
     kap_wrap(r->err, "%s:%d:%d", r->name, line, column);
 }
 
+/* Appends a description of the character at the cursor, for an error message. Characters that are invisible or resemble
+ * others, such as a non-breaking space, are described in words. */
 static void describe_next_char(const struct toml_reader *r, struct kap_buf *out)
 {
     uint32_t rune = 0;

@@ -1,4 +1,6 @@
-/* Numbers, booleans, dates and times: values that are one word. */
+/* Parses the unquoted values of TOML: numbers, booleans, dates and times. toml_read_scalar() (config/toml_reader.h)
+ * takes the next word of the text, and tries each type in turn. If none fits, the error says how the value was probably
+ * meant to be written. */
 #include "config/toml_reader.h"
 
 #include "base/buf.h"
@@ -6,14 +8,15 @@
 
 #include <math.h>
 
-/* --- numbers --- */
+/* --- Numbers --- */
 
+/* Returns 1 if `s` begins with a sign, and otherwise 0. */
 static size_t sign_length(struct kap_str s)
 {
     return s.n > 0 && (s.p[0] == '+' || s.p[0] == '-');
 }
 
-/* Where the digits end that begin at i. */
+/* Returns the index after the run of digits that starts at `i`. */
 static size_t skip_digits(struct kap_str s, size_t i)
 {
     while (i < s.n && toml_is_digit(s.p[i]))
@@ -21,14 +24,14 @@ static size_t skip_digits(struct kap_str s, size_t i)
     return i;
 }
 
-/* Where the digits of a whole number end; 0: there are none. */
+/* Returns the length of the optionally signed integer at the start of `s`, or 0 if it has no digits. */
 static size_t integer_length(struct kap_str s)
 {
     const size_t from = sign_length(s), end = skip_digits(s, from);
     return end == from ? 0 : end;
 }
 
-/* Underscores must stand between digits; removes them. */
+/* Appends `s` to `out` without its underscores. Returns false if one of them is not between two digits or letters. */
 static bool strip_underscores(struct kap_str s, struct kap_buf *out)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -40,7 +43,8 @@ static bool strip_underscores(struct kap_str s, struct kap_buf *out)
     return true;
 }
 
-/* 0x, 0o, 0b: no sign, at least one digit. */
+/* Parses an unsigned integer with the prefix 0x, 0o or 0b. Returns false if it has no digit, an invalid digit, or
+ * overflows. */
 static bool parse_radix(struct kap_str s, int64_t *ret)
 {
     const int radix = s.p[1] == 'x' ? 16 : s.p[1] == 'o' ? 8 : 2;
@@ -61,6 +65,7 @@ static bool parse_integer(struct kap_str s, int64_t *ret)
     return s.n > 0 && integer_length(s) == s.n && kap_str_to_i64(s, ret);
 }
 
+/* Returns whether `s` is an integer followed by a fraction, an exponent or both. */
 static bool is_float(struct kap_str s)
 {
     const size_t whole = integer_length(s);
@@ -88,8 +93,9 @@ static bool parse_float(struct kap_str s, double *ret)
     return false;
 }
 
-/* --- dates and times: only their form matters, as no key wants one --- */
+/* --- Dates and times, which are only recognised, because no configuration key has this type --- */
 
+/* Returns whether `s` has a two-digit number from `low` to `high` at index `i`. */
 static bool has_two_digits(struct kap_str s, size_t i, int low, int high)
 {
     if (i + 2 > s.n || !toml_is_digit(s.p[i]) || !toml_is_digit(s.p[i + 1]))
@@ -98,7 +104,7 @@ static bool has_two_digits(struct kap_str s, size_t i, int low, int high)
     return v >= low && v <= high;
 }
 
-/* The length of HH:MM:SS[.digits]; 0: it is none. */
+/* Returns the length of the time HH:MM:SS[.digits] at the start of `s`, or 0 if there is none. */
 static size_t clock_length(struct kap_str s)
 {
     if (!has_two_digits(s, 0, 0, 23) || s.n < 8 || s.p[2] != ':' || !has_two_digits(s, 3, 0, 59) || s.p[5] != ':' ||
@@ -116,6 +122,7 @@ static bool begins_with_date(struct kap_str s)
            has_two_digits(s, 8, 1, 31);
 }
 
+/* Returns whether `s` is empty, "Z", or an offset such as "+02:00". */
 static bool is_zone(struct kap_str s)
 {
     if (s.n <= 1)
@@ -123,6 +130,7 @@ static bool is_zone(struct kap_str s)
     return s.n == 6 && sign_length(s) && has_two_digits(s, 1, 0, 23) && s.p[3] == ':' && has_two_digits(s, 4, 0, 59);
 }
 
+/* Returns whether `s` is a date, a time of day, or both with an optional zone. */
 static bool is_time(struct kap_str s)
 {
     if (!begins_with_date(s))
@@ -134,9 +142,10 @@ static bool is_time(struct kap_str s)
     return ((s.p[10] | 0x20) == 't' || s.p[10] == ' ') && n > 0 && is_zone(kap_strn(clock.p + n, clock.n - n));
 }
 
-/* --- which of them it is --- */
+/* --- Determining the type --- */
 
-static bool is_boolean_word(struct kap_str s) /* as YAML and other languages write them */
+/* Returns whether `s` is a boolean as YAML and other languages spell it, such as "True" or "yes". */
+static bool is_boolean_word(struct kap_str s)
 {
     static const char *const words[] = { "true", "false", "yes", "no", "on", "off" };
     for (size_t i = 0; i < KAP_COUNT(words); i++)
@@ -145,7 +154,8 @@ static bool is_boolean_word(struct kap_str s) /* as YAML and other languages wri
     return false;
 }
 
-/* Nearly a number: ".5", "1.", "1__0". "10.0.0.1" and "10s" are texts. */
+/* Returns whether `s` was probably meant as a number, such as ".5", "1." or "1__0". "10.0.0.1" and "10s" were probably
+ * meant as strings. */
 static bool is_misspelt_number(struct kap_str s)
 {
     size_t points = 0;
@@ -157,6 +167,7 @@ static bool is_misspelt_number(struct kap_str s)
     return points < 2;
 }
 
+/* Reports the invalid value `s`, with advice on how to write it. */
 static enum kap_status fail_invalid_value(struct toml_reader *r, int column, struct kap_str s)
 {
     int64_t i;
@@ -184,7 +195,7 @@ enum kap_status toml_read_scalar(struct toml_reader *r, struct kap_toml *v)
         r->p++;
     if (r->p == start)
         return TOML_EXPECTED(r, "a value");
-    /* "1979-05-27 07:32:00": the only value with a blank in it */
+    /* A date and time such as "1979-05-27 07:32:00" is the only unquoted value that contains a space. */
     if (r->p - start == 10 && begins_with_date(kap_strn(start, 10)) && r->end - r->p > 2 && *r->p == ' ' &&
         toml_is_digit(r->p[1])) {
         r->p++;

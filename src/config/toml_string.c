@@ -1,8 +1,11 @@
+/* Parses the four kinds of TOML strings, for toml_read_string() in config/toml_reader.h. Strings in double quotes have
+ * escapes, and those in single quotes do not. Each may also be a multi-line string, delimited by three quotes. */
 #include "config/toml_reader.h"
 
 #include "base/buf.h"
 #include "base/mem.h"
 
+/* Reads the escape sequence at the cursor, which is at its backslash, and appends the character to `b`. */
 static enum kap_status read_escape(struct toml_reader *r, struct kap_buf *b)
 {
     static const char letters[] = "btnfr\"\\", values[] = "\b\t\n\f\r\"\\";
@@ -22,7 +25,7 @@ static enum kap_status read_escape(struct toml_reader *r, struct kap_buf *b)
     uint32_t rune = 0;
     for (int i = 0; i < digits; i++, r->p++) {
         const int digit = kap_hex_digit(toml_peek(r));
-        if (digit < 0) /* C:\users */
+        if (digit < 0) /* The usual cause is a Windows path such as "C:\users", hence the advice. */
             return TOML_FAIL_AT(r, line, column, "\\%c needs %d hexadecimal digits; a backslash is written '\\\\'", c,
                                 digits);
         rune = rune * 16 + (uint32_t)digit;
@@ -34,7 +37,8 @@ static enum kap_status read_escape(struct toml_reader *r, struct kap_buf *b)
     return KAP_OK;
 }
 
-/* A backslash at the end of a line in a """ string takes the line end and the white space after it away. */
+/* If the backslash at the cursor is the last thing on its line, skips it and all white space and line ends after it,
+ * and returns true. This joins the lines of a multi-line string. */
 static bool skip_line_continuation(struct toml_reader *r)
 {
     struct toml_reader after = *r;
@@ -49,7 +53,8 @@ static bool skip_line_continuation(struct toml_reader *r)
     return true;
 }
 
-/* Up to two quotes may stand before the closing three. */
+/* If the cursor is at the three quotes that close a multi-line string, skips them and returns true. Up to two more
+ * quotes before them belong to the string, and are appended to `b`. */
 static bool read_closing_quotes(struct toml_reader *r, char quote, struct kap_buf *b)
 {
     size_t n = 0;
@@ -63,7 +68,7 @@ static bool read_closing_quotes(struct toml_reader *r, char quote, struct kap_bu
     return true;
 }
 
-/* One character of a string, or an escape. */
+/* Reads one character, line end or escape sequence of a string, and appends it to `b`. */
 static enum kap_status read_char(struct toml_reader *r, char quote, bool multiline, struct kap_buf *b)
 {
     if (quote == '"' && *r->p == '\\')

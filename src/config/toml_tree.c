@@ -1,4 +1,6 @@
-/* Values and tables in memory. */
+/* Builds and searches the tree of parsed TOML values (config/toml.h, config/toml_reader.h). A table is an array of
+ * entries in the order of the file. A large table also has a hash index with linear probing, which is kept at most half
+ * full. */
 #include "config/toml_reader.h"
 
 #include "base/mem.h"
@@ -32,11 +34,12 @@ void toml_add_item(struct kap_arena *arena, struct kap_toml *array, struct kap_t
     array->items[array->nitems++] = item;
 }
 
-/* --- tables: those with more keys than this have a hash table --- */
+/* --- Tables --- */
 
+/* Tables with up to this many entries have no hash index, and are searched linearly. */
 enum { MAX_UNINDEXED_PAIRS = 16 };
 
-/* Where a key is in the hash table, or would be. */
+/* Returns the slot of the hash index that has `key`, or the free slot where it would be inserted. */
 static uint32_t *find_slot(const struct kap_toml *table, struct kap_str key)
 {
     size_t i = kap_str_hash(key) & (table->nslots - 1);

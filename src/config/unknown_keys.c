@@ -1,10 +1,13 @@
-/* What a file says that this server does not know: mistakes, and keys of other versions. */
+/* Reports the keys and sections of a configuration file that this server does not know. They are either misspelt, in
+ * which case a similar name is suggested, or belong to another version of Kapacitor. They result in notes, which are
+ * logged but do not prevent the start. The exported functions are documented in config/internal.h. */
 #include "base/address.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/internal.h"
 
-/* Sections of stock files that this server does not have yet; their keys are not looked at. */
+/* Sections of Kapacitor 1.x. If one of them is not registered in this program, it is reported as unsupported instead of
+ * misspelt, and its keys are not checked. */
 static const char *const upstream_sections[] = {
     "alerta",     "azure",    "bigpanda",   "consul",    "discord",    "dns",    "ec2",      "fluxtask",  "gce",
     "hipchat",    "kafka",    "kubernetes", "marathon",  "mqtt",       "nerve",  "opsgenie", "opsgenie2", "pagerduty",
@@ -31,7 +34,8 @@ const char *kap_config_describe_key(const struct kap_config *c, const struct kap
     return kap_arena_printf(c->arena, "'%.*s' in section [%s]", KAP_STR_ARG(key), def->name);
 }
 
-/* Files that began with Kapacitor 0.x or 1.0 still have them; later versions do not know them, and say nothing. */
+/* Keys that are ignored without a note. Files that date from Kapacitor 0.x or 1.0 still have them, and its later
+ * versions ignore them silently too. */
 static const struct {
     const char *section, *key;
 } outdated_keys[] = {
@@ -73,7 +77,8 @@ bool kap_config_is_table_disabled(const struct kap_toml *v)
     return enabled && enabled->kind == KAP_TOML_BOOL && !enabled->b;
 }
 
-/* The stock server's own file writes [static.labels] where it means [static-discovery.labels]. */
+/* Returns whether the entry is [static.labels], which the sample file of Kapacitor 1.5.7 has by mistake for
+ * [static-discovery.labels]. If so, and static discovery is enabled, it adds a note with the correct name. */
 static bool handle_static_labels(struct kap_config *c, const struct kap_toml_pair *pair)
 {
     const struct kap_toml *labels = kap_toml_get(pair->value, KAP_STR("labels"));
@@ -93,7 +98,6 @@ static bool handle_static_labels(struct kap_config *c, const struct kap_toml_pai
     return true;
 }
 
-/* A section that there is no description of: known and not built, or a mistake. */
 void kap_config_note_unknown_section(struct kap_config *c, const struct kap_toml_pair *pair)
 {
     const char *name = kap_arena_printf(c->arena, "%.*s", KAP_STR_ARG(pair->key));

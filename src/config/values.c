@@ -1,4 +1,6 @@
-/* From a value of the file to a member of a section. */
+/* Stores a TOML value in the field of a configuration section's struct, after checking it against the type of the key's
+ * property (struct kap_prop). Values from the file, the environment and the API all pass through kap_config_set(),
+ * which is declared in config/internal.h. */
 #include "base/duration.h"
 #include "base/mem.h"
 #include "config/internal.h"
@@ -12,7 +14,9 @@ static enum kap_status fail_wrong_type(const struct kap_toml *v, const char *wan
 static enum kap_status set_strings(const struct kap_prop *p, struct kap_strings *list, const struct kap_toml *v,
                                    struct kap_arena *arena, struct kap_error *err)
 {
-    if (v->kind == KAP_TOML_STRING) { /* a list of one; "" is an empty one, as the official sample of 1.7 has it */
+    /* A single string counts as a list of one item. "" counts as an empty list, because the sample file of Kapacitor
+     * 1.7 uses it that way. */
+    if (v->kind == KAP_TOML_STRING) {
         struct kap_str *one = KAP_ARENA_ARRAY(arena, struct kap_str, 1);
         *one = kap_prop_text(p, v->s, arena);
         *list = (struct kap_strings){ one, one->n > 0 };
@@ -31,6 +35,7 @@ static enum kap_status set_strings(const struct kap_prop *p, struct kap_strings 
     return KAP_OK;
 }
 
+/* Accepts a string such as "10s", or the integer 0. An empty string leaves *ret unchanged. */
 static enum kap_status set_duration(int64_t *ret, const struct kap_toml *v, struct kap_error *err)
 {
     if (v->kind == KAP_TOML_INT && v->i == 0) {
@@ -47,7 +52,8 @@ static enum kap_status set_duration(int64_t *ret, const struct kap_toml *v, stru
     return KAP_OK;
 }
 
-/* A TOML value as the argument of a property's own function. */
+/* Converts a TOML value to an argument for the set() function of a property. Arrays must consist of strings, and tables
+ * are rejected. */
 static enum kap_status convert_to_arg(const struct kap_prop *p, const struct kap_toml *v, struct kap_arena *arena,
                                       struct kap_arg *ret, struct kap_error *err)
 {
@@ -70,6 +76,8 @@ static enum kap_status convert_to_arg(const struct kap_prop *p, const struct kap
     return KAP_OK;
 }
 
+/* Calls the set() function of a property: with the key and value of each entry if `v` is a table, and otherwise once
+ * with `v`. */
 static enum kap_status call_setter(const struct kap_prop *p, void *at, const struct kap_toml *v,
                                    struct kap_arena *arena, struct kap_error *err)
 {

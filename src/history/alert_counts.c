@@ -1,3 +1,6 @@
+/* Counts the alerts of each task by day and in total (alert_counts.h). Each task has a ring of the last seven days. The
+ * counts are saved in parts of a limited size; each part has a version, a flag that marks the first part, and the
+ * counts of some tasks. */
 #include "history/alert_counts.h"
 
 #include "base/duration.h"
@@ -9,29 +12,44 @@
 #include <stdatomic.h>
 
 #define DAY_NS (24 * KAP_HOUR)
+/* An alert that recovers within this time counts as brief. */
 #define BRIEF_NS (5 * KAP_MINUTE)
+/* The oldest readable and the current version of the stored format, the days kept, the tasks in one stored part, and
+ * the number of changes after which the counts are saved. */
 enum { OLDEST_VERSION = 1, VERSION = 2, DAYS = KAP_HISTORY_DAYS, TASKS_PER_PART = 500, CHANGES_PER_SAVE = 20000 };
 
+/* The counts of one task on one day. */
 struct day {
-    int64_t number; /* since the epoch */
+    /* The day, counted from the epoch, or 0 if unused. */
+    int64_t number;
+    /* Numbers of changes to a level other than OK, of recoveries, of brief alerts among these, and of notifications to
+     * people. */
     uint32_t alerts, ended, brief, messages;
 };
 
+/* The counts of one task. */
 struct task_counts {
+    /* Total number of changes to a level other than OK. */
     uint64_t alerts;
+    /* Time of the latest such change. */
     int64_t last_ns;
+    /* Indexed by the day's number modulo DAYS. */
     struct day days[DAYS];
 };
 
 struct kap_alert_counts {
     kap_mutex lock;
-    struct kap_map *tasks;  /* task ID -> struct task_counts */
-    _Atomic size_t changes; /* since the latest record; read without the lock, like the next member */
+    /* Maps each task ID to its struct task_counts. */
+    struct kap_map *tasks;
+    /* Number of changes since the counts were last saved. It is read without the lock. */
+    _Atomic size_t changes;
+    /* Time of the last save, or of the first check for one. It is accessed without the lock. */
     _Atomic int64_t written_ns;
 };
 
-/* --- counting; with the lock held --- */
+/* --- Counting --- */
 
+/* Returns the counts of a task, and creates them if it has none. Needs the lock. */
 static struct task_counts *find_or_add_task(struct kap_alert_counts *p, struct kap_str task)
 {
     struct task_counts *t = kap_map_get(p->tasks, task);
@@ -42,7 +60,8 @@ static struct task_counts *find_or_add_task(struct kap_alert_counts *p, struct k
     return t;
 }
 
-/* NULL: the day is too long ago. */
+/* Returns the counts of the day `number`, reusing the slot of an older day. Returns NULL if a newer day has that slot.
+ * Needs the lock. */
 static struct day *get_day(struct task_counts *t, int64_t number)
 {
     struct day *d = &t->days[number % DAYS];
@@ -93,7 +112,7 @@ void kap_alert_counts_add_existing(struct kap_alert_counts *p, struct kap_str ta
     kap_unlock(&p->lock);
 }
 
-/* --- storing --- */
+/* --- Saving and loading --- */
 
 bool kap_alert_counts_is_save_due(struct kap_alert_counts *p, int64_t now_ns)
 {
@@ -132,7 +151,7 @@ void kap_alert_counts_write(struct kap_alert_counts *p, int64_t now_ns, void (*f
     size_t i = 0, n = 0;
     kap_lock(&p->lock);
     struct kap_snap w = kap_snap_writer(&part, VERSION);
-    kap_snap_byte(&w, true); /* marks the first part */
+    kap_snap_byte(&w, true); /* This flag marks the first part. */
     while (kap_map_next(p->tasks, &i, &task, &value)) {
         if (n == TASKS_PER_PART) {
             fn(ctx, kap_buf_str(&part));
@@ -150,6 +169,8 @@ void kap_alert_counts_write(struct kap_alert_counts *p, int64_t now_ns, void (*f
     kap_unlock(&p->lock);
 }
 
+/* Reads the stored counts of one task, and adds them to those in memory. Version 1 has no count of notifications. Needs
+ * the lock. */
 static void read_task(struct kap_alert_counts *p, struct kap_snap *r)
 {
     const struct kap_str task = kap_snap_get_bytes(r);
@@ -189,7 +210,7 @@ bool kap_alert_counts_read(struct kap_alert_counts *p, struct kap_str part)
     return !is_first;
 }
 
-/* --- queries --- */
+/* --- Queries --- */
 
 void kap_alert_counts_each(struct kap_alert_counts *p, void (*fn)(void *ctx, const struct kap_history_task *t),
                            void *ctx)
@@ -210,7 +231,7 @@ void kap_alert_counts_each(struct kap_alert_counts *p, void (*fn)(void *ctx, con
     kap_unlock(&p->lock);
 }
 
-/* --- life --- */
+/* --- Creation and destruction --- */
 
 struct kap_alert_counts *kap_alert_counts_new(void)
 {

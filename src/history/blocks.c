@@ -1,6 +1,10 @@
-/* The format of a chapter: the version, the base of relative times, and entries. Each entry begins with its length and
- * kind. Some entries contain names that changes of one alert node, or deliveries to one handler, have in common. Other
- * entries refer to these by their number in the chapter. */
+/* Encodes and decodes history blocks, the journal records in which the alert history stores changes of levels and ended
+ * deliveries (blocks.h).
+ *
+ * A block has a version byte, two base times (wall clock and data) to which its other times are relative, and a
+ * sequence of entries. Each entry begins with a 32-bit length and its kind. A name entry (NODE or HANDLER) has the
+ * strings that the changes of one alert node, or the deliveries to one handler, have in common. Name entries are
+ * numbered from 1 in the block, and a CHANGE or DELIVERY entry refers to an earlier one by its number. */
 #include "history/blocks.h"
 
 #include "base/data/binary.h"
@@ -11,33 +15,50 @@
 
 #include <stdio.h>
 
-enum { BLOCK_VERSION = 3, COPY_MARKER = 128 /* in place of a version */ };
-#define BLOCK_NS (250 * KAP_MS)
-enum { BLOCK_BYTES = 256 << 10, KEPT_BYTES = 64 << 10 /* of its memory are kept for the next one */ };
-enum kind { NODE = 1, HANDLER, CHANGE, DELIVERY }; /* of an entry */
+/* The first byte of a record is its version, or COPY_MARKER if the ID of another member and a record of that member
+ * follow. */
+enum { BLOCK_VERSION = 3, COPY_MARKER = 128 };
 
-/* A cache of names that the chapter already contains: the latest of each slot. */
+/* The time that one block covers. */
+#define BLOCK_NS (250 * KAP_MS)
+/* A block is ended early when it exceeds BLOCK_BYTES. A buffer of more than KEPT_BYTES is freed after a block that did
+ * not need it. */
+enum { BLOCK_BYTES = 256 << 10, KEPT_BYTES = 64 << 10 };
+enum kind { NODE = 1, HANDLER, CHANGE, DELIVERY }; /* The kinds of entries. */
+
+/* Number of slots in each cache of the name entries that the current block contains. */
 enum { SLOTS = 64 };
+
+/* A slot of such a cache. If two sets of names share a slot, a name entry may be written more than once, which is
+ * harmless. */
 struct name_slot {
-    uint32_t number;    /* 0: none */
-    struct kap_buf key; /* identifies the names */
+    uint32_t number;    /* Number of the name entry in the block, or 0 if the slot is empty. */
+    struct kap_buf key; /* Bytes that identify the names. */
 };
 
 struct kap_history_blocks {
     struct kap_journal *journal, *copies;
     kap_uuid self;
-    kap_mutex lock; /* all below */
+    /* Protects all fields below. */
+    kap_mutex lock;
+    /* The current block, which is not in the journal yet. */
     struct kap_buf block;
-    size_t entry_offset;         /* position of the latest entry */
-    int64_t first_ns, latest_ns; /* wall clock */
-    int64_t data_ns;             /* of its first entry */
+    /* Offset of the latest entry in `block`. */
+    size_t entry_offset;
+    /* Wall-clock times of the block's first entry and of its newest one. */
+    int64_t first_ns, latest_ns;
+    /* Data time of the block's first entry. */
+    int64_t data_ns;
     struct name_slot nodes[SLOTS], handlers[SLOTS];
+    /* Number of name entries in the block. */
     uint32_t nnames;
-    struct kap_buf lookup_key; /* scratch */
+    /* The key of the names that are being looked up. */
+    struct kap_buf lookup_key;
 };
 
-/* --- writing; with the lock held --- */
+/* --- Writing (the static functions need the lock) --- */
 
+/* Begins an entry with space for `max_bytes` of content, and returns where to write that. */
 static char *begin_entry(struct kap_history_blocks *h, enum kind kind, size_t max_bytes)
 {
     h->entry_offset = h->block.n;
@@ -46,6 +67,7 @@ static char *begin_entry(struct kap_history_blocks *h, enum kind kind, size_t ma
     return to;
 }
 
+/* Completes the entry whose content ends at `to`, and fills in its length. */
 static void end_entry(struct kap_history_blocks *h, const char *to)
 {
     const size_t end = (size_t)(to - h->block.p);
@@ -54,6 +76,7 @@ static void end_entry(struct kap_history_blocks *h, const char *to)
     h->block.n = end;
 }
 
+/* Adds the current block to the journal, unless it is empty, and clears it and the caches of names. */
 static void end_block(struct kap_history_blocks *h)
 {
     if (h->block.n == 0)
@@ -67,8 +90,9 @@ static void end_block(struct kap_history_blocks *h)
     h->nnames = 0;
 }
 
-/* Begins a new chapter if necessary. An entry of a very different time, as after a jump of the clock, begins one too: a
- * chapter is found and deleted by the time of its newest entry. */
+/* Prepares the block for an entry with the wall-clock time `at_ns` and the data time `data_ns`. Begins a new block if
+ * the current one is full or its time differs too much in either direction, as after a jump of the clock. The journal
+ * finds and deletes a block by the time of its newest entry alone. */
 static void prepare_block(struct kap_history_blocks *h, int64_t at_ns, int64_t data_ns)
 {
     if (h->block.n > BLOCK_BYTES || at_ns > h->first_ns + BLOCK_NS || at_ns < h->first_ns - BLOCK_NS)
@@ -83,7 +107,8 @@ static void prepare_block(struct kap_history_blocks *h, int64_t at_ns, int64_t d
     h->block.n = (size_t)(kap_put_i64(kap_put_i64(to, at_ns), data_ns) - h->block.p);
 }
 
-/* Whether the chapter contains the names of h->mark. If not, the caller writes them. */
+/* Returns true if the slot has the names of h->lookup_key. Otherwise it assigns them to the slot with the next number,
+ * and the caller must write their name entry. */
 static bool find_or_claim_slot(struct kap_history_blocks *h, struct name_slot *k)
 {
     if (k->number && kap_str_eq(kap_buf_str(&k->key), kap_buf_str(&h->lookup_key)))
@@ -100,6 +125,7 @@ static char *put_u32(char *to, uint32_t u)
     return (char *)memcpy(to, &u, sizeof u) + sizeof u;
 }
 
+/* Returns an upper bound for the encoded size of `n` strings. */
 static size_t max_encoded_size(const struct kap_str *texts, size_t n)
 {
     size_t bytes = n * KAP_U64_BYTES;
@@ -115,6 +141,8 @@ static char *put_strings(char *to, const struct kap_str *texts, size_t n)
     return to;
 }
 
+/* Returns the number of the NODE entry for an alert, and writes that entry if it is not cached. It has the topic, task,
+ * node, measurement, tag keys and field keys. */
 static uint32_t get_node_entry(struct kap_history_blocks *h, const struct kap_listed_alert *a)
 {
     const struct kap_str texts[] = { a->task, a->node, a->name };
@@ -149,6 +177,8 @@ static uint32_t get_node_entry(struct kap_history_blocks *h, const struct kap_li
     return k->number;
 }
 
+/* Returns the number of the HANDLER entry for a delivery, and writes that entry if it is not cached. It has the topic,
+ * handler and kind. */
 static uint32_t get_handler_entry(struct kap_history_blocks *h, const struct kap_recorded_delivery *d)
 {
     const struct kap_str texts[] = { d->topic, d->handler, d->kind };
@@ -162,7 +192,8 @@ static uint32_t get_handler_entry(struct kap_history_blocks *h, const struct kap
     return k->number;
 }
 
-/* Times are stored as differences, which are small. Unsigned arithmetic prevents overflow of extreme values. */
+/* Writes a time as its difference from `from_ns`, which takes few bytes. Unsigned arithmetic prevents an overflow with
+ * extreme values. */
 static char *put_time(char *to, int64_t time_ns, int64_t from_ns)
 {
     return kap_put_i64(to, (int64_t)((uint64_t)time_ns - (uint64_t)from_ns));
@@ -173,8 +204,12 @@ static int64_t get_time(struct kap_reader *r, int64_t from_ns)
     return (int64_t)((uint64_t)from_ns + (uint64_t)kap_get_i64(r, "time"));
 }
 
-enum { LEVEL_BITS = 2, LEVEL_MASK = 3, SILENCED = 1 << 6, IS_ACKNOWLEDGED = 1 << 7 }; /* flags after three levels */
-enum { SENT = 1 << 2, HAS_DETAILS = 1 << 3 };                                         /* flags after one level */
+/* One byte of a CHANGE entry has the current, previous and worst level in two bits each, and these flags.
+ * IS_ACKNOWLEDGED means that the acknowledgement's time, author and note end the entry. */
+enum { LEVEL_BITS = 2, LEVEL_MASK = 3, SILENCED = 1 << 6, IS_ACKNOWLEDGED = 1 << 7 };
+/* One byte of a DELIVERY entry has the level in two bits, and these flags. HAS_DETAILS means that the number of
+ * attempts, the status, the response and the error end the entry. */
+enum { SENT = 1 << 2, HAS_DETAILS = 1 << 3 };
 
 void kap_history_blocks_add_change(struct kap_history_blocks *h, const struct kap_listed_alert *a, bool silenced,
                                    int64_t at_ns)
@@ -243,16 +278,21 @@ int64_t kap_history_blocks_tick(struct kap_history_blocks *h, int64_t now_ns)
     return left_ms;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
+/* The state of reading one block. */
 struct block_reader {
     const struct kap_history_reader *rd;
+    /* The block's base times for wall-clock times and for data times. */
     int64_t first_ns, data_ns;
-    struct kap_arena *arena; /* for the entry that is being read */
+    /* Memory for the entry that is being read. */
+    struct kap_arena *arena;
 };
 
+/* A CHANGE or DELIVERY entry in a block. */
 struct entry {
     enum kind kind;
+    /* The content of the name entry that it refers to, and its own content. */
     struct kap_str names, body;
 };
 
@@ -261,7 +301,8 @@ static bool is_in_range(const struct kap_history_query *q, int64_t at_ns)
     return at_ns >= q->from_ns && at_ns < q->to_ns;
 }
 
-/* Owned. */
+/* Reads the tags of a change: the keys from its name entry, and the values from its body. The caller owns the returned
+ * reference. */
 static const struct kap_tags *read_tags(struct kap_reader *names, struct kap_reader *body, struct kap_arena *arena)
 {
     const size_t n = kap_get_count(names, "tags");
@@ -273,6 +314,8 @@ static const struct kap_tags *read_tags(struct kap_reader *names, struct kap_rea
     return kap_tags_new(tags, n);
 }
 
+/* Decodes a CHANGE entry, and passes it to the reader if it matches the query and is not damaged. Returns false if the
+ * reader stops. */
 static bool read_change(const struct block_reader *ch, struct kap_reader *names, struct kap_reader *body)
 {
     const struct kap_history_query *q = ch->rd->q;
@@ -313,6 +356,7 @@ static bool read_change(const struct block_reader *ch, struct kap_reader *names,
     return more;
 }
 
+/* Does the same as read_change() for a DELIVERY entry. */
 static bool read_delivery(const struct block_reader *ch, struct kap_reader *names, struct kap_reader *body)
 {
     const struct kap_history_query *q = ch->rd->q;
@@ -350,6 +394,8 @@ static bool read_entry(const struct block_reader *ch, const struct entry *e)
     return !ch->rd->delivery || read_delivery(ch, &names, &body);
 }
 
+/* Removes the next entry from `r`, and sets *ret to a reader of its kind and content. Returns false at the end, or if
+ * the entry is truncated. */
 static bool next_entry(struct kap_reader *r, struct kap_reader *ret)
 {
     uint32_t n;
@@ -364,7 +410,8 @@ static bool next_entry(struct kap_reader *r, struct kap_reader *ret)
     return true;
 }
 
-/* Lists the entries that are not names. */
+/* Lists the CHANGE and DELIVERY entries of a block with their names, oldest first, and returns their number. The caller
+ * frees *ret. */
 static size_t list_entries(struct kap_reader *r, struct entry **ret)
 {
     struct entry *names = NULL;
@@ -380,7 +427,7 @@ static size_t list_entries(struct kap_reader *r, struct entry **ret)
         const uint64_t number = kap_get_u64(&e, "number");
         const enum kind wanted = kind == CHANGE ? NODE : HANDLER;
         if (e.bad || number == 0 || number > nnames || names[number - 1].kind != wanted)
-            break; /* the record is damaged */
+            break; /* The record is damaged. */
         KAP_GROW(*ret, cap, n + 1);
         (*ret)[n++] = (struct entry){ kind, names[number - 1].names, e.in };
     }
@@ -394,7 +441,7 @@ bool kap_history_read_record(const struct kap_history_reader *rd, int64_t time_n
     const uint8_t version = kap_get_byte(&r, "version");
     if (version < BLOCK_VERSION)
         return kap_history_read_legacy(rd, time_ns, record);
-    if (version > BLOCK_VERSION) /* written by a newer version */
+    if (version > BLOCK_VERSION) /* Skip a record of a newer format. */
         return true;
     struct block_reader ch = { .rd = rd };
     struct entry *entries = NULL;
@@ -409,7 +456,7 @@ bool kap_history_read_record(const struct kap_history_reader *rd, int64_t time_n
     return more;
 }
 
-/* False: it is no copy. */
+/* If the record is a copy from another member, returns true with that member's ID and its original record. */
 static bool unwrap_copy(struct kap_str record, struct kap_str *ret_member, struct kap_str *ret_record)
 {
     if (record.n <= KAP_UUID_LEN || (uint8_t)record.p[0] != COPY_MARKER)
@@ -419,12 +466,14 @@ static bool unwrap_copy(struct kap_str record, struct kap_str *ret_member, struc
     return true;
 }
 
+/* The state of reading the journals for a query. */
 struct journal_scan {
     const struct kap_history_blocks *h;
     const struct kap_history_reader *rd;
-    struct kap_str member; /* of the copy that is being read */
+    struct kap_str member; /* ID of the member whose copy is being read. */
 };
 
+/* Passes a delivery from a copy to the reader, with the ID of the member that made it. */
 static bool on_copied_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
     const struct journal_scan *r = ctx;
@@ -433,7 +482,8 @@ static bool on_copied_delivery(void *ctx, const struct kap_recorded_delivery *d)
     return r->rd->delivery(r->rd->ctx, &copied);
 }
 
-/* A member that has lost its history gets its own deliveries back as copies. */
+/* Returns true if the query includes the copies of r->member. Copies with this member's own ID always count: a member
+ * that has lost its history gets its deliveries back from the others in that form. */
 static bool is_wanted_member(const struct journal_scan *r)
 {
     const struct kap_history_query *q = r->rd->q;
@@ -461,22 +511,29 @@ void kap_history_blocks_read(struct kap_history_blocks *h, const struct kap_hist
                             &(struct journal_scan){ h, rd });
 }
 
-/* --- for other members --- */
+/* --- Selecting entries to copy to other members --- */
 
+/* Says which entries of a record to select. */
 struct selection {
-    enum kind kind;         /* CHANGE or DELIVERY */
-    kap_record_key_fn keep; /* of changes; NULL: all */
+    /* CHANGE or DELIVERY. */
+    enum kind kind;
+    /* Decides by its key whether a change is selected. NULL selects all. */
+    kap_record_key_fn keep;
     void *ctx;
+    /* At least one entry was selected. */
     bool has_any;
 };
 
-/* Members record a change at different moments, so it is known by the time of its data. */
+/* Computes the key of a change, and returns true if the selection accepts it. The key uses the time of the data,
+ * because each member records the same change at a different wall-clock time. */
 static bool keeps_change(const struct selection *s, uint64_t topic, struct kap_str id, unsigned level, int64_t time_ns)
 {
     const uint64_t parts[] = { topic, kap_str_hash(id), level, (uint64_t)time_ns };
     return !s->keep || s->keep(s->ctx, kap_str_hash(kap_strn((const char *)parts, sizeof parts)));
 }
 
+/* Decides whether the single entry of a legacy record is selected, if it is a change. select_legacy_delivery() does so
+ * for a delivery. */
 static bool select_legacy_change(void *ctx, const struct kap_recorded_change *c)
 {
     struct selection *s = ctx;
@@ -492,6 +549,7 @@ static bool select_legacy_delivery(void *ctx, const struct kap_recorded_delivery
     return true;
 }
 
+/* Reads enough of the CHANGE entry `e` to compute its key, and returns true if it is selected. */
 static bool selects_change(const struct selection *s, struct kap_reader *e, const uint64_t *topics, size_t ntopics,
                            int64_t data_ns)
 {
@@ -504,11 +562,12 @@ static bool selects_change(const struct selection *s, struct kap_reader *e, cons
            keeps_change(s, topics[number - 1], id, levels & LEVEL_MASK, time_ns);
 }
 
-/* Entries refer to names by number, so the names of the other kind remain as empty entries. */
+/* Appends a copy of a block with only the selected entries. Name entries for the other kind are kept without their
+ * content, so that the numbers of the rest stay valid. */
 static void select_from_block(struct selection *s, struct kap_str record, struct kap_buf *out)
 {
     struct kap_reader r = { .in = record }, e;
-    KAP_AUTO_FREE uint64_t *topics = NULL; /* hashes, by the number of the names */
+    KAP_AUTO_FREE uint64_t *topics = NULL; /* The hash of the topic of each name entry. */
     size_t ntopics = 0, cap = 0;
     (void)kap_get_byte(&r, "version");
     (void)kap_get_i64(&r, "time");
@@ -532,7 +591,8 @@ static void select_from_block(struct selection *s, struct kap_str record, struct
     }
 }
 
-/* Appends a record of the selected entries. False: there are none. */
+/* Appends to `out` a record with the selected entries of `record`, which is a block or a legacy record. Returns false
+ * if none was selected. */
 static bool select_entries(struct selection *s, struct kap_str record, struct kap_buf *out)
 {
     static const struct kap_history_query all = { .to_ns = INT64_MAX };
@@ -588,7 +648,7 @@ struct kap_record_set kap_history_blocks_deliveries(struct kap_history_blocks *h
                                     .share = share_deliveries };
 }
 
-/* --- life --- */
+/* --- Creation and destruction --- */
 
 struct kap_history_blocks *kap_history_blocks_new(struct kap_journal *journal, struct kap_journal *copies,
                                                   const char *self)

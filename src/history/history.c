@@ -1,6 +1,10 @@
-/* Records the history in journals. Each member records the changes of levels itself, and gets the deliveries of the
- * others as copies (cluster/records/records.h). Lists of deliveries ask each reachable member for its own, and use
- * the copies for the rest. */
+/* Implements the alert history (history.h) on journals, which are logs of timed records with limits of size and age
+ * (storage/journal.h). The main journal has the blocks of changes and deliveries (blocks.h) and the records of enum
+ * record. Statistics and incidents are kept in memory, and rebuilt from it at startup.
+ *
+ * In a cluster, each member records the changes of levels itself, and receives the deliveries of the others as copies
+ * (cluster/records/records.h). To list deliveries, the API asks each reachable member for its own, and uses the copies
+ * for the rest. */
 #include "history/history.h"
 
 #include "history/alert_counts.h"
@@ -17,53 +21,83 @@
 
 #include <stdatomic.h>
 
+/* The hours of statistics for a handler, and the length to which stored responses and messages are cut. */
 enum { HOURS = KAP_HISTORY_HOURS, MAX_TEXT_BYTES = 1000 };
-enum { RECORD_VERSION = 2 };
-enum { LONG_STRING = 255 };
-enum record { NOTE = 3, ALERT_COUNTS = 4, LOCATED_ALERT = 5, NOTIFIED_TASK = 6 };
-enum { NOTES_MAX = 256 }; /* maximum number of lines waiting to be written */
 
-struct notes { /* log lines about the cluster, queued because the thread that logs must not wait */
+/* The version of the records that this file writes. */
+enum { RECORD_VERSION = 2 };
+
+/* A length byte with this value says that a string with a full-size length follows. */
+enum { LONG_STRING = 255 };
+
+/* The kinds of records that this file writes; the kind follows the version. Kinds 1 and 2 are in legacy_records.c.
+ * - NOTE: a line of the server's log about the cluster.
+ * - ALERT_COUNTS: one part of the saved statistics of tasks (alert_counts.h).
+ * - LOCATED_ALERT: an open alert with the locations of its host (locator.h).
+ * - NOTIFIED_TASK: the ID of a task about which a notification was sent to people. */
+enum record { NOTE = 3, ALERT_COUNTS = 4, LOCATED_ALERT = 5, NOTIFIED_TASK = 6 };
+enum { NOTES_MAX = 256 }; /* Maximum number of log lines that wait to be written. Further ones are dropped. */
+
+/* Log lines about the cluster that are not in the journal yet. They are queued because the thread that logs must not
+ * wait. */
+struct notes {
     kap_mutex lock;
-    struct kap_buf lines; /* length-prefixed */
+    struct kap_buf lines; /* The `n` encoded records, each prefixed with its length as a size_t. */
     size_t n;
 };
 
+/* The deliveries of one handler that ended in one hour. */
 struct hour {
-    int64_t number; /* since the epoch */
+    int64_t number; /* The hour, counted from the epoch. */
     uint32_t sent, given_up;
 };
 
-struct handler_stats { /* statistics of a handler on this member */
+/* Statistics on the deliveries that this member made to one handler. */
+struct handler_stats {
     char *topic, *handler;
+    /* The latest attempt. Its strings point to the two copies below. */
     struct kap_attempt_result last;
     char *response, *error;
+    /* Wall-clock time since which all attempts have failed, or 0. */
     int64_t failing_since_ns;
+    /* Indexed by the hour's number modulo HOURS. */
     struct hour hours[HOURS];
 };
 
 struct kap_history {
     const struct kap_clock *clock;
-    struct kap_journal *journal;                                                     /* NULL: no history */
-    struct kap_journal *texts, *copied_deliveries, *copied_texts, *copied_locations; /* each may be NULL */
-    bool has_flush_failed;                   /* its last flush failed, which was logged */
-    struct kap_history_blocks *blocks;       /* in the journal; NULL: no history */
-    struct kap_message_texts *message_texts; /* NULL: texts are not stored */
+    /* The main journal, or NULL if the history is disabled or could not be opened. */
+    struct kap_journal *journal;
+    /* Journals for the texts of notifications, and for the deliveries, texts and alert locations of other members. Each
+     * may be NULL. */
+    struct kap_journal *texts, *copied_deliveries, *copied_texts, *copied_locations;
+    /* The last flush of `journal` failed, and this was logged. */
+    bool has_flush_failed;
+    /* Writes changes and deliveries to `journal`; NULL without one. */
+    struct kap_history_blocks *blocks;
+    /* Writes to `texts`; NULL without that journal. */
+    struct kap_message_texts *message_texts;
     struct kap_alert_counts *counts;
     struct kap_history_listener listener;
     struct kap_incidents *incidents;
+    /* Protects `locator`. */
     kap_mutex locator_lock;
-    struct kap_locator *locator; /* NULL: the places of alerts are not looked for */
+    /* Finds the locations of alerting hosts; NULL while it is stopped. */
+    struct kap_locator *locator;
     struct notes notes;
-    kap_mutex lock; /* for the scratch buffer and the handlers */
+    /* Protects the fields below. */
+    kap_mutex lock;
     struct kap_buf scratch;
-    struct kap_map *handlers;     /* by topic and handler */
-    struct handler_stats *latest; /* the result of the latest search, as the next one is often for the same handler */
+    /* Maps "TOPIC\0HANDLER" to struct handler_stats. */
+    struct kap_map *handlers;
+    /* The result of the latest lookup in `handlers`, as the next one is often for the same handler. */
+    struct handler_stats *latest;
 };
 
-/* --- notes --- */
+/* --- Encoding log lines --- */
 
-/* Short strings, which are the most frequent, have a length of one byte. */
+/* Writes a string for kap_history_read_string(). Short strings, which are the most frequent, have a length of one
+ * byte. */
 static void put_string(struct kap_snap *w, struct kap_str s)
 {
     kap_snap_byte(w, (uint8_t)KAP_MIN(s.n, (size_t)LONG_STRING));
@@ -78,6 +112,7 @@ struct note_reader {
     bool (*note)(void *ctx, const struct kap_history_note *n);
 };
 
+/* Passes a journal record to the reader if it is a log line. Returns false to stop reading. */
 static bool read_note(void *ctx, int64_t time_ns, struct kap_str record)
 {
     const struct note_reader *rd = ctx;
@@ -91,7 +126,7 @@ static bool read_note(void *ctx, int64_t time_ns, struct kap_str record)
     return r.bad || rd->note(rd->ctx, &n);
 }
 
-/* --- the history --- */
+/* --- Reading changes and deliveries --- */
 
 void kap_history_read(struct kap_history *h, const struct kap_history_query *q, void *ctx,
                       bool (*change)(void *ctx, const struct kap_recorded_change *c),
@@ -106,8 +141,9 @@ int64_t kap_history_get_oldest_time(struct kap_history *h)
     return h->journal ? kap_journal_oldest(h->journal) : 0;
 }
 
-/* --- statistics of tasks --- */
+/* --- Saving and restoring the statistics of tasks --- */
 
+/* Adds one part of the statistics of tasks to the journal. */
 static void save_counts_part(void *ctx, struct kap_str part)
 {
     struct kap_history *h = ctx;
@@ -125,7 +161,8 @@ static bool count_change(void *ctx, const struct kap_recorded_change *c)
     return true;
 }
 
-/* Reads the journal backwards, up to the latest complete record of the statistics. */
+/* Restores the statistics of tasks from one record. It is called for the journal's records from newest to oldest. It
+ * counts changes and notifications until it has read the latest complete save, and then returns false. */
 static bool restore_counts(void *ctx, int64_t at_ns, struct kap_str record)
 {
     static const struct kap_history_query all = { .to_ns = INT64_MAX };
@@ -142,11 +179,13 @@ static bool restore_counts(void *ctx, int64_t at_ns, struct kap_str record)
     return kap_history_read_record(&(struct kap_history_reader){ &all, h->counts, count_change, NULL }, at_ns, record);
 }
 
-/* --- incidents --- */
+/* --- Incidents and the locations of alerts --- */
 
-enum { MAX_RESTORED_ALERTS = 20000 }; /* that are read at the start */
+enum { MAX_RESTORED_ALERTS = 20000 }; /* Maximum number of alerts that are restored into the incidents at startup. */
+/* Older records are not added to the incidents. */
 #define INCIDENT_AGE_NS (7 * 24 * KAP_HOUR)
 
+/* The state of adding records to the incidents. `n` counts the new alerts. */
 struct incident_loader {
     struct kap_incidents *incidents;
     size_t n;
@@ -159,6 +198,8 @@ static bool load_incident_change(void *ctx, const struct kap_recorded_change *c)
     return r->n < MAX_RESTORED_ALERTS;
 }
 
+/* Adds the changes or the located alert in a journal record to the incidents. Returns false when the limit of alerts is
+ * reached. */
 static bool load_incident_record(void *ctx, int64_t at_ns, struct kap_str record)
 {
     static const struct kap_history_query all = { .to_ns = INT64_MAX };
@@ -172,6 +213,7 @@ static bool load_incident_record(void *ctx, int64_t at_ns, struct kap_str record
     return kap_history_read_record(&(struct kap_history_reader){ &all, r, load_incident_change, NULL }, at_ns, record);
 }
 
+/* Rebuilds the incidents from the journals at startup. */
 static void restore_incidents(struct kap_history *h)
 {
     struct incident_loader r = { .incidents = h->incidents };
@@ -181,7 +223,8 @@ static void restore_incidents(struct kap_history *h)
                                 load_incident_record, &r);
 }
 
-/* A record of another member: a change that this one has missed, or the place of a problem whose task runs there. */
+/* Adds a record that was copied from another member to the incidents. It has changes that this member missed, or the
+ * location of an alert whose task runs on the other member. */
 static void on_copy_stored(void *ctx, int64_t at_ns, struct kap_str record)
 {
     const struct kap_history *h = ctx;
@@ -189,6 +232,7 @@ static void on_copy_stored(void *ctx, int64_t at_ns, struct kap_str record)
         (void)load_incident_record(&(struct incident_loader){ .incidents = h->incidents }, at_ns, record);
 }
 
+/* Selects the LOCATED_ALERT records of the main journal for copying to other members. */
 static bool share_location(void *ctx, struct kap_str record, struct kap_buf *out)
 {
     struct kap_snap in;
@@ -199,7 +243,8 @@ static bool share_location(void *ctx, struct kap_str record, struct kap_buf *out
     return true;
 }
 
-/* Called on the locator's thread. */
+/* Stores an alert whose location the locator has found, and has it copied to the other members. Called on the locator's
+ * timer. */
 static void save_location(void *ctx, struct kap_str packed)
 {
     struct kap_history *h = ctx;
@@ -209,7 +254,8 @@ static void save_location(void *ctx, struct kap_str packed)
     kap_buf_add(&record, packed);
     if (h->journal)
         kap_journal_add(h->journal, kap_clock_wall(h->clock), kap_buf_str(&record));
-    h->listener.located(h->listener.ctx); /* the leader names the place in its message after a second */
+    /* This is urgent: the leader names the location in a notification that it sends a second after the alert. */
+    h->listener.located(h->listener.ctx);
 }
 
 void kap_history_set_locator_engine(struct kap_history *h, struct kap_engine *engine)
@@ -230,6 +276,7 @@ struct kap_incidents *kap_history_incidents(struct kap_history *h)
     return h->incidents;
 }
 
+/* Adds a change to the incidents, and wakes the locator if it opens a new alert. */
 static void update_incidents(struct kap_history *h, const struct kap_listed_alert *a)
 {
     if (a->ntopics == 0 || !kap_incidents_note_present(h->incidents, a))
@@ -240,7 +287,7 @@ static void update_incidents(struct kap_history *h, const struct kap_listed_aler
     kap_unlock(&h->locator_lock);
 }
 
-/* --- the log --- */
+/* --- Keeping lines of the server's log --- */
 
 static void add_value(struct kap_json *j, const struct kap_kv *kv)
 {
@@ -255,7 +302,8 @@ static void add_value(struct kap_json *j, const struct kap_kv *kv)
     }
 }
 
-/* Called on the thread that logs, which must not wait. */
+/* Queues a log line for the journal if it is from the service "cluster", "run" or "load", or announces a new leader. It
+ * is called on the thread that logs, which must not wait. */
 static void on_log_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
                         const struct kap_kv *kvs)
 {
@@ -277,7 +325,7 @@ static void on_log_line(void *ctx, enum kap_log_level level, int64_t time_ns, co
     kap_json_object_end(&j);
     struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
     kap_snap_byte(&w, NOTE);
-    kap_snap_i64(&w, time_ns); /* the time is stored, as the line is written later */
+    kap_snap_i64(&w, time_ns); /* The line needs its own time, because it is added to the journal later. */
     put_string(&w, kap_str(levels[level]));
     put_string(&w, kap_str(msg));
     put_string(&w, kap_buf_str(&fields));
@@ -290,7 +338,7 @@ static void on_log_line(void *ctx, enum kap_log_level level, int64_t time_ns, co
     kap_unlock(&h->notes.lock);
 }
 
-/* Writes the queued lines. Called on any other thread. */
+/* Moves the queued log lines to the journal. It may wait, so on_log_line() must not call it. */
 static void write_notes(struct kap_history *h)
 {
     kap_lock(&h->notes.lock);
@@ -314,7 +362,7 @@ void kap_history_read_notes(struct kap_history *h, bool (*fn)(void *ctx, const s
         kap_journal_read_newest(&h->journal, 1, 0, read_note, &(struct note_reader){ ctx, fn });
 }
 
-/* --- the feed --- */
+/* --- Live updates for the web console --- */
 
 static void put_json_text(struct kap_json *j, const char *key, struct kap_str s)
 {
@@ -349,7 +397,7 @@ void kap_history_report_definition(struct kap_history *h, bool is_silence, bool 
     h->listener.changed(h->listener.ctx, is_silence ? KAP_CHANGE_SILENCES : KAP_CHANGE_HANDLERS, kap_buf_str(&entry));
 }
 
-/* --- changes of alerts --- */
+/* --- Recording changes of alerts --- */
 
 void kap_history_add_change(struct kap_history *h, const struct kap_listed_alert *a, bool silenced, bool stored)
 {
@@ -365,7 +413,9 @@ void kap_history_add_change(struct kap_history *h, const struct kap_listed_alert
     kap_history_blocks_add_change(h->blocks, a, silenced, a->changed_ns);
     if (!kap_alert_counts_is_save_due(h->counts, a->changed_ns))
         return;
-    kap_history_blocks_end_block(h->blocks); /* changes are reported one at a time, so none comes in between */
+    /* The saved counts must follow all changes that they include. Changes are reported one at a time, so none is added
+     * in between. */
+    kap_history_blocks_end_block(h->blocks);
     kap_alert_counts_write(h->counts, a->changed_ns, save_counts_part, h);
 }
 
@@ -405,11 +455,12 @@ int64_t kap_history_flush(struct kap_history *h)
     return again_ms;
 }
 
-/* --- handlers --- */
+/* --- Statistics of handlers, and recording deliveries --- */
 
+/* Makes *to an owned copy of `s`, and points *view at it. */
 static void set_owned_text(char **to, struct kap_str *view, struct kap_str s)
 {
-    if (*to && kap_str_is(s, *to)) { /* the usual case */
+    if (*to && kap_str_is(s, *to)) { /* Usually the text has not changed. */
         *view = kap_strn(*to, s.n);
         return;
     }
@@ -444,7 +495,7 @@ void kap_history_forget_handler(struct kap_history *h, struct kap_str topic, str
     kap_unlock(&h->lock);
 }
 
-/* With the lock held. */
+/* Returns the statistics of a handler, and creates them if it has none. Needs h->lock. */
 static struct handler_stats *find_or_add_stats(struct kap_history *h, struct kap_str topic, struct kap_str handler)
 {
     if (h->latest && kap_str_is(handler, h->latest->handler) && kap_str_is(topic, h->latest->topic))
@@ -464,6 +515,7 @@ static struct handler_stats *find_or_add_stats(struct kap_history *h, struct kap
     return h->latest = f;
 }
 
+/* Counts a delivery that ended at `at_ns` in its hour, as sent or as given up. */
 static void count_delivery(struct handler_stats *f, int64_t at_ns, bool sent)
 {
     const int64_t number = at_ns / KAP_HOUR;
@@ -479,7 +531,8 @@ static struct kap_str truncate_text(struct kap_str s)
     return kap_strn(s.p, KAP_MIN(s.n, (size_t)MAX_TEXT_BYTES));
 }
 
-/* With the lock held. */
+/* Records the outcome of the attempt `t` for one of its events: updates the handler's statistics, and stores the text
+ * and, unless it will be retried, the delivery. Needs h->lock. */
 static void record_outcome(struct kap_history *h, const struct kap_dispatch_attempt *t,
                            const struct kap_dispatch_outcome *o, int64_t at_ns)
 {
@@ -508,11 +561,13 @@ static void record_outcome(struct kap_history *h, const struct kap_dispatch_atte
         count_delivery(f, at_ns, d.sent);
     if (o->verdict != KAP_RETRY && h->blocks)
         kap_history_blocks_add_delivery(h->blocks, &d);
-    if (o->verdict != KAP_RETRY || o->attempts == 1) /* retries have the same text */
+    /* Store the text for the first and the last attempt only, since retries send the same one. */
+    if (o->verdict != KAP_RETRY || o->attempts == 1)
         kap_message_texts_add(h->message_texts, t, o, at_ns);
 }
 
-/* A message may be about thousands of alerts, most of them of few tasks. */
+/* Returns true if the i-th event of an attempt is the first one of its task. An attempt may have thousands of events,
+ * but most are of a few tasks, so the search ends early. */
 static bool is_first_of_task(const struct kap_dispatch_attempt *t, size_t i)
 {
     const struct kap_str task = t->outcomes[i].ev->task;
@@ -522,7 +577,7 @@ static bool is_first_of_task(const struct kap_dispatch_attempt *t, size_t i)
     return true;
 }
 
-/* A message about alerts of the task reached people. */
+/* Counts a notification to people about alerts of the task, and records it so that the count survives a restart. */
 static void count_message(struct kap_history *h, struct kap_str task, int64_t at_ns)
 {
     kap_alert_counts_add_message(h->counts, task, at_ns);
@@ -569,14 +624,15 @@ void kap_history_each_handler(struct kap_history *h, void (*fn)(void *ctx, const
     kap_unlock(&h->lock);
 }
 
-/* --- life --- */
+/* --- Startup and shutdown --- */
 
+/* Adds a stored delivery to the statistics of its handler at startup. */
 static bool restore_handler_stats(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct handler_stats *f = find_or_add_stats(ctx, d->topic, d->handler);
     count_delivery(f, d->last.at_ns, d->sent);
     if (f->last.at_ns)
-        return true; /* the newest record is read first */
+        return true; /* Deliveries are read newest first, so the latest attempt is set already. */
     f->last = d->last;
     set_owned_text(&f->response, &f->last.answer, d->last.answer);
     set_owned_text(&f->error, &f->last.error, d->last.error);
@@ -584,7 +640,8 @@ static bool restore_handler_stats(void *ctx, const struct kap_recorded_delivery 
     return true;
 }
 
-/* NULL: it cannot be used, which is logged. `part`: it gets this fraction of [alert] history-size. */
+/* Opens the journal in the folder `name`, with 1/`divisor` of `[alert] history-size` as its size limit. Returns NULL if
+ * the history is disabled, or after logging an error. */
 static struct kap_journal *open_journal(const struct kap_history *h, const struct kap_config_alert *alert,
                                         const char *data_dir, const char *name, unsigned divisor)
 {

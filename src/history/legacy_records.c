@@ -1,9 +1,16 @@
-/* Versions 1 and 2 of the history had a record for each change and each delivery. */
+/* Reads the old record formats of the alert history. In versions 1 and 2, each change of an alert's level and each
+ * delivery (of an event to a handler) was a journal record of its own: the version, the kind, and the fields in the
+ * order in which they are read here. Version 2 stores short lengths and counts in one byte. The current format is in
+ * blocks.c, and blocks.h describes the exported functions. */
 #include "history/blocks.h"
 
 #include "stream/runtime/snapshot.h"
 
+/* The versions that this file reads; the length byte which says that a string with a full-size length follows; and the
+ * most tags in version 2. */
 enum { OLDEST_VERSION = 1, NEWEST_VERSION = 2, LONG_STRING = 255, TAGS_MAX = 255 };
+
+/* The kinds of records that this file reads. */
 enum record { CHANGE = 1, DELIVERY };
 
 struct kap_str kap_history_read_string(struct kap_snap *r)
@@ -24,6 +31,7 @@ static size_t get_count(struct kap_snap *r)
     return r->version == 1 ? kap_snap_get_count(r) : kap_snap_get_byte(r);
 }
 
+/* Reads the tags of an alert. The caller owns the returned reference. */
 static const struct kap_tags *get_tags(struct kap_snap *r)
 {
     struct kap_tag v[TAGS_MAX];
@@ -37,6 +45,8 @@ static const struct kap_tags *get_tags(struct kap_snap *r)
     return kap_tags_new(v, n);
 }
 
+/* Decodes the change of a level that was recorded at `at_ns`, and passes it to the reader if it matches the query and
+ * is not damaged. Returns false if the reader stops. */
 static bool read_change(const struct kap_history_reader *rd, int64_t at_ns, struct kap_snap *r)
 {
     struct kap_recorded_change c = { .at_ns = at_ns };
@@ -72,6 +82,7 @@ static bool read_change(const struct kap_history_reader *rd, int64_t at_ns, stru
     return more;
 }
 
+/* Does the same as read_change() for a delivery. */
 static bool read_delivery(const struct kap_history_reader *rd, int64_t at_ns, struct kap_snap *r)
 {
     struct kap_recorded_delivery d = { .last.at_ns = at_ns };

@@ -1,3 +1,7 @@
+/* Finds the locations of the hosts of new alerts (locator.h). A location is a tag value that the series of a host
+ * share, such as site=ams. A survey scans all series in the engine's cache, and stores these tags of each host in the
+ * inventory. For each new alert, a background timer looks up its host there, and counts how many hosts the alert's task
+ * watches in each of these locations. */
 #include "history/locator.h"
 
 #include "base/duration.h"
@@ -9,34 +13,47 @@
 
 #include <stdatomic.h>
 
-#define SURVEY_NS (4 * KAP_MINUTE) /* silent series stay in the engine's cache for at least 5 minutes */
-#define GATHER_NS (50 * KAP_MS)    /* alerts that begin together are looked at together; longer if that takes long, */
-#define MAX_PAUSE_NS \
-    (250 * KAP_MS)                /* but a message about many alerts, which leaves after a second, names their place */
-#define PAUSE_PER_ALERT_NS KAP_MS /* the rest after each problem, as all members store it and read it again */
-#define HOST_COUNTS_TTL_NS (10 * KAP_S) /* how long the number of hosts of a task is used again */
-/* BUSY: the part of the time, 1 in 10, that the work may take. */
+/* Interval between surveys. A series without new points stays in the engine's cache for at least 5 minutes. */
+#define SURVEY_NS (4 * KAP_MINUTE)
+/* Delay after a new alert, so that alerts that begin together are handled in one run. */
+#define GATHER_NS (50 * KAP_MS)
+/* Longest pause after a run. It is short because a combined notification is sent a second after its alerts, and should
+ * name their location. */
+#define MAX_PAUSE_NS (250 * KAP_MS)
+/* Each located alert lengthens the pause by this much, because all members have to store and process it. */
+#define PAUSE_PER_ALERT_NS KAP_MS
+#define HOST_COUNTS_TTL_NS (10 * KAP_S) /* How long the counts of a task's hosts are reused. */
+/* The pause after some work is PAUSE_FACTOR times its duration. At most HOSTS_MAX hosts of a task are counted. A
+ * location needs at least MIN_LOCATION_HOSTS of them. */
 enum { PAUSE_FACTOR = 10, HOSTS_MAX = 200000, MIN_LOCATION_HOSTS = 3 };
 
-struct host_counts { /* the hosts of a task */
+/* Counts of the hosts that one task watches. */
+struct host_counts {
+    /* Monotonic time at which they were counted. */
     int64_t at_ns;
+    /* Total number of hosts. */
     uint32_t hosts;
-    struct kap_map *by_location; /* number of hosts by tag and value, as a pointer */
+    /* Maps "TAG\0VALUE" to the number of hosts in that location, cast to a pointer. */
+    struct kap_map *by_location;
 };
 
 struct kap_locator {
     struct kap_locator_options opts;
     struct kap_timer timer;
+    /* There may be open alerts that have no location yet. */
     _Atomic bool has_new_alerts;
-    /* only the timer uses these */
+    /* Monotonic time before which the timer does no work. Only the timer uses this field and those below. */
     int64_t paused_until_ns;
     struct kap_inventory *inventory;
-    struct kap_map *counts_by_task; /* by task and tag */
+    /* Maps "TASK\0HOST-TAG" to struct host_counts. */
+    struct kap_map *counts_by_task;
+    /* Scratch buffer for the keys of maps. */
     struct kap_buf key;
+    /* Monotonic time at which the last survey ended, and its duration (0 before the first). */
     int64_t surveyed_ns, survey_took_ns;
 };
 
-/* --- surveys --- */
+/* --- Surveys of all series --- */
 
 static void add_series(void *ctx, const struct kap_tags *tags)
 {
@@ -49,6 +66,7 @@ static void end_survey(void *ctx)
     kap_inventory_end(l->inventory, kap_clock_mono(l->opts.clock));
 }
 
+/* Updates the inventory from all series that the engine has. */
 static void run_survey(struct kap_locator *l)
 {
     const int64_t begun_ns = kap_clock_mono(l->opts.clock);
@@ -63,18 +81,20 @@ static int64_t get_ns_until_survey(const struct kap_locator *l)
     return l->surveyed_ns + SURVEY_NS - kap_clock_mono(l->opts.clock);
 }
 
-/* The first survey need not wait: the alerts of the first second after a start would get no place. */
+/* Returns true if an extra survey may run now, which requires a pause after the last one. The first survey needs none,
+ * or the alerts of the first second after startup would get no location. */
 static bool may_survey(const struct kap_locator *l)
 {
     return !l->survey_took_ns ||
            kap_clock_mono(l->opts.clock) - l->surveyed_ns >= KAP_MAX(PAUSE_FACTOR * l->survey_took_ns, KAP_S);
 }
 
-/* --- the hosts that a task watches --- */
+/* --- Counting the hosts that a task watches --- */
 
+/* Collects the hosts of a task, which are the distinct values of `tag` in its groups. */
 struct host_set {
     const struct kap_sym *tag;
-    struct kap_map *names; /* a set */
+    struct kap_map *names; /* The set of host names. */
 };
 
 static bool add_host(void *ctx, const struct kap_tags *group)
@@ -86,6 +106,7 @@ static bool add_host(void *ctx, const struct kap_tags *group)
     return true;
 }
 
+/* Replaces `b` with the two strings, separated by a null byte, and returns it. */
 static struct kap_str make_key(struct kap_buf *b, struct kap_str first, struct kap_str second)
 {
     kap_buf_reset(b);
@@ -100,6 +121,7 @@ static uint32_t get_host_count(const struct kap_map *by_location, struct kap_str
     return (uint32_t)(uintptr_t)kap_map_get(by_location, location);
 }
 
+/* Counts the hosts of the set in each of their locations. */
 static void count_by_location(struct kap_locator *l, struct host_counts *w, const struct host_set *h)
 {
     size_t i = 0;
@@ -120,7 +142,8 @@ static void free_host_counts(struct host_counts *w)
     kap_free(w);
 }
 
-/* NULL: the task does not run here. */
+/* Returns the counts of the hosts that a task watches, where `tag` names a host. Cached counts are used if they are
+ * recent and no survey has run since. Returns NULL if the task does not run on this member. */
 static const struct host_counts *get_host_counts(struct kap_locator *l, const struct kap_sym *task,
                                                  const struct kap_sym *tag)
 {
@@ -145,6 +168,7 @@ static const struct host_counts *get_host_counts(struct kap_locator *l, const st
     return counts;
 }
 
+/* Frees the cached counts that have expired, or all of them. */
 static void drop_host_counts(struct kap_locator *l, bool all)
 {
     const int64_t now_ns = kap_clock_mono(l->opts.clock);
@@ -159,8 +183,9 @@ static void drop_host_counts(struct kap_locator *l, bool all)
     }
 }
 
-/* --- new problems --- */
+/* --- Locating new alerts --- */
 
+/* Copies of the open alerts that have no location yet, with their strings in `arena`. */
 struct alert_list {
     struct kap_arena *arena;
     struct kap_incident_alert *v;
@@ -176,11 +201,14 @@ static void copy_alert(void *ctx, const struct kap_incident_alert *p)
     copy->id = kap_arena_str(f->arena, p->id);
     copy->host = kap_arena_str(f->arena, p->host);
     copy->by = copy->note = KAP_STR("");
-    copy->by_ns = 0; /* its end, if there is one, was reported to all */
+    /* The acknowledgement is left out. It belongs to the recovery, which all members record themselves. */
+    copy->by_ns = 0;
     copy->locations = NULL;
     copy->nlocations = 0;
 }
 
+/* Returns true if the inventory lacks the host of one of the alerts. It also registers the tags that name these hosts,
+ * for the next survey. */
 static bool has_unknown_host(struct kap_locator *l, const struct alert_list *f)
 {
     bool is_new = false;
@@ -190,8 +218,9 @@ static bool has_unknown_host(struct kap_locator *l, const struct alert_list *f)
     return is_new;
 }
 
-/* Places with few hosts, and those where all hosts are, are none. Returns the problem in binary form; "": its task does not
- * run here. */
+/* Finds the locations of an alert's host, and returns the alert with them, encoded in the arena. Returns "" if its task
+ * does not run on this member or watches no hosts. A tag value that few of the task's hosts have, or all of them, is
+ * not a location. */
 static struct kap_str locate_alert(struct kap_locator *l, struct kap_incident_alert *p, struct kap_arena *arena)
 {
     struct kap_location locations[KAP_LOCATIONS_MAX];
@@ -212,7 +241,8 @@ static struct kap_str locate_alert(struct kap_locator *l, struct kap_incident_al
     return kap_arena_str(arena, kap_buf_str(&packed));
 }
 
-/* Returns the number of problems that it has located. */
+/* Locates all open alerts that have no location yet, and passes them to the incidents and to the `found` callback.
+ * Returns how many it has located. */
 static size_t locate_new_alerts(struct kap_locator *l)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -234,8 +264,10 @@ static size_t locate_new_alerts(struct kap_locator *l)
     return n;
 }
 
-/* --- the timer --- */
+/* --- The timer --- */
 
+/* Locates new alerts and runs a survey if one is due, unless it has to pause. Returns the nanoseconds until the next
+ * call. */
 static int64_t on_timer(void *ctx)
 {
     struct kap_locator *l = ctx;
@@ -261,10 +293,10 @@ struct kap_locator *kap_locator_new(const struct kap_locator_options *opts)
 {
     struct kap_locator *l = KAP_NEW(struct kap_locator);
     l->opts = *opts;
-    l->surveyed_ns = kap_clock_mono(opts->clock); /* there are no series yet */
+    l->surveyed_ns = kap_clock_mono(opts->clock); /* The engine has no series yet, so no survey is due. */
     l->inventory = kap_inventory_new();
     l->counts_by_task = kap_map_new();
-    l->has_new_alerts = true; /* problems of the time before the start */
+    l->has_new_alerts = true; /* Locate the alerts from before the start. */
     kap_timer_start(&l->timer, "alert places", on_timer, l, GATHER_NS);
     return l;
 }

@@ -1,7 +1,13 @@
-/* Finds out where alerts are: the place of their host, and how many hosts their task watches there. It asks the engine
- * on a timer, shortly after alerts have begun, and surveys the series every few minutes, as they leave the
- * engine's cache when they are silent.
- * Ownership: the caller's; the engine and the incidents are borrowed. Threads: all. */
+/* Finds the locations of the hosts of new alerts, so that alerts can be grouped into incidents such as "22 of 24 hosts
+ * in ams". A location is a tag value that the series of a host share, such as site=ams. For each location, the locator
+ * also counts how many hosts the alert's task watches there.
+ *
+ * history.c owns the locator. It runs as a background timer, which asks the engine shortly after alerts have begun. It
+ * also scans all series every few minutes, because the series of a host that has stopped sending soon leave the
+ * engine's cache.
+ *
+ * Ownership: the caller owns the locator; the engine, the incidents and the clock are borrowed. Threads:
+ * thread-safe. */
 #ifndef KAP_HISTORY_LOCATOR_H
 #define KAP_HISTORY_LOCATOR_H
 
@@ -12,15 +18,19 @@ struct kap_locator;
 
 struct kap_locator_options {
     struct kap_engine *engine;
+    /* Supplies the open alerts that have no location yet, and receives the results. */
     struct kap_incidents *incidents;
     const struct kap_clock *clock;
-    /* A problem with its place, as kap_incident_alert_pack() writes it: to be stored and sent to other members. */
+    /* Called on the timer for each located alert, encoded by kap_incident_alert_pack(). The callee stores it and sends
+     * it to the other members. */
     void (*found)(void *ctx, struct kap_str packed);
     void *ctx;
 };
 
+/* Creates a locator and starts its timer. The options are copied. */
 struct kap_locator *kap_locator_new(const struct kap_locator_options *opts);
-void kap_locator_free(struct kap_locator *l); /* NULL is fine */
-void kap_locator_wake(struct kap_locator *l); /* there are new problems; cheap */
+void kap_locator_free(struct kap_locator *l); /* Stops the timer and frees the locator. Accepts NULL. */
+/* Makes the locator run soon, because there are new open alerts. It is cheap. */
+void kap_locator_wake(struct kap_locator *l);
 
 #endif

@@ -1,3 +1,5 @@
+/* Stores and reads the texts of sent notifications for the alert history (message_texts.h). Each text is one journal
+ * record: a header that identifies the delivery, followed by the text. */
 #include "history/message_texts.h"
 
 #include "base/data/binary.h"
@@ -7,18 +9,23 @@
 #include "base/mem.h"
 
 enum { RECORD_VERSION = 1 };
-enum { MAX_PER_SECOND = 100 };     /* if there are more, their texts are mostly similar */
-enum payload_kind { TEXT, EVENT }; /* the binary form of an event takes a quarter of its JSON */
+enum { MAX_PER_SECOND = 100 }; /* Limit of texts stored in a second. In a larger burst they are mostly similar. */
+/* What follows the header. If the handler sent the event's JSON, the binary encoding of the event is stored instead,
+ * which takes a quarter of the space. It is converted back when it is read. */
+enum payload_kind { TEXT, EVENT };
 
 struct kap_message_texts {
     struct kap_journal *journal, *copies;
-    bool has_flush_failed; /* the last flush failed, which was logged */
-    struct kap_buf record; /* scratch */
+    /* The last flush failed, and this was logged. */
+    bool has_flush_failed;
+    /* Scratch buffer for the record that is being written. */
+    struct kap_buf record;
+    /* The current second since the epoch, and the number of texts that arrived in it. */
     int64_t second;
     unsigned texts_in_second;
 };
 
-/* --- writing --- */
+/* --- Writing --- */
 
 static void write_event_json(const struct kap_event *ev, struct kap_buf *out)
 {
@@ -27,7 +34,8 @@ static void write_event_json(const struct kap_event *ev, struct kap_buf *out)
     kap_event_json(ev, &j);
 }
 
-/* Writes everything except the text, which is the rest of the record. */
+/* Appends the header of a record. `bytes` is the length of the whole text, of which only the beginning may be
+ * stored. */
 static void write_header(struct kap_buf *out, const struct kap_dispatch_outcome *o, struct kap_str destination,
                          int64_t ended_ns, enum payload_kind payload_kind, size_t bytes)
 {
@@ -46,6 +54,7 @@ static void write_header(struct kap_buf *out, const struct kap_dispatch_outcome 
     out->n = (size_t)(to - out->p);
 }
 
+/* Replaces `out` with a record that has a plain text. */
 static void write_text(struct kap_buf *out, const struct kap_dispatch_outcome *o, struct kap_str destination,
                        int64_t ended_ns, struct kap_str text, size_t bytes)
 {
@@ -54,6 +63,7 @@ static void write_text(struct kap_buf *out, const struct kap_dispatch_outcome *o
     kap_buf_add(out, text);
 }
 
+/* Counts a text, and returns true if it is within the limit for the current second. */
 static bool is_within_rate_limit(struct kap_message_texts *s, int64_t now_ns)
 {
     if (now_ns / KAP_S != s->second) {
@@ -63,7 +73,7 @@ static bool is_within_rate_limit(struct kap_message_texts *s, int64_t now_ns)
     return s->texts_in_second++ < MAX_PER_SECOND;
 }
 
-/* Called for every notification, so an event is encoded directly into the record. */
+/* This runs for every notification, so an event is encoded directly into the record. */
 void kap_message_texts_add(struct kap_message_texts *s, const struct kap_dispatch_attempt *t,
                            const struct kap_dispatch_outcome *o, int64_t ended_ns)
 {
@@ -77,7 +87,8 @@ void kap_message_texts_add(struct kap_message_texts *s, const struct kap_dispatc
     } else {
         write_text(record, o, t->sent.to, ended_ns, t->sent.text, t->sent.bytes);
     }
-    if (t->sent.is_event && record->n > 2 * KAP_SENT_BYTES) { /* a window of data: its beginning is enough */
+    /* The event is large, as with a whole window of data, so store only the beginning of its JSON. */
+    if (t->sent.is_event && record->n > 2 * KAP_SENT_BYTES) {
         KAP_AUTO_BUF struct kap_buf json = { 0 };
         write_event_json(o->ev, &json);
         write_text(record, o, t->sent.to, ended_ns, kap_sent_cut(kap_buf_str(&json)), json.n);
@@ -97,7 +108,7 @@ void kap_message_texts_flush(struct kap_message_texts *s)
     s->has_flush_failed = fails;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
 struct text_reader {
     const struct kap_history_query *q;
@@ -105,11 +116,14 @@ struct text_reader {
     void *ctx;
 };
 
+/* Returns true if `text` passes a filter of the query. An empty filter matches everything. */
 static bool matches_filter(struct kap_str filter, struct kap_str text)
 {
     return filter.n == 0 || kap_str_eq(filter, text);
 }
 
+/* Decodes a record, and passes it to the reader if it matches the query and is not damaged. Returns false to stop
+ * reading. */
 static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
 {
     const struct text_reader *rd = ctx;
@@ -154,7 +168,7 @@ void kap_message_texts_read(struct kap_message_texts *s, const struct kap_histor
     kap_journal_read_newest(journals, s->copies ? 2 : 1, q->from_ns, read_record, &rd);
 }
 
-/* --- life --- */
+/* --- Creation and destruction --- */
 
 struct kap_message_texts *kap_message_texts_new(struct kap_journal *journal, struct kap_journal *copies)
 {

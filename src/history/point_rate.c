@@ -1,3 +1,6 @@
+/* Measures the rate of incoming points during the last hour, for the web console (point_rate.h). It keeps a ring of
+ * samples of the engine's counter of points, and computes the rates from the differences between neighbouring
+ * samples. */
 #include "history/point_rate.h"
 
 #include "base/clock.h"
@@ -6,6 +9,7 @@
 #include "base/mem.h"
 #include "stream/engine/engine.h"
 
+/* The engine's total of points at a monotonic time. */
 struct sample {
     int64_t at_ns, points;
 };
@@ -13,8 +17,11 @@ struct sample {
 struct kap_point_rate {
     uv_timer_t timer;
     struct kap_engine *engine;
+    /* Protects `samples` and `n`. */
     kap_mutex lock;
-    struct sample samples[KAP_CURVE_POINTS]; /* a ring with one value every KAP_CURVE_STEP_S seconds */
+    /* A ring with one sample every KAP_CURVE_STEP_S seconds. */
+    struct sample samples[KAP_CURVE_POINTS];
+    /* Number of samples ever taken. The next one goes to `n` modulo the size of the ring. */
     size_t n;
 };
 
@@ -38,6 +45,7 @@ static void on_timer(uv_timer_t *timer)
     add_sample(timer->data);
 }
 
+/* Returns the mean points per second between two samples. */
 static double compute_rate(struct sample from, struct sample to)
 {
     return (double)(to.points - from.points) * (double)KAP_S / (double)KAP_MAX(to.at_ns - from.at_ns, KAP_MS);

@@ -1,3 +1,7 @@
+/* Compares and transfers the journal records that cluster members copy to each other. record_pages.h describes the
+ * functions and defines the terms: a key is the hash of a record or entry, a digest has the sum of the keys for each
+ * bucket of ten minutes, and a page is one message of records. A "shared" record is a record in the form in which other
+ * members get it. */
 #include "history/record_pages.h"
 
 #include "base/data/binary.h"
@@ -7,14 +11,18 @@
 
 #include <stdlib.h>
 
+/* The time that one checksum of a digest covers. */
 #define BUCKET_NS (10 * KAP_MINUTE)
 enum {
+    /* A page ends with the record that brings it to this size. */
     PAGE_BYTES = 256 << 10,
-    RECORD_BYTES = 640 << 10, /* a larger record might not fit into a message, and is not copied */
-    BUCKETS_MAX = 30000,      /* of a digest; older ones are left out */
+    /* A larger record is not copied, because it might not fit into a message. */
+    RECORD_BYTES = 640 << 10,
+    /* Maximum number of buckets in a digest. Older ones are left out. */
+    BUCKETS_MAX = 30000,
 };
 
-/* --- keys --- */
+/* --- Sets of keys --- */
 
 void record_keys_done(struct record_keys *k)
 {
@@ -22,7 +30,8 @@ void record_keys_done(struct record_keys *k)
     *k = (struct record_keys){ 0 };
 }
 
-/* Keys are hashes, so they are their own places. 0 marks a free place. */
+/* Inserts a nonzero key into a table that has a free slot, and returns true if it is new. Keys are hashes already, so
+ * their low bits are the index at which linear probing starts. 0 marks a free slot. */
 static bool put_key(struct record_keys *k, uint64_t key)
 {
     size_t i = key & (k->cap - 1);
@@ -34,7 +43,7 @@ static bool put_key(struct record_keys *k, uint64_t key)
     return is_new;
 }
 
-/* False: the set has it already. */
+/* Adds a key to the struct record_keys `ctx`, which grows if necessary. Returns false if the set has it already. */
 static bool add_key(void *ctx, uint64_t key)
 {
     struct record_keys *k = ctx;
@@ -50,6 +59,8 @@ static bool add_key(void *ctx, uint64_t key)
     return put_key(k, key ? key : 1);
 }
 
+/* Replaces `out` with a record of those entries of `shared` whose keys `keep` accepts. Returns false if there are
+ * none. */
 static bool filter_record(const struct kap_record_set *s, struct kap_str shared, kap_record_key_fn keep, void *ctx,
                           struct kap_buf *out)
 {
@@ -62,16 +73,20 @@ static bool filter_record(const struct kap_record_set *s, struct kap_str shared,
     return true;
 }
 
-/* --- reading records as the others get them --- */
+/* --- Reading records in their shared form --- */
 
+/* The state of reading a journal, whose records are passed to `fn`. */
 struct shared_reader {
     const struct kap_record_set *set;
+    /* The journal has this member's own records, which have to be converted. */
     bool is_own;
     kap_journal_fn fn;
     void *ctx;
+    /* Scratch buffer for the converted record. */
     struct kap_buf shared;
 };
 
+/* Passes a record to the reader in its shared form. Skips it if it is not shared or is too large. */
 static bool read_shared(void *ctx, int64_t time_ns, struct kap_str record)
 {
     struct shared_reader *r = ctx;
@@ -84,6 +99,8 @@ static bool read_shared(void *ctx, int64_t time_ns, struct kap_str record)
     return record.n > RECORD_BYTES || r->fn(r->ctx, time_ns, record);
 }
 
+/* Calls `fn` with the shared records of s->own or s->copies that follow *position. Returns true at the end of the
+ * journal. If both are the same journal, it is read only as `own`. */
 static bool read_journal(const struct kap_record_set *s, bool own, struct record_range range,
                          struct kap_journal_position *position, kap_journal_fn fn, void *ctx)
 {
@@ -96,23 +113,30 @@ static bool read_journal(const struct kap_record_set *s, bool own, struct record
     return is_end;
 }
 
-/* --- digests --- */
+/* --- Digests --- */
 
+/* The checksum of the records in one period of BUCKET_NS. */
 struct bucket {
-    int64_t number; /* since the epoch */
-    uint64_t sum;   /* of its keys */
+    int64_t number; /* The period, counted from the epoch. */
+    uint64_t sum;   /* Sum of the keys, which does not depend on the order of the records. */
 };
 
+/* The state of computing a digest. */
 struct digest_builder {
     const struct kap_record_set *set;
+    /* Receives all keys; may be NULL. */
     struct record_keys *keys;
-    struct kap_map *bucket_index; /* number -> index + 1 */
+    /* Maps the number of a bucket to its index in `buckets` plus 1. */
+    struct kap_map *bucket_index;
     struct bucket *buckets;
     size_t n, cap;
+    /* Sum of the keys of the current record. */
     uint64_t sum;
+    /* Receives the output of filter_record(), which is called only to list the keys. */
     struct kap_buf unused;
 };
 
+/* Adds a key to the current sum and to the set. Returns false, since no entry has to be kept. */
 static bool sum_key(void *ctx, uint64_t key)
 {
     struct digest_builder *d = ctx;
@@ -122,6 +146,7 @@ static bool sum_key(void *ctx, uint64_t key)
     return false;
 }
 
+/* Adds the keys of a record to the bucket of its time. */
 static bool sum_record(void *ctx, int64_t time_ns, struct kap_str shared)
 {
     struct digest_builder *d = ctx;
@@ -146,7 +171,8 @@ static int compare_newest_first(const void *a, const void *b)
     return (x < y) - (x > y);
 }
 
-/* The last bucket of a digest that had too many stands for all earlier times: see record_compare_digests(). */
+/* A digest lists its buckets newest first. If it has BUCKETS_MAX of them, record_compare_digests() treats the last one
+ * and all earlier times as different. */
 void record_make_digest(const struct kap_record_set *s, struct record_range range, struct kap_buf *digest,
                         struct record_keys *keys)
 {
@@ -194,7 +220,7 @@ size_t record_compare_digests(struct kap_str ours, struct kap_str theirs, struct
     return n;
 }
 
-/* --- pages --- */
+/* --- Pages --- */
 
 void record_page_add(struct kap_buf *page, int64_t time_ns, struct kap_str record)
 {
@@ -222,6 +248,7 @@ static bool next_record(struct kap_reader *r, int64_t *ret_time_ns, struct kap_s
     return !r->bad;
 }
 
+/* Returns the range from the earliest to the latest time in a page. */
 static struct record_range get_page_range(struct kap_str page)
 {
     struct record_range range = { INT64_MAX, INT64_MIN };
@@ -248,5 +275,5 @@ void record_page_store(const struct kap_record_set *s, struct kap_str page, stru
         if (s->on_stored)
             s->on_stored(s->stored_ctx, time_ns, kap_buf_str(&new_entries));
     }
-    (void)kap_journal_flush(s->copies, NULL); /* what the disk does not take waits in memory */
+    (void)kap_journal_flush(s->copies, NULL); /* What cannot be written now stays in the journal's memory. */
 }

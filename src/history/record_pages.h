@@ -1,64 +1,85 @@
-/* One kind of records that members copy from each other, and the messages about it. A *page* has records with their times.
- * A *digest* has a checksum for each ten minutes, by which two members find the times in which their records differ.
- * Each record is known by keys, so one that arrives twice or by two ways is stored once.
- * Ownership: journals are borrowed. Threads: all, but only one stores pages. */
+/* Lets the members of a cluster copy journal records (the audit log and the alert history) to each other. This module
+ * compares and encodes the records; cluster/records/records.c exchanges the messages.
+ *
+ * - A record set describes one kind of record, and the journals that store it.
+ * - A key is a hash that identifies a record, or an entry in it. A record that arrives twice, or from two members, is
+ *   thus stored only once.
+ * - A digest has a checksum of the keys for each ten minutes. Two members compare digests to find the times in which
+ *   their records differ.
+ * - A page is a sequence of records with their times, which fits into one message.
+ *
+ * Ownership: the journals are borrowed. Threads: any, but only one thread may store pages. */
 #ifndef KAP_HISTORY_RECORD_PAGES_H
 #define KAP_HISTORY_RECORD_PAGES_H
 
 #include "storage/journal.h"
 
-/* The numbers are part of the messages. */
+/* The kinds of record sets. The values are sent to other members, so they must not change. */
 enum kap_record_kind {
+    /* The audit log. */
     KAP_RECORDS_AUDIT,
+    /* Ended deliveries of events to handlers. */
     KAP_RECORDS_DELIVERIES,
+    /* The texts of notifications. */
     KAP_RECORDS_TEXTS,
+    /* Changes of alert levels. */
     KAP_RECORDS_CHANGES,
+    /* The locations of the hosts of alerts. */
     KAP_RECORDS_LOCATIONS,
     KAP_RECORD_KINDS
 };
 
+/* Returns true to keep the entry with this key. */
 typedef bool (*kap_record_key_fn)(void *ctx, uint64_t key);
 
 struct kap_record_set {
-    struct kap_journal *own;    /* NULL: this member keeps no such records */
-    struct kap_journal *copies; /* where those of the others are stored; may be `own` */
-    /* Each member records the same events itself, so it needs copies only for times at which it was away. */
+    /* The journal with this member's records, or NULL if it keeps none of this kind. */
+    struct kap_journal *own;
+    /* The journal for the records of other members. It may be the same as `own`. */
+    struct kap_journal *copies;
+    /* Every member records the same events itself, and needs copies only for the times at which it was absent. */
     bool is_recorded_by_all;
+    /* The context of `write_pending` and `share`. Each of the callbacks below may be NULL. */
     void *ctx;
-    /* The functions may be NULL. This one adds to `own` what is still in memory. */
+    /* Adds the records that are still being assembled in memory to `own`. */
     void (*write_pending)(void *ctx);
-    /* Appends what the others get of a record of `own`; false: nothing. Without it they get the record. */
+    /* Appends to `out` the form in which other members get a record of `own`, or returns false if they do not get it.
+     * By default they get it unchanged. */
     bool (*share)(void *ctx, struct kap_str record, struct kap_buf *out);
-    /* Calls `keep` with the key of each entry of a shared record, and appends a record of those that it accepts. False:
-     * it has accepted none. Without it a record has one key, its hash. */
+    /* Calls `keep` with the key of each entry of a shared record, and appends a record with the accepted entries to
+     * `out`. Returns false if there are none. By default a record has a single key, which is its hash. */
     bool (*filter)(struct kap_str shared, kap_record_key_fn keep, void *keep_ctx, struct kap_buf *out);
-    /* It is called with each record of another member that was stored. */
+    /* Called with each record of another member after it was stored. */
     void (*on_stored)(void *stored_ctx, int64_t time_ns, struct kap_str record);
     void *stored_ctx;
 };
 
-struct record_keys { /* a set; zero is an empty one */
+struct record_keys { /* A hash set of `n` keys. A zeroed struct is an empty set. */
     uint64_t *v;
     size_t n, cap;
 };
 void record_keys_done(struct record_keys *k);
 
 struct record_range {
-    int64_t from_ns, to_ns; /* both are part of it */
+    int64_t from_ns, to_ns; /* Both ends are inclusive. */
 };
 
-/* Appends the digest of a range, and adds the keys of its records to `keys`. Each may be NULL. */
+/* Appends the digest of the own and copied records in `range` to `digest`, and adds their keys to `keys`. Either may be
+ * NULL. */
 void record_make_digest(const struct kap_record_set *s, struct record_range range, struct kap_buf *digest,
                         struct record_keys *keys);
-/* The ranges in which `theirs` has records and differs from `ours`, the newest first. Returns their number; owned. */
+/* Compares two digests, and finds the time ranges in which `theirs` has records and differs from `ours`. Returns their
+ * number, and the ranges in *ret, newest first. The caller frees *ret. */
 size_t record_compare_digests(struct kap_str ours, struct kap_str theirs, struct record_range **ret);
 
-/* Appends a page of the records behind `position` in `own`, or else in `copies`. True: it is the last page. */
+/* Appends a page of the records in `range` that follow *position, and advances *position. It reads s->own if `own` is
+ * true, and s->copies otherwise. Returns true if this is the last page. */
 bool record_page_read(const struct kap_record_set *s, bool own, struct record_range range,
                       struct kap_journal_position *position, struct kap_buf *page);
-/* Stores what a page has beyond `known`, and adds the keys. `known` NULL: the keys are looked up at the times of the
- * page. */
+/* Stores in s->copies the records of a page whose keys are not in `stored_keys`, and adds their keys to that set. If
+ * `stored_keys` is NULL, the keys are looked up in the journals, for the times that the page covers. */
 void record_page_store(const struct kap_record_set *s, struct kap_str page, struct record_keys *stored_keys);
+/* Appends one record to a page. */
 void record_page_add(struct kap_buf *page, int64_t time_ns, struct kap_str record);
 
 #endif

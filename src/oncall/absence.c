@@ -1,10 +1,13 @@
+/* Decides whether a part of a calendar entry's title means a shift or an absence (absence.h), by searching it for known
+ * phrases in several languages. */
 #include "oncall/absence.h"
 
 #include "base/buf.h"
 
 #include <unicode/uchar.h>
 
-/* Each list has phrases in lower case, separated by commas. The first list with a match decides. */
+/* Each list has phrases in lower case, separated by commas. The lists are tried in this order, and the first with a
+ * match decides. So "Shift cancelled" is an absence, while "Holiday cover" is a duty. */
 
 static const char cancellations[] =
     "canceled,cancelled,cancel,cancellation,declined,deleted,removed,rejected,withdrawn,postponed,called off,"
@@ -30,7 +33,8 @@ static const char absences[] =
     "malade,maladie,vacaciones,ausente,ausencia,fuera de la oficina,férias,ferie,assente,malattia,fuori sede,vakantie,"
     "verlof,afwezig,ziek,semester,urlop,dovolená,отпуск,больничный,休暇,休假,휴가";
 
-/* "Out-of-Office!" becomes " out of office ". */
+/* Appends the words of `text` in folded case, with one space before and after each: "Out-of-Office!" becomes " out of
+ * office ". */
 static void fold_words(struct kap_str text, struct kap_buf *out)
 {
     kap_buf_addc(out, ' ');
@@ -45,6 +49,8 @@ static void fold_words(struct kap_str text, struct kap_buf *out)
     }
 }
 
+/* Returns whether `words`, which is the output of fold_words(), contains one of the comma-separated phrases as whole
+ * words. */
 static bool has_phrase(struct kap_str words, const char *phrases)
 {
     const char *end = words.p + words.n;

@@ -1,12 +1,16 @@
+/* Turns iCalendar text into a sorted list of entries (calendar.h). It parses the syntax with ical.c, reads each VEVENT
+ * with event.c, groups the events by UID, and has series.c list the repetitions of each group. */
 #include "oncall/calendar.h"
 
 #include "oncall/event.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
-/* The other calendars, and a stop of the server, wait while one is read. */
+/* The work budget for one calendar, in steps. A step is about one day or time that a recurrence rule examines. The
+ * limit exists because the other calendars, and a shutdown of the server, wait while one is parsed. */
 enum { MAX_STEPS = 20000000 };
 
+/* Orders events by UID, and then by their position in the file. */
 static int compare_by_uid(const void *left, const void *right)
 {
     const struct event *a = left, *b = right;
@@ -14,7 +18,8 @@ static int compare_by_uid(const void *left, const void *right)
     return order ? order : (a->position > b->position) - (a->position < b->position);
 }
 
-/* Google Calendar names the zone of the whole calendar in X-WR-TIMEZONE. */
+/* Returns the zone for times that name none. That is the zone of the whole calendar, which Google Calendar writes in
+ * X-WR-TIMEZONE, or else the schedule's zone. */
 static const struct kap_tz *find_floating_zone(struct calendar_reader *r, const struct kap_ical_component *calendar)
 {
     const struct kap_str name = kap_ical_value(calendar, "X-WR-TIMEZONE");
@@ -22,6 +27,7 @@ static const struct kap_tz *find_floating_zone(struct calendar_reader *r, const 
     return zone ? zone : kap_zones_of_schedule(r->zones);
 }
 
+/* Adds the entries of one VCALENDAR. Events with the same UID form a series; an event without a UID stands alone. */
 static void read_events(struct calendar_reader *r, const struct kap_ical_component *calendar)
 {
     size_t n = 0;

@@ -1,44 +1,62 @@
-/* The entries of a calendar in iCalendar format (RFC 5545) within a range of time, with each repetition listed. What is
- * not understood is a problem of the calendar. roster.h finds the people whom the entries name.
- * Ownership: owns its contents. Threads: any may read a text; a calendar is read-only afterwards. */
+/* Parses a calendar in iCalendar format (RFC 5545) into a list of entries within a range of time. An on-call schedule
+ * can use such a calendar to say who is on call. Each repetition of a recurring event becomes an entry of its own.
+ * roster.h then finds the people whom the entries name.
+ *
+ * An event that is not understood does not make parsing fail. It is described in the calendar's `problems`, which users
+ * see.
+ *
+ * Any thread may parse a calendar. The result owns its contents and is read-only. */
 #ifndef KAP_ONCALL_CALENDAR_H
 #define KAP_ONCALL_CALENDAR_H
 
 #include "oncall/schedule.h"
 
+/* Limits of one calendar: the size of its text, its entries, and the problems that are kept. */
 enum { KAP_CALENDAR_BYTES = 16 << 20, KAP_CALENDAR_ENTRIES = 100000, KAP_CALENDAR_PROBLEMS = 20 };
 
-/* What an entry says about who is on call. Its repetitions share it. */
+/* The parts of an event that say who is on call. All entries that come from one event share its label. */
 struct kap_calendar_label {
-    struct kap_str title; /* without "[L2]" */
+    /* The event's SUMMARY, without a priority prefix such as "[L2]". */
+    struct kap_str title;
     struct kap_attendee {
         struct kap_str address, name;
-    } * attendees; /* those who have not declined */
+        /* The attendees who have not declined. */
+    } * attendees;
     size_t nattendees;
-    int priority;          /* n for "[Ln]", and 100 more for PRIORITY:1, as in Grafana OnCall */
-    bool is_out_of_office; /* Outlook shows its time as "Away". */
+    /* Among overlapping entries the highest priority wins. It is n for the title prefix "[Ln]", plus 100 for
+     * PRIORITY:1, as in Grafana OnCall. */
+    int priority;
+    /* Outlook shows the event's time as "Away". */
+    bool is_out_of_office;
 };
 
+/* One repetition of an event. */
 struct kap_calendar_entry {
     int64_t from_ns, to_ns;
-    size_t label; /* its index */
+    size_t label; /* Index into kap_calendar.labels. */
 };
 
 struct kap_calendar {
     struct kap_arena *arena;
+    /* The range of time that was requested. Only entries that overlap it are listed. */
     int64_t from_ns, to_ns;
-    struct kap_calendar_entry *v; /* in the order of their beginnings */
+    /* The entries, sorted by start time. */
+    struct kap_calendar_entry *v;
     size_t n, cap;
     struct kap_calendar_label *labels;
     size_t nlabels;
+    /* Messages about events that were not fully understood. */
     struct kap_str problems[KAP_CALENDAR_PROBLEMS];
     size_t nproblems;
-    size_t left_out; /* events, because of a limit */
+    /* Number of events that were omitted because they exceeded a limit. */
+    size_t left_out;
 };
 
-/* Whole days, and times without a zone, are those of `tz`. Entries that ended before `from_ns` cause no problem. */
+/* Parses `text`, and lists the entries that overlap the range. The caller frees the result. `tz` is the zone of all-day
+ * events, and of times without a zone unless the calendar names its own. Events that ended before `from_ns` add no
+ * problems. */
 enum kap_status kap_calendar_read(struct kap_str text, const struct kap_tz *tz, int64_t from_ns, int64_t to_ns,
                                   struct kap_calendar **ret, struct kap_error *err);
-void kap_calendar_free(struct kap_calendar *c); /* NULL is fine */
+void kap_calendar_free(struct kap_calendar *c); /* Accepts NULL. */
 
 #endif

@@ -1,3 +1,5 @@
+/* Reads and writes the stored copies of on-call calendars (calendar_copies.h). A copy is a header line with the hash of
+ * the calendar's address, followed by the calendar's text. */
 #include "oncall/calendar_copies.h"
 
 #include "oncall/calendar.h"
@@ -11,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The header line is this prefix, 16 hexadecimal digits and CRLF. */
 #define HEADER_PREFIX "X-KAPACITOR-SOURCE:"
 enum { HEADER_BYTES = sizeof HEADER_PREFIX - 1 + 16 + 2, CHUNK_BYTES = 65536 };
 
@@ -30,7 +33,8 @@ static enum kap_status read_open_file(int fd, size_t max_bytes, struct kap_buf *
     return kap_fail(err, KAP_ELIMIT, "the calendar has more than %d MiB", KAP_CALENDAR_BYTES >> 20);
 }
 
-/* Without O_NONBLOCK, opening a named pipe would wait for a writer, and so would a stop of the server. */
+/* Reads a regular file of at most `max_bytes` into `out`. Without O_NONBLOCK, opening a named pipe would wait for a
+ * writer, and block a shutdown of the server. */
 static enum kap_status read_file(const char *path, size_t max_bytes, struct kap_buf *out, struct kap_error *err)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -90,6 +94,7 @@ void kap_calendar_copy_remove(const char *data_dir, struct kap_str schedule)
     (void)unlink(path);
 }
 
+/* Adds the header line to a copy that an earlier release wrote without it. */
 static void add_missing_header(const char *data_dir, struct kap_str schedule, struct kap_str address)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };

@@ -1,4 +1,9 @@
-/* The thread that reads the calendars of schedules. Its requests run side by side, and a stop ends them. */
+/* The thread that keeps the calendars of on-call schedules up to date. Every 10 minutes it reads each calendar from its
+ * address, which is a URL or a file. It parses the text, stores a copy on disk (calendar_copies.h), and installs the
+ * result in the schedule's struct plan (impl.h). After a failure it uses the stored copy, and retries sooner.
+ *
+ * HTTP requests run concurrently on a libcurl multi handle, and a shutdown aborts them. "The lock" is
+ * kap_oncall.lock. */
 #include "oncall/impl.h"
 
 #include "oncall/calendar_copies.h"
@@ -11,33 +16,48 @@
 #include "config/http_client.h"
 
 #define READ_EVERY_NS (10 * KAP_MINUTE)
-#define RETRY_NS (10 * KAP_S) /* after the first failure; it doubles with each */
+/* Pause after the first failure. It doubles with each further one, up to READ_EVERY_NS. */
+#define RETRY_NS (10 * KAP_S)
+/* A plan keeps the entries from this long before the time of reading until AHEAD_NS after it. */
 #define BEFORE_NS (7 * 24 * KAP_HOUR)
 #define AHEAD_NS (92 * 24 * KAP_HOUR)
+/* The timeout of a request, the limit of concurrent requests, and the longest sleep of the thread. */
 enum { TIMEOUT_MS = 30000, MAX_REQUESTS = 64, IDLE_MS = 60000 };
 
-struct source { /* the calendar of one schedule, as the thread knows it */
+/* The thread's state for the calendar of one schedule. */
+struct source {
     struct kap_arena *arena;
+    /* Copied from the schedule, so that they can be used without the lock. `schedule` is its ID. */
     struct kap_str schedule, address, zone, user_agent;
-    uint64_t address_serial, definition_serial; /* as in struct plan */
+    /* The plan's serial numbers when this source was created. The plan gets new ones when its calendar address changes,
+     * and when it is defined again. */
+    uint64_t address_serial, definition_serial;
+    /* The stored copy has not been tried yet. */
     bool should_load_copy;
-    int64_t due_ns;   /* monotonic clock */
-    int64_t pause_ns; /* after the latest failure; 0: the calendar was read */
+    /* When to read the calendar next, by the monotonic clock. */
+    int64_t due_ns;
+    /* The pause after the latest failure, or 0 if the latest attempt did not fail. */
+    int64_t pause_ns;
+    /* The running request. Its `easy` is NULL if there is none. */
     struct kap_input_request request;
     struct kap_buf body;
     char curl_error[CURL_ERROR_SIZE];
 };
 
+/* The state of the thread. */
 struct calendars {
     struct kap_oncall *o;
     pthread_t thread;
     CURLM *multi;
+    /* Other threads set these flags to stop the thread, and to report that schedules have changed. */
     atomic_bool is_stopping, has_changes;
-    struct kap_map *sources; /* by schedule; only the thread uses them once it runs */
+    /* Maps schedule IDs to struct source. Once the thread runs, no other uses the map. */
+    struct kap_map *sources;
+    /* Number of running requests. */
     size_t nrequests;
 };
 
-/* --- results --- */
+/* --- Installing results --- */
 
 static enum kap_status parse_calendar(struct kap_str zone, struct kap_str text, int64_t from_ns, int64_t to_ns,
                                       struct kap_calendar **ret, struct kap_error *err)
@@ -49,6 +69,7 @@ static enum kap_status parse_calendar(struct kap_str zone, struct kap_str text, 
     return st;
 }
 
+/* Parses `text` for the range around the current time that a plan keeps. */
 static enum kap_status parse_for_now(const struct calendars *c, const struct source *s, struct kap_str text,
                                      struct kap_calendar **ret, struct kap_error *err)
 {
@@ -56,13 +77,15 @@ static enum kap_status parse_for_now(const struct calendars *c, const struct sou
     return parse_calendar(s->zone, text, now_ns - BEFORE_NS, now_ns + AHEAD_NS, ret, err);
 }
 
-/* NULL: the schedule was deleted or got another address meanwhile. With the lock held. */
+/* Returns the plan that a source belongs to, or NULL if the schedule was deleted or its calendar address has changed
+ * meanwhile. The caller holds the lock. */
 static struct plan *find_plan(const struct calendars *c, const struct source *s)
 {
     struct plan *p = kap_map_get(c->o->schedules, s->schedule);
     return p && p->address_serial == s->address_serial ? p : NULL;
 }
 
+/* Replaces the calendar of the source's plan. Takes ownership of `calendar`. */
 static void install_calendar(const struct calendars *c, const struct source *s, struct kap_calendar *calendar)
 {
     struct kap_calendar *unused = calendar;
@@ -78,7 +101,8 @@ static void install_calendar(const struct calendars *c, const struct source *s, 
     kap_calendar_free(unused);
 }
 
-/* `problem` NULL: the calendar was read. */
+/* Records the result of an attempt to read the calendar, in the plan and in the server's list of problems. `problem` is
+ * NULL after a success. Only the first of consecutive failures is logged. */
 static void record_result(const struct calendars *c, const struct source *s, const char *problem)
 {
     kap_lock(&c->o->lock);
@@ -101,6 +125,7 @@ static void record_result(const struct calendars *c, const struct source *s, con
                 kap_kv_n("schedule", s->schedule), kap_kv_s("err", problem));
 }
 
+/* Installs the stored copy of the calendar, if there is a valid one. */
 static void load_copy(const struct calendars *c, struct source *s)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -111,7 +136,8 @@ static void load_copy(const struct calendars *c, struct source *s)
         install_calendar(c, s, calendar);
 }
 
-/* The copy is read again, so that its entries reach as far ahead as those of a calendar that works. */
+/* Records a failed attempt and schedules the retry. The stored copy is parsed again, so that its entries extend as far
+ * ahead as those of a calendar that can be read. */
 static void handle_failure(const struct calendars *c, struct source *s, const char *why)
 {
     load_copy(c, s);
@@ -120,6 +146,7 @@ static void handle_failure(const struct calendars *c, struct source *s, const ch
     s->due_ns = kap_clock_mono(c->o->opts.clock) + s->pause_ns;
 }
 
+/* Parses a calendar that was just read. If it is valid, stores a copy and installs it. */
 static void handle_fetched_text(const struct calendars *c, struct source *s, struct kap_str text)
 {
     struct kap_calendar *calendar;
@@ -136,8 +163,9 @@ static void handle_fetched_text(const struct calendars *c, struct source *s, str
     s->pause_ns = 0;
 }
 
-/* --- requests --- */
+/* --- Fetching calendars --- */
 
+/* The write callback of libcurl. Aborts the transfer if the body is too large. */
 static size_t append_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *body = ctx;
@@ -164,7 +192,7 @@ static void begin_request(struct calendars *c, struct source *s)
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, append_body);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, &s->body);
     curl_easy_setopt(h, CURLOPT_PRIVATE, s);
-    curl_easy_setopt(h, CURLOPT_FORBID_REUSE, 1L); /* the next request is minutes away */
+    curl_easy_setopt(h, CURLOPT_FORBID_REUSE, 1L); /* The next request is minutes away. */
     curl_multi_add_handle(c->multi, h);
     c->nrequests++;
 }
@@ -190,6 +218,7 @@ static enum kap_status check_response(const struct source *s, CURLcode code, str
     return status == 200 ? KAP_OK : kap_fail(err, KAP_EIO, "the server of the calendar answered %ld", status);
 }
 
+/* Advances the running requests, and processes those that have finished. */
 static void process_responses(struct calendars *c)
 {
     int left;
@@ -217,7 +246,7 @@ static void read_file(const struct calendars *c, struct source *s)
         handle_failure(c, s, err.msg);
 }
 
-/* Returns how many milliseconds may pass until the next call. */
+/* Reads the files and starts the requests that are due. Returns how many milliseconds may pass until the next call. */
 static int start_due_reads(struct calendars *c)
 {
     const int64_t now_ns = kap_clock_mono(c->o->opts.clock);
@@ -239,7 +268,7 @@ static int start_due_reads(struct calendars *c)
     return (int)wait_ms;
 }
 
-/* --- following the definitions --- */
+/* --- Tracking changes of schedules --- */
 
 static void free_source(struct calendars *c, struct source *s)
 {
@@ -247,7 +276,7 @@ static void free_source(struct calendars *c, struct source *s)
     kap_arena_free(s->arena);
 }
 
-/* With the lock held. */
+/* Creates a source for the plan's calendar, which is due at once. The caller holds the lock. */
 static struct source *new_source(const struct plan *p)
 {
     struct kap_arena *arena = kap_arena_new_small();
@@ -264,7 +293,8 @@ static struct source *new_source(const struct plan *p)
     return s;
 }
 
-/* A schedule that was defined again gets a new source, which is due at once. The others are left alone. */
+/* Makes the sources match the current schedules. A schedule that was defined again gets a new source, and unchanged
+ * ones keep theirs. If a schedule no longer has its previous calendar address, the stored copy is deleted. */
 static void sync_sources(struct calendars *c)
 {
     struct kap_map *before = c->sources;
@@ -311,12 +341,14 @@ static void *run_refresh_thread(void *arg)
         process_responses(c);
         curl_multi_poll(c->multi, NULL, 0, start_due_reads(c), NULL);
     }
-    sync_sources(c); /* removes the copy of a schedule that was deleted just before the stop */
+    sync_sources(c); /* Removes the copy of a schedule that was deleted just before the shutdown. */
     return NULL;
 }
 
-/* --- other times --- */
+/* --- Other ranges of time --- */
 
+/* Parses the stored copy for the given range. Fails if limits omit more events than `left_out`, the number that the
+ * plan's own calendar omits. */
 static enum kap_status read_copy_between(const char *data_dir, const struct source *s, int64_t from_ns, int64_t to_ns,
                                          size_t left_out, struct kap_calendar **ret, struct kap_error *err)
 {
@@ -325,7 +357,8 @@ static enum kap_status read_copy_between(const char *data_dir, const struct sour
     if (!kap_calendar_copy_read(data_dir, s->schedule, s->address, &text))
         return kap_fail(err, KAP_EIO, "the calendar has no stored copy, so only the next 92 days are known");
     KAP_TRY(parse_calendar(s->zone, kap_buf_str(&text), from_ns, to_ns, &calendar, err));
-    if (calendar->left_out > left_out) { /* the problems of the schedule do not name these */
+    /* The schedule's list of problems would not mention the additional omitted events. */
+    if (calendar->left_out > left_out) {
         kap_calendar_free(calendar);
         return kap_fail(err, KAP_EINVAL, "the calendar has too many repetitions for this range of time");
     }
@@ -351,7 +384,7 @@ enum kap_status oncall_read_calendar_range(struct kap_oncall *o, struct kap_str 
     return st;
 }
 
-/* --- life --- */
+/* --- Start and stop --- */
 
 static struct kap_str get_address(void *ctx, struct kap_str schedule)
 {

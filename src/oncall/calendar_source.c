@@ -1,10 +1,12 @@
+/* Classifies, validates and redacts the address of an on-call schedule's calendar, which is a URL or a path
+ * (calendar_source.h). */
 #include "oncall/calendar_source.h"
 
 #include "base/mem.h"
 #include "base/url.h"
 #include "config/config.h"
 
-/* What precedes "://". Empty: it is a path. */
+/* Returns the text before "://", or an empty string if `calendar` is a path. */
 static struct kap_str get_scheme(struct kap_str calendar)
 {
     const struct kap_str s = kap_str_trim(calendar);

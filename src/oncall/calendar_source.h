@@ -1,16 +1,18 @@
-/* The value of `calendar` in a schedule: a URL, or the path of a file on the server.
- * Ownership: buffers are the caller's. Threads: pure functions. */
+/* Interprets the key "calendar" of an on-call schedule. Its value is a URL, or the path of a file on the server. All
+ * functions are thread-safe, and buffers belong to the caller. */
 #ifndef KAP_ONCALL_CALENDAR_SOURCE_H
 #define KAP_ONCALL_CALENDAR_SOURCE_H
 
 #include "base/buf.h"
 
-/* Whether it is requested from a server. If not, it is opened as a file. */
+/* Returns whether `calendar` is an http, https or webcal URL. Any other value is opened as a file. */
 bool oncall_is_url(struct kap_str calendar);
+/* Returns an error if `calendar` is a malformed URL or has an unsupported scheme. */
 enum kap_status kap_calendar_source_check(struct kap_str calendar, struct kap_error *err);
-/* Appends the URL to request. webcal:// is read by HTTPS. */
+/* Appends the URL to request. The scheme webcal is replaced by https. */
 void kap_calendar_source_url(struct kap_str calendar, struct kap_buf *out);
-/* Appends what may be shown to everybody: scheme, host and port. Providers put their secret into any other part. */
+/* Appends a form of `calendar` that any user may see: the scheme, host and port of a URL, and a placeholder for the
+ * rest. Calendar providers put their secret into any of the other parts. */
 void kap_calendar_source_hide(struct kap_str calendar, struct kap_buf *out);
 
 #endif

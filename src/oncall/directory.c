@@ -1,3 +1,5 @@
+/* Finds the people whom an entry of an on-call calendar names (directory.h). A title is first looked up as a whole,
+ * then as a list ("ann, ben"), and then in parts ("Database: ann"). A title that describes an absence names nobody. */
 #include "oncall/directory.h"
 
 #include "base/arena.h"
@@ -9,19 +11,22 @@
 #include <strings.h>
 #include <unicode/uchar.h>
 
+/* The person for whom a name stands. */
 struct name {
     struct kap_str person;
     enum kap_name_rank rank;
+    /* Another person has the same name with the same rank. */
     bool is_ambiguous;
 };
 
 struct kap_directory {
     struct kap_arena *arena;
-    struct kap_map *names; /* by their folded text */
+    struct kap_map *names; /* Maps names, as fold_name() normalizes them, to struct name. */
 };
 
-/* --- names --- */
+/* --- Names --- */
 
+/* Appends `name` in folded case, trimmed, and with each run of white space replaced by one space. */
 static void fold_name(struct kap_str name, struct kap_buf *out)
 {
     bool after_space = false;
@@ -57,6 +62,7 @@ void kap_directory_free(struct kap_directory *d)
     kap_arena_free(d->arena);
 }
 
+/* Maps `key` to the person, unless the key already has this rank or a better one. */
 static void put_name(struct kap_directory *d, struct kap_str key, struct kap_str person, enum kap_name_rank rank)
 {
     struct name *known = kap_map_get(d->names, key);
@@ -69,8 +75,8 @@ static void put_name(struct kap_directory *d, struct kap_str key, struct kap_str
     kap_map_put(d->names, key, name);
 }
 
-/* IDs may differ in nothing but letter case. So each is also known as it is written, under a key that begins with a
- * space, as no folded name does. */
+/* Two IDs may differ only in letter case. So an ID is also stored with its exact spelling, under a key that begins with
+ * a space, which no folded name does. */
 void kap_directory_add(struct kap_directory *d, struct kap_str name, struct kap_str person, enum kap_name_rank rank)
 {
     KAP_AUTO_BUF struct kap_buf folded = { 0 }, exact = { 0 };
@@ -82,7 +88,8 @@ void kap_directory_add(struct kap_directory *d, struct kap_str name, struct kap_
         put_name(d, kap_buf_str(&exact), person, rank);
 }
 
-/* Empty: nobody. */
+/* Returns the ID of the person whom `text` names, or an empty string if there is none. In an empty directory every
+ * valid ID names itself. */
 static struct kap_str find_person(const struct kap_directory *d, struct kap_str text)
 {
     KAP_AUTO_BUF struct kap_buf folded = { 0 }, exact = { 0 };
@@ -98,6 +105,7 @@ static struct kap_str find_person(const struct kap_directory *d, struct kap_str 
     return name ? name->person : KAP_STR("");
 }
 
+/* Returns whether `text` names a person, and if so adds the person to `ret` unless already listed. */
 static bool add_if_person(const struct kap_directory *d, struct kap_str text, struct kap_named *ret)
 {
     const struct kap_str person = find_person(d, text);
@@ -109,14 +117,16 @@ static bool add_if_person(const struct kap_directory *d, struct kap_str text, st
     return person.n > 0;
 }
 
-/* --- titles --- */
+/* --- Titles --- */
 
+/* Returns whether `text` occurs in `s` at offset `i`, ignoring letter case. */
 static bool has_text_at(struct kap_str s, size_t i, const char *text)
 {
     return s.n - i >= strlen(text) && strncasecmp(s.p + i, text, strlen(text)) == 0;
 }
 
-/* Cuts off the text before the first of the separators, and that separator. The list ends with NULL. */
+/* Returns the trimmed text before the first separator in `*s`, and advances `*s` past that separator. Without a
+ * separator it returns the whole text. `separators` ends with NULL. */
 static struct kap_str cut_at_separator(struct kap_str *s, const char *const *separators)
 {
     const struct kap_str all = *s;
@@ -130,7 +140,8 @@ static struct kap_str cut_at_separator(struct kap_str *s, const char *const *sep
     return kap_str_trim(all);
 }
 
-/* The rest of these titles is the name of a schedule, which must not be taken for a person:
+/* Returns only the NAME of a title in one of these formats, so that the schedule's name is not mistaken for a person.
+ * Other titles are returned whole.
  *     On Call - NAME - SCHEDULE                        PagerDuty
  *     NAME (user) is on call for schedule: SCHEDULE.   Opsgenie */
 static struct kap_str strip_schedule_name(struct kap_str title)
@@ -144,8 +155,9 @@ static struct kap_str strip_schedule_name(struct kap_str title)
     return cut_at_separator(&title, dash);
 }
 
-/* "Database: ann", "Primary (ann)", "ann on call". A name among other words does not count: "Lunch with ann" puts nobody
- * on call, and "Ann Miller" may be another person than ann. */
+/* Adds the people who are a delimited part of `item`, as in "Database: ann", "Primary (ann)" or "ann on call". Returns
+ * whether there are any. A name among other words does not count: "Lunch with ann" puts nobody on call, and "Ann
+ * Miller" may be another person than ann. */
 static bool add_parts(const struct kap_directory *d, struct kap_str item, struct kap_named *ret)
 {
     static const char *const separators[] = { ":",        "|",       "(",        ")",        "[",           "]",
@@ -157,6 +169,8 @@ static bool add_parts(const struct kap_directory *d, struct kap_str item, struct
     return has_any;
 }
 
+/* Adds the people of a list like "ann, ben and eva", and records the first item that names nobody. With `by_parts`, the
+ * parts of each item are tried too. */
 static void add_list(const struct kap_directory *d, struct kap_str list, bool by_parts, struct kap_named *ret)
 {
     static const char *const commas[] = { ",", ";", "&", "/", " + ", " and ", NULL };
@@ -169,9 +183,9 @@ static void add_list(const struct kap_directory *d, struct kap_str list, bool by
     }
 }
 
-/* --- absences --- */
+/* --- Absences --- */
 
-/* Whether the text has the name of a person among its words, who is not one of those that the title names. */
+/* Returns whether a word of `text` names a person who is not in `named`. */
 static bool mentions_other_person(const struct kap_directory *d, struct kap_str text, const struct kap_named *named)
 {
     static const char *const spaces[] = { " ", "'", "\u2019", NULL };
@@ -181,7 +195,8 @@ static bool mentions_other_person(const struct kap_directory *d, struct kap_str 
     return all.n > named->n;
 }
 
-/* "Vacation: ann", "ann (out of office)". Names are no remarks, and "ann (ben is sick)" is a shift of ann. */
+/* Returns whether a part of the title describes an absence, as in "Vacation: ann" or "ann (out of office)". A part that
+ * is a person's name does not count. Nor does a part about somebody else: "ann (ben is sick)" is a shift of ann. */
 static bool has_absence(const struct kap_directory *d, struct kap_str title, const struct kap_named *named)
 {
     static const char *const separators[] = { ":",        "|", "(", ")", "[", "]",   "<",     ">", " - ",
@@ -200,7 +215,8 @@ void kap_directory_find(const struct kap_directory *d, const struct kap_calendar
 {
     const struct kap_str names = strip_schedule_name(label->title);
     *ret = (struct kap_named){ 0 };
-    const bool is_name = add_if_person(d, names, ret); /* a name may have a comma: "Miller, Ann" */
+    /* The whole title is tried first, because a name may contain a comma: "Miller, Ann". */
+    const bool is_name = add_if_person(d, names, ret);
     if (!is_name)
         add_list(d, names, kap_map_len(d->names) > 0, ret);
     if ((!is_name && has_absence(d, names, ret)) ||

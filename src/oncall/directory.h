@@ -1,5 +1,8 @@
-/* The names by which calendars refer to people: their IDs, further names, and mail addresses. Letter case and the amount
- * of white space do not matter. Ownership: strings are copied. Threads: one at a time. */
+/* Finds the people whom an entry of an on-call calendar names. A directory maps the names that a calendar may use to
+ * the IDs of people: the IDs themselves, further names, and mail addresses. Letter case and the amount of white space
+ * do not matter.
+ *
+ * A directory copies the strings that are added. Only one thread may use it at a time. */
 #ifndef KAP_ONCALL_DIRECTORY_H
 #define KAP_ONCALL_DIRECTORY_H
 
@@ -7,22 +10,30 @@
 
 struct kap_directory;
 
-/* A name of several people stands for the one for whom it ranks first. If there are two, it stands for nobody. */
+/* Where a name comes from, in order of precedence: the person's ID, the person's list "names", or the mail address of a
+ * contact. A name that several people have stands for the one with the best rank. If two share that rank, it stands for
+ * nobody. */
 enum kap_name_rank { KAP_NAME_ID, KAP_NAME_GIVEN, KAP_NAME_OF_CONTACT };
 
 struct kap_directory *kap_directory_new(void);
-void kap_directory_free(struct kap_directory *d); /* NULL is fine */
+void kap_directory_free(struct kap_directory *d); /* Accepts NULL. */
+/* Adds `name` as a name of the person whose ID is `person`. */
 void kap_directory_add(struct kap_directory *d, struct kap_str name, struct kap_str person, enum kap_name_rank rank);
 
-struct kap_named {                                 /* strings are borrowed from the directory and the label */
-    struct kap_str people[KAP_ON_CALL_PEOPLE + 1]; /* one more than can be on call, so that the excess is noticed */
+/* The result of kap_directory_find(). Its strings are borrowed from the directory and the label. */
+struct kap_named {
+    /* IDs of the people. There is space for one more than can be on call, so that the caller notices an excess. */
+    struct kap_str people[KAP_ON_CALL_PEOPLE + 1];
     size_t n;
-    bool is_absence; /* The entry is an absence or is cancelled, and so names nobody. */
+    /* The entry is an absence or is cancelled, and so names nobody. */
+    bool is_absence;
+    /* `unknown` is set. */
     bool has_unknown;
-    struct kap_str unknown; /* a name in the title that stands for nobody */
+    /* A name in the title that matches no person. */
+    struct kap_str unknown;
 };
-/* The people whom an entry names: those of its title, or else its attendees. While the directory is empty, each valid ID
- * in the title is taken for a person, so that a calendar can be tried before people are defined. */
+/* Finds the people whom an entry names: those in its title or, if there are none, its attendees. While the directory is
+ * empty, each valid ID in the title counts as a person, so that a calendar can be tried before people are defined. */
 void kap_directory_find(const struct kap_directory *d, const struct kap_calendar_label *label, struct kap_named *ret);
 
 #endif

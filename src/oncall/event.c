@@ -1,12 +1,14 @@
-/* One VEVENT: its times, whom it names, and what is wrong with it. */
+/* Reads one VEVENT of an on-call calendar: its times, its title and attendees, and the problems to report to the user.
+ * event.h declares the functions and defines the terms. */
 #include "oncall/event.h"
 
 #include "base/mem.h"
 #include "base/text.h"
 
+/* Limits for a value quoted in a message, for a title, and for the attendees of one event. */
 enum { MAX_QUOTED_BYTES = 60, TITLE_BYTES = 1000, MAX_ATTENDEES = 100 };
 
-/* --- problems --- */
+/* --- Problems --- */
 
 void event_set_problem(struct calendar_reader *r, struct event *e, const char *format, ...)
 {
@@ -20,6 +22,7 @@ void event_set_problem(struct calendar_reader *r, struct event *e, const char *f
     e->problem = kap_arena_str(r->arena, kap_buf_str(&text));
 }
 
+/* Returns a property's value unescaped and shortened, for use in a message. */
 static struct kap_str shorten_for_message(struct calendar_reader *r, struct kap_str value)
 {
     return kap_utf8_cut(kap_ical_text(kap_strn(value.p, KAP_MIN(value.n, (size_t)2 * MAX_QUOTED_BYTES)), r->arena),
@@ -44,7 +47,7 @@ void event_report_problem(struct calendar_reader *r, const struct event *e)
     c->problems[c->nproblems++] = kap_arena_str(c->arena, kap_buf_str(&text));
 }
 
-/* --- times --- */
+/* --- Times --- */
 
 bool event_parse_moment(struct calendar_reader *r, struct event *e, const struct kap_ical_property *p,
                         struct kap_str value, struct moment *ret)
@@ -60,7 +63,8 @@ bool event_parse_moment(struct calendar_reader *r, struct event *e, const struct
     if (t.is_date || t.is_utc)
         return true;
     const struct kap_str name = kap_ical_parameter(p, "TZID");
-    r->steps_left -= (int64_t)p->parameters.n / 16; /* they are read again for each value of a list */
+    /* The parameters are scanned again for each value of a list, so long ones count against the work budget. */
+    r->steps_left -= (int64_t)p->parameters.n / 16;
     ret->is_floating = name.n == 0;
     ret->zone = name.n ? kap_zones_find(r->zones, name) : r->floating;
     if (ret->zone)
@@ -71,13 +75,15 @@ bool event_parse_moment(struct calendar_reader *r, struct event *e, const struct
     return true;
 }
 
-/* Calendar programs show each repetition with the same time of the day at its end, also across a change of the clocks.
- * So a weekly shift from Monday 09:00 to Monday 09:00 leaves no gap. */
+/* The duration is measured in local time, because calendar programs end each repetition at the same time of day, even
+ * across a change to or from daylight saving time. So a weekly shift from Monday 09:00 to Monday 09:00 leaves no
+ * gap. */
 struct length event_compute_length(struct moment start, struct moment end)
 {
     const int64_t end_s = end.zone == start.zone ? end.local_s : kap_tz_to_local(start.zone, moment_instant_s(end));
     struct length length = { .local_s = end_s - start.local_s };
-    length.exact_s = moment_instant_s(end) - event_end_s(start, length); /* not 0 in an hour that occurs twice */
+    /* This is 0 unless the end lies in an hour that occurs twice. */
+    length.exact_s = moment_instant_s(end) - event_end_s(start, length);
     return length;
 }
 
@@ -86,6 +92,8 @@ int64_t event_end_s(struct moment start, struct length length)
     return kap_tz_to_utc(start.zone, start.local_s + length.local_s, KAP_TZ_RFC5545) + length.exact_s;
 }
 
+/* Sets the event's duration from DTEND or DURATION. An all-day event without a duration lasts one day. Returns false if
+ * the value cannot be parsed. */
 static bool read_length(struct calendar_reader *r, struct event *e)
 {
     const struct kap_ical_property *end = kap_ical_find(e->source->properties, "DTEND");
@@ -100,7 +108,8 @@ static bool read_length(struct calendar_reader *r, struct event *e)
         return false;
     }
     e->length = end ? event_compute_length(e->start, m) : (struct length){ d.days * KAP_DAY_S, d.exact_s };
-    if (e->start.is_date) /* PT24H of a whole day ends at midnight too */
+    /* An all-day event with the duration PT24H ends at midnight even on a day of 23 or 25 hours. */
+    if (e->start.is_date)
         e->length = (struct length){ .local_s = e->length.local_s + e->length.exact_s };
     const int64_t lasts_s = e->length.local_s + e->length.exact_s;
     if (lasts_s == 0 && e->start.is_date)
@@ -110,6 +119,7 @@ static bool read_length(struct calendar_reader *r, struct event *e)
     return true;
 }
 
+/* Returns when the event was last modified, in seconds, or 0 if that is unknown. */
 static int64_t read_stamp(const struct kap_ical_component *source)
 {
     struct kap_ical_time t;
@@ -130,7 +140,8 @@ void event_read(struct calendar_reader *r, const struct kap_ical_component *sour
     ret->has_names = kap_ical_find(source->properties, "SUMMARY") || kap_ical_find(source->properties, "ATTENDEE");
     (void)kap_str_to_i64(kap_ical_value(source, "SEQUENCE"), &ret->sequence);
     if (changed && !event_parse_moment(r, ret, changed, changed->value, &ret->recurrence_id)) {
-        ret->uid = KAP_STR(""); /* it must not replace its series */
+        /* Without its UID the unreadable change cannot be mistaken for the main event of its series. */
+        ret->uid = KAP_STR("");
         return;
     }
     if (changed) {
@@ -147,9 +158,9 @@ void event_read(struct calendar_reader *r, const struct kap_ical_component *sour
     ret->has_times = start && event_parse_moment(r, ret, start, start->value, &ret->start) && read_length(r, ret);
 }
 
-/* --- whom it names --- */
+/* --- Title and attendees --- */
 
-/* "[L2] ann" */
+/* Sets the label's title, and its priority if the title has a prefix as in "[L2] ann". */
 static void read_title(struct kap_str s, struct kap_calendar_label *ret)
 {
     const char *end = s.n > 3 && s.p[0] == '[' && (s.p[1] | 0x20) == 'l' ? memchr(s.p, ']', s.n) : NULL;
@@ -161,7 +172,8 @@ static void read_title(struct kap_str s, struct kap_calendar_label *ret)
     ret->title = kap_utf8_cut(s, TITLE_BYTES);
 }
 
-/* PagerDuty writes the address without "mailto:". */
+/* Adds an ATTENDEE to the label, unless the attendee has declined or does not participate. The prefix "mailto:" is
+ * optional, because PagerDuty omits it. */
 static void add_attendee(const struct kap_ical_property *p, struct kap_arena *arena, struct kap_calendar_label *ret)
 {
     const size_t n = strlen("mailto:"), scheme = kap_str_is_nocase(kap_utf8_cut(p->value, n), "mailto:") ? n : 0;

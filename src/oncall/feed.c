@@ -1,5 +1,5 @@
-/* A schedule as a calendar that programs can subscribe to. They recognise an entry by its UID, so the beginning of a
- * shift must not depend on when the calendar is requested. */
+/* Writes an on-call schedule as an iCalendar feed (feed.h). Subscribing programs recognize an entry by its UID, which
+ * contains the entry's start. So that start must not depend on when the feed is requested. */
 #include "oncall/feed.h"
 
 #include "oncall/ical.h"
@@ -7,7 +7,7 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 
-/* The beginning, in UTC, of the month that is so many months after that of the time. */
+/* Returns the start, in UTC, of the month that is `later` months after the month of `time_ns`. */
 static int64_t month_start_ns(int64_t time_ns, int later)
 {
     const struct kap_civil c = kap_civil(time_ns);
@@ -15,7 +15,8 @@ static int64_t month_start_ns(int64_t time_ns, int later)
     return kap_date_to_day((struct kap_date){ month / 12, month % 12 + 1, 1 }) * KAP_DAY_S * KAP_S;
 }
 
-/* A line has at most 75 bytes, and continues after a space. */
+/* Appends a line, folded as RFC 5545 requires: after at most 75 bytes it continues on a new line that begins with a
+ * space. */
 static void add_line(struct kap_buf *out, struct kap_str line)
 {
     enum { BYTES = 75 };
@@ -33,7 +34,8 @@ static void add_time(struct kap_buf *out, const char *name, int64_t time_ns)
     kap_buf_adds(out, "\r\n");
 }
 
-/* IDs have no character that must be escaped; the comma between them is one. */
+/* Appends a VEVENT for the part of the shift between the two times. IDs contain no character that needs escaping, but
+ * the comma between them does. */
 static void add_entry(const struct kap_calendar_feed *f, const struct kap_shift *s, int64_t from_ns, int64_t to_ns)
 {
     KAP_AUTO_BUF struct kap_buf uid = { 0 }, summary = { 0 };
@@ -51,9 +53,10 @@ static void add_entry(const struct kap_calendar_feed *f, const struct kap_shift 
     kap_buf_adds(f->out, "END:VEVENT\r\n");
 }
 
-/* A shift may have no beginning at all, as with one person. So a shift is divided at the end of each month that it
- * covers wholly, and its parts depend on no more than the month before them. The first month of the range serves only
- * that purpose: a shift that is cut by the beginning of the range ends with that month at the latest. */
+/* A shift may have no real start, as in a rotation of one person, yet its entries need stable starts. So a shift is
+ * split at the end of each month that it covers entirely, and each part depends on at most the month before it. The
+ * first month of the feed's range is not written, and exists only for this purpose: a part that is cut by the start of
+ * the range ends with that month at the latest. */
 void kap_feed_add(void *feed, const struct kap_shift *s)
 {
     const struct kap_calendar_feed *f = feed;

@@ -1,5 +1,8 @@
-/* Writes the shifts of the previous month, this one and the next three as a calendar (RFC 5545).
- * Ownership: the buffer and the name are borrowed. Threads: one at a time. */
+/* Writes the shifts of an on-call schedule as an iCalendar feed (RFC 5545), to which calendar programs can subscribe.
+ * The feed covers the previous month, the current one and the next three.
+ *
+ * Call kap_feed_begin(), then kap_feed_add() for each shift, then kap_feed_end(). A feed borrows its buffer and the
+ * schedule's ID. Only one thread may use it at a time. */
 #ifndef KAP_ONCALL_FEED_H
 #define KAP_ONCALL_FEED_H
 
@@ -9,10 +12,13 @@ struct kap_calendar_feed {
     struct kap_buf *out;
     struct kap_str schedule;
     int64_t now_ns;
-    int64_t from_ns, to_ns; /* the caller adds the shifts of this range, in order */
+    int64_t from_ns, to_ns; /* The range for which the caller must add the shifts, in order. */
 };
 
+/* Appends the head of the calendar to `out`, and returns the feed. `schedule` is the schedule's ID. */
 struct kap_calendar_feed kap_feed_begin(struct kap_buf *out, struct kap_str schedule, int64_t now_ns);
+/* Appends a shift, unless nobody is on call in it. `feed` is a struct kap_calendar_feed, so that this function can be
+ * the callback of kap_schedule_each_shift(). */
 void kap_feed_add(void *feed, const struct kap_shift *s);
 void kap_feed_end(const struct kap_calendar_feed *f);
 

@@ -1,10 +1,13 @@
+/* Parses the syntax of iCalendar (ical.h). The text is unfolded into lines, each line is split into name, parameters
+ * and value, and the BEGIN and END lines build a tree of components. */
 #include "oncall/ical.h"
 
 #include "base/mem.h"
 #include "base/text.h"
 
-/* --- lines --- */
+/* --- Lines --- */
 
+/* Returns the length of the line break (CRLF, CR or LF) at offset `i`, or 0 if there is none. */
 static size_t line_end_bytes(struct kap_str text, size_t i)
 {
     if (text.p[i] == '\r')
@@ -12,7 +15,8 @@ static size_t line_end_bytes(struct kap_str text, size_t i)
     return text.p[i] == '\n';
 }
 
-/* Joins folded lines, and ends each line with a line feed. A fold may be within a UTF-8 character. */
+/* Returns the text with its folded lines joined, and each line ended by a line feed. A line that begins with a space or
+ * tab continues the previous one, possibly in the middle of a UTF-8 character. */
 static struct kap_str unfold(struct kap_str text, struct kap_arena *arena)
 {
     char *out = kap_arena_raw(arena, text.n + 1);
@@ -33,7 +37,8 @@ static struct kap_str unfold(struct kap_str text, struct kap_arena *arena)
     return kap_strn(out, n);
 }
 
-/* The length of the text before the first of two characters that is not within quotes. */
+/* Returns the length of the text before the first `one` or `other` that is not within quotes, or the whole length if
+ * there is none. */
 static size_t length_before(struct kap_str s, char one, char other)
 {
     bool is_quoted = false;
@@ -52,17 +57,21 @@ static struct kap_ical_property split_line(struct kap_str line)
                                        .value = kap_str_trim(kap_strn(line.p + value, line.n - value)) };
 }
 
-/* --- components --- */
+/* --- Components --- */
 
+/* Limits for the nesting of components, for the lines of a calendar, and for a name quoted in a message. */
 enum { MAX_DEPTH = 8, MAX_LINES = 1000000, MAX_QUOTED_BYTES = 40 };
 
 struct parser {
     struct kap_arena *arena;
     struct level {
         struct kap_str name;
-        struct kap_ical_component **child;   /* where the next one is linked */
-        struct kap_ical_property **property; /* the same */
-    } open[MAX_DEPTH + 1];                   /* [0] is the file */
+        /* Where to link the next nested component. */
+        struct kap_ical_component **child;
+        /* Where to link the next property. */
+        struct kap_ical_property **property;
+        /* The stack of open components. Element 0 stands for the file, and element `depth` is the innermost. */
+    } open[MAX_DEPTH + 1];
     size_t depth;
 };
 
@@ -81,7 +90,8 @@ static enum kap_status begin_component(struct parser *p, struct kap_str name, st
     return KAP_OK;
 }
 
-/* A misspelt name ends the innermost component. The name of an outer one shows that lines are missing. */
+/* Closes the innermost component, even if the END line has a misspelt name. The name of an outer component is an error,
+ * because it shows that lines are missing. */
 static enum kap_status end_component(struct parser *p, struct kap_str name, struct kap_error *err)
 {
     const struct kap_str innermost = p->open[p->depth--].name;
@@ -92,6 +102,7 @@ static enum kap_status end_component(struct parser *p, struct kap_str name, stru
     return KAP_OK;
 }
 
+/* Adds one line to the tree. Lines outside a VCALENDAR are ignored. */
 static enum kap_status add_line(struct parser *p, struct kap_ical_property line, struct kap_error *err)
 {
     struct level *top = &p->open[p->depth];
@@ -115,7 +126,7 @@ enum kap_status kap_ical_parse(struct kap_str text, struct kap_arena *arena, con
     KAP_AUTO_BUF struct kap_buf decoded = { 0 };
     struct kap_ical_component *first = NULL;
     struct parser p = { .arena = arena, .open[0].child = &first };
-    if (text.n >= 4 && memchr(text.p, '\0', 4)) { /* UTF-16 or UTF-32 */
+    if (text.n >= 4 && memchr(text.p, '\0', 4)) { /* A null byte among the first four means UTF-16 or UTF-32. */
         kap_buf_add(&decoded, text);
         KAP_TRY(kap_text_decode(&decoded, err));
         text = kap_buf_str(&decoded);
@@ -153,7 +164,7 @@ struct kap_str kap_ical_value(const struct kap_ical_component *c, const char *na
 struct kap_str kap_ical_parameter(const struct kap_ical_property *p, const char *name)
 {
     for (struct kap_str rest = p->parameters; rest.n;) {
-        rest = kap_strn(rest.p + 1, rest.n - 1); /* the semicolon */
+        rest = kap_strn(rest.p + 1, rest.n - 1); /* Skips the semicolon. */
         const size_t n = length_before(rest, ';', ';'), key = length_before(kap_strn(rest.p, n), '=', '=');
         if (key < n && kap_str_is_nocase(kap_str_trim(kap_strn(rest.p, key)), name)) {
             const struct kap_str v = kap_str_trim(kap_strn(rest.p + key + 1, n - key - 1));
@@ -164,7 +175,7 @@ struct kap_str kap_ical_parameter(const struct kap_ical_property *p, const char 
     return KAP_STR("");
 }
 
-/* --- values --- */
+/* --- Values --- */
 
 struct kap_str kap_ical_text(struct kap_str value, struct kap_arena *arena)
 {
@@ -178,7 +189,7 @@ struct kap_str kap_ical_text(struct kap_str value, struct kap_arena *arena)
     return kap_arena_str(arena, kap_buf_str(&valid));
 }
 
-/* -1: they are not all digits. */
+/* Parses exactly `digits` decimal digits. Returns -1 if another character is among them. */
 static int parse_digits(const char *p, size_t digits)
 {
     int n = 0;
@@ -246,11 +257,11 @@ bool kap_ical_duration(struct kap_str value, struct kap_ical_duration *ret)
     return unit > 0;
 }
 
-/* --- dates --- */
+/* --- Dates --- */
 
 enum { DAYS_OF_400_YEARS = 146097 };
 
-/* Years are counted from March here, so that a leap day is the last day of its year. */
+/* Years begin in March in this calculation, so that a leap day is the last day of its year. */
 int64_t kap_date_to_day(struct kap_date date)
 {
     enum { DAYS_BEFORE_1970 = 719468 };

@@ -1,4 +1,16 @@
-/* What the files of oncall/ share. */
+/* The structures and functions that the files of the on-call module share. The module stores people, schedules and
+ * overrides, and determines who is notified of an alert. Its public interface is oncall.h.
+ *
+ * Terms:
+ * - Contact: one way to reach a person, such as a mail address.
+ * - Schedule: says who is on call, by rotations or by an external calendar. Its escalation steps say who is notified
+ *   after which delay (schedule.h).
+ * - Override: puts a person on call in one schedule for a limited time.
+ * - Duty: one person who is on call for a range of time.
+ * - Directory: maps the names that occur in calendars to people.
+ * - Roster: the duties that result from a calendar and the directory.
+ *
+ * Threads: "the lock" is kap_oncall.lock, which protects all people, plans and overrides. */
 #ifndef KAP_ONCALL_IMPL_H
 #define KAP_ONCALL_IMPL_H
 
@@ -11,86 +23,120 @@
 #include "oncall/calendar_source.h"
 #include "config/definitions/files.h"
 
+/* One way to reach a person. */
 struct contact {
-    struct kap_str id; /* "ann/ntfy" */
+    /* The person's ID and the kind of handler, as in "ann/ntfy". */
+    struct kap_str id;
+    /* Sends the notifications. The contact holds a reference. */
     struct kap_handler *handler;
-    int64_t after_ns; /* after the person's turn has come */
+    /* Delay from the escalation step that names the person until this contact is notified. */
+    int64_t after_ns;
 };
 
+/* A person who can be on call. The arena owns the struct and its strings. */
 struct person {
     struct kap_arena *arena;
     struct kap_str id;
     struct contact *contacts;
     size_t ncontacts;
-    struct kap_people names, addresses; /* for calendars: those of "names", and those that its contacts send mail to */
-    json_t *problems;                   /* of the stored definition: see migrate.h */
+    /* Further names by which calendars may refer to the person: the key "names" of the definition, and the recipients
+     * of the person's SMTP contacts. */
+    struct kap_people names, addresses;
+    /* Array of messages about values in the stored definition that are no longer valid (migrate.h). */
+    json_t *problems;
 };
 
+/* Puts a person on call in one schedule for a limited time. The arena owns the struct and its strings. */
 struct override {
     struct kap_arena *arena;
+    /* `schedule` is the ID of the schedule, and `by` names who created the override. */
     struct kap_str id, schedule, by;
     struct kap_duty duty;
-    int64_t created_ms; /* since 1970; 0: unknown, which counts as earlier than all others */
+    /* Creation time in milliseconds since 1970. It is 0 if unknown, so that the override counts as the oldest. */
+    int64_t created_ms;
 };
 
-struct plan { /* a schedule with all that decides who is on call */
+/* A schedule together with the state of its calendar. */
+struct plan {
     struct kap_oncall *owner;
     struct kap_schedule *schedule;
-    struct kap_calendar *calendar; /* NULL: there is none, or it was not read yet */
-    struct kap_roster *roster;     /* see oncall_get_roster() */
-    char *calendar_error;          /* why the calendar could not be read the last time; NULL: it could */
-    json_t *problems;              /* of the stored definition: see migrate.h */
-    uint64_t definition_serial,
-        address_serial; /* kap_oncall.schedule_serial at its last definition, and when it got this calendar */
+    /* The parsed calendar, or NULL if the schedule has none or it has not been read yet. */
+    struct kap_calendar *calendar;
+    /* Cache for oncall_get_roster(), or NULL. */
+    struct kap_roster *roster;
+    /* Why the latest attempt to read the calendar failed, or NULL if it succeeded. */
+    char *calendar_error;
+    /* Array of messages about values in the stored definition that are no longer valid (migrate.h). */
+    json_t *problems;
+    /* The values of kap_oncall.schedule_serial when the schedule was last defined, and when the address of its calendar
+     * last changed. The calendar thread detects changes by them. */
+    uint64_t definition_serial, address_serial;
 };
 
 struct kap_oncall {
     struct kap_oncall_options opts;
-    _Atomic uint64_t revision; /* changes with each definition and calendar */
-    kap_mutex lock;            /* all below. It is taken with the lock of the topics held */
+    /* Increases with each change of a definition and each loaded calendar, so that users know when to resolve steps
+     * again. */
+    _Atomic uint64_t revision;
+    /* Protects all fields below. It is taken while the lock of the topics is held, so never call into the topics with
+     * it. */
+    kap_mutex lock;
+    /* Map IDs to struct person, struct plan and struct override. */
     struct kap_map *people, *schedules, *overrides;
-    struct kap_directory *directory; /* see oncall_get_directory() */
-    uint64_t schedule_serial;        /* counts the definitions of schedules */
-    struct calendars *calendars;     /* calendar_refresh.c; NULL: its thread does not run */
+    /* Cache for oncall_get_directory(), or NULL. */
+    struct kap_directory *directory;
+    /* Increases each time that a schedule is defined. */
+    uint64_t schedule_serial;
+    /* The thread that refreshes calendars (calendar_refresh.c), or NULL if it is not running. */
+    struct calendars *calendars;
 };
 
-/* With the lock held. */
-struct person *oncall_find_person(const struct kap_oncall *o,
-                                  struct kap_str id); /* capitals do not matter; NULL: none */
-/* These are made at their first use after a change of a person or the calendar, so that defining many people costs no
- * more than defining one. They are valid until the lock is released. */
+/* Returns the person with this ID, or NULL. If no ID matches exactly, letter case is ignored. The caller holds the
+ * lock. */
+struct person *oncall_find_person(const struct kap_oncall *o, struct kap_str id);
+/* These three return the directory of all people, the roster of a plan's calendar, and the duties of that roster. The
+ * caller holds the lock, and the results are valid until it is released. They are built at their first use after a
+ * person or the calendar has changed, so that defining many people causes only one rebuild. */
 const struct kap_directory *oncall_get_directory(struct kap_oncall *o);
-const struct kap_roster *oncall_get_roster(const struct plan *p); /* an empty one if there is no calendar */
+const struct kap_roster *oncall_get_roster(const struct plan *p); /* The roster is empty if the plan has no calendar. */
 struct kap_duties oncall_get_calendar_duties(const struct plan *p);
 
-/* overrides.c */
+/* Parses the definition of an override (overrides.c). The caller frees the result by freeing its arena. */
 enum kap_status oncall_override_read(const json_t *json, struct override **ret, struct kap_error *err);
-/* Adds to a new override what the user may leave out, and when it was made. Without the lock. */
+/* Validates a new override, and adds to `json` its creation time and what the user may omit: the ID, the start, and the
+ * time zone. Takes the lock. */
 enum kap_status oncall_override_complete(struct kap_oncall *o, json_t *json, struct kap_error *err);
-/* The overrides of the schedule, in the order in which they were made. With the lock held. */
+/* Returns the duties of a schedule's overrides, oldest first. The array belongs to `arena`. The caller holds the
+ * lock. */
 struct kap_duties oncall_list_overrides(const struct kap_oncall *o, struct kap_str schedule, struct kap_arena *arena);
 
-/* steps.c */
+/* Returns the callbacks by which the alert table looks up people and schedules (steps.c). */
 struct kap_schedules oncall_make_callbacks(struct kap_oncall *o);
-/* The people whom each step notifies at that time. Owned. With the lock held. */
+/* Returns the plan's escalation steps with the people whom each notifies at `now_ns`. The caller holds the lock, and
+ * frees the result with kap_steps_free(). */
 struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns);
-/* The people on call after those who are on call at that time. With the lock held. */
+/* Finds the people who are on call next after those at `time_ns`, and stores them and the start of their shift. Returns
+ * their number, or 0 if nobody else is on call within 400 days. The caller holds the lock. */
 size_t oncall_find_next_on_call(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
                                 int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE]);
-/* Calls fn with everybody that the schedule names, with the lock held. */
+/* Calls fn() with each person named in the plan's rotations, calendar and steps. A person may occur more than once. The
+ * caller holds the lock. */
 void oncall_each_person(const struct plan *p, void (*fn)(void *ctx, struct kap_str person), void *ctx);
 
-/* calendar_refresh.c: the thread that reads them. */
-/* Loads the stored copies before it returns. */
+/* --- Calendars (calendar_refresh.c) --- */
+/* Loads the stored copies of the calendars, and then starts the thread that refreshes them. */
 enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *err);
 void oncall_calendars_stop(struct kap_oncall *o);
-/* A plan has the entries of about three months. For a range beyond them this reads the stored copy; otherwise *ret is
- * NULL. Without the lock. */
+/* Provides a schedule's calendar for a range of time that goes beyond the three months that a plan keeps, by parsing
+ * the stored copy. The caller frees `*ret`. It is NULL if the plan has no calendar or covers the range. Takes the
+ * lock. */
 enum kap_status oncall_read_calendar_range(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns,
                                            int64_t to_ns, struct kap_calendar **ret, struct kap_error *err);
-void oncall_calendars_wake(struct kap_oncall *o); /* a schedule was defined or deleted; with the lock held */
+/* Wakes the calendar thread after a schedule was defined or deleted. The caller holds the lock. */
+void oncall_calendars_wake(struct kap_oncall *o);
 
-/* load_directory.c */
+/* The folders "people" and "schedules" of the load directory, from which the server reads definitions
+ * (load_directory.c). */
 extern const struct kap_definition_folder oncall_folders[];
 
 #endif

@@ -1,9 +1,13 @@
-/* People and schedules in the load directory: a file in YAML or JSON for each, whose name is its ID. */
+/* Loads people and on-call schedules from the load directory, the folder from which the server reads definitions as
+ * files. Each person or schedule is one YAML or JSON file, whose name is its ID. The loader
+ * (config/definitions/files.h) walks the folders and calls these functions. */
 #include "oncall/impl.h"
 
 #include "config/definitions/references.h"
 #include "oncall/read.h"
 
+/* Defines a person or schedule from a file, unless the stored definition is the same. `*changed` says whether they
+ * differ. */
 static enum kap_status load_definition(struct kap_oncall *o, enum kap_oncall_kind kind,
                                        const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
@@ -39,7 +43,7 @@ static enum kap_status drop_schedule(void *o, struct kap_str id, struct kap_erro
     return kap_oncall_drop(o, KAP_ONCALL_SCHEDULE, id, err);
 }
 
-/* A schedule names people, so it is loaded after them and deleted before them. */
+/* A schedule names people, so schedules are loaded after people and deleted before them. */
 const struct kap_definition_folder oncall_folders[] = {
     { "people", .load_rank = 3, .drop_rank = 2, .load_tree = load_person, .drop = drop_person },
     { "schedules", .load_rank = 4, .drop_rank = 1, .load_tree = load_schedule, .drop = drop_schedule },

@@ -1,3 +1,6 @@
+/* Rewrites values in a stored person or on-call schedule that only earlier releases accepted (migrate.h). These are
+ * loosely written days and times, and a zone or calendar that is not a string. An invalid calendar address is only
+ * reported. */
 #include "oncall/migrate.h"
 
 #include "oncall/read.h"
@@ -6,7 +9,8 @@
 #include "base/mem.h"
 #include "base/text.h"
 
-/* A message may have been cut within a character, and jansson takes only valid UTF-8. */
+/* Appends the message "WHY; CONSEQUENCE" to `problems`. The error text is repaired first, because it may have been
+ * truncated within a character, and jansson accepts only valid UTF-8. */
 static void add_problem(json_t *problems, const struct kap_error *why, const char *consequence)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -15,8 +19,9 @@ static void add_problem(json_t *problems, const struct kap_error *why, const cha
     json_array_append_new(problems, json_stringn(text.p, text.n));
 }
 
-/* Earlier versions took the times from the last word. Of each item before it they read the first three letters, and
- * three more after a dash. They ignored the end of a change. */
+/* Appends to `out` what earlier releases understood by a text of days and times: "monday-friday 09:00" becomes "mon-fri
+ * 09:00". They took the times from the last word. Of each item before it they read the first three letters, and three
+ * more after a dash. In a rotation's "change" they ignored an end time. */
 static void append_legacy_meaning(struct kap_str text, enum kap_times form, struct kap_buf *out)
 {
     enum { LETTERS = 3 };
@@ -40,6 +45,8 @@ static void append_legacy_meaning(struct kap_str text, enum kap_times form, stru
     kap_buf_add(out, times);
 }
 
+/* If `v` is a string of days and times that is invalid, replaces it by its old meaning and adds a problem. `part` and
+ * `index` locate it for the message, as in "rotation 2". */
 static void migrate_times(json_t *v, enum kap_times form, const char *part, size_t index, json_t *problems)
 {
     KAP_AUTO_BUF struct kap_buf former = { 0 };
@@ -63,6 +70,7 @@ static void migrate_contact(const json_t *contact, size_t index, json_t *problem
         migrate_times(json_array_get(hours, i), KAP_TIMES_RANGES, "contact", index, problems);
 }
 
+/* Deletes `key` and adds a problem if its value is neither a string nor null. */
 static void drop_unless_text(json_t *definition, const char *key, json_t *problems)
 {
     const json_t *v = json_object_get(definition, key);

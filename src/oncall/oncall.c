@@ -1,4 +1,9 @@
-/* The definitions, under the IDs "person/ID", "schedule/ID" and "override/ID" of the registry. */
+/* Parses, stores and deletes the definitions of people, on-call schedules and overrides (oncall.h). impl.h has the
+ * structures and terms.
+ *
+ * A change is first stored in the registry of definitions, under the key "person/ID", "schedule/ID" or "override/ID".
+ * On every member the registry then calls the functions of `definition_type`, which update the maps in memory. "The
+ * lock" is kap_oncall.lock. */
 #include "oncall/impl.h"
 
 #include "base/duration.h"
@@ -10,8 +15,10 @@
 
 static const char *const kind_names[KAP_ONCALL_KINDS] = { "person", "schedule", "override" };
 
-/* --- people --- */
+/* --- Parsing people --- */
 
+/* Returns the handler type of this kind, or NULL if it does not exist or cannot be a contact, because it is internal or
+ * itself escalates. */
 static const struct kap_handler_type *find_contact_type(const char *kind)
 {
     const struct kap_handler_type *const *t = kap_handler_types;
@@ -30,7 +37,7 @@ static void free_person(struct person *p)
     kap_arena_free(p->arena);
 }
 
-/* "ann/ntfy", and "ann/ntfy-2" for the second one of that kind. */
+/* Returns the ID for the person's next contact: "ann/ntfy", or "ann/ntfy-2" for the second one of that kind. */
 static struct kap_str make_contact_id(const struct person *p, const char *kind)
 {
     size_t same = 1;
@@ -40,6 +47,7 @@ static struct kap_str make_contact_id(const struct person *p, const char *kind)
                             : kap_arena_printf(p->arena, "%.*s/%s", KAP_STR_ARG(p->id), kind));
 }
 
+/* Sets the ID and creates the handler of contact `c`. `o` is NULL if the person is only being validated. */
 static enum kap_status make_handler(const struct kap_oncall *o, struct person *p, const struct kap_handler_spec *given,
                                     struct contact *c, struct kap_error *err)
 {
@@ -62,7 +70,8 @@ static enum kap_status make_handler(const struct kap_oncall *o, struct person *p
     return kap_handler_new(type, &spec, o ? &env : NULL, &c->handler, err);
 }
 
-/* A contact is written as the definition of a handler, without topic and ID. */
+/* Parses a contact and appends it to the person. A contact is written like the definition of a handler, with an
+ * optional "after" and without topic and ID. Placeholders for those two let the parser of handlers accept it. */
 static enum kap_status read_contact(const struct kap_oncall *o, struct person *p, const json_t *json,
                                     struct kap_error *err)
 {
@@ -105,6 +114,7 @@ static enum kap_status read_names(struct person *p, const json_t *names, struct 
     return KAP_OK;
 }
 
+/* Adds the recipients of an SMTP contact to the addresses by which calendars may refer to the person. */
 static void read_addresses(struct person *p, const struct contact *c, const json_t *json)
 {
     const json_t *to = json_object_get(json_object_get(json, "options"), "to");
@@ -171,7 +181,7 @@ struct person *oncall_find_person(const struct kap_oncall *o, struct kap_str id)
     return p;
 }
 
-/* --- the people of calendars; with the lock held --- */
+/* --- Cached directory and rosters (with the lock held) --- */
 
 const struct kap_directory *oncall_get_directory(struct kap_oncall *o)
 {
@@ -207,6 +217,7 @@ struct kap_duties oncall_get_calendar_duties(const struct plan *p)
     return (struct kap_duties){ roster->v, roster->n };
 }
 
+/* Discards the cached directory and the rosters that were built from it, after a person has changed. */
 static void invalidate_directory(struct kap_oncall *o)
 {
     void *p;
@@ -217,7 +228,7 @@ static void invalidate_directory(struct kap_oncall *o)
         kap_roster_free(KAP_STEAL(((struct plan *)p)->roster));
 }
 
-/* --- in memory; with the lock held --- */
+/* --- Definitions in memory --- */
 
 static void free_plan(struct plan *p)
 {
@@ -231,6 +242,7 @@ static void free_plan(struct plan *p)
     kap_free(p);
 }
 
+/* Removes a definition from memory, if it is there. The caller holds the lock. */
 static void remove_from_memory(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id)
 {
     if (kind == KAP_ONCALL_PERSON) {
@@ -246,6 +258,8 @@ static void remove_from_memory(struct kap_oncall *o, enum kap_oncall_kind kind, 
     }
 }
 
+/* Adds or replaces a schedule, and takes ownership of `s`. The loaded calendar is kept if its address is unchanged. The
+ * caller holds the lock. */
 static void put_schedule(struct kap_oncall *o, struct kap_schedule *s, json_t *problems)
 {
     struct plan *p = kap_map_get(o->schedules, s->id);
@@ -268,12 +282,13 @@ static void put_schedule(struct kap_oncall *o, struct kap_schedule *s, json_t *p
     oncall_calendars_wake(o);
 }
 
-/* A definition that was read, and not taken yet. */
+/* A definition that is parsed but not yet applied. Exactly one of the first three fields is set. */
 struct parsed {
     struct person *person;
     struct kap_schedule *schedule;
     struct override *override;
-    json_t *problems; /* of a stored definition: see migrate.h */
+    /* For a stored definition, an array of messages about values that are no longer valid (migrate.h). */
+    json_t *problems;
 };
 
 static enum kap_status parse_definition(const struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
@@ -300,6 +315,7 @@ static void parsed_done(const struct parsed *p)
         kap_arena_free(p->override->arena);
 }
 
+/* The registry's callback that puts a parsed definition into effect. Takes ownership of `parsed`. */
 static enum kap_status apply_parsed(void *ctx, struct kap_str key, void *parsed, struct kap_error *err)
 {
     struct kap_oncall *o = ctx;
@@ -322,8 +338,9 @@ static enum kap_status apply_parsed(void *ctx, struct kap_str key, void *parsed,
     return KAP_OK;
 }
 
-/* --- stored --- */
+/* --- Stored definitions --- */
 
+/* Splits a key like "person/ann" into kind and ID. Returns false if the kind is unknown. */
 static bool split_key(struct kap_str key, enum kap_oncall_kind *kind, struct kap_str *id)
 {
     for (int k = 0; k < KAP_ONCALL_KINDS; k++) {
@@ -342,6 +359,8 @@ static void make_key(enum kap_oncall_kind kind, struct kap_str id, struct kap_bu
     kap_buf_addf(ret, "%s/%.*s", kind_names[kind], KAP_STR_ARG(id));
 }
 
+/* The registry's callback that parses a stored definition into a struct parsed. Values that only earlier releases
+ * accepted keep their meaning, and are logged. */
 static enum kap_status parse_stored(void *ctx, struct kap_str key, struct kap_str text, void **ret,
                                     struct kap_error *err)
 {
@@ -408,7 +427,7 @@ static enum kap_status store_definition(struct kap_oncall *o, enum kap_oncall_ki
     return kap_definitions_put(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), kap_str(text), err);
 }
 
-/* Overrides that ended a month ago go with the next one that is made. */
+/* Deletes the overrides that ended more than 30 days ago. It is called whenever an override is created. */
 static void drop_old_overrides(struct kap_oncall *o)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -425,7 +444,8 @@ static void drop_old_overrides(struct kap_oncall *o)
         (void)kap_oncall_drop(o, KAP_ONCALL_OVERRIDE, old[i], NULL);
 }
 
-/* It looks at what was parsed, because the JSON has several spellings for the same handler. */
+/* Checks that the definition uses only programs and files of the server that `access` allows. It inspects the parsed
+ * form, because the JSON has several spellings for the same handler. */
 static enum kap_status check_host_access(const struct parsed *p, struct kap_host_access access, struct kap_error *err)
 {
     for (size_t i = 0; p->person && i < p->person->ncontacts; i++)
@@ -435,6 +455,7 @@ static enum kap_status check_host_access(const struct parsed *p, struct kap_host
     return reads_file ? kap_host_check(access.right, KAP_HOST_READ, "the calendar", err) : KAP_OK;
 }
 
+/* Validates a definition from a user and stores it. Normalizes and completes `json` in place. */
 static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kind kind, json_t *json,
                                        struct kap_host_access access, struct kap_buf *ret_id, struct kap_error *err)
 {
@@ -486,7 +507,8 @@ static bool is_among(const struct kap_oncall *o, struct kap_people people, const
     return false;
 }
 
-/* Past entries of a calendar do not count, as they are rarely removed. */
+/* Returns whether the plan's rotations, steps or calendar name the person. Past calendar entries do not count, because
+ * users rarely delete them. */
 static bool names_person(const struct plan *p, const struct person *person, int64_t now_ns)
 {
     const struct kap_duties calendar = oncall_get_calendar_duties(p);
@@ -550,7 +572,7 @@ enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind,
     return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
 }
 
-/* --- life --- */
+/* --- Creation and shutdown --- */
 
 enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap_oncall **ret, struct kap_error *err)
 {

@@ -1,8 +1,13 @@
-/* People, schedules and overrides: who is on call, and whose turn it is to be notified of an alert.
+/* Stores people, on-call schedules and overrides, and determines who is notified of an alert. A person has contacts,
+ * such as a mail address. A schedule says who is on call, by rotations or an external calendar, and in which steps an
+ * alert escalates (schedule.h). An override puts a person on call for a limited time. The API calls the functions
+ * below, and the alert table looks up people through callbacks that kap_oncall_new() registers with the topics.
  *
- * They are definitions like tasks: every member has them. Calendars are read again every 10 minutes; if that fails, the
- * last copy is used, also after a restart.
- * Ownership: owned by the daemon; options are borrowed. Threads: all; functions with an error may wait for the store. */
+ * All three kinds are definitions, like tasks, so every member of the cluster has them. Calendars are read again every
+ * 10 minutes. If that fails, the last stored copy is used, even after a restart.
+ *
+ * The daemon owns the module, which borrows what its options point to. All functions are thread-safe. Those with an
+ * `err` parameter may block on storage. */
 #ifndef KAP_ONCALL_ONCALL_H
 #define KAP_ONCALL_ONCALL_H
 
@@ -16,42 +21,51 @@ struct kap_oncall_options {
     const struct kap_clock *clock;
     struct kap_definitions *definitions;
     struct kap_topics *topics;
-    const char *data_dir; /* for copies of calendars */
+    const char *data_dir; /* The server's data directory, in which copies of calendars are stored. */
 };
 
+/* Loads the stored definitions, and starts the thread that reads calendars. */
 enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap_oncall **ret, struct kap_error *err);
-void kap_oncall_stop(struct kap_oncall *o); /* before the definitions end; NULL is fine, here and below */
-void kap_oncall_free(struct kap_oncall *o); /* when no alert is sent any more */
+/* Stops following definitions and calendars. Call it before `definitions` is shut down. Accepts NULL. */
+void kap_oncall_stop(struct kap_oncall *o);
+void kap_oncall_free(struct kap_oncall *o); /* Frees the module. Call it when no more alerts are sent. Accepts NULL. */
 
 enum kap_oncall_kind { KAP_ONCALL_PERSON, KAP_ONCALL_SCHEDULE, KAP_ONCALL_OVERRIDE, KAP_ONCALL_KINDS };
-/* Defines one, or replaces that of the same ID. An override gets an ID if it has none; `ret_id` may be NULL.
- * KAP_EDENIED: it uses programs or files of the server beyond `right`. */
+/* Creates a definition, or replaces the one with the same ID. An override without an ID gets one. The ID is appended to
+ * `ret_id`, which may be NULL. Returns KAP_EDENIED if the definition uses programs or files of the server that `access`
+ * does not allow. */
 enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
                                struct kap_host_access access, struct kap_buf *ret_id, struct kap_error *err);
-/* Validates a person without a server, and calls fn with each contact. */
+/* Validates the definition of a person without a running server, and calls fn() with each of its contacts. */
 enum kap_status kap_oncall_check_person(const json_t *json, void (*fn)(void *ctx, const struct kap_handler *contact),
                                         void *ctx, struct kap_error *err);
-/* KAP_ESTATE: a schedule, or an override that is not over, names this person. */
+/* Checks whether the person `id` may be deleted. Returns KAP_ESTATE if an override that has not ended names the person
+ * or, if `with_schedules` is set, a schedule does. */
 enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id, bool with_schedules,
                                          struct kap_error *err);
-json_t *kap_oncall_list_ids(struct kap_oncall *o, enum kap_oncall_kind kind); /* the keys of an object; the caller's */
-/* KAP_ENOTFOUND: there is none. KAP_ESTATE: it is a person who is still named. */
+/* Returns a JSON object whose keys are the IDs of this kind. The caller owns it. */
+json_t *kap_oncall_list_ids(struct kap_oncall *o, enum kap_oncall_kind kind);
+/* Deletes a definition. Returns KAP_ENOTFOUND if it does not exist, and KAP_ESTATE for a person whom a schedule or
+ * override still names. */
 enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
                                 struct kap_error *err);
-/* The definition; NULL: there is none. The caller's. */
+/* Returns the stored definition, which the caller owns, or NULL if it does not exist. */
 json_t *kap_oncall_get(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id);
 
-/* show.c: {"people": [..], "schedules": [..]}, with who is on call now and next, and what is wrong. */
+/* Writes the overview {"people": [..], "schedules": [..], "problems": [..]}, which includes who is on call now and
+ * next. */
 void kap_oncall_json(struct kap_oncall *o, struct kap_json *j);
-/* "problems" of one schedule, as a member of the open object. Nothing is written before its calendar has been read. */
+/* Writes the key "problems" for one schedule into the open JSON object. Writes nothing if the schedule does not exist,
+ * or before the first attempt to read its calendar. */
 void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, struct kap_json *j);
-/* The shifts of a schedule as members of the open object: "shifts": [{"from", "to", "people"}]. */
+/* Writes "shifts": [{"from", "to", "people"}, ..] for a range of time into the open JSON object. */
 enum kap_status kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
                                        struct kap_json *j, struct kap_error *err);
-/* The shifts as a calendar: see feed.h. */
+/* Appends the schedule's shifts to `out` as an iCalendar feed (feed.h). */
 enum kap_status kap_oncall_write_feed(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out,
                                       struct kap_error *err);
-/* Calls fn with the contacts of a person. False: there is no such person. */
+/* Calls fn() with the ID of each contact of a person, under the module's lock. Returns false if the person does not
+ * exist. */
 bool kap_oncall_each_contact(struct kap_oncall *o, struct kap_str person, void (*fn)(void *ctx, struct kap_str contact),
                              void *ctx);
 

@@ -1,7 +1,9 @@
-/* Overrides. Of two that overlap, the one that was made later counts, so each stores when it was made.
+/* Parses, completes and orders overrides. An override puts a person on call in one schedule for a limited time. Where
+ * two overlap, the one that was created later wins, so each records its creation time. impl.h declares the functions.
  *
- * Members of earlier versions refuse an override with an unknown key. Therefore the time is part of the ID, a UUID of
- * version 7 (RFC 9562). The key "made" is needed only where the user has chosen the ID and the order matters. */
+ * Members that run an earlier release reject an override with an unknown key. Therefore the creation time is encoded in
+ * the ID, which is a UUID of version 7 (RFC 9562). The key "made" is added only if the user has chosen the ID and the
+ * override overlaps another. */
 #include "oncall/impl.h"
 
 #include "base/time_input.h"
@@ -15,10 +17,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define LATEST_MS INT64_C(9000000000000)             /* in the year 2255: nanoseconds still fit 64 bits */
-enum { TIME_DASH = 8, TIME_END = 13, VERSION = 14 }; /* positions in a UUID */
+/* The limit for a time in an ID. It lies in the year 2255, so that nanoseconds still fit into 64 bits. */
+#define LATEST_MS INT64_C(9000000000000)
+/* Offsets in the text of a UUID: the dash within the time, the end of the time, and the version digit. */
+enum { TIME_DASH = 8, TIME_END = 13, VERSION = 14 };
 
-/* --- reading --- */
+/* --- Parsing --- */
 
 static enum kap_status read_time(const json_t *json, const char *key, int64_t *ret, struct kap_error *err)
 {
@@ -28,6 +32,7 @@ static enum kap_status read_time(const json_t *json, const char *key, int64_t *r
                     key);
 }
 
+/* Returns the time in a UUID of version 7, in milliseconds since 1970, or 0 if the ID is no such UUID. */
 static int64_t get_time_from_id(struct kap_str id)
 {
     int64_t ms = 0;
@@ -44,6 +49,7 @@ static int64_t get_time_from_id(struct kap_str id)
     return ms < LATEST_MS ? ms : 0;
 }
 
+/* Sets the creation time from the key "made", or else from the ID. */
 static enum kap_status read_creation_time(const json_t *json, struct override *v, struct kap_error *err)
 {
     int64_t created_ns = get_time_from_id(v->id) * KAP_MS;
@@ -83,9 +89,10 @@ enum kap_status oncall_override_read(const json_t *json, struct override **ret, 
     return KAP_OK;
 }
 
-/* --- order --- */
+/* --- Ordering --- */
 
-/* Overrides of earlier versions have no time. Most of them began when they were made. */
+/* Orders overrides by creation time. Those of earlier releases have none, and are ordered by their start, because most
+ * of them began when they were created. */
 static int compare_by_creation(const void *left, const void *right)
 {
     const struct override *a = left, *b = right;
@@ -116,8 +123,9 @@ struct kap_duties oncall_list_overrides(const struct kap_oncall *o, struct kap_s
     return (struct kap_duties){ duties, n };
 }
 
-/* --- new ones --- */
+/* --- Completing a new override --- */
 
+/* Sets "id" to a random UUID of version 7 that contains the creation time. */
 static void set_id(json_t *json, int64_t created_ms)
 {
     kap_uuid random;
@@ -127,7 +135,8 @@ static void set_id(json_t *json, int64_t created_ms)
         json_sprintf("%08" PRIx64 "-%04" PRIx64 "-7%s", created_ms >> 16, created_ms & 0xffff, random + VERSION + 1));
 }
 
-/* "2027-01-04 18:00" and "2027-01-04" are times of the clocks in the schedule's zone. */
+/* Rewrites a time like "2027-01-04 18:00" or "2027-01-04" in RFC 3339 format. It is interpreted in `tz`, the schedule's
+ * zone. */
 static void complete_time(const struct kap_tz *tz, json_t *json, const char *key)
 {
     int64_t time_ns;
@@ -135,7 +144,8 @@ static void complete_time(const struct kap_tz *tz, json_t *json, const char *key
         kap_json_set_time(json, key, time_ns);
 }
 
-/* The new one is later than all that it overlaps, also if the clock of another member is ahead. */
+/* Records the creation time of the new override `v` in `json`. The time is made later than that of every override that
+ * it overlaps, so that the new one wins even if another member's clock is ahead. */
 static void set_creation_time(const struct kap_oncall *o, const struct override *v, bool has_own_id, int64_t now_ns,
                               json_t *json)
 {
@@ -156,6 +166,7 @@ static void set_creation_time(const struct kap_oncall *o, const struct override 
         kap_json_set_time(json, "made", created_ms * KAP_MS);
 }
 
+/* Does the work of oncall_override_complete(). The caller holds the lock. */
 static enum kap_status complete_override(const struct kap_oncall *o, json_t *json, int64_t now_ns,
                                          struct kap_error *err)
 {

@@ -1,3 +1,5 @@
+/* Implements the helpers that parse the JSON and YAML definitions of people, on-call schedules and overrides
+ * (read.h). */
 #include "oncall/read.h"
 
 #include "base/duration.h"
@@ -14,6 +16,7 @@ struct kap_str kap_on_call_get_text(const json_t *v)
     return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
 }
 
+/* Rewrites the known keys of one object in their standard spelling, whatever their letter case. */
 static void normalize_object_keys(json_t *object)
 {
     static const char *const keys[] = { "id",   "person",   "contacts",  "kind",   "options", "schedule",
@@ -86,7 +89,8 @@ enum kap_status kap_on_call_read_after(const json_t *v, int64_t *ret_ns, struct 
     return KAP_OK;
 }
 
-/* People may be called 007. */
+/* Returns whether the YAML parser must read the value of this key as a string even if it looks like a number. A person
+ * may have the ID 007. */
 static bool is_string_key(const char *key)
 {
     static const char *const texts[] = { "id",    "person", "schedule", "people", "notify", "from",      "change",

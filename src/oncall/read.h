@@ -1,4 +1,5 @@
-/* Reading definitions of people and schedules. Ownership: strings are copied to the arena. Threads: any. */
+/* Helpers for parsing the JSON definitions of people, on-call schedules and overrides. Functions that take an arena
+ * copy their result into it. All functions are thread-safe. */
 #ifndef KAP_ONCALL_READ_H
 #define KAP_ONCALL_READ_H
 
@@ -7,21 +8,24 @@
 
 #include <jansson.h>
 
-struct kap_str kap_on_call_get_text(const json_t *v); /* borrowed; "": it is no string */
-/* Keys are not case-sensitive: this gives those of a person, a schedule or an override their usual spelling. */
+/* Returns the string in `v`, borrowed from it, or "" if `v` is NULL or not a string. */
+struct kap_str kap_on_call_get_text(const json_t *v);
+/* Rewrites the known keys of a person, schedule or override in their standard spelling, because users may write them in
+ * any letter case. */
 void kap_on_call_normalize_keys(json_t *definition);
-/* `json` must be an object without other members than the known ones; `known` ends with NULL. */
+/* Returns an error unless `json` is an object that has only keys from `known`, a list that ends with NULL. */
 enum kap_status kap_on_call_check_keys(const json_t *json, const char *const *known, struct kap_error *err);
-/* A member that is one text. If it is missing or null, the text is empty. */
+/* Reads the string under `key`. A missing key or null gives an empty string, and any other type is an error. */
 enum kap_status kap_on_call_read_text(const json_t *json, const char *key, struct kap_arena *arena, struct kap_str *ret,
                                       struct kap_error *err);
-/* Of a person or a schedule: as IDs of tasks. */
+/* Reads the ID of a person, schedule or override. The same characters are allowed as in the IDs of tasks. */
 enum kap_status kap_on_call_read_id(const json_t *v, struct kap_arena *arena, struct kap_str *ret,
                                     struct kap_error *err);
-/* "5m"; NULL: 0. */
+/* Reads a duration like "5m", which must not be negative. The result is 0 if `v` is NULL. */
 enum kap_status kap_on_call_read_after(const json_t *v, int64_t *ret_ns, struct kap_error *err);
 
-/* A file in YAML or JSON. Its name, without the extension, is the ID. */
+/* Parses a person or schedule from the text of a YAML or JSON file. `name` is the file's name without extension, and
+ * becomes the ID; an ID in the text must equal it. The caller owns `*ret`. */
 enum kap_status kap_on_call_read_file(struct kap_str text, struct kap_str name, json_t **ret, struct kap_error *err);
 
 #endif

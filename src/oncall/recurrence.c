@@ -1,8 +1,12 @@
+/* Parses and expands iCalendar recurrence rules (recurrence.h). Expansion goes period by period, where a period is one
+ * unit of the rule's frequency, such as a week for FREQ=WEEKLY. The candidates of a period are the days and times that
+ * the BY parts allow, and BYSETPOS selects among them. A day is a count of days since 1970-01-01, and weekday 0 is
+ * Sunday. */
 #include "oncall/recurrence.h"
 
 #include "base/mem.h"
 
-enum { MAX_NUMBER = 366, WEEK = 7, THURSDAY = 4 /* 1970-01-01 */, MAX_QUOTED_BYTES = 40 };
+enum { MAX_NUMBER = 366, WEEK = 7, THURSDAY = 4 /* Weekday of day 0. */, MAX_QUOTED_BYTES = 40 };
 
 static void set_add(struct kap_recurrence_set *set, int64_t n)
 {
@@ -15,12 +19,14 @@ static bool set_has(const struct kap_recurrence_set *set, int64_t n)
     return n >= -MAX_NUMBER && n <= MAX_NUMBER && set->bits[(n + MAX_NUMBER) / 64] >> (n + MAX_NUMBER) % 64 & 1;
 }
 
+/* Returns whether the set permits `n`. An empty set permits every number. */
 static bool set_allows(const struct kap_recurrence_set *set, int64_t n)
 {
     return !set->has_any || set_has(set, n);
 }
 
-/* `index` counts from 0. A negative number of the set counts from the end. */
+/* Returns whether the set permits element `index`, counted from 0, of `total` elements. In the set, 1 means the first
+ * element and -1 the last. */
 static bool set_allows_position(const struct kap_recurrence_set *set, int64_t index, int64_t total)
 {
     return set_allows(set, index + 1) || set_has(set, index - total);
@@ -36,8 +42,9 @@ static int weekday_of(int64_t day)
     return (int)modulo(day + THURSDAY, WEEK);
 }
 
-/* --- reading --- */
+/* --- Parsing --- */
 
+/* Returns the index of `word` among the `n` words, ignoring letter case, or -1. */
 static int index_of(struct kap_str word, const char *const *words, int n)
 {
     while (n-- > 0 && !kap_str_is_nocase(word, words[n]))
@@ -57,6 +64,7 @@ static bool read_number(struct kap_str s, int64_t low, int64_t high, int64_t *re
     return kap_str_to_i64(kap_strn(s.p + plus, s.n - plus), ret) && *ret >= low && *ret <= high;
 }
 
+/* Adds a comma-separated list of numbers to the set. Where negative numbers are allowed, 0 is invalid. */
 static bool read_numbers(struct kap_str list, int64_t low, int64_t high, struct kap_recurrence_set *ret)
 {
     do {
@@ -68,7 +76,7 @@ static bool read_numbers(struct kap_str list, int64_t low, int64_t high, struct 
     return true;
 }
 
-/* "MO,-1FR" */
+/* Parses the value of BYDAY, such as "MO,-1FR". A number before a weekday is valid only in monthly and yearly rules. */
 static bool read_days(struct kap_str list, struct kap_recurrence *r)
 {
     enum { WEEKS = 53 };
@@ -86,6 +94,8 @@ static bool read_days(struct kap_str list, struct kap_recurrence *r)
     return true;
 }
 
+/* Applies one KEY=value of a rule. Returns false if it is invalid or unsupported. FREQ is skipped, because it was read
+ * before. */
 static bool read_part(struct kap_recurrence *r, struct kap_str key, struct kap_str value)
 {
     static const struct {
@@ -108,7 +118,7 @@ static bool read_part(struct kap_recurrence *r, struct kap_str key, struct kap_s
         return read_days(value, r);
     if (kap_str_is_nocase(key, "INTERVAL"))
         return read_number(value, 1, INT32_MAX, &r->interval);
-    if (kap_str_is_nocase(key, "COUNT")) /* some programs write -1 for no limit */
+    if (kap_str_is_nocase(key, "COUNT")) /* Some programs write -1 for no limit. */
         return kap_str_is(value, "-1") || read_number(value, 1, INT32_MAX, &r->count);
     if (kap_str_is_nocase(key, "UNTIL")) {
         r->has_until = true;
@@ -118,14 +128,14 @@ static bool read_part(struct kap_recurrence *r, struct kap_str key, struct kap_s
         r->week_start = read_weekday(value);
         return r->week_start >= 0;
     }
-    if (kap_str_is_nocase(key, "RSCALE")) /* RFC 7529, with its default values */
+    if (kap_str_is_nocase(key, "RSCALE")) /* RSCALE and SKIP (RFC 7529) are accepted only with their default values. */
         return kap_str_is_nocase(value, "GREGORIAN");
     if (kap_str_is_nocase(key, "SKIP"))
         return kap_str_is_nocase(value, "OMIT");
     return kap_str_is_nocase(key, "FREQ") || (key.n > 2 && kap_str_is_nocase(kap_strn(key.p, 2), "X-"));
 }
 
-/* Cuts "KEY=value;" off the text. */
+/* Removes the first "KEY=value;" from `*text`, stores its key and value, and returns the whole part. */
 static struct kap_str cut_part(struct kap_str *text, struct kap_str *ret_key, struct kap_str *ret_value)
 {
     const char *end = memchr(text->p, ';', text->n);
@@ -138,6 +148,7 @@ static struct kap_str cut_part(struct kap_str *text, struct kap_str *ret_key, st
     return kap_str_trim(part);
 }
 
+/* Returns the rule's FREQ as a value from KAP_SECONDLY to KAP_YEARLY, or -1 if it has no valid one. */
 static int read_frequency(struct kap_str text)
 {
     static const char *const names[] = { "SECONDLY", "MINUTELY", "HOURLY", "DAILY", "WEEKLY", "MONTHLY", "YEARLY" };
@@ -149,7 +160,8 @@ static int read_frequency(struct kap_str text)
     return -1;
 }
 
-/* What the rule leaves open is taken from the start. */
+/* Fills in the times and days that the rule leaves open from its start. For example, a weekly rule without BYDAY
+ * repeats on the weekday of the start. */
 static void fill_defaults(struct kap_recurrence *r, bool is_date)
 {
     const int64_t day = kap_floor_div(r->start_s, KAP_DAY_S), second = r->start_s - day * KAP_DAY_S;
@@ -192,7 +204,7 @@ enum kap_status kap_recurrence_parse(struct kap_str text, struct kap_ical_time s
     return KAP_OK;
 }
 
-/* --- days --- */
+/* --- Days --- */
 
 static int64_t first_day(int year, int month)
 {
@@ -204,7 +216,8 @@ static int64_t week_begin(const struct kap_recurrence *r, int64_t day)
     return day - modulo(weekday_of(day) - r->week_start, WEEK);
 }
 
-/* A week belongs to the year that has at least four of its days. */
+/* Returns whether BYWEEKNO permits the week of this day. A week belongs to the year that has at least four of its
+ * days. */
 static bool allows_week(const struct kap_recurrence *r, int64_t day)
 {
     if (!r->by[KAP_BY_WEEK].has_any)
@@ -215,6 +228,7 @@ static bool allows_week(const struct kap_recurrence *r, int64_t day)
     return set_allows_position(&r->by[KAP_BY_WEEK], (begin - first) / WEEK, (next - first) / WEEK);
 }
 
+/* Returns whether all parts of the rule that select days permit this day. */
 static bool allows_day(const struct kap_recurrence *r, int64_t day)
 {
     const struct kap_recurrence_set *ordinals = &r->by_day[weekday_of(day)];
@@ -232,11 +246,13 @@ static bool allows_day(const struct kap_recurrence *r, int64_t day)
     return set_allows(ordinals, 0) || set_has(ordinals, before / WEEK + 1) || set_has(ordinals, -(after / WEEK) - 1);
 }
 
-/* --- periods: the seconds, minutes, .., years of the frequency --- */
+/* --- Periods --- */
 
+/* The seconds in a second, minute, hour and day. The index is a frequency, or one of KAP_BY_SECOND to KAP_BY_HOUR,
+ * which have the same values. */
 static const int64_t unit_s[] = { 1, 60, 3600, KAP_DAY_S };
 
-/* Periods are numbered without gaps. */
+/* Returns the number of the period that contains this time. Consecutive periods have consecutive numbers. */
 static int64_t period_at(const struct kap_recurrence *r, int64_t local_s)
 {
     const int64_t day = kap_floor_div(local_s, KAP_DAY_S);
@@ -258,23 +274,27 @@ static int64_t period_begin_s(const struct kap_recurrence *r, int64_t period)
     }
 }
 
-/* The first period of the rule that does not end before this time. */
+/* Returns the first period that the rule's INTERVAL selects and that does not end before this time. */
 static int64_t find_next_period(const struct kap_recurrence *r, int64_t local_s)
 {
     const int64_t first = period_at(r, r->start_s), period = KAP_MAX(period_at(r, local_s), first);
     return period + modulo(first - period, r->interval);
 }
 
-/* The candidates of a period are all combinations of its days, hours, minutes and seconds. */
+/* The state of one expansion. The candidates of the current period are all combinations of `days` with the hours,
+ * minutes and seconds in `clock`. */
 struct expansion {
     const struct kap_recurrence *r;
+    /* `left` is the number of repetitions that COUNT still allows, and `steps` is the caller's work budget. */
     int64_t from_s, to_s, left, *steps;
     void (*fn)(void *ctx, int64_t local_s);
     void *ctx;
     int64_t days[MAX_NUMBER], ndays;
-    int64_t clock[3][61], nclock[3]; /* by KAP_BY_SECOND, KAP_BY_MINUTE, KAP_BY_HOUR */
+    /* The allowed seconds, minutes and hours, indexed by KAP_BY_SECOND, KAP_BY_MINUTE and KAP_BY_HOUR. */
+    int64_t clock[3][61], nclock[3];
 };
 
+/* Fills `clock` from the rule's sets of seconds, minutes and hours. */
 static void list_times_of_day(struct expansion *w)
 {
     for (int unit = KAP_BY_SECOND; unit <= KAP_BY_HOUR; unit++)
@@ -283,7 +303,8 @@ static void list_times_of_day(struct expansion *w)
                 w->clock[unit][w->nclock[unit]++] = n;
 }
 
-/* Returns the earliest time after the period at which there can be a candidate. */
+/* Sets `days` and `clock` to the candidates of the period. Returns the earliest time after the period at which there
+ * can be a candidate, so that the caller can skip excluded days, hours and minutes. */
 static int64_t list_candidates(struct expansion *w, int64_t period)
 {
     const struct kap_recurrence *r = w->r;
@@ -306,6 +327,7 @@ static int64_t list_candidates(struct expansion *w, int64_t period)
     return end_s;
 }
 
+/* Returns the time of the current period's candidate with this index. Indexes follow the order of time. */
 static int64_t candidate_s(const struct expansion *w, int64_t index)
 {
     int64_t second = 0;
@@ -316,6 +338,8 @@ static int64_t candidate_s(const struct expansion *w, int64_t index)
     return w->days[index] * KAP_DAY_S + second;
 }
 
+/* Passes the candidates that BYSETPOS selects to the callback. BYSETPOS can only select the first and last 366, so
+ * those between are skipped. */
 static void visit_candidates(struct expansion *w)
 {
     const struct kap_recurrence_set *positions = &w->r->by[KAP_BY_POSITION];
@@ -337,7 +361,7 @@ static void visit_candidates(struct expansion *w)
 bool kap_recurrence_each(const struct kap_recurrence *r, int64_t from_s, int64_t to_s, int64_t *steps,
                          void (*fn)(void *ctx, int64_t local_s), void *ctx)
 {
-    /* The start is the first of COUNT, whether or not the rule has it. */
+    /* The start counts as the first repetition of COUNT, whether or not it matches the rule. */
     struct expansion w = { r, from_s, to_s, r->count ? r->count - 1 : INT64_MAX, .fn = fn, .ctx = ctx };
     w.steps = steps;
     if (to_s < from_s || to_s <= r->start_s)

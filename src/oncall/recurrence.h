@@ -1,16 +1,21 @@
-/* Recurrence rules (RFC 5545, section 3.3.10). They are evaluated in local time, and counted from their start.
- * Ownership: plain values. Threads: pure functions. */
+/* Parses the recurrence rules of iCalendar (RRULE, RFC 5545, section 3.3.10), such as "FREQ=WEEKLY;BYDAY=MO", and lists
+ * their repetitions. On-call calendars use rules for repeating shifts and for time zones.
+ *
+ * A rule is counted from its start. All times are local: seconds since 1970-01-01 00:00 on the clocks of the start's
+ * zone. The structs are plain values, and the functions are thread-safe. */
 #ifndef KAP_ONCALL_RECURRENCE_H
 #define KAP_ONCALL_RECURRENCE_H
 
 #include "oncall/ical.h"
 
-/* A set of numbers from -366 to 366. */
+/* A bit set of numbers from -366 to 366. `has_any` is false while it is empty. */
 struct kap_recurrence_set {
     uint64_t bits[12];
     bool has_any;
 };
 
+/* The parts of a rule that are lists of numbers: BYSECOND, BYMINUTE, BYHOUR, BYMONTHDAY, BYYEARDAY, BYWEEKNO, BYMONTH
+ * and BYSETPOS. */
 enum kap_recurrence_part {
     KAP_BY_SECOND,
     KAP_BY_MINUTE,
@@ -23,22 +28,32 @@ enum kap_recurrence_part {
     KAP_BY_PARTS,
 };
 
+/* A parsed rule. */
 struct kap_recurrence {
     int64_t start_s;
     enum { KAP_SECONDLY, KAP_MINUTELY, KAP_HOURLY, KAP_DAILY, KAP_WEEKLY, KAP_MONTHLY, KAP_YEARLY } frequency;
-    int64_t interval, count; /* count 0: no limit */
+    /* INTERVAL and COUNT. A `count` of 0 means no limit. */
+    int64_t interval, count;
     bool has_until;
-    struct kap_ical_time until; /* for the caller to apply, who knows the zone */
-    int week_start;             /* 0 is Sunday */
+    /* UNTIL. The caller must apply it, because only the caller knows the zone. */
+    struct kap_ical_time until;
+    /* WKST, the first day of a week. Sunday is 0. */
+    int week_start;
+    /* The numbers of each part. An empty set does not restrict the repetitions. */
     struct kap_recurrence_set by[KAP_BY_PARTS];
-    struct kap_recurrence_set by_day[7]; /* of each day of the week: 2 is the second one, -1 the last, 0 each */
+    /* BYDAY, indexed by weekday. In a set, 2 means the second such day of the month or year, -1 the last, and 0 every
+     * one. */
+    struct kap_recurrence_set by_day[7];
+    /* At least one set of `by_day` is not empty. */
     bool has_days;
 };
 
+/* Parses the value of an RRULE. `start` is the DTSTART, which supplies the days and times that the rule leaves open. */
 enum kap_status kap_recurrence_parse(struct kap_str text, struct kap_ical_time start, struct kap_recurrence *ret,
                                      struct kap_error *err);
-/* Calls fn in order with each repetition after the start that is from from_s to to_s, both included. Each day and time
- * that is examined takes one of *steps, and fn may take more. False: they were used up. */
+/* Calls fn(), in order, with each repetition after the start that lies between `from_s` and `to_s` inclusive. `*steps`
+ * is a work budget: each day and each time that is examined subtracts one, and fn() may subtract more. Returns false if
+ * the budget ran out. */
 bool kap_recurrence_each(const struct kap_recurrence *r, int64_t from_s, int64_t to_s, int64_t *steps,
                          void (*fn)(void *ctx, int64_t local_s), void *ctx);
 

@@ -1,20 +1,30 @@
+/* Builds a roster, the list of who is on call when, from a calendar (roster.h). It first finds the people of each
+ * label, which is the title and attendees that an event's entries share. Then it sweeps through the entries in order of
+ * time. Between two consecutive starts or ends, the open duties with the highest priority form a shift. */
 #include "oncall/roster.h"
 
 #include "base/arena.h"
 #include "base/map.h"
 #include "base/mem.h"
 
+/* Limits for the duties that are open at once, and for a title quoted in a message. */
 enum { MAX_OPEN_DUTIES = 256, MAX_QUOTED_BYTES = 80 };
 
+/* The state while a roster is built. */
 struct roster_builder {
     struct kap_roster *roster;
-    struct kap_map *people;                /* their names in the roster: the same person has the same pointer */
-    struct kap_map *problems;              /* the index of each text */
-    struct kap_duty open[MAX_OPEN_DUTIES]; /* those that have begun and not ended, in the order of their beginnings */
+    /* Maps a person's ID to the roster's copy of it, so that people can be compared by pointer. */
+    struct kap_map *people;
+    /* Maps the text of a problem to its index in the roster. */
+    struct kap_map *problems;
+    /* The duties that have begun and not ended, in order of their start. */
+    struct kap_duty open[MAX_OPEN_DUTIES];
     size_t nopen;
-    size_t last_shift; /* the index of the first duty of the latest shift */
+    /* Index in the roster of the first duty of the latest shift. */
+    size_t last_shift;
 };
 
+/* Adds a problem to the roster, or extends the time of the one with the same text. */
 static void add_problem(struct roster_builder *m, struct kap_str text, int64_t until_ns)
 {
     struct kap_roster *r = m->roster;
@@ -36,8 +46,9 @@ static void report_too_many_people(struct roster_builder *m, int64_t until_ns)
                 until_ns);
 }
 
-/* --- people --- */
+/* --- People --- */
 
+/* Returns the roster's copy of a person's ID. The first call adds the person to the roster. */
 static struct kap_str intern_person(struct roster_builder *m, struct kap_str person)
 {
     struct kap_roster *r = m->roster;
@@ -52,6 +63,7 @@ static struct kap_str intern_person(struct roster_builder *m, struct kap_str per
     return *own;
 }
 
+/* Returns the people whom a label names. An absence or an unknown name adds a problem that lasts until `until_ns`. */
 static struct kap_people resolve_label(struct roster_builder *m, const struct kap_directory *directory,
                                        const struct kap_calendar_label *label, int64_t until_ns,
                                        struct kap_arena *arena)
@@ -73,7 +85,7 @@ static struct kap_people resolve_label(struct roster_builder *m, const struct ka
     return people;
 }
 
-/* The people of each label. One whose entries were left out names nobody. */
+/* Returns an array with the people of each label. A label that has no entries, because they were omitted, gets none. */
 static struct kap_people *resolve_labels(struct roster_builder *m, const struct kap_calendar *c,
                                          const struct kap_directory *directory, struct kap_arena *arena)
 {
@@ -89,8 +101,9 @@ static struct kap_people *resolve_labels(struct roster_builder *m, const struct 
     return people;
 }
 
-/* --- shifts --- */
+/* --- Shifts --- */
 
+/* Adds a duty to the open ones, or extends the one with the same person and priority. */
 static void open_duty(struct roster_builder *m, struct kap_duty duty)
 {
     for (size_t i = 0; i < m->nopen; i++)
@@ -104,7 +117,8 @@ static void open_duty(struct roster_builder *m, struct kap_duty duty)
         report_too_many_people(m, duty.to_ns);
 }
 
-/* Returns when the first of the remaining ones ends. */
+/* Removes the open duties that have ended by `time_ns`. Returns when the first of the remaining ones ends, or
+ * INT64_MAX. */
 static int64_t close_duties(struct roster_builder *m, int64_t time_ns)
 {
     int64_t next_ns = INT64_MAX;
@@ -118,7 +132,8 @@ static int64_t close_duties(struct roster_builder *m, int64_t time_ns)
     return next_ns;
 }
 
-/* The open duties of the highest priority are a shift. It continues the one before it if that has the same people. */
+/* Appends the open duties with the highest priority as a shift. If the previous shift ends at `from_ns` and has the
+ * same people, that one is extended instead. */
 static void add_shift(struct roster_builder *m, int64_t from_ns, int64_t to_ns)
 {
     struct kap_roster *r = m->roster;
@@ -149,6 +164,7 @@ static void add_shift(struct roster_builder *m, int64_t from_ns, int64_t to_ns)
         m->last_shift = first;
 }
 
+/* Sweeps through the calendar's entries and appends all shifts. `people` is indexed by label. */
 static void add_shifts(struct roster_builder *m, const struct kap_calendar *c, const struct kap_people *people)
 {
     size_t next = 0;

@@ -1,5 +1,7 @@
-/* Who is on call by a calendar: its entries with the people whom they name, and with their priorities applied.
- * Ownership: owns its contents. Threads: read-only once made. */
+/* A roster says who is on call according to a calendar. It is built from the calendar's entries by finding the people
+ * whom they name (directory.h). Where entries overlap, only those with the highest priority count.
+ *
+ * A roster owns its contents, and is read-only once built. */
 #ifndef KAP_ONCALL_ROSTER_H
 #define KAP_ONCALL_ROSTER_H
 
@@ -7,17 +9,23 @@
 
 struct kap_roster {
     struct kap_arena *arena;
-    struct kap_duty *v; /* as kap_schedule_at() needs them */
+    /* The duties, each of which is one person with a range of time. They are sorted by time, and any two have the same
+     * range or do not overlap, as kap_schedule_at() requires. */
+    struct kap_duty *v;
     size_t n, cap;
-    struct kap_people people; /* all who are named, each once */
+    /* All people whom the calendar names, each once. */
+    struct kap_people people;
+    /* A message for the user, such as that an entry names an unknown person. */
     struct kap_roster_problem {
         struct kap_str text;
-        int64_t until_ns; /* the end of the last entry that has it */
+        /* The end of the last entry that has this problem. */
+        int64_t until_ns;
     } * problems;
     size_t nproblems;
 };
 
+/* Builds a roster, which the caller frees. It keeps no pointers into the calendar or the directory. */
 struct kap_roster *kap_roster_new(const struct kap_calendar *calendar, const struct kap_directory *directory);
-void kap_roster_free(struct kap_roster *r); /* NULL is fine */
+void kap_roster_free(struct kap_roster *r); /* Accepts NULL. */
 
 #endif

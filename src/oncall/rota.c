@@ -1,11 +1,16 @@
-/* Who is on call at a certain time. All days and minutes are those of the clocks in the schedule's zone. */
+/* Computes who is on call in a schedule at a given time, and when that changes. schedule.h declares the functions. An
+ * override has precedence, then the calendar, then the last rotation that applies.
+ *
+ * In a rotation people take turns, and a change is a weekly time at which a turn can end, such as Monday 09:00. A duty
+ * is one person with a range of time, from an override or the calendar. Days count from 1970-01-01, and days and
+ * minutes are those of the schedule's time zone. */
 #include "oncall/schedule.h"
 
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
 
-enum { DAY_S = 86400, WEEK = 7, THURSDAY = 4 /* 1970-01-01 */ };
+enum { DAY_S = 86400, WEEK = 7, THURSDAY = 4 /* Weekday of day 0. */ };
 
 static int64_t to_local_day(const struct kap_schedule *s, int64_t time_ns)
 {
@@ -13,17 +18,19 @@ static int64_t to_local_day(const struct kap_schedule *s, int64_t time_ns)
     return local_s >= 0 ? local_s / DAY_S : -((-local_s + DAY_S - 1) / DAY_S);
 }
 
+/* Returns the time, in nanoseconds UTC, of a minute of a local day. */
 static int64_t to_instant_ns(const struct kap_schedule *s, int64_t day, int minute)
 {
     return kap_tz_to_utc(s->tz, day * DAY_S + minute * 60, KAP_TZ_REACHED) * KAP_S;
 }
 
+/* Returns whether the window includes the weekday of `day`. */
 static bool has_day(const struct kap_window *w, int64_t day)
 {
     return w->days >> (((day + THURSDAY) % WEEK + WEEK) % WEEK) & 1;
 }
 
-/* How often this change has happened from the day `first` up to that time. */
+/* Returns how often `change` has occurred from the start of the day `first` up to and including `time_ns`. */
 static int64_t count_changes(const struct kap_schedule *s, const struct kap_window *change, int64_t first,
                              int64_t time_ns)
 {
@@ -37,8 +44,9 @@ static int64_t count_changes(const struct kap_schedule *s, const struct kap_wind
     return n;
 }
 
-/* The first person begins with the first change of the first day, or with that day if it has none. -1: the rotation does
- * not apply then. */
+/* Returns the index of the rotation's person who is on call at `time_ns`, or -1 if the rotation does not apply then.
+ * The first person begins at the first change on the rotation's first day, or at the start of that day if it has no
+ * change. */
 static int64_t find_rotation_person(const struct kap_schedule *s, const struct kap_rotation *r, int64_t time_ns)
 {
     bool applies = r->nhours == 0, begins_with_change = false;
@@ -55,6 +63,8 @@ static int64_t find_rotation_person(const struct kap_schedule *s, const struct k
     return changes < 0 ? -1 : changes / r->every % (int64_t)r->people.n;
 }
 
+/* Stores in `ret` the people of the duties that cover `time_ns` and have the highest priority, and returns their
+ * number. With `last_only`, only the last such duty in the list counts. */
 static size_t find_people_on_duty(struct kap_duties d, int64_t time_ns, bool last_only, struct kap_str *ret)
 {
     int highest = 0;
@@ -75,7 +85,8 @@ static size_t find_people_on_duty(struct kap_duties d, int64_t time_ns, bool las
     return n;
 }
 
-/* The duties of a calendar's first shift that has not ended at that time. */
+/* Returns the duties of the calendar's first shift that has not ended at `time_ns`. That shift may not have begun
+ * yet. */
 static struct kap_duties find_calendar_shift(struct kap_duties calendar, int64_t time_ns)
 {
     size_t low = 0, high = calendar.n;
@@ -105,12 +116,14 @@ size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar,
     return n;
 }
 
+/* Lowers `*next_ns` to `at_ns` if that is earlier, but still later than `after_ns`. */
 static void keep_earliest(int64_t *next_ns, int64_t at_ns, int64_t after_ns)
 {
     if (at_ns > after_ns && at_ns < *next_ns)
         *next_ns = at_ns;
 }
 
+/* Lowers `*next_ns` to the first start or end of a duty after `time_ns`. */
 static void find_next_duty_boundary(struct kap_duties d, int64_t time_ns, int64_t *next_ns)
 {
     for (size_t i = 0; i < d.n; i++) {
@@ -119,6 +132,8 @@ static void find_next_duty_boundary(struct kap_duties d, int64_t time_ns, int64_
     }
 }
 
+/* Lowers `*next_ns` to the first time after `time_ns` at which the rotation starts or has a change, or at which its
+ * hours may begin or end. */
 static void find_next_rotation_boundary(const struct kap_schedule *s, const struct kap_rotation *r, int64_t time_ns,
                                         int64_t *next_ns)
 {

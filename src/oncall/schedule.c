@@ -1,3 +1,5 @@
+/* Parses and validates the JSON definition of an on-call schedule: its rotations, in which people take turns, and its
+ * escalation steps. schedule.h shows the format. */
 #include "oncall/schedule.h"
 
 #include "base/duration.h"
@@ -7,8 +9,9 @@
 
 #include <stdio.h>
 
-/* --- rotations --- */
+/* --- Rotations --- */
 
+/* Reads one ID, or a list of 1 to `max_people` IDs. */
 static enum kap_status read_people(const json_t *v, struct kap_arena *arena, size_t max_people, struct kap_people *ret,
                                    struct kap_error *err)
 {
@@ -21,7 +24,7 @@ static enum kap_status read_people(const json_t *v, struct kap_arena *arena, siz
     return KAP_OK;
 }
 
-/* "2027-01-04" */
+/* Parses a date like "2027-01-04" into days since 1970-01-01. */
 static enum kap_status read_day(const json_t *v, int64_t *ret, struct kap_error *err)
 {
     const struct kap_str text = kap_on_call_get_text(v);
@@ -34,7 +37,8 @@ static enum kap_status read_day(const json_t *v, int64_t *ret, struct kap_error 
     return KAP_OK;
 }
 
-/* Changes at the same time of the day are joined, so that none counts twice. */
+/* Reads a rotation's "change", the weekly times at which a turn can end. Changes at the same time of day are merged
+ * into one, so that none counts twice. */
 static enum kap_status read_changes(const json_t *v, struct kap_rotation *ret, struct kap_error *err)
 {
     struct kap_window given[KAP_WINDOWS_MAX];
@@ -80,9 +84,9 @@ static enum kap_status read_rotation(const json_t *json, struct kap_arena *arena
     return KAP_OK;
 }
 
-/* --- steps --- */
+/* --- Escalation steps --- */
 
-/* {"schedule": "secondary"} */
+/* Reads a step's "notify" of the form {"schedule": "secondary"}. */
 static enum kap_status read_other_schedule(const json_t *notify, struct kap_arena *arena, struct kap_step *ret,
                                            struct kap_error *err)
 {
@@ -114,6 +118,7 @@ static enum kap_status read_step(const json_t *json, struct kap_arena *arena, st
     return st == KAP_OK ? KAP_OK : kap_wrap(err, "\"notify\"");
 }
 
+/* Sets the steps of a schedule that defines none. */
 static void set_default_steps(struct kap_schedule *s)
 {
     static const struct kap_step usual[] = { { .who = KAP_STEP_ON_CALL },
@@ -145,7 +150,7 @@ static enum kap_status read_steps(struct kap_schedule *s, const json_t *list, st
     return KAP_OK;
 }
 
-/* --- the schedule --- */
+/* --- The whole schedule --- */
 
 static enum kap_status read_rotations(struct kap_schedule *s, const json_t *list, struct kap_error *err)
 {

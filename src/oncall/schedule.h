@@ -1,10 +1,14 @@
-/* Schedules of people who are on call:
+/* An on-call schedule says who is on call at each time, and in which steps an alert escalates. schedule.c parses it
+ * from JSON, and rota.c computes who is on call.
  *     {"id": "db", "zone": "Europe/Berlin", "calendar": "https://calendar.example.org/db.ics",
  *      "rotations": [{"people": ["ann", "ben"], "change": "mon 09:00", "every": 1, "from": "2027-01-04"},
  *                    {"people": ["dan"], "hours": "mon-fri 09:00-17:00"}],
  *      "steps": [{"notify": "on-call"}, {"notify": ["eva"], "after": "5m"}, {"notify": "everybody", "after": "15m"}]}
- * An override counts first, then an entry of the calendar, then the last rotation that applies.
- * Ownership: a schedule owns its contents. Threads: read-only once made. */
+ *
+ * An override, which puts a person on call for a limited time, has precedence. Then comes an entry of the calendar, and
+ * then the last rotation that applies. A round is one pass through the steps for an alert.
+ *
+ * A schedule owns its contents, and is read-only once parsed. */
 #ifndef KAP_ONCALL_SCHEDULE_H
 #define KAP_ONCALL_SCHEDULE_H
 
@@ -12,74 +16,92 @@
 #include "alerts/silences/time_window.h"
 
 enum {
-    KAP_ON_CALL_PEOPLE = 16, /* on call at the same time; notified by one step; of one rotation: 64 */
+    /* The most people who can be on call at once, or be listed in one step. */
+    KAP_ON_CALL_PEOPLE = 16,
+    /* The most people in one rotation. */
     KAP_ROTATION_PEOPLE = 64,
+    /* The most rotations in one schedule. */
     KAP_SCHEDULE_ROTATIONS = 32,
 };
 
+/* A list of people, by ID or name. */
 struct kap_people {
     struct kap_str *v;
     size_t n;
 };
 
+/* People who take turns at being on call. */
 struct kap_rotation {
     struct kap_people people;
-    struct kap_window changes[KAP_WINDOWS_MAX]; /* days and from_minute: when the next person begins */
+    /* The weekly times at which a turn can end. Only `days` and `from_minute` are used. */
+    struct kap_window changes[KAP_WINDOWS_MAX];
     size_t nchanges;
-    unsigned every;                           /* changes that a person stays on call */
-    int64_t from_day;                         /* of the first person; days since 1970-01-01 in the schedule's zone */
-    struct kap_window hours[KAP_WINDOWS_MAX]; /* in which the rotation applies; none: always */
+    /* Number of changes that one turn lasts. */
+    unsigned every;
+    /* The day on which the first person begins, in days since 1970-01-01 in the schedule's zone. */
+    int64_t from_day;
+    /* The weekly hours in which the rotation applies. Without any, it always applies. */
+    struct kap_window hours[KAP_WINDOWS_MAX];
     size_t nhours;
 };
 
+/* One step of an escalation. */
 struct kap_step {
+    /* Whom the step notifies: the people on call, those of the next shift, everybody in the schedule, the list
+     * `people`, or the people on call in another schedule. */
     enum { KAP_STEP_ON_CALL, KAP_STEP_NEXT, KAP_STEP_EVERYBODY, KAP_STEP_PEOPLE, KAP_STEP_SCHEDULE } who;
     struct kap_people people;
-    struct kap_str schedule; /* another one, whose people on call are notified */
-    int64_t after_ns;        /* the beginning of the round */
+    /* For KAP_STEP_SCHEDULE, the ID of the other schedule. */
+    struct kap_str schedule;
+    /* Delay from the start of the round. */
+    int64_t after_ns;
 };
 
 struct kap_schedule {
     struct kap_arena *arena;
-    struct kap_str id, zone, calendar; /* calendar: a URL or a file; "": none */
-    struct kap_str user_agent;         /* of requests for the calendar; "": that of the program */
+    /* `zone` is the name of the time zone `tz`. `calendar` is a URL or a path, or "" if there is none. */
+    struct kap_str id, zone, calendar;
+    /* The User-Agent of requests for the calendar, or "" for the program's default. */
+    struct kap_str user_agent;
     struct kap_tz *tz;
     struct kap_rotation *rotations;
     size_t nrotations;
     struct kap_step *steps;
     size_t nsteps;
-    int64_t repeat_ns; /* from the last step to the next round; 0: there is none */
+    /* Delay from the last step to the next round, or 0 if there is only one round. */
+    int64_t repeat_ns;
 };
 
-/* Somebody is on call until a certain time: an override, or an entry of a calendar. */
+/* One person who is on call for a range of time, because of an override or an entry of a calendar. */
 struct kap_duty {
     struct kap_str person;
     int64_t from_ns, to_ns;
-    int priority; /* those with the highest one count */
+    int priority; /* Among overlapping duties, only those with the highest priority count. */
 };
 struct kap_duties {
     const struct kap_duty *v;
     size_t n;
 };
 
-/* `json` is as above; "schedule" is accepted for "id". */
+/* Parses a schedule in the format above, in which the key "schedule" may replace "id". The caller frees the result. */
 enum kap_status kap_schedule_read(const json_t *json, struct kap_schedule **ret, struct kap_error *err);
-void kap_schedule_free(struct kap_schedule *s); /* NULL is fine */
+void kap_schedule_free(struct kap_schedule *s); /* Accepts NULL. */
 
-/* rota.c: who is on call at that time. Returns the number of people; 0: nobody. Of overrides the last one counts.
- * The duties of a calendar are in order, and two of them have the same times or do not overlap: see roster.h. */
+/* Stores in `ret` the people who are on call at `time_ns`, and returns their number, which may be 0. Among overlapping
+ * `overrides` the last in the list wins. The duties of `calendar` must be sorted by time, and any two must have the
+ * same range or not overlap, as in a roster (roster.h). */
 size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                        int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE]);
-/* The next time at which other people may be on call; INT64_MAX: never. */
+/* Returns the first time after `time_ns` at which other people may be on call, or INT64_MAX if there is none. */
 int64_t kap_schedule_next_change(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                                  int64_t time_ns);
 
-struct kap_shift { /* the same people are on call all the time */
+struct kap_shift { /* A range of time in which the same people are on call. */
     int64_t from_ns, to_ns;
     struct kap_str people[KAP_ON_CALL_PEOPLE];
-    size_t n; /* 0: nobody is */
+    size_t n; /* Number of people, which is 0 if nobody is on call. */
 };
-/* Calls fn with each shift between the two times, in order. */
+/* Calls fn() with each shift between the two times, in order. A gap is passed as a shift without people. */
 void kap_schedule_each_shift(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                              int64_t from_ns, int64_t to_ns, void (*fn)(void *ctx, const struct kap_shift *shift),
                              void *ctx);

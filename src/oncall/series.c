@@ -1,4 +1,10 @@
-/* The events of one UID: the main one with its RRULE, RDATE and EXDATE, and those that change a repetition. */
+/* Expands one series of an on-call calendar (iCalendar, RFC 5545) into entries, one for each repetition. A series is
+ * the events with one UID. Its main event lists the repetitions by RRULE and RDATE, and deletes some by EXDATE. A
+ * change is an event with a RECURRENCE-ID, which replaces one repetition. Deletions and changes together are called
+ * exceptions.
+ *
+ * A local time counts seconds since 1970 on the clocks of the main event's zone, and an instant counts them in UTC.
+ * Steps are the units of a work budget (recurrence.h). event.h declares series_add(), the entry point. */
 #include "oncall/event.h"
 
 #include "oncall/recurrence.h"
@@ -6,38 +12,55 @@
 #include "base/mem.h"
 
 enum {
-    SERIES_STEPS = 2000000,  /* so that one rule cannot use up the steps of the calendar */
-    SLACK_S = 2 * KAP_DAY_S, /* more than any two zones differ */
+    /* The work budget of one series, so that one rule cannot use up that of the whole calendar. */
+    SERIES_STEPS = 2000000,
+    /* A margin that exceeds the difference between any two time zones. */
+    SLACK_S = 2 * KAP_DAY_S,
 };
 
-/* Names a repetition by the instant at which the rule has it, or all repetitions of a local day. */
+/* A map key that identifies one repetition by the instant of its original start or, with `is_day`, all repetitions of a
+ * local day by the day's number. */
 struct key {
     int64_t is_day, value;
 };
 
+/* A repetition that is deleted or changed. */
 struct exception {
     struct key key;
-    struct event *change; /* NULL: the repetition is deleted */
-    int64_t local_s;      /* on the clocks of the main event */
+    /* The event that replaces the repetition, or NULL if the repetition is deleted. */
+    struct event *change;
+    /* The original start of the repetition, in local time. */
+    int64_t local_s;
+    /* The exception has matched a repetition of the main event. */
     bool has_matched;
 };
 
-struct future_change {       /* RANGE=THISANDFUTURE */
-    int64_t from_s, moves_s; /* local */
+/* A change that also applies to all later repetitions (RANGE=THISANDFUTURE). */
+struct future_change {
+    /* The local time from which the change applies, and the seconds by which it moves each repetition. */
+    int64_t from_s, moves_s;
     struct event *change;
 };
 
+/* The state while one series is expanded. */
 struct series {
     struct calendar_reader *r;
     struct kap_arena *arena;
     struct event *main;
-    struct kap_map *deleted, *changed; /* struct exception by key */
-    struct kap_map *seen;              /* keys of the repetitions, and of the days that keep one */
-    struct future_change *futures;     /* in their order */
+    /* Map struct key to struct exception. */
+    struct kap_map *deleted, *changed;
+    /* The keys of the repetitions that were added, and of the days that have one. */
+    struct kap_map *seen;
+    /* Sorted by `from_s`. */
+    struct future_change *futures;
     size_t nfutures;
-    int64_t from_s, to_s; /* local: repetitions outside cannot reach into the range of the calendar */
+    /* The range of local start times to expand. Repetitions outside it cannot overlap the calendar's range. */
+    int64_t from_s, to_s;
+    /* The remaining work budget. The series is omitted if it becomes negative. */
     int64_t steps_left;
-    bool is_full, is_current; /* current: the main event does not end before the range */
+    /* `is_full` is set when the calendar has reached its limit of entries. `is_current` is set unless the main event
+     * ends before the range; only then are its problems reported. */
+    bool is_full, is_current;
 };
 
 static struct kap_str key_as_str(const struct key *key)
@@ -50,10 +73,11 @@ static struct key day_key(int64_t local_s)
     return (struct key){ true, kap_floor_div(local_s, KAP_DAY_S) };
 }
 
-/* The time on the clocks of the main event.
+/* Converts a time from an exception or RDATE to local time.
  *
- * Exchange names a repetition of whole days by its midnight in a zone, and others by that instant in UTC. The zone of
- * the writer is not known then: if it is not the schedule's, the nearest midnight is taken. */
+ * For an all-day event, Exchange identifies a repetition by its midnight in a zone, but other programs write that
+ * instant in UTC. The writer's zone is then unknown. If the instant is not a midnight in the schedule's zone, the
+ * nearest midnight is taken. */
 static int64_t to_local_time(const struct series *s, struct moment m)
 {
     const struct moment start = s->main->start;
@@ -66,6 +90,7 @@ static int64_t to_local_time(const struct series *s, struct moment m)
     return m.is_floating || m.zone == start.zone ? m.local_s : kap_tz_to_local(start.zone, moment_instant_s(m));
 }
 
+/* Returns the key of the repetition that starts at this local time. */
 static struct key make_key(const struct series *s, int64_t local_s)
 {
     return s->main->start.is_date ? day_key(local_s)
@@ -81,6 +106,7 @@ static struct exception *new_exception(const struct series *s, struct moment m, 
     return x;
 }
 
+/* Returns the exception for this repetition, or else the one for its whole day, or NULL. */
 static struct exception *find_exception(const struct kap_map *exceptions, struct key key, int64_t local_s)
 {
     const struct key day = day_key(local_s);
@@ -88,9 +114,10 @@ static struct exception *find_exception(const struct kap_map *exceptions, struct
     return x ? x : kap_map_get(exceptions, key_as_str(&day));
 }
 
-/* --- entries --- */
+/* --- Entries --- */
 
-/* False: the calendar has no room for it. */
+/* Adds an entry with the title and attendees of `named_by`, unless it is empty or outside the calendar's range. Returns
+ * false if the calendar has reached its limit of entries. */
 static bool add_entry(struct calendar_reader *r, struct event *named_by, struct moment start, struct length length)
 {
     struct kap_calendar *c = r->calendar;
@@ -105,6 +132,7 @@ static bool add_entry(struct calendar_reader *r, struct event *named_by, struct 
     return true;
 }
 
+/* Counts the event as omitted because the calendar is full, and makes that its problem. */
 static void omit_as_full(struct calendar_reader *r, struct event *e)
 {
     r->calendar->left_out++;
@@ -112,12 +140,14 @@ static void omit_as_full(struct calendar_reader *r, struct event *e)
     event_set_problem(r, e, "it is left out, because a calendar may have at most %d repetitions", KAP_CALENDAR_ENTRIES);
 }
 
-/* A change without a title or an attendee only moves the repetition. The stand-in for a main event names nobody. */
+/* Returns the event whose title and attendees a changed repetition gets. A change that has neither only moves the
+ * repetition, which then keeps those of the main event. The placeholder for a missing main event has none to give. */
 static struct event *choose_label_event(struct event *change, struct event *main)
 {
     return change->has_names || !main->source ? change : main;
 }
 
+/* Returns the latest THISANDFUTURE change that applies at this local time, or NULL. */
 static const struct future_change *find_future_change(const struct series *s, int64_t local_s)
 {
     size_t low = 0, high = s->nfutures;
@@ -131,7 +161,8 @@ static const struct future_change *find_future_change(const struct series *s, in
     return low ? &s->futures[low - 1] : NULL;
 }
 
-/* `own`: the length of an RDATE with a period, or NULL. */
+/* Adds the entry for one repetition of the main event, unless it is deleted, changed or already added. `own` is the
+ * duration from an RDATE with a period, or NULL. */
 static void add_repetition(struct series *s, int64_t local_s, const struct length *own)
 {
     const struct key key = make_key(s, local_s), day = day_key(local_s);
@@ -149,10 +180,12 @@ static void add_repetition(struct series *s, int64_t local_s, const struct lengt
     struct moment start = { .local_s = local_s + (f ? f->moves_s : 0), .zone = s->main->start.zone };
     if (e->has_times && !add_entry(s->r, f ? choose_label_event(e, s->main) : e, start, own ? *own : e->length))
         s->is_full = true;
-    s->steps_left -= s->is_full ? SERIES_STEPS : 4; /* a repetition costs more than a day that is skipped */
+    /* A repetition costs more steps than a skipped day. A full calendar exhausts the budget, which stops the
+     * expansion. */
+    s->steps_left -= s->is_full ? SERIES_STEPS : 4;
 }
 
-/* --- exceptions --- */
+/* --- Exceptions --- */
 
 static bool is_newer(const struct event *a, const struct event *b)
 {
@@ -176,6 +209,7 @@ static void read_exdates(struct series *s)
         event_set_problem(s->r, e, "EXRULE is ignored: RFC 5545 no longer has it");
 }
 
+/* Indexes the changes by the repetition that they replace. Of several for one repetition, the newest wins. */
 static void read_changes(struct series *s, struct event *changes, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -192,12 +226,15 @@ static int compare_by_start(const void *left, const void *right)
     return (a->from_s > b->from_s) - (a->from_s < b->from_s);
 }
 
+/* Widens the range to expand, so that it includes each repetition that overlaps the calendar's range when it is moved
+ * by `moves_s` and has this duration. */
 static void widen_range(struct series *s, int64_t moves_s, struct length length)
 {
     s->from_s = KAP_MIN(s->from_s, s->r->from_s - moves_s - length.local_s - length.exact_s - SLACK_S);
     s->to_s = KAP_MAX(s->to_s, s->r->to_s - moves_s + SLACK_S);
 }
 
+/* Collects and sorts the THISANDFUTURE changes. */
 static void list_future_changes(struct series *s)
 {
     const struct kap_tz *zone = s->main->start.zone;
@@ -218,9 +255,10 @@ static void list_future_changes(struct series *s)
         qsort(s->futures, s->nfutures, sizeof *s->futures, compare_by_start);
 }
 
-/* --- repetitions --- */
+/* --- Repetitions --- */
 
-/* "20270104T090000Z", "20270104T090000Z/PT8H", "20270104T090000Z/20270104T170000Z" */
+/* Adds the repetition for one value of RDATE. That is a start like "20270104T090000Z", or a period like
+ * "20270104T090000Z/PT8H" or "20270104T090000Z/20270104T170000Z". */
 static void add_rdate(struct series *s, const struct kap_ical_property *p, struct kap_str value)
 {
     const char *slash = memchr(value.p, '/', value.n);
@@ -249,6 +287,7 @@ static void add_by_rule(void *ctx, int64_t local_s)
     add_repetition(ctx, local_s, NULL);
 }
 
+/* Converts a rule's UNTIL to the last local time at which a repetition may start. */
 static int64_t convert_until(const struct series *s, struct kap_ical_time until)
 {
     const struct moment start = s->main->start;
@@ -258,13 +297,14 @@ static int64_t convert_until(const struct series *s, struct kap_ical_time until)
         return until.local_s;
     if (!start.is_date)
         return kap_tz_to_local(start.zone, until.local_s);
-    /* For whole days, programs write the last midnight of a zone in UTC, or the end of the last day. */
+    /* For an all-day event, programs write either a zone's last midnight or the end of the last day, in UTC. */
     const bool is_midnight = until.local_s % 60 == 0;
     return is_midnight ? to_local_time(s, (struct moment){ .local_s = until.local_s })
                        : until.local_s - KAP_DAY_S / 2 + 1;
 }
 
-/* Returns the local time after which the rule has no repetition. */
+/* Adds the repetitions of one RRULE. Returns the local time after which the rule has none, which is INT64_MAX if it has
+ * no UNTIL or is invalid. */
 static int64_t expand_rule(struct series *s, struct kap_str text)
 {
     const struct kap_ical_time start = { .local_s = s->main->start.local_s, .is_date = s->main->start.is_date };
@@ -281,8 +321,9 @@ static int64_t expand_rule(struct series *s, struct kap_str text)
     return last_s;
 }
 
-/* A period counts before the same repetition of a rule. A series whose rules all end before its start was deleted from
- * its first repetition on. */
+/* Adds all repetitions of the main event. RDATE comes first, so that the duration of a period wins over the same
+ * repetition from a rule. The start itself is a repetition, unless all rules end before it: such a series was deleted
+ * from its first repetition on. */
 static void add_repetitions(struct series *s)
 {
     const struct kap_ical_property *properties = s->main->source->properties;
@@ -296,10 +337,10 @@ static void add_repetitions(struct series *s)
         add_repetition(s, s->main->start.local_s, NULL);
 }
 
-/* --- the series --- */
+/* --- The whole series --- */
 
-/* An exception that names no repetition is harmless, unless its day has another one: then that one was probably meant,
- * and its person stays on call. */
+/* Records a problem for an exception that matches no repetition, if its day has another one. That repetition was
+ * probably meant, and its person stays on call. On a day without a repetition the exception is harmless. */
 static void check_unmatched_exception(struct series *s, const struct exception *x)
 {
     const struct key day = day_key(x->local_s);
@@ -309,13 +350,14 @@ static void check_unmatched_exception(struct series *s, const struct exception *
                           x->change ? "the RECURRENCE-ID" : "the EXDATE", date.year, date.month, date.day);
 }
 
-/* A change that repeats itself, is older than the main event and names none of its repetitions is a former version of
- * that event. */
+/* Returns whether a change is really an obsolete version of the main event: it matches no repetition, has a lower
+ * SEQUENCE, and has a rule of its own. */
 static bool is_outdated(const struct series *s, const struct exception *x)
 {
     return !x->has_matched && x->change->sequence < s->main->sequence && x->change->has_rule;
 }
 
+/* Adds the entry of a change, and reports its problem unless the change lies in the past. */
 static void add_change(struct calendar_reader *r, struct event *e, struct event *main)
 {
     if (e->has_times && !add_entry(r, choose_label_event(e, main), e->start, e->length))
@@ -326,6 +368,8 @@ static void add_change(struct calendar_reader *r, struct event *e, struct event 
         event_report_problem(r, e);
 }
 
+/* Adds the entries of all changes that are neither deleted nor obsolete, and checks for exceptions that matched
+ * nothing. */
 static void add_changes(struct series *s)
 {
     void *v;
@@ -340,6 +384,8 @@ static void add_changes(struct series *s)
         check_unmatched_exception(s, v);
 }
 
+/* Adds the entries of the main event, and charges the steps to the calendar's budget. If a limit is exceeded, all of
+ * these entries are removed again. */
 static void expand_main_event(struct series *s)
 {
     struct calendar_reader *r = s->r;
@@ -361,7 +407,8 @@ static void expand_main_event(struct series *s)
         r->calendar->n = before;
 }
 
-/* Whether an event whose end cannot be read may be a shift of the range. It is assumed to last less than a year. */
+/* Returns whether an event whose times cannot be read may overlap the calendar's range, so that its problem is worth
+ * reporting. The event is assumed to last less than a year. */
 static bool may_be_current(const struct calendar_reader *r, const struct event *e)
 {
     struct kap_ical_time start;
@@ -370,11 +417,13 @@ static bool may_be_current(const struct calendar_reader *r, const struct event *
            kap_ical_find(e->source->properties, "RDATE");
 }
 
-/* Without a main event that can be read, the changes are entries of their own, as in an invitation to one repetition. */
+/* Adds the entries of one main event and its changes. If `main` is NULL or unreadable, the changes are still added, as
+ * for an invitation to a single repetition. */
 static void add_one_series(struct calendar_reader *r, struct event *main, struct event *changes, size_t nchanges)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    struct event none = { 0 }; /* stands in for the main event, so that the changes can be told apart */
+    /* A placeholder for the main event, whose start is needed to compute the keys of the changes. */
+    struct event none = { 0 };
     if (nchanges)
         none.start = changes->recurrence_id;
     const bool has_main = main && main->has_times;
@@ -398,7 +447,8 @@ static void add_one_series(struct calendar_reader *r, struct event *main, struct
     kap_map_free(s.seen);
 }
 
-/* Main events come first: the highest SEQUENCE first, then by their start, and of the same start the latest first. */
+/* Orders main events before changes. Within each kind the highest SEQUENCE comes first, then the earliest start, and
+ * then the latest modification. */
 static int compare_by_version(const void *left, const void *right)
 {
     const struct event *a = left, *b = right;
@@ -413,8 +463,8 @@ static int compare_by_version(const void *left, const void *right)
     return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Of several main events those with the highest SEQUENCE count. There may be more than one, because some programs give
- * different entries the same UID. */
+/* Of several main events, those with the highest SEQUENCE count. There may be more than one, because some programs give
+ * different events the same UID. */
 void series_add(struct calendar_reader *r, struct event *events, size_t n)
 {
     size_t nmain = 0;
@@ -422,7 +472,7 @@ void series_add(struct calendar_reader *r, struct event *events, size_t n)
     while (nmain < n && !events[nmain].is_change)
         nmain++;
     struct event *changes = nmain < n ? &events[nmain] : NULL;
-    const struct event *latest = NULL; /* of those with the same start */
+    const struct event *latest = NULL; /* The most recently modified main event among those with the current start. */
     if (nmain == 0)
         add_one_series(r, NULL, changes, n);
     for (size_t i = 0; i < nmain && events[i].sequence == events[0].sequence && r->steps_left >= 0; i++) {

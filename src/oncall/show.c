@@ -1,4 +1,8 @@
-/* Schedules as JSON and as calendars, and what is wrong with them. */
+/* Writes people, on-call schedules and their shifts as JSON or as a calendar feed, for the API (oncall.h). It also
+ * finds the problems of a schedule, which are messages for the user about such things as unknown people and times when
+ * nobody is on call. impl.h has the structures and terms.
+ *
+ * The exported functions take kap_oncall.lock. The static functions that use a plan or person run with it held. */
 #include "oncall/impl.h"
 
 #include "oncall/feed.h"
@@ -8,7 +12,9 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 
+/* How far ahead a schedule is checked for times when nobody is on call. */
 #define GAP_CHECK_NS (30 * 24 * KAP_HOUR)
+/* The most problems that are written for one schedule. */
 enum { MAX_PROBLEMS = 20 };
 
 static void write_people(struct kap_json *j, const char *key, const struct kap_str *v, size_t n)
@@ -20,12 +26,14 @@ static void write_people(struct kap_json *j, const char *key, const struct kap_s
     kap_json_array_end(j);
 }
 
-/* ---- what is wrong ---- */
+/* --- Problems of a schedule --- */
 
+/* The state while the problems of one schedule are written. */
 struct problem_writer {
     const struct kap_oncall *o;
     const struct plan *plan;
     struct kap_json *j;
+    /* The unknown people who have been reported. */
     struct kap_map *seen;
     size_t n;
 };
@@ -36,12 +44,13 @@ static void add_problem(struct problem_writer *p, struct kap_str text)
         kap_json_str(p->j, text);
 }
 
-/* "2027-01-04 09:00", by the clocks of the schedule's zone. */
+/* Appends a time like "2027-01-04 09:00", in the schedule's zone. */
 static void append_local_time(struct kap_buf *b, const struct kap_schedule *s, int64_t time_ns)
 {
     kap_time_format(b, time_ns + kap_tz_ahead_s(s->tz, time_ns) * KAP_S, KAP_STR("2006-01-02 15:04"));
 }
 
+/* Adds a problem if nobody is on call in the shift. */
 static void report_if_gap(void *ctx, const struct kap_shift *shift)
 {
     struct problem_writer *p = ctx;
@@ -55,6 +64,7 @@ static void report_if_gap(void *ctx, const struct kap_shift *shift)
     add_problem(p, kap_buf_str(&b));
 }
 
+/* Adds a problem if the person is not defined, once for each name. */
 static void report_if_unknown(void *ctx, struct kap_str person)
 {
     struct problem_writer *p = ctx;
@@ -88,6 +98,7 @@ static void add_calendar_problems(struct problem_writer *p, int64_t now_ns)
             add_problem(p, roster->problems[i].text);
 }
 
+/* Writes the key "problems" with the messages for one schedule. */
 static void write_problems(const struct kap_oncall *o, const struct plan *plan, struct kap_duties overrides,
                            int64_t now_ns, struct kap_json *j)
 {
@@ -107,7 +118,7 @@ static void write_problems(const struct kap_oncall *o, const struct plan *plan, 
         if (overrides.v[i].to_ns > now_ns)
             report_if_unknown(&p, overrides.v[i].person);
     add_unknown_schedules(&p);
-    /* The gaps are last: they may be many, and the problems above are often their cause. */
+    /* The gaps come last, because there may be many, and the problems above are often their cause. */
     kap_schedule_each_shift(plan->schedule, oncall_get_calendar_duties(plan), overrides, now_ns, now_ns + GAP_CHECK_NS,
                             report_if_gap, &p);
     kap_json_array_end(j);
@@ -125,8 +136,9 @@ void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, str
     kap_unlock(&o->lock);
 }
 
-/* ---- lists ---- */
+/* --- Overview of people and schedules --- */
 
+/* Writes the key "overrides" with those of the schedule that have not ended. */
 static void write_overrides(const struct kap_oncall *o, struct kap_str schedule, int64_t now_ns, struct kap_json *j)
 {
     void *p;
@@ -147,6 +159,8 @@ static void write_overrides(const struct kap_oncall *o, struct kap_str schedule,
     kap_json_array_end(j);
 }
 
+/* Writes the key "steps". In each step, "names" is what the definition says, and "people" is who would be notified at
+ * `now_ns`. */
 static void write_steps(const struct plan *p, int64_t now_ns, struct kap_json *j)
 {
     static const char *const names[] = { [KAP_STEP_ON_CALL] = "on-call",
@@ -216,9 +230,10 @@ static void write_person(const struct person *p, struct kap_json *j)
     kap_json_object_end(j);
 }
 
+/* The handlers of the kind "oncall", collected from all topics. */
 struct handlers {
     struct kap_arena *arena;
-    struct kap_str (*v)[2]; /* topic and ID */
+    struct kap_str (*v)[2]; /* The topic and ID of each handler. */
     size_t n;
 };
 
@@ -232,7 +247,8 @@ static void collect_oncall_handler(void *ctx, struct kap_str topic, struct kap_s
     all->v[all->n++][1] = kap_arena_str(all->arena, id);
 }
 
-/* Handlers that name no schedule. Without the lock, which stands below that of the topics. */
+/* Writes the key "problems" with a message for each on-call handler whose schedule does not exist. The caller must not
+ * hold the lock, because the lock of the topics has to be taken before it. */
 static void write_handler_problems(struct kap_oncall *o, struct kap_json *j)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -275,7 +291,7 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-/* ---- shifts ---- */
+/* --- Shifts --- */
 
 static void write_shift(void *ctx, const struct kap_shift *s)
 {
@@ -287,6 +303,8 @@ static void write_shift(void *ctx, const struct kap_shift *s)
     kap_json_object_end(j);
 }
 
+/* Calls fn() with each shift of the schedule in the range, under the lock. For a range beyond the loaded calendar it
+ * parses the stored copy first. */
 static enum kap_status each_shift(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
                                   void (*fn)(void *ctx, const struct kap_shift *s), void *ctx, struct kap_error *err)
 {

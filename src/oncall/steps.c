@@ -1,12 +1,16 @@
-/* The people whom the steps of a schedule name, for the alert table: see alerts/notify/escalation_steps.h. */
+/* Resolves the escalation steps of an on-call schedule, such as "notify who is on call", to actual people and their
+ * contacts. The alert table requests this through the callbacks of struct kap_schedules
+ * (alerts/notify/escalation_steps.h), which this file implements. impl.h has the structures and terms.
+ *
+ * The callbacks and kap_oncall_each_contact() take kap_oncall.lock. The functions that they call run with it held. */
 #include "oncall/impl.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define SEARCH_AHEAD_NS (400 * 24 * KAP_HOUR) /* how far ahead the next person is looked for */
+#define SEARCH_AHEAD_NS (400 * 24 * KAP_HOUR) /* How far ahead to search for the next people on call. */
 
-/* ---- people; with the lock held ---- */
+/* --- Finding people --- */
 
 static bool are_same_people(const struct kap_str *a, size_t na, const struct kap_str *b, size_t nb)
 {
@@ -16,7 +20,8 @@ static bool are_same_people(const struct kap_str *a, size_t na, const struct kap
     return same;
 }
 
-/* The first people on call after that time who are neither the present ones nor those of `but`. */
+/* Finds the first shift after `time_ns` whose people are neither the same as those on call at that time nor the same as
+ * `excluded`. Stores its people and its start, and returns their number, or 0 if there is no such shift. */
 static size_t find_next_except(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
                                struct kap_people excluded, int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
@@ -41,7 +46,8 @@ size_t oncall_find_next_on_call(const struct plan *p, struct kap_duties override
     return find_next_except(p, overrides, time_ns, (struct kap_people){ 0 }, ret_from_ns, ret);
 }
 
-/* A person whom an override replaces is away, although the shift after the override is that person's. */
+/* Finds the people for a step that notifies "next". It skips the people whom an override replaces at `time_ns`: they
+ * are away, even though the shift after the override is theirs. */
 static size_t find_next_available(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
                                   struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
@@ -67,14 +73,16 @@ void oncall_each_person(const struct plan *p, void (*fn)(void *ctx, struct kap_s
         each_person_in(p->schedule->steps[i].people, fn, ctx);
 }
 
-/* ---- steps ---- */
+/* --- Resolving steps --- */
 
+/* The state while one step is resolved. `step` is the element of `steps` that receives the people. */
 struct step_builder {
     const struct kap_oncall *o;
     struct kap_steps *steps;
     struct kap_step_people *step;
 };
 
+/* Adds a person with all contacts to the step, unless the person is unknown or already in it. */
 static void add_person(void *ctx, struct kap_str name)
 {
     const struct step_builder *a = ctx;
@@ -92,7 +100,8 @@ static void add_person(void *ctx, struct kap_str name)
     a->step->v[a->step->n++] = (struct kap_step_person){ kap_arena_str(arena, p->id), contacts, p->ncontacts };
 }
 
-/* For the steps that depend on who is on call in the plan. */
+/* Adds the people who are on call in the plan at `now_ns` or, with `is_next`, those of the next shift. The resolved
+ * steps are then valid only until the plan's next change of shift. */
 static void add_shift_people(struct step_builder *a, const struct plan *p, bool is_next, int64_t now_ns)
 {
     const struct kap_duties calendar = oncall_get_calendar_duties(p);
@@ -120,6 +129,7 @@ static void add_step(struct step_builder *a, const struct plan *p, const struct 
         add_shift_people(a, p, step->who == KAP_STEP_NEXT, now_ns);
 }
 
+/* Returns whether two steps have the same "notify". */
 static bool have_same_target(const struct kap_step *a, const struct kap_step *b)
 {
     return a->who == b->who && are_same_people(a->people.v, a->people.n, b->people.v, b->people.n) &&
@@ -139,6 +149,7 @@ struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns)
     return ret;
 }
 
+/* Returns the resolved steps of a schedule, or NULL if it does not exist. */
 static struct kap_steps *get_schedule_steps(void *ctx, struct kap_str schedule, int64_t now_ns)
 {
     struct kap_oncall *o = ctx;
@@ -149,6 +160,7 @@ static struct kap_steps *get_schedule_steps(void *ctx, struct kap_str schedule, 
     return ret;
 }
 
+/* Returns a single step that has this person, or nobody if the person is unknown. */
 static struct kap_steps *get_person_step(void *ctx, struct kap_str id)
 {
     struct kap_oncall *o = ctx;
@@ -159,8 +171,9 @@ static struct kap_steps *get_person_step(void *ctx, struct kap_str id)
     return ret;
 }
 
-/* ---- contacts ---- */
+/* --- Listing contacts --- */
 
+/* The state while contacts are passed to `fn`. `seen` has the people whose contacts were already passed. */
 struct listing {
     const struct kap_oncall *o;
     struct kap_map *seen;
@@ -178,6 +191,7 @@ static void list_contacts(void *ctx, struct kap_str name)
         l->fn(l->ctx, p->contacts[i].id);
 }
 
+/* Lists the contacts of everybody whom the schedule or one of its overrides names. */
 static void list_schedule(struct listing *l, struct kap_str schedule)
 {
     const struct plan *p = kap_map_get(l->o->schedules, schedule);
@@ -189,6 +203,7 @@ static void list_schedule(struct listing *l, struct kap_str schedule)
             list_contacts(l, ((const struct override *)v)->duty.person);
 }
 
+/* Calls fn() with the contacts of all people in the schedule, and in the other schedules that its steps name. */
 static void each_schedule_contact(void *ctx, struct kap_str schedule, void (*fn)(void *fn_ctx, struct kap_str contact),
                                   void *fn_ctx)
 {
@@ -215,6 +230,7 @@ bool kap_oncall_each_contact(struct kap_oncall *o, struct kap_str person, void (
     return p;
 }
 
+/* Returns a new reference to the handler of a contact like "ann/ntfy", or NULL if it does not exist. */
 static struct kap_handler *get_contact_handler(void *ctx, struct kap_str id)
 {
     struct kap_oncall *o = ctx;

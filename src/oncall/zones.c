@@ -1,3 +1,5 @@
+/* Resolves the names of time zones in an iCalendar file (zones.h), and caches the results. A zone that the calendar
+ * defines (VTIMEZONE) is converted to a list of changes, which are the times at which its offset from UTC changes. */
 #include "oncall/zones.h"
 
 #include "oncall/recurrence.h"
@@ -7,6 +9,8 @@
 #include <unicode/ucal.h>
 #include <unicode/ustring.h>
 
+/* Limits for the changes of one zone, for the distinct names in one calendar, and for a name that is looked up outside
+ * the calendar. */
 enum { MAX_CHANGES = 5000, MAX_NAMES = 1000, NAME_BYTES = 128 };
 
 struct changes {
@@ -14,26 +18,31 @@ struct changes {
     size_t n;
 };
 
+/* The cached result of looking up one name. */
 struct cached_zone {
-    struct kap_tz *zone; /* NULL: unknown */
+    struct kap_tz *zone; /* NULL if the name is unknown. */
 };
 
 struct kap_zones {
     struct kap_arena *arena;
+    /* `definitions` maps a TZID to its VTIMEZONE component, and `cache` maps a name to its struct cached_zone. */
     struct kap_map *definitions, *cache;
     const struct kap_tz *of_schedule;
+    /* The time up to which rules are expanded, and the caller's work budget. */
     int64_t to_s, *steps;
 };
 
-/* --- VTIMEZONE --- */
+/* --- Zones that the calendar defines --- */
 
-struct observance { /* STANDARD or DAYLIGHT */
+/* A STANDARD or DAYLIGHT component of a zone, while it is read. */
+struct observance {
     struct kap_zones *z;
     struct changes *changes;
+    /* The offsets from UTC before and after each of its changes. */
     int64_t before_s, after_s;
 };
 
-/* "+0100", "-093015" */
+/* Parses an offset from UTC like "+0100" or "-093015" into seconds. */
 static bool read_offset(struct kap_str s, int64_t *ret_s)
 {
     int64_t n;
@@ -45,6 +54,7 @@ static bool read_offset(struct kap_str s, int64_t *ret_s)
     return n < 240000;
 }
 
+/* Adds a change at `local_s`, which is a time on the clocks before the change. */
 static void add_change(void *ctx, int64_t local_s)
 {
     const struct observance *o = ctx;
@@ -55,12 +65,14 @@ static void add_change(void *ctx, int64_t local_s)
     c->v[c->n++] = (struct kap_tz_change){ local_s - o->before_s, (int32_t)o->before_s, (int32_t)o->after_s };
 }
 
+/* Converts `t` to a time on the clocks before the change. */
 static int64_t local_before_s(const struct observance *o, struct kap_ical_time t)
 {
     return t.local_s + (t.is_utc ? o->before_s : 0);
 }
 
-/* Exchange begins its rules in the year 1601. Their changes before 1970 are left out. */
+/* Adds the changes of an RRULE. Those before 1970 are omitted, because Exchange begins its rules in the year 1601.
+ * Returns false if the rule is invalid or the work budget runs out. */
 static bool expand_rule(struct observance *o, struct kap_str text, struct kap_ical_time start)
 {
     struct kap_recurrence rule;
@@ -98,6 +110,8 @@ static int compare_by_time(const void *left, const void *right)
     return (a->at_s > b->at_s) - (a->at_s < b->at_s);
 }
 
+/* Builds the zone from the calendar's VTIMEZONE with this name. Returns false if there is none, it is invalid, or it
+ * has too many changes. */
 static bool try_calendar_zone(struct kap_zones *z, struct kap_str name, struct cached_zone *ret)
 {
     const struct kap_ical_component *definition = kap_map_get(z->definitions, name);
@@ -112,14 +126,14 @@ static bool try_calendar_zone(struct kap_zones *z, struct kap_str name, struct c
     return true;
 }
 
-/* --- names --- */
+/* --- Looking up names --- */
 
 static bool try_system_zone(struct kap_str name, struct cached_zone *ret)
 {
     return name.n > 0 && kap_tz_new(name, &ret->zone, NULL) == KAP_OK;
 }
 
-/* "W. Europe Standard Time". ICU has the table of the Unicode CLDR for these names. */
+/* Looks up a Windows name like "W. Europe Standard Time". ICU has the table of the Unicode CLDR for these names. */
 static bool try_windows_name(struct kap_str name, struct cached_zone *ret)
 {
     UChar windows[NAME_BYTES], id[NAME_BYTES];
@@ -132,7 +146,8 @@ static bool try_windows_name(struct kap_str name, struct cached_zone *ret)
     return U_SUCCESS(status) && try_system_zone(kap_strn(text, (size_t)n), ret);
 }
 
-/* "/mozilla.org/20070129_1/Europe/Berlin" */
+/* Looks up a name like "/mozilla.org/20070129_1/Europe/Berlin", by trying the text after each slash in the system's
+ * database. */
 static bool try_path_suffixes(struct kap_str name, struct cached_zone *ret)
 {
     for (size_t i = 0; i < name.n && name.p[0] == '/'; i++)
@@ -141,8 +156,9 @@ static bool try_path_suffixes(struct kap_str name, struct cached_zone *ret)
     return false;
 }
 
-/* For a name like "Europe/Berlin" the system counts, because calendars often define only some years of such a zone. For
- * other names the calendar counts: its "EST" may have summer time. */
+/* Tries all ways to find the zone. For a name like "Europe/Berlin" the system's database has precedence, because
+ * calendars often define only some years of such a zone. For other names the calendar has precedence: its "EST" may
+ * include daylight saving time. */
 static bool resolve_zone(struct kap_zones *z, struct kap_str name, struct cached_zone *ret)
 {
     if (name.n >= NAME_BYTES)

@@ -1,5 +1,7 @@
-/* The time zones of one calendar: those that it defines (VTIMEZONE), those of the system, and the names that Windows has
- * for them. Ownership: zones belong to the set, which borrows the components. Threads: one at a time. */
+/* Resolves the names of time zones (TZID) in one iCalendar file. A name can refer to a zone that the calendar defines
+ * (VTIMEZONE), to one of the system's database, or to a Windows name for one of those.
+ *
+ * The set owns the zones that it finds, and borrows the calendar's components. Only one thread may use it at a time. */
 #ifndef KAP_ONCALL_ZONES_H
 #define KAP_ONCALL_ZONES_H
 
@@ -8,12 +10,15 @@
 
 struct kap_zones;
 
-/* Rules of the calendar's own zones are followed up to `to_s`, and take of *steps as in recurrence.h. */
+/* Creates the set for a list of VCALENDAR components. `of_schedule` is the zone of the on-call schedule, and is
+ * borrowed. The rules of the calendar's own zones are expanded up to `to_s`, in seconds since 1970. That work is
+ * subtracted from the budget `*steps` (recurrence.h). */
 struct kap_zones *kap_zones_new(const struct kap_ical_component *calendars, const struct kap_tz *of_schedule,
                                 int64_t to_s, int64_t *steps);
 void kap_zones_free(struct kap_zones *z);
+/* Returns the zone of the on-call schedule, as passed to kap_zones_new(). */
 const struct kap_tz *kap_zones_of_schedule(const struct kap_zones *z);
-/* NULL: the name is unknown, or its definition is not understood. */
+/* Returns the zone with this name, or NULL if the name is unknown or its definition is not understood. */
 const struct kap_tz *kap_zones_find(struct kap_zones *z, struct kap_str name);
 
 #endif

@@ -1,3 +1,5 @@
+/* The child process that runs one backtest (backtest.h). It limits its own resources, reads the configuration and the
+ * request from standard input, runs the backtest, and prints progress and result as lines of JSON. */
 #include "server/backtest.h"
 
 #include "api/v1/backtest_process.h"
@@ -22,22 +24,29 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+/* Limits of the address space, the processor time, and the size of the input. */
 #define MEMORY_BYTES ((rlim_t)1 << 30)
 #define PROCESSOR_S 300
 #define INPUT_BYTES (64 << 20)
-#define NICENESS 10           /* a tenth of a processor that a task wants too */
-#define IOPRIO_IDLE (3 << 13) /* ioprio_set(2) */
+#define NICENESS 10 /* Leaves the backtest about a tenth of a processor for which it competes with a live task. */
+#define IOPRIO_IDLE (3 << 13) /* The idle I/O priority class of ioprio_set(2). */
 
+/* What the process owns while it runs. */
 struct backtest_process {
+    /* The JSON object from standard input. */
     json_t *request;
+    /* The [backtest] section of `config`. */
     const struct kap_config_backtest *settings;
+    /* The server's configuration, parsed from the input. */
     struct kap_config *config;
+    /* The client through which past data is read. */
     struct kap_influxdb *influxdb;
 };
 
 /* --- limits --- */
 
-/* Tasks come first. SCHED_IDLE would leave the person who waits almost nothing on a server whose processors are busy. */
+/* Lowers the processor and I/O priority of this process, so that live tasks come first. It does not use SCHED_IDLE,
+ * because on a busy server the user who waits for the result would get almost no processor time. */
 static void lower_priority(void)
 {
     const struct sched_param none = { 0 };
@@ -46,13 +55,14 @@ static void lower_priority(void)
     (void)syscall(SYS_ioprio_set, 1, 0, IOPRIO_IDLE);
 }
 
+/* Limits processor time and memory, disables core files, and has the kernel kill this process when its parent ends. */
 static void set_limits(void)
 {
     const struct rlimit cpu = { PROCESSOR_S, PROCESSOR_S + 5 }, none = { 0, 0 };
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)setrlimit(RLIMIT_CPU, &cpu);
     (void)setrlimit(RLIMIT_CORE, &none);
-#ifndef __SANITIZE_ADDRESS__ /* which maps terabytes */
+#ifndef __SANITIZE_ADDRESS__ /* The address sanitizer maps terabytes. */
     const struct rlimit memory = { MEMORY_BYTES, MEMORY_BYTES };
     (void)setrlimit(RLIMIT_AS, &memory);
 #endif
@@ -60,6 +70,7 @@ static void set_limits(void)
 
 /* --- input --- */
 
+/* Parses all of standard input as JSON. The caller owns *ret. */
 static enum kap_status read_input(json_t **ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { .max = INPUT_BYTES };
@@ -70,7 +81,8 @@ static enum kap_status read_input(json_t **ret, struct kap_error *err)
     return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "this command is for the server: use `kapacitor backtest`");
 }
 
-/* The text is complete: the environment has been put in. */
+/* Parses the configuration from the JSON string `text`, through a file in memory. Environment variables are not
+ * applied, because the server has already put their values into the text. */
 static enum kap_status load_config(const json_t *text, struct kap_config **ret, struct kap_error *err)
 {
     static const char *const no_env[] = { NULL };
@@ -87,6 +99,7 @@ static enum kap_status load_config(const json_t *text, struct kap_config **ret, 
     return st;
 }
 
+/* Gives a type of handler its section of the configuration. */
 static void get_handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
     const struct backtest_process *w = ctx;
@@ -96,6 +109,7 @@ static void get_handler_env(void *ctx, const struct kap_handler_type *type, stru
 
 /* --- output --- */
 
+/* Writes `line` to standard output as one line of JSON, and releases it. */
 static void print_line(json_t *line)
 {
     char *text = json_dumps(line, JSON_COMPACT);
@@ -106,6 +120,7 @@ static void print_line(json_t *line)
     json_decref(line);
 }
 
+/* Prints which fraction of the time range is done, and the number of points so far. */
 static void show_progress(void *ctx, int64_t done_ns, uint64_t points)
 {
     const struct kap_backtest *b = ctx;
@@ -114,8 +129,9 @@ static void show_progress(void *ctx, int64_t done_ns, uint64_t points)
         json_pack("{s:{s:f,s:I}}", "progress", "done", KAP_MIN(KAP_MAX(part, 0.0), 1.0), "points", (json_int_t)points));
 }
 
-/* --- the whole --- */
+/* --- running the backtest --- */
 
+/* Runs the backtest that the request describes, trims the cache to its configured size, and prints the result. */
 static enum kap_status run_backtest(struct backtest_process *w, struct kap_error *err)
 {
     struct kap_backtest_request parsed;

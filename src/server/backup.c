@@ -1,3 +1,6 @@
+/* Makes backups and completes their restore (backup.h). A backup is written to a temporary file, which is unlinked and
+ * then streamed to the client. A restore merges the backup's open alerts into alert.db, where the newer state of each
+ * alert wins. */
 #include "server/backup.h"
 
 #include "alerts/state/table.h"
@@ -22,8 +25,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* --- making --- */
+/* --- making a backup --- */
 
+/* Opens the finished backup for reading, and returns its descriptor and size. */
 static enum kap_status open_backup(const char *path, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
     struct stat st;
@@ -39,16 +43,19 @@ static enum kap_status open_backup(const char *path, int *ret_fd, uint64_t *ret_
     return KAP_OK;
 }
 
+/* An open alert with its state in the format of alert.db. */
 struct open_alert {
     struct kap_str topic, id, state;
     struct open_alert *next;
 };
 
+/* A list of open alerts, all allocated in `arena`. */
 struct open_alerts {
     struct kap_arena *arena;
     struct open_alert *first, **last;
 };
 
+/* Appends a row of the alert table to the struct open_alerts in `ctx`. */
 static void collect_open_alert(void *ctx, struct kap_row_name row, struct kap_str packed)
 {
     struct open_alerts *all = ctx;
@@ -62,7 +69,8 @@ static void collect_open_alert(void *ctx, struct kap_row_name row, struct kap_st
     all->last = &one->next;
 }
 
-/* All of one moment, which is before that of the definitions: no alert is missing whose task is there. */
+/* Writes the definitions and the open alerts to a new database at `path`. The alerts are all read at one moment, before
+ * the definitions are copied, so that no open alert is missing whose task is in the backup. */
 static enum kap_status write_backup(struct kap_cluster *c, struct kap_alerts *a, const char *path,
                                     struct kap_error *err)
 {
@@ -82,7 +90,8 @@ static enum kap_status write_backup(struct kap_cluster *c, struct kap_alerts *a,
     return st;
 }
 
-/* In a folder that only this user can read: definitions contain secrets. */
+/* Makes a backup in a temporary directory below `parent`, and returns a descriptor of the file, which is already
+ * unlinked. Only this user can read the directory, because definitions contain secrets. */
 static enum kap_status make_backup_in(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
                                       const char *parent, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
@@ -101,7 +110,8 @@ static enum kap_status make_backup_in(struct kap_cluster *c, struct kap_alerts *
     return st;
 }
 
-/* A backup is needed most when the disk of data_dir is full or fails. */
+/* Makes a backup in the data directory, or else in the system's temporary directory. The fallback matters because a
+ * backup is needed most when the disk of the data directory is full or failing. */
 static enum kap_status make_backup(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
                                    const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
@@ -111,20 +121,27 @@ static enum kap_status make_backup(struct kap_cluster *c, struct kap_alerts *a, 
     return make_backup_in(c, a, audit, temporary && *temporary ? temporary : "/tmp", ret_fd, ret_bytes, err);
 }
 
-/* --- taking --- */
+/* --- restoring a backup --- */
 
+/* The state while the backup's open alerts are merged into alert.db. */
 struct alert_restore {
     const char *data_dir;
-    struct kap_alert_db *db;  /* NULL: there was no alert yet */
-    struct kap_map *existing; /* topic, a zero byte and ID -> struct kap_row_times */
-    /* alert.db has all changes of the backup's alerts up to this time. If it lacks such an alert, that has ended and was
-     * forgotten. INT64_MIN: the backup is of another server, or alert.db has lost rows. */
+    /* alert.db, or NULL until the first alert of the backup has been read. */
+    struct kap_alert_db *db;
+    /* The alerts that alert.db already has. Maps the key of make_key() to a struct kap_row_times. */
+    struct kap_map *existing;
+    /* alert.db has all changes of the backup's alerts up to this time. If it lacks an alert that last changed before
+     * then, the alert has ended and was deleted. The value is INT64_MIN if the backup is from another server, or if
+     * alert.db has lost rows. */
     int64_t complete_until_ns;
+    /* Number of alerts that were restored. */
     size_t n;
+    /* The result of opening alert.db, with details in `err`. */
     enum kap_status status;
     struct kap_error *err;
 };
 
+/* Appends the map key of an alert: its topic, a zero byte and its event ID. */
 static void make_key(struct kap_buf *key, struct kap_str topic, struct kap_str id)
 {
     kap_buf_add(key, topic);
@@ -132,11 +149,13 @@ static void make_key(struct kap_buf *key, struct kap_str topic, struct kap_str i
     kap_buf_add(key, id);
 }
 
+/* Ignores a pending event of alert.db. Only the states of alerts matter here. */
 static void ignore_event(void *ctx, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
                          const struct kap_str *handlers, size_t nhandlers)
 {
 }
 
+/* Records the times of an alert that alert.db already has. */
 static void note_existing_alert(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp,
                                 struct kap_str state)
 {
@@ -151,6 +170,7 @@ static void note_existing_alert(void *ctx, struct kap_str topic, struct kap_str 
     kap_free(kap_map_put(t->existing, kap_buf_str(&key), at));
 }
 
+/* Opens alert.db, and loads the times of its alerts into `existing`. */
 static enum kap_status open_alert_db(struct alert_restore *t)
 {
     const struct kap_alert_db_loader loader = { .event = ignore_event, .state = note_existing_alert, .ctx = t };
@@ -161,6 +181,8 @@ static enum kap_status open_alert_db(struct alert_restore *t)
     return kap_alert_db_load(t->db, &loader, t->err);
 }
 
+/* Writes one alert of the backup to alert.db, unless that has a state which is at least as new, or the alert has ended
+ * since. */
 static void restore_alert(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str state)
 {
     struct alert_restore *t = ctx;
@@ -175,8 +197,8 @@ static void restore_alert(void *ctx, struct kap_str topic, struct kap_str id, st
     if (existing ? existing->event_ns >= times.event_ns || existing->changed_ns >= times.changed_ns
                  : times.changed_ns <= t->complete_until_ns)
         return;
-    /* Its position in the log of deliveries is after everything that this server knows, so it is sent to other
-     * members. */
+    /* INT64_MAX places the alert in the replicated log after everything that this server knows, so it is sent to the
+     * other members. */
     kap_alert_db_put_state(t->db, topic, id, INT64_MAX, state);
     t->n++;
 }
@@ -190,6 +212,7 @@ static void free_existing(struct kap_map *existing)
     kap_map_free(existing);
 }
 
+/* Returns the latest modification time of alert.db and its side files, or INT64_MIN if there is no alert.db. */
 static int64_t find_latest_write(const char *data_dir)
 {
     static const char *const files[] = { "alert.db", "alert.db-wal", "alert.db-redo0", "alert.db-redo1" };
@@ -204,6 +227,7 @@ static int64_t find_latest_write(const char *data_dir)
     return latest_ns;
 }
 
+/* Merges the backup's open alerts into alert.db. `is_own` says that the backup lists this server as a member. */
 static enum kap_status restore_alerts(const char *data_dir, bool is_own, struct kap_error *err)
 {
     struct alert_restore t = { .data_dir = data_dir,
@@ -222,6 +246,7 @@ static enum kap_status restore_alerts(const char *data_dir, bool is_own, struct 
     return st;
 }
 
+/* The number of members that the catalog lists, and the ID of the last one seen. */
 struct members {
     size_t n;
     kap_uuid latest;
@@ -236,6 +261,8 @@ static void count_member(void *ctx, const struct kap_catalog_row *row)
     memcpy(m->latest, row->id.p, row->id.n);
 }
 
+/* Removes the catalog's only member if that is another server. This happens when the backup of a single server is
+ * restored on a new machine, which would otherwise have the old one as a second member. */
 static enum kap_status remove_former_server(const struct kap_backup_restore_options *r, struct kap_error *err)
 {
     struct kap_catalog_db *db;
@@ -251,6 +278,8 @@ static enum kap_status remove_former_server(const struct kap_backup_restore_opti
     return st;
 }
 
+/* Copies the audit records of the backup at the path `catalog` into this server's audit, and records the restore
+ * there. */
 static enum kap_status restore_audit(const struct kap_backup_restore_options *r, const char *catalog,
                                      struct kap_error *err)
 {
@@ -274,11 +303,13 @@ enum kap_status kap_backup_finish_restore(const struct kap_backup_restore_option
         KAP_TRY(restore_alerts(r->data_dir, kap_restore_has_entry(catalog, KAP_CATALOG_MEMBER, r->server_id), err));
     kap_backup_alerts_drop(r->data_dir);
     KAP_TRY(restore_audit(r, catalog, err));
-    return remove_former_server(r, err); /* opens the database: from here on it is this server's */
+    /* This opens the database, which ends its status as an unopened backup. So it has to be the last step. */
+    return remove_former_server(r, err);
 }
 
 /* --- the route --- */
 
+/* A backup file that is being streamed to a client. */
 struct download {
     int fd;
 };
@@ -297,6 +328,7 @@ static void free_download(void *ctx)
     kap_free(c);
 }
 
+/* Handles GET /storage/backup. */
 static void send_backup(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

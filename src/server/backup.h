@@ -1,4 +1,7 @@
-/* Backups: a copy of the definitions, and of the alerts that are open. */
+/* Making and restoring backups. A backup is a copy of catalog.db, the database of definitions (tasks, handlers, users
+ * and so on), to which the open alerts and the audit are added. GET /storage/backup makes one while the server runs. An
+ * operator restores it by putting it in place of catalog.db (storage/restore.h), and the next start completes the
+ * restore. */
 #ifndef KAP_SERVER_BACKUP_H
 #define KAP_SERVER_BACKUP_H
 
@@ -8,16 +11,20 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-extern const struct kap_route kap_routes_backup[]; /* their context is a struct kap_api */
+extern const struct kap_route kap_routes_backup[]; /* The route GET /storage/backup. Its context is a struct kap_api. */
 
+/* Describes the server that may be starting on a restored backup. Everything is borrowed. */
 struct kap_backup_restore_options {
     const char *data_dir, *server_id;
-    bool restores_alerts; /* [alert] persist-topics */
+    bool restores_alerts; /* Open alerts are restored too. This is the value of [alert] persist-topics. */
     const struct kap_config *config;
 };
-/* Before the stores are opened: if catalog.db is a backup that no server has opened yet, its open alerts are copied
- * to alert.db, except those that have changed or ended there. A server that was alone, on another machine, does not become
- * a member beside this one. */
+/* Completes a restore if catalog.db is a backup that no server has opened yet, and does nothing otherwise. Called on
+ * the main thread before the databases are opened.
+ *
+ * Copies the backup's open alerts to alert.db, except those that have changed or ended there since, and restores its
+ * audit. If the backup is from another single server, that server is removed from the list of members, so that it does
+ * not count as a second member beside this one. */
 enum kap_status kap_backup_finish_restore(const struct kap_backup_restore_options *r, struct kap_error *err);
 
 #endif

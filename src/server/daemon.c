@@ -1,3 +1,6 @@
+/* Starts and runs the server (daemon.h). start_server() shows the whole sequence. Each module is registered with
+ * kap_daemon_register_part() just before it is created, so that daemon_parts.c can end the modules in reverse order,
+ * also after a failed start. daemon_impl.h describes the modules, and lists the other files of the daemon. */
 #include "server/daemon_impl.h"
 #include "api/console/console.h"
 #include "base/activity.h"
@@ -23,6 +26,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+/* Number of file descriptors that are reserved for everything except HTTP connections. */
 #define RESERVED_FILES 512
 #define DATA_DIR_DEFAULT "/var/lib/kapacitor"
 
@@ -37,6 +41,8 @@ static struct kap_cluster_options make_cluster_options(struct kap_daemon *d)
                                          .has_lost_identity = d->has_lost_identity };
 }
 
+/* Locks the data directory and prepares its files: repairs, a restored backup, an import. Then creates the control loop
+ * and the modules that need no cluster, such as the history and the audit. */
 static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
 {
     d->root = kap_config_section(d->config, "");
@@ -83,6 +89,8 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Creates the alert path, the cluster membership and the configuration overrides. Nothing is sent to other members
+ * yet. */
 static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_alerts_options options = { .loop = d->loop,
@@ -116,31 +124,37 @@ static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_register_part(d, KAP_PART_OVERRIDES);
     KAP_TRY(kap_overrides_new(&overrides, &d->overrides, err));
     kap_alerts_set_overrides(d->alerts, d->overrides);
-    kap_daemon_register_part(d, KAP_PART_ALERTS); /* From now on they use the cluster and the overrides. */
+    /* The alerts use the cluster and the overrides from here on, so they must end first. */
+    kap_daemon_register_part(d, KAP_PART_ALERTS);
     return KAP_OK;
 }
 
+/* Lets the engine accept points again after the queues for InfluxDB have shrunk. */
 static void on_influxdb_has_space(void *ctx)
 {
     kap_engine_wake_writers(ctx);
 }
 
+/* Lets a batch task make its query as a shared call: one replica queries, and all use the response. */
 static struct kap_shared_call *begin_shared_call(void *shared_calls, const struct kap_shared_call_spec *spec,
                                                  void (*is_ready)(void *arg), void *arg)
 {
     return kap_shared_call_begin(shared_calls, spec, is_ready, arg);
 }
 
+/* Waits until the alert events so far are delivered or on disk. */
 static void await_events_stored(void *daemon)
 {
     kap_alerts_await_stored(((struct kap_daemon *)daemon)->alerts);
 }
 
+/* Requests an early checkpoint of a batch task. */
 static void request_checkpoint(void *daemon, struct kap_str task)
 {
     kap_tasks_save_soon(((struct kap_daemon *)daemon)->tasks, task);
 }
 
+/* Creates the cluster input, which gives all members the same points in the same order, and the shared calls. */
 static enum kap_status open_cluster_input(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_config_cluster *cluster = kap_config_section(d->config, "cluster");
@@ -171,6 +185,8 @@ static enum kap_status open_cluster_input(struct kap_daemon *d, struct kap_error
     return KAP_OK;
 }
 
+/* Creates the engine that runs tasks, and the modules around it: the InfluxDB client, the services for nodes, the
+ * user-defined functions, the input log, the cluster input, and the scheduler of batch queries. */
 static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
 {
     d->services.alerts = d->alerts;
@@ -203,7 +219,8 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(kap_engine_new(&engine, &d->engine, err));
     kap_daemon_register_part(d, KAP_PART_INPUT_LOG);
     d->input_log = kap_daemon_open_input_log(d->config, d->data_dir, d->engine);
-    kap_daemon_register_part(d, KAP_PART_ENGINE); /* From now on it writes to the input log. */
+    /* The engine writes to the input log from here on, so it must end first. */
+    kap_daemon_register_part(d, KAP_PART_ENGINE);
     kap_engine_set_backpressure(d->engine, kap_influxdb_backpressure(d->influxdb));
     kap_influxdb_on_capacity(d->influxdb, on_influxdb_has_space, d->engine);
     d->services.engine = d->engine;
@@ -225,6 +242,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Creates the modules that copy task states between members and forward API requests to them. */
 static enum kap_status open_transfers(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_config_task *task = kap_config_section(d->config, "task");
@@ -246,12 +264,14 @@ static enum kap_status open_transfers(struct kap_daemon *d, struct kap_error *er
     return KAP_OK;
 }
 
-/* Backfilling refuses no groups, and fails at twice this budget. */
+/* Returns the memory budget for backfilling, which runs past points through a task before it starts. Backfilling does
+ * not refuse new groups at this budget, but fails at twice the budget. */
 static int64_t choose_backfill_budget(const struct kap_config_task *task)
 {
     return task->memory_budget > 0 ? task->memory_budget : (int64_t)(kap_read_memory_limit() / 4);
 }
 
+/* Loads the definitions of tasks without starting them, and opens recordings and replays. This completes an import. */
 static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_config_task *task = kap_config_section(d->config, "task");
@@ -298,6 +318,7 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Loads the other kinds of definitions: handlers, silences, inhibitions, users and on-call schedules. */
 static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *err)
 {
     kap_daemon_register_part(d, KAP_PART_HANDLERS);
@@ -319,7 +340,8 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
                           &d->oncall, err);
 }
 
-/* Connections need descriptors: all that the system grants, less what databases, members and handlers use. */
+/* Raises the limit of open files to the maximum, and returns how many of the `wanted` HTTP connections it allows.
+ * RESERVED_FILES descriptors are left for databases, other members and handlers. */
 static unsigned limit_connections(int64_t wanted)
 {
     struct rlimit files;
@@ -335,6 +357,7 @@ static unsigned limit_connections(int64_t wanted)
     return (unsigned)most;
 }
 
+/* Creates the module that copies the audit and the history between members. */
 static struct kap_records *open_records(struct kap_daemon *d)
 {
     struct kap_records_options options = { d->identity.server_id, &kap_clock_system };
@@ -344,6 +367,8 @@ static struct kap_records *open_records(struct kap_daemon *d)
     return kap_records_new(&options);
 }
 
+/* Creates the HTTP server with its authentication and all routes, and fills in their context. It does not listen
+ * yet. */
 static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_config_http *http = kap_config_section(d->config, "http");
@@ -437,14 +462,15 @@ static enum kap_status start_stats(struct kap_daemon *d, struct kap_error *err)
     return stats->enabled ? kap_stats_service_new(stats, &d->api, d->httpd, &d->stats, err) : KAP_OK;
 }
 
-/* Left alone, malloc raises the size from which memory is mapped, and so returned, to that of the largest batch of
- * input seen; what a burst of input took would then stay with the process. */
+/* Sets fixed thresholds at which malloc maps memory and returns it to the system. By default malloc raises them to the
+ * size of the largest batch of input so far, and the memory of a burst would then stay with the process. */
 static void set_malloc_thresholds(void)
 {
     mallopt(M_MMAP_THRESHOLD, 128 << 10);
     mallopt(M_TRIM_THRESHOLD, 256 << 10);
 }
 
+/* Starts the inputs other than HTTP, such as UDP, scrapers and Kafka. */
 static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_inputs_options options = { .config = d->config,
@@ -466,6 +492,7 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Has the SMTP handler keep mails that its mail server defers in DATA_DIR/mail, so that they survive a restart. */
 static void set_mail_directory(const struct kap_daemon *d)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("mail") });
@@ -475,7 +502,8 @@ static void set_mail_directory(const struct kap_daemon *d)
     kap_mail_open_spool(folder, &env);
 }
 
-/* The tasks of a member get the points of the input log when they seek their state (cluster/transfer/transfer.h). */
+/* Starts the enabled tasks. On a single server they first get the points of the input log that their checkpoints lack.
+ * In a cluster they get these points later, when they request their state (cluster/transfer/transfer.h). */
 static void start_tasks(struct kap_daemon *d)
 {
     const struct kap_config_task *task = kap_config_section(d->config, "task");
@@ -490,9 +518,11 @@ static void start_tasks(struct kap_daemon *d)
     kap_tasks_start_with_recovery(d->tasks, unsaved);
     kap_recovery_unref(unsaved);
     kap_kills_note_started(d->kills);
-    (void)kap_engine_await_tasks(d->engine, 2 * KAP_S); /* A longer replay goes on while the server takes writes. */
+    /* A longer catch-up continues while the server accepts writes. */
+    (void)kap_engine_await_tasks(d->engine, 2 * KAP_S);
 }
 
+/* Creates and starts all modules. After a failure the caller must still call close_all(). */
 static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
 {
     set_malloc_thresholds();
@@ -510,7 +540,8 @@ static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(open_tasks(d, err));
     KAP_TRY(open_definitions(d, err));
     kap_daemon_register_part(d, KAP_PART_SIGNALS);
-    kap_daemon_watch_signals(d); /* who sees the server answer may send one; the loop takes it when all is there */
+    /* A client that gets a response may send a signal at once. The loop handles it when the start is complete. */
+    kap_daemon_watch_signals(d);
     KAP_TRY(open_http(d, err));
     kap_alerts_set_tasks(d->alerts, d->tasks);
     kap_alerts_set_scripts(d->alerts, d->tasks);
@@ -518,7 +549,7 @@ static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
         set_mail_directory(d);
     kap_daemon_register_part(d, KAP_PART_LOCATOR);
     kap_history_set_locator_engine(d->history, d->engine);
-    start_tasks(d); /* before the server answers: what it takes in then is for them */
+    start_tasks(d); /* Tasks start before the HTTP server, so that they get every point that it accepts. */
     kap_transfer_buffer_input(d->state_transfer);
     KAP_TRY(kap_cluster_input_start(d->cluster_input, d->state_transfer, err));
     if (kap_httpd_start(d->httpd, err) != KAP_OK)
@@ -555,7 +586,8 @@ static void close_all(struct kap_daemon *d)
     kap_free(d->data_dir);
 }
 
-/* Until the identity is closed. */
+/* Locks the data directory by opening the server's identity, and returns its path. The lock lasts until the identity is
+ * closed. */
 static enum kap_status lock_data_dir(const struct kap_config *config, const char **ret_dir, struct kap_identity *ret,
                                      struct kap_error *err)
 {
@@ -595,7 +627,8 @@ enum kap_status kap_daemon_accept_loss(const struct kap_config *config, struct k
     return st;
 }
 
-/* What this server must not do, whatever is defined. */
+/* Applies the restrictions that hold whatever users define: blocked address ranges, and shadow mode, in which nothing
+ * is sent. Also checks that `disable-handlers` names only existing kinds of handlers. */
 static enum kap_status apply_restrictions(const struct kap_config *config, struct kap_error *err)
 {
     const struct kap_config_root *root = kap_config_section(config, "");
@@ -627,7 +660,7 @@ enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reloa
     close_all(&d);
     if (status == KAP_OK)
         kap_log(KAP_LOG_INFO, "run", "server shutdown completed");
-    if (d.has_stuck_task) /* the start of a task is still running, and uses data that exit() would free */
+    if (d.has_stuck_task) /* The start of a task is still running, and uses data that exit() would free. */
         _exit(status == KAP_OK ? 0 : 1);
     return status;
 }

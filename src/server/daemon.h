@@ -1,6 +1,7 @@
-/* The daemon: starts every room in its order, connects them, and stops them in the opposite order.
- * kap_daemon_run() returns after SIGTERM or SIGINT (or a second one, which does not wait for what is under way).
- * Threads: the caller's becomes the control loop's. */
+/* The daemon, which is the top layer of the server. It starts all modules in order, connects them, runs the control
+ * loop, and stops them in reverse order. This header also has the maintenance commands that work on the data directory
+ * of a stopped server. All functions are called by the main thread of `kapacitord`, which becomes the thread of the
+ * control loop. */
 #ifndef KAP_SERVER_DAEMON_H
 #define KAP_SERVER_DAEMON_H
 
@@ -10,20 +11,25 @@
 
 struct kap_config;
 
-/* While no server runs on the data folder: puts a backup in the place of its definitions. *ret_kept: there were some, which are
- * kept. */
+/* Replaces the definitions in the data directory with the file `backup`. *ret_kept is true if there were definitions,
+ * which are then kept as catalog.db.before-restore. This function and the next two fail if a server is running on the
+ * data directory. */
 enum kap_status kap_daemon_restore(const struct kap_config *config, const char *backup, bool *ret_kept,
                                    struct kap_error *err);
-/* Likewise: the next start takes over the store of an earlier Kapacitor; NULL: where the configuration says that it is. */
+/* Makes the next start import the BoltDB file of Kapacitor 1.x. If `file` is NULL, its path is taken from the
+ * configuration. */
 enum kap_status kap_daemon_import(const struct kap_config *config, const char *file, struct kap_error *err);
-/* Likewise: lets a single server start without the definitions that it has lost. */
+/* Allows a single server to start without the definitions that it has lost through damage to catalog.db. */
 enum kap_status kap_daemon_accept_loss(const struct kap_config *config, struct kap_error *err);
-/* At SIGHUP: reads the configuration again, and opens the log file anew. Owned. */
+/* Called at SIGHUP to read the configuration again and to reopen the log file. The caller owns *ret. */
 typedef enum kap_status (*kap_daemon_reload_fn)(void *ctx, struct kap_config **ret, struct kap_error *err);
-/* The configuration is borrowed until it returns. Failures name what could not be opened. */
+/* Runs the server, and returns after SIGTERM or SIGINT has stopped it. A second such signal ends the process at once,
+ * without waiting for work in progress. `config` is borrowed until the function returns. If the start fails, the error
+ * names what could not be opened. */
 enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reload_fn reload_fn, void *ctx,
                                struct kap_error *err);
-/* Afterwards: whether the program is to be executed again, as the server has stopped only to take a new identity. */
+/* After kap_daemon_run() has returned, says whether the program should execute itself again, because the server has
+ * stopped only to take a new identity. */
 bool kap_daemon_wants_restart(void);
 
 #endif

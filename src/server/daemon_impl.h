@@ -1,4 +1,15 @@
-/* All parts of the server, for the files that start, connect and stop them. */
+/* Internal header of the daemon (daemon.h). struct kap_daemon owns every module of the running server. A module that
+ * has to be stopped or freed at the end is called a part. The main thread creates the parts, runs the control loop (the
+ * libuv loop that handles the cluster and the alerts), and frees them. Functions run on that thread unless their
+ * comment says otherwise.
+ *
+ *   daemon.c          creates the parts in order, and runs the loop
+ *   daemon_wiring.c   callbacks through which lower layers call higher ones
+ *   daemon_setup.c    creates the first admin, and loads the definitions of the [load] directory
+ *   daemon_signals.c  SIGHUP, SIGTERM and SIGINT
+ *   daemon_stats.c    statistics of the parts
+ *   daemon_stop.c     the orderly stop while the loop still runs, and its deadlines
+ *   daemon_parts.c    stops and frees the parts after the loop has ended */
 #ifndef KAP_SERVER_DAEMON_IMPL_H
 #define KAP_SERVER_DAEMON_IMPL_H
 
@@ -47,19 +58,28 @@
 #include "tasks/task.h"
 #include <stdatomic.h>
 
-/* How far the stop has stored what must be durable; in this order. */
+/* The stages of a stop, in order. They show what is still to be stored if the stop hangs: first the checkpoints of the
+ * tasks, then the outbox (undelivered alert events), and last the queues of points for InfluxDB. */
 enum kap_stop_stage { KAP_STOP_BEGUN, KAP_STOP_TASKS_STORED, KAP_STOP_OUTBOX_STORED, KAP_STOP_QUEUES_CLOSE };
 
-struct kap_daemon_stop { /* see daemon_stop.c */
+/* The state of a stop in progress (daemon_stop.c). */
+struct kap_daemon_stop {
+    /* `steps` runs the steps of the stop in the background. `deadline` fires when they take too long. */
     struct kap_timer steps, deadline;
-    _Atomic(const char *) step; /* what it waits for */
+    /* Describes what the stop is waiting for, for the log. */
+    _Atomic(const char *) step;
+    /* How much of the state has been stored. */
     _Atomic(enum kap_stop_stage) stage;
+    /* The stop hangs and has been given up. Rescue threads store what they can, and the process exits. */
     _Atomic bool is_abandoned;
-    _Atomic unsigned rescuers; /* threads that are still storing */
+    /* Number of rescue threads that are still storing. */
+    _Atomic unsigned rescuers;
+    /* Index of the next worker of the engine whose checkpoints a rescue thread will write. */
     _Atomic unsigned next_worker;
 };
 
-/* What has to be ended: see daemon_parts.c. */
+/* The parts of the server. Most are named after their field in struct kap_daemon. The order here has no meaning;
+ * daemon_parts.c says how each one is ended. */
 enum kap_part {
     KAP_PART_ALERTS,
     KAP_PART_AUDIT,
@@ -68,6 +88,7 @@ enum kap_part {
     KAP_PART_CLUSTER,
     KAP_PART_HISTORY,
     KAP_PART_CRASHES,
+    /* CRASH_REPORTS is the exchange of the crash list with other members. */
     KAP_PART_CRASH_REPORTS,
     KAP_PART_KILLS,
     KAP_PART_POINT_RATE,
@@ -81,6 +102,7 @@ enum kap_part {
     KAP_PART_INFLUXDB,
     KAP_PART_INPUTS,
     KAP_PART_INPUT_LOG,
+    /* LOCATOR is the history's search for the locations of alerts in the engine's data. */
     KAP_PART_LOCATOR,
     KAP_PART_SHARED_CALLS,
     KAP_PART_ON_CALL,
@@ -89,6 +111,7 @@ enum kap_part {
     KAP_PART_PEERS,
     KAP_PART_PROXY,
     KAP_PART_RECORDS,
+    /* RECORD_COPIES is the copying of audit and history records to other members. */
     KAP_PART_RECORD_COPIES,
     KAP_PART_REPLAYS,
     KAP_PART_SIGNALS,
@@ -98,6 +121,8 @@ enum kap_part {
     KAP_PART_IMPORT,
     KAP_PART_TASKS,
     KAP_PART_MONITOR,
+    /* TRANSFERS is the activity of the state transfer and the cluster input, which must end before the tasks are
+     * freed. */
     KAP_PART_TRANSFERS,
     KAP_PART_TRIMMER,
     KAP_PART_UDFS,
@@ -106,100 +131,175 @@ enum kap_part {
     KAP_PARTS,
 };
 
+/* The running server. A pointer to a part is NULL until that part has been created. */
 struct kap_daemon {
+    /* The configuration as it was at the start. Borrowed. */
     const struct kap_config *config;
+    /* Reads the configuration again at SIGHUP. */
     kap_daemon_reload_fn reload_fn;
     void *reload_ctx;
+    /* The top-level keys of `config`. */
     const struct kap_config_root *root;
+    /* Paths of the data directory, and of the directory with the checkpoints of tasks. */
     char *data_dir, *checkpoint_dir;
     struct kap_loop *loop;
+    /* The IDs of this server and its cluster. While the identity is open, the data directory is locked. */
     struct kap_identity identity;
     bool is_identity_open;
-    bool has_lost_identity; /* see struct kap_cluster_options */
+    /* The server has lost the key or ID by which the other members know it. Set by kap_cluster_recover(). */
+    bool has_lost_identity;
+    /* Ends the process if a thread hangs. */
     struct kap_watchdog *watchdog;
+    /* The list of crashes, and the work that is quarantined because of them. */
     struct kap_crashes *crashes;
+    /* Detects that the previous process was killed, for example for lack of memory. */
     struct kap_kills *kills;
+    /* An unfinished import of Kapacitor 1.x data, or NULL. */
     struct kap_import *import;
+    /* The history of alerts and deliveries. */
     struct kap_history *history;
+    /* The stream of changes for open pages of the web console. */
     struct kap_changes *changes;
+    /* The points per second of the last hour. */
     struct kap_point_rate *point_rate;
+    /* Carries alert events from the tasks to the handlers. */
     struct kap_alerts *alerts;
+    /* Reports when the data directory cannot be written. */
     struct kap_disk *disk;
+    /* Keeps the definitions (tasks, handlers, users and so on) in the catalog that all members share. */
     struct kap_catalog_definitions *catalog;
-    struct kap_definitions *definitions; /* owned by `catalog` */
+    /* The interface through which modules read and write definitions. Owned by `catalog`. */
+    struct kap_definitions *definitions;
+    /* Records who changed what. */
     struct kap_audit *audit;
+    /* Copies the records of the audit and the history between members. */
     struct kap_records *records;
+    /* Changes to the configuration that were made through the API. */
     struct kap_overrides *overrides;
+    /* Membership: gossip, RPC connections and the catalog. */
     struct kap_cluster *cluster;
+    /* Calls to and from other members. */
     struct kap_peers *peers;
+    /* Lets one member make a query or request whose response all replicas of a task use. */
     struct kap_shared_calls *shared_calls;
+    /* Copies the states of tasks between members. */
     struct kap_transfer *state_transfer;
+    /* Passes written points through the replicated log to the engine. */
     struct kap_cluster_input *cluster_input;
+    /* Forwards API requests to the member that has the data. */
     struct kap_proxy *proxy;
+    /* The latest results of `httpOut` nodes. */
     struct kap_outputs *outputs;
+    /* The client for the configured InfluxDB clusters. */
     struct kap_influxdb *influxdb;
+    /* The functions through which the nodes of tasks reach the outside. */
     struct kap_daemon_services services;
+    /* Runs the tasks on its worker threads. */
     struct kap_engine *engine;
-    struct kap_input_log *input_log; /* NULL: there is none */
+    /* Recent points on the local disk, or NULL if there is no input log. */
+    struct kap_input_log *input_log;
+    /* The user-defined functions. */
     struct kap_udfs *udfs;
+    /* Schedules the queries of batch tasks. */
     struct kap_batches *batches;
+    /* The definitions of tasks and their lifecycle. */
     struct kap_tasks *tasks;
+    /* Recordings and replays. */
     struct kap_replays *replays;
+    /* This field and the next four manage one kind of definition each. */
     struct kap_topic_handlers *handlers;
     struct kap_stored_silences *silences;
     struct kap_stored_inhibitions inhibitions;
     struct kap_oncall *oncall;
     struct kap_users *users;
+    /* Authenticates HTTP requests. NULL if authentication is disabled. */
     struct kap_auth *auth;
+    /* Runs the setup, which creates the first admin and reads the [load] directory. */
     struct kap_timer setup_timer;
+    /* Reloads the sources of `sideload` nodes after SIGHUP. */
     struct kap_timer sideload_timer;
-    _Atomic bool has_loaded; /* since it began to work in its cluster */
+    /* The setup has begun at least once since the server last became ready in its cluster. */
+    _Atomic bool has_loaded;
+    /* Writes the server's statistics as points. NULL if [stats] is disabled. */
     struct kap_stats_service *stats;
+    /* Raises alerts about the server's own problems. */
     struct kap_monitor *monitor;
+    /* Calls an external URL while the cluster works. NULL if none is configured. */
     struct kap_heartbeat *heartbeat;
+    /* Returns free memory to the system. */
     struct kap_trimmer *trimmer;
-    _Atomic bool has_set_up;    /* it has applied its configuration once */
-    _Atomic bool is_setting_up; /* it has waited for its cluster, and has not applied its configuration yet */
+    /* The setup has completed at least once. */
+    _Atomic bool has_set_up;
+    /* The server had to wait for its cluster at the start, and has not completed the setup yet. */
+    _Atomic bool is_setting_up;
+    /* Number of files in the [load] directory that failed at the latest reading. */
     _Atomic size_t load_errors;
+    /* Tracks when the TLS certificates in use expire. */
     struct kap_certificates certificates;
+    /* The origins from which browsers may call the API. */
     struct kap_origins *origins;
+    /* The HTTP server. */
     struct kap_httpd *httpd;
+    /* The inputs other than HTTP. Atomic, because other threads already run when it is set. */
     _Atomic(struct kap_inputs *) inputs;
+    /* The context of the HTTP routes. */
     struct kap_api api;
+    /* The settings of [deadman]. */
     struct kap_deadman deadman;
+    /* Handles for SIGTERM, SIGINT and SIGHUP, of which `nsignals` are initialised. */
     uv_signal_t signals[3];
     size_t nsignals;
-    bool has_stuck_task; /* the start of a task is still busy at the end */
+    /* The start of a task was still running when the tasks were freed, so the process must end with _exit(). */
+    bool has_stuck_task;
+    /* The stop has begun. */
     bool is_stopping;
-    int64_t stop_began_ns; /* since then */
+    /* Monotonic time at which the stop began. */
+    int64_t stop_began_ns;
     struct kap_daemon_stop stop;
-    enum kap_part parts[KAP_PARTS]; /* in the order of their start */
+    /* The parts that have been registered, in the order of their start. */
+    enum kap_part parts[KAP_PARTS];
     size_t nparts;
 };
 
-/* Notes that the part starts now, so that it ends before all earlier ones, also if its start fails. A part that is
- * connected to a later one begins again, which moves it behind that one. */
+/* Registers a part that is about to be started, so that it ends before all earlier ones, even if its start fails.
+ * Registering a part again moves it to the end of the list, which is needed once it has been connected to a later
+ * part. */
 void kap_daemon_register_part(struct kap_daemon *d, enum kap_part part);
-void kap_daemon_end_parts(struct kap_daemon *d); /* after the loop has ended, or instead of running it */
+/* Stops and frees all registered parts in reverse order. Called after the loop has ended, or after a failed start. */
+void kap_daemon_end_parts(struct kap_daemon *d);
+/* Returns the callbacks for the cluster module. */
 struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d);
+/* Sets the callbacks in the options of the state transfer. */
 void kap_daemon_wire_transfer(struct kap_daemon *d, struct kap_transfer_options *ret);
+/* Sets the callbacks in the options of the tasks module. */
 void kap_daemon_wire_tasks(struct kap_daemon *d, struct kap_tasks_options *ret);
-/* For kap_overrides_options.changed and kap_api.write_more_stats. */
+/* Callback of the overrides: passes a changed configuration to the InfluxDB client and the inputs. Here and below,
+ * `ctx` is the struct kap_daemon. May be called on other threads. */
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
+/* Returns the callbacks for the history. */
 struct kap_history_listener kap_daemon_history_listener(struct kap_daemon *d);
-/* For kap_crashes_connect(). */
+/* Callback for kap_crashes_connect(): updates definitions, tasks and alerts after work has entered or left the
+ * quarantine. */
 void kap_daemon_quarantine_changed(void *ctx);
+/* Callback of the API: writes the statistics of the parts. Any thread but the loop's. */
 void kap_daemon_write_stats(void *ctx, struct kap_stat_writer *w);
-/* daemon_setup.c; the second is for kap_cluster_io.began_work. */
+/* Starts `setup_timer` and `sideload_timer`. The setup runs as soon as the server is ready in its cluster. */
 void kap_daemon_start_setup(struct kap_daemon *d);
+/* Callback of the cluster: the server has become ready, so the setup runs again as at a start. */
 void kap_daemon_on_ready(void *ctx);
+/* Handles SIGTERM, SIGINT and SIGHUP on the loop, and ignores SIGPIPE. */
 void kap_daemon_watch_signals(struct kap_daemon *d);
-void kap_daemon_restart(void *daemon); /* on the loop; see kap_daemon_wants_restart() */
-/* On the loop: begins the stop. The loop ends when tasks and outbox are stored, and the other members are told. */
+/* Callback of the cluster: begins a stop after which kap_daemon_wants_restart() returns true. */
+void kap_daemon_restart(void *daemon);
+/* Begins the stop, and returns at once. The loop ends when the tasks are saved, pending alert events have been passed
+ * to the outbox, and the other members have been notified. */
 void kap_daemon_stop_begin(struct kap_daemon *d);
-void kap_daemon_stop_join(struct kap_daemon *d); /* after the loop has ended */
-/* Names what the stop waits for next. Does not return when the stop was abandoned. */
+/* Called after the loop has ended. Waits for the steps of the stop, and until the outbox is on disk. */
+void kap_daemon_stop_join(struct kap_daemon *d);
+/* Names what the stop waits for next. If the stop has been abandoned, this never returns, so that nothing is freed
+ * while rescue threads use it. Also called on the timer that runs the steps. */
 void kap_daemon_note_stop_step(struct kap_daemon *d, const char *what);
-void kap_daemon_stop_end(struct kap_daemon *d); /* nothing is left that could hang */
+/* Cancels the deadline of the stop, once nothing is left that could hang. */
+void kap_daemon_stop_end(struct kap_daemon *d);
 
 #endif

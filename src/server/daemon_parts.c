@@ -1,8 +1,11 @@
-/* The parts of the server end in the reverse order of their start, so each one outlives those that use it. That order is
- * taken three times. First the parts stop their threads. Then they close their handles, and the loop runs until it has
- * none. Only then are the parts on the loop freed, because the last callbacks of one may use another.
+/* Ends the parts (modules) of the server, which daemon_impl.h lists. They end in the reverse order of their start, so
+ * each one outlives those that use it. There are three passes in that order:
  *
- * A part whose start has failed is NULL. So is one that daemon_stop.c has ended already, because its end needs the
+ * 1. stop_part() stops the threads of each part, and frees the parts that the control loop no longer needs.
+ * 2. close_part() closes their libuv handles. The loop then runs until it has no handles left.
+ * 3. free_part() frees the rest. This has to wait for the loop, because the last callbacks of one part may use another.
+ *
+ * A part whose start has failed is NULL. So is a part that daemon_stop.c has already ended because its end needs the
  * running loop. */
 #include "server/daemon_impl.h"
 
@@ -20,13 +23,14 @@ void kap_daemon_register_part(struct kap_daemon *d, enum kap_part part)
 
 static void stop_http(struct kap_daemon *d)
 {
-    kap_cluster_input_refuse_writes(
-        d->cluster_input); /* After a start that has failed, the loop would never answer the writes that wait. */
+    /* Refuses the waiting writes first. After a failed start the loop does not run, and would never respond to them. */
+    kap_cluster_input_refuse_writes(d->cluster_input);
     kap_httpd_free(d->httpd);
     kap_auth_free(d->auth);
     kap_origins_free(d->origins);
 }
 
+/* Frees the tasks. If the start of one is still running, notes that the process must end with _exit(). */
 static void stop_tasks(struct kap_daemon *d)
 {
     kap_daemon_note_stop_step(d, "starts of tasks and batch queries");
@@ -43,6 +47,8 @@ static void stop_engine(struct kap_daemon *d)
     kap_engine_free(d->engine);
 }
 
+/* Frees the InfluxDB client, which stores its queues. The stage is set first, so that no rescue thread (daemon_stop.c)
+ * uses the client meanwhile. */
 static void stop_influxdb(struct kap_daemon *d)
 {
     atomic_store(&d->stop.stage, KAP_STOP_QUEUES_CLOSE);
@@ -50,6 +56,7 @@ static void stop_influxdb(struct kap_daemon *d)
     kap_influxdb_free(d->influxdb);
 }
 
+/* The first pass: stops a part's threads, and frees the part if the loop no longer needs it. */
 static void stop_part(struct kap_daemon *d, enum kap_part part)
 {
     switch (part) {
@@ -92,6 +99,7 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
     }
 }
 
+/* The second pass: closes a part's handles on the loop. */
 static void close_part(struct kap_daemon *d, enum kap_part part)
 {
     switch (part) {
@@ -112,6 +120,7 @@ static void close_part(struct kap_daemon *d, enum kap_part part)
     }
 }
 
+/* The third pass: frees a part after the loop has run its last callbacks. */
 static void free_part(struct kap_daemon *d, enum kap_part part)
 {
     switch (part) {
@@ -145,6 +154,7 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     }
 }
 
+/* Calls `fn` for each registered part, the latest first. `step` names the pass in the log if it hangs. */
 static void visit_parts_in_reverse(struct kap_daemon *d, const char *step,
                                    void (*fn)(struct kap_daemon *d, enum kap_part part))
 {

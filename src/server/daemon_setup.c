@@ -1,5 +1,9 @@
-/* What the configuration defines: the first admin and the load directory. A server with [cluster] join does this when it has
- * the definitions of its cluster, because its own would be newer and replace them. */
+/* The setup of the daemon (daemon_impl.h), which creates the definitions that come from the configuration: the first
+ * admin, and the tasks, templates and handlers in the [load] directory. It runs on a timer, at the start and after each
+ * SIGHUP.
+ *
+ * A server with [cluster] join waits until it has received the definitions of its cluster. Otherwise its own
+ * definitions would be newer and would replace them. */
 #include "server/daemon_impl.h"
 
 #include "api/http/first_admin.h"
@@ -9,7 +13,8 @@
 #include "cluster/membership/cluster_api.h"
 #include "tasks/load.h"
 
-/* The error of a file may quote a secret, so only the log has it. */
+/* Raises or ends the problem that says that the load directory has errors. `err` is NULL if the directory could be
+ * read. The error of a single file may quote a secret, so it appears only in the server's log. */
 static void report_failures(const struct kap_load_options *options, const struct kap_error *err, size_t failed)
 {
     if (err)
@@ -21,7 +26,7 @@ static void report_failures(const struct kap_load_options *options, const struct
         kap_problem_end(KAP_PROBLEM_LOAD_FAILS, KAP_STR(""));
 }
 
-/* Returns the number of files that failed. */
+/* Applies the files of the load directory, and logs the outcome. Returns the number of files that failed. */
 static size_t load_directory(const struct kap_load_options *options)
 {
     const struct kap_actor actor = { KAP_STR("(load directory)"), KAP_STR(""), .is_configuration = true };
@@ -41,12 +46,12 @@ static size_t load_directory(const struct kap_load_options *options)
     return counts.failed;
 }
 
-/* On a timer, because defining something waits for the loop: at the start, and after each SIGHUP. */
+/* Runs the setup. This is a timer in the background, because writing a definition waits for the control loop. */
 static int64_t run_setup(void *ctx)
 {
     struct kap_daemon *d = ctx;
     if (kap_cluster_readiness(d->cluster, NULL) != KAP_CLUSTER_WORKS)
-        return KAP_TIMER_IDLE; /* until kap_daemon_on_ready() */
+        return KAP_TIMER_IDLE; /* kap_daemon_on_ready() schedules the next run. */
     const bool is_start = !atomic_exchange(&d->has_loaded, true);
     const struct kap_config_load *load = kap_config_section(d->config, "load");
     KAP_AUTO_FREE char *state_file = kap_asprintf("%s/load.json", d->data_dir);
@@ -54,7 +59,8 @@ static int64_t run_setup(void *ctx)
         .definitions = d->definitions,
         .dir = load->dir.p,
         .manifest_path = state_file,
-        /* Members restart and are replaced as a matter of course, which must not undo what an operator has done. */
+        /* A start leaves disabled tasks disabled. Members are routinely restarted and replaced, and that must not undo
+         * what an operator has done. */
         .keeps_disabled = is_start && kap_cluster_is_initialized(d->cluster),
     };
     kap_tasks_await_changes(d->tasks);
@@ -67,6 +73,7 @@ static int64_t run_setup(void *ctx)
     return KAP_TIMER_IDLE;
 }
 
+/* Timer callback after SIGHUP: reloads the sources of `sideload` nodes on all members. */
 static int64_t reload_sideloads(void *daemon)
 {
     struct kap_error err;

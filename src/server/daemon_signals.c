@@ -1,15 +1,19 @@
-/* Signals: SIGHUP reads the configuration again, SIGTERM and SIGINT stop the server (daemon_stop.c). */
+/* Handles the signals of the daemon (daemon_impl.h) on the control loop. SIGHUP reloads the configuration and other
+ * files. SIGTERM and SIGINT begin an orderly stop (daemon_stop.c), and a second one ends the process at once. */
 #include "server/daemon_impl.h"
 #include "server/systemd_notify.h"
 #include <signal.h>
 #include <unistd.h>
 
-/* A signal may come to the process and to its group, as `timeout` sends it. */
+/* A second signal within this time is ignored. One request may arrive twice, because programs such as `timeout` signal
+ * both the process and its group. */
 #define DUPLICATE_SIGNAL_NS INT64_C(1000000000)
 
+/* The server is stopping in order to start again. A stop signal clears this. */
 static bool wants_restart;
 
-/* A key that a running server does not apply. */
+/* Appends a changed configuration key to the list in `ctx` of those that need a restart. [logging] and [http]
+ * shared-secret are left out, because a reload applies them. */
 static void add_restart_key(void *ctx, const char *section, const char *key)
 {
     struct kap_buf *out = ctx;
@@ -17,6 +21,7 @@ static void add_restart_key(void *ctx, const char *section, const char *key)
         kap_buf_addf(out, "%s%s%s%s", out->n ? ", " : "", section, section[0] && key[0] ? "." : "", key);
 }
 
+/* Reads the TLS certificates for HTTPS and RPC again. One that cannot be loaded leaves the previous one in use. */
 static void reload_certificates(struct kap_daemon *d)
 {
     struct kap_error err;
@@ -32,6 +37,7 @@ static void reload_certificates(struct kap_daemon *d)
     kap_certificates_record(&d->certificates, KAP_CERTIFICATE_RPC_CA);
 }
 
+/* Reads the configuration again, applies what can change while the server runs, and logs the keys that cannot. */
 static void reload_config(struct kap_daemon *d)
 {
     struct kap_config *fresh;
@@ -52,6 +58,7 @@ static void reload_config(struct kap_daemon *d)
         kap_log(KAP_LOG_WARN, "run", "some configuration changes need a restart", kap_kv_s("keys", restart_keys.p));
 }
 
+/* Handles SIGHUP. Sideload sources and the load directory are read on their timers, because that may block. */
 static void handle_sighup(struct kap_daemon *d)
 {
     if (d->is_stopping)
@@ -84,7 +91,7 @@ static void on_signal(uv_signal_t *handle, int signum)
     kap_daemon_stop_begin(d);
 }
 
-/* The service manager is not told: it would wait for the process to end. */
+/* The service manager is not notified of this stop, because it would wait for the process to end. */
 void kap_daemon_restart(void *daemon)
 {
     struct kap_daemon *d = daemon;

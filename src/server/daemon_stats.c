@@ -1,8 +1,10 @@
-/* Statistics of the parts that the API does not know. */
+/* Collects the statistics of the daemon's modules (daemon_impl.h) that the API layer does not write itself. The API
+ * calls kap_daemon_write_stats() whenever it reports statistics, on a thread other than the control loop's. */
 #include "server/daemon_impl.h"
 
 #include "api/v1/problems.h"
 
+/* Writes the statistics of batch queries and of writes to InfluxDB. */
 static void write_batch_and_influxdb_stats(const struct kap_daemon *d, struct kap_stat_writer *w)
 {
     const struct kap_batches_stats b = kap_batches_stats(d->batches);

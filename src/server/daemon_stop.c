@@ -1,10 +1,14 @@
-/* The stop of the server: input first, then tasks, then what they left behind. It ends within 45 s, whatever other
- * programs do. A timer watches two deadlines:
+/* The orderly stop of the daemon (daemon_impl.h). It stops the input, then the tasks, which write checkpoints, and then
+ * stores the outbox (undelivered alert events) and the queues of points for InfluxDB. The steps run on a background
+ * timer while the control loop still runs. daemon_parts.c frees the modules afterwards.
  *
- *  1. After CANCEL_WAITS_NS all waits for endpoints, members and functions fail (base/stopping.h). The stop then continues in
- *     its normal order.
- *  2. After ABANDON_NS it hangs in something that cannot be cancelled, such as a file system. Its remaining steps are
- *     not taken, so nothing more is freed. Checkpoints, outbox and queues are stored beside it, and the process exits. */
+ * The process ends within 45 s, whatever other programs do. A second timer enforces two deadlines:
+ *
+ * 1. After CANCEL_WAITS_NS, all waits for endpoints, members and user-defined functions fail (base/stopping.h). The
+ *    stop then continues in its normal order.
+ * 2. After ABANDON_NS, the stop hangs in something that cannot be cancelled, such as a file system, and is abandoned.
+ *    Its remaining steps are not taken, so nothing more is freed. Rescue threads store checkpoints, outbox and queues,
+ *    and the process exits. */
 #include "server/daemon_impl.h"
 
 #include "base/duration.h"
@@ -15,14 +19,16 @@
 
 #include <unistd.h>
 
-#define LEAVE_NS (5 * KAP_S) /* for others to take what runs here */
-#define DRAIN_NS (2 * KAP_S) /* for attempts in progress; the others are informed of the results */
-/* Since the signal. */
+#define LEAVE_NS (5 * KAP_S) /* Time for other members to take over the tasks that run here. */
+/* Time for delivery attempts in progress to end, so that the other members get their results. */
+#define DRAIN_NS (2 * KAP_S)
+/* The deadlines, counted from the beginning of the stop. The first two are described above. An abandoned stop waits for
+ * checkpoints until CHECKPOINTS_UNTIL_NS, and for everything until EXIT_NS. */
 #define CANCEL_WAITS_NS (20 * KAP_S)
 #define ABANDON_NS (35 * KAP_S)
 #define CHECKPOINTS_UNTIL_NS (39 * KAP_S)
 #define EXIT_NS (43 * KAP_S)
-enum { ALARM_S = 44 }; /* The kernel ends the process even if the log blocks. */
+enum { ALARM_S = 44 }; /* SIGALRM ends the process after this time, even if logging blocks. */
 
 static int64_t elapsed_ns(const struct kap_daemon *d)
 {
@@ -38,6 +44,7 @@ void kap_daemon_note_stop_step(struct kap_daemon *d, const char *what)
 
 /* --- the normal order --- */
 
+/* The last step on the loop: passes pending alert events to the outbox, and ends the loop. */
 static void stop_loop(void *ctx)
 {
     struct kap_daemon *d = ctx;
@@ -45,6 +52,7 @@ static void stop_loop(void *ctx)
     kap_loop_stop(d->loop);
 }
 
+/* Announces to the other members that this one leaves, and continues with stop_loop(). */
 static void leave_cluster(void *ctx)
 {
     struct kap_daemon *d = ctx;
@@ -52,12 +60,14 @@ static void leave_cluster(void *ctx)
     kap_cluster_leave(d->cluster, stop_loop, d);
 }
 
+/* Passes pending deliveries to other members, and continues with leave_cluster(). Runs on the loop. */
 static void drain_deliveries(void *ctx)
 {
     struct kap_daemon *d = ctx;
     kap_alerts_drain(d->alerts, DRAIN_NS, leave_cluster, d);
 }
 
+/* Lets other members take over the tasks, and then stops everything that brings points, requests or definitions. */
 static void stop_input(struct kap_daemon *d)
 {
     const struct kap_config_http *http = kap_config_section(d->config, "http");
@@ -78,13 +88,14 @@ static void stop_input(struct kap_daemon *d)
     kap_monitor_free(KAP_STEAL(d->monitor));
     kap_alerts_set_silence_store(d->alerts, NULL);
     kap_daemon_note_stop_step(d, "recordings and replays");
-    kap_replays_free(KAP_STEAL(d->replays)); /* their events need the loop */
+    kap_replays_free(KAP_STEAL(d->replays)); /* Replays are freed here, because their events need the running loop. */
     kap_daemon_note_stop_step(d, "state transfers and the input of the cluster");
     kap_transfer_stop(d->state_transfer);
     kap_cluster_input_stop(d->cluster_input);
 }
 
-/* Not on the loop: what it waits for may need the loop. */
+/* Runs the steps of the stop, and continues on the loop with drain_deliveries(). This is a background timer, because
+ * much of what it waits for needs the loop. */
 static int64_t stop_in_order(void *arg)
 {
     struct kap_daemon *d = arg;
@@ -117,8 +128,9 @@ void kap_daemon_stop_join(struct kap_daemon *d)
     atomic_store(&d->stop.stage, KAP_STOP_OUTBOX_STORED);
 }
 
-/* --- when it hangs --- */
+/* --- rescuing state when the stop hangs --- */
 
+/* Writes the checkpoints of the tasks of one worker. Each call takes the next worker. */
 static void rescue_checkpoints(void *arg)
 {
     struct kap_daemon *d = arg;
@@ -131,6 +143,7 @@ static void store_outbox(void *ctx)
     kap_alerts_store(((struct kap_daemon *)ctx)->alerts);
 }
 
+/* Passes pending alert events to the outbox, and waits until they are on disk. */
 static void rescue_outbox(void *arg)
 {
     struct kap_daemon *d = arg;
@@ -139,6 +152,7 @@ static void rescue_outbox(void *arg)
     atomic_fetch_sub(&d->stop.rescuers, 1);
 }
 
+/* Stops the InfluxDB client, and waits until its queued points are sent or on disk. */
 static void rescue_queues(void *arg)
 {
     struct kap_daemon *d = arg;
@@ -147,13 +161,15 @@ static void rescue_queues(void *arg)
     atomic_fetch_sub(&d->stop.rescuers, 1);
 }
 
-/* Each part has its own thread, as it may hang for the same reason as the stop. */
+/* Runs `fn` on a rescue thread. Each job has its own thread, because it may hang for the same reason as the stop. */
 static void start_rescue(struct kap_daemon *d, kap_job_fn fn)
 {
     atomic_fetch_add(&d->stop.rescuers, 1);
     (void)kap_run_in_background("rescue", fn, d);
 }
 
+/* Waits for all rescue threads, at most until `until_ns` after the beginning of the stop. Returns true if they
+ * ended. */
 static bool await_rescuers(const struct kap_daemon *d, int64_t until_ns)
 {
     while (atomic_load(&d->stop.rescuers) && elapsed_ns(d) < until_ns)
@@ -161,6 +177,7 @@ static bool await_rescuers(const struct kap_daemon *d, int64_t until_ns)
     return atomic_load(&d->stop.rescuers) == 0;
 }
 
+/* Gives up a stop that hangs: stores what the completed stages have not stored yet, and exits. */
 static _Noreturn void abandon_stop(struct kap_daemon *d)
 {
     atomic_store(&d->stop.is_abandoned, true);
@@ -186,6 +203,7 @@ static _Noreturn void abandon_stop(struct kap_daemon *d)
 
 /* --- the deadlines --- */
 
+/* Runs on the loop after the first deadline, and ends the waits for user-defined functions, writes and the outbox. */
 static void on_overdue(void *ctx)
 {
     struct kap_daemon *d = ctx;
@@ -196,6 +214,7 @@ static void on_overdue(void *ctx)
     kap_alerts_store(d->alerts); /* This also releases tasks that wait for the outbox. */
 }
 
+/* Timer callback for both deadlines. The first call cancels all waits, and the second abandons the stop. */
 static int64_t on_deadline(void *ctx)
 {
     struct kap_daemon *d = ctx;

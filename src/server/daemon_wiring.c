@@ -1,4 +1,9 @@
-/* Connections between the parts of the daemon. */
+/* The callbacks that connect the modules of the daemon (daemon_impl.h). A module may call only lower layers directly,
+ * so it reports to others through callbacks, most of which just forward the call. `ctx` is the struct kap_daemon.
+ *
+ * The functions at the end of the file install the callbacks for the cluster, the state transfer and the tasks. The
+ * structs that they fill in document when each one is called, and on which thread. A replica is a task on one member,
+ * and a run is one start of a task, identified by its time `run_ns`. */
 #include "config/section_sso.h"
 #include "server/daemon_impl.h"
 #include "base/pool.h"
@@ -9,9 +14,11 @@
 #include "net/rpc/rpc.h"
 #include <semaphore.h>
 
-/* For attempts that are under way. What is not over then is tried by the others as well. */
+/* Time that a member which is being removed gives its delivery attempts in progress. The other members repeat those
+ * that have not ended by then. */
 #define REMOVAL_DRAIN_NS (8 * INT64_C(1000000000))
 
+/* Applies a definition that was changed on this or another member, and reports it to the history. */
 static void on_definition_changed(void *ctx, const struct kap_catalog_entry *e, bool local)
 {
     struct kap_daemon *d = ctx;
@@ -19,6 +26,7 @@ static void on_definition_changed(void *ctx, const struct kap_catalog_entry *e, 
     kap_history_report_definition(d->history, e->kind == KAP_CATALOG_SILENCE, e->kind == KAP_CATALOG_HANDLER, e->id);
 }
 
+/* Has subscriptions and scrapers check their configuration again, if the inputs have started. */
 static void wake_inputs(struct kap_daemon *d)
 {
     struct kap_inputs *in = atomic_load(&d->inputs);
@@ -34,10 +42,12 @@ void kap_daemon_config_changed(void *ctx, const struct kap_config *config)
     wake_inputs(d);
 }
 
+/* Notifies all modules that depend on the list of members, or on which of them are alive. */
 static void on_members_changed(void *ctx, const struct kap_member_life *members, size_t n)
 {
     struct kap_daemon *d = ctx;
-    kap_crashes_members_changed(d->crashes); /* first, so that the others know before work moves to them */
+    /* Crashes are sent first, so that other members know what is quarantined before work moves to them. */
+    kap_crashes_members_changed(d->crashes);
     kap_cluster_input_set_members(d->cluster_input, members, n);
     kap_alerts_set_members(d->alerts, members, n);
     kap_tasks_update_placement(d->tasks);
@@ -51,17 +61,20 @@ static void on_members_changed(void *ctx, const struct kap_member_life *members,
     kap_changes_add(d->changes, KAP_CHANGE_MEMBERS, KAP_STR(""));
 }
 
+/* Returns true if a page of the web console is following the stream of changes. */
 static bool is_console_watching(void *ctx)
 {
     return kap_changes_has_readers(((const struct kap_daemon *)ctx)->changes);
 }
 
+/* Passes a change from the history to the open pages of the web console. */
 static void show_change(void *ctx, enum kap_change_kind what, struct kap_str entry)
 {
     kap_changes_add(((struct kap_daemon *)ctx)->changes, what, entry);
 }
 
-/* The locator runs only while the records are open. */
+/* Has new history records sent to the other members at once, after the location of an alert was recorded. `records` is
+ * valid here, because the search for locations runs only while that module exists. */
 static void send_records(void *ctx)
 {
     kap_records_wake(((struct kap_daemon *)ctx)->records);
@@ -80,18 +93,21 @@ void kap_daemon_quarantine_changed(void *ctx)
     kap_alerts_quarantine_changed(d->alerts);
 }
 
+/* Passes another member's message for the replicated log to the alerts module, which drives that log. */
 static void on_replog_message(void *ctx, struct kap_str member, struct kap_str bytes)
 {
     struct kap_daemon *d = ctx;
     kap_alerts_receive_message(d->alerts, member, bytes);
 }
 
+/* Passes another member's RPC call to the module that serves it. */
 static void on_peer_call(void *ctx, struct kap_str member, uint64_t number, struct kap_str bytes)
 {
     struct kap_daemon *d = ctx;
     kap_peers_handle_call(d->peers, member, number, bytes);
 }
 
+/* Called when this member is being removed from its cluster. The other members deliver the pending events. */
 static void on_detached(void *ctx)
 {
     struct kap_daemon *d = ctx;
@@ -99,6 +115,7 @@ static void on_detached(void *ctx)
     kap_transfer_on_removed(d->state_transfer);
 }
 
+/* A request to the control loop to drain deliveries. `done` is posted when that has finished. */
 struct draining {
     struct kap_daemon *d;
     sem_t done;
@@ -109,7 +126,9 @@ static void on_drained(void *ctx)
     sem_post(ctx);
 }
 
-/* A member that was suspended may have been removed since it was asked to leave. It could not join again if it left now. */
+/* Begins to pass pending deliveries to the other members. Does nothing if this member is alone: a member that was
+ * suspended may have been removed since it was asked to leave, and if it left the replicated log now, it could not join
+ * again. */
 static void drain_on_loop(void *arg)
 {
     struct draining *w = arg;
@@ -126,7 +145,8 @@ static void resume_deliveries_on_loop(void *arg)
     kap_alerts_resume(d->alerts);
 }
 
-/* For the hand-over, on one of its threads. */
+/* If `is_leaving` is true, passes this member's deliveries to the others and waits for that. Otherwise lets deliveries
+ * continue here. Runs on a thread of the state transfer. */
 static void drain_alerts(void *ctx, bool is_leaving)
 {
     struct draining w = { .d = ctx };
@@ -140,17 +160,22 @@ static void drain_alerts(void *ctx, bool is_leaving)
     sem_destroy(&w.done);
 }
 
+/* Waits until the replicated log has the events that were raised here so far. Returns false if that takes too long. */
 static bool await_events(void *ctx)
 {
     return kap_alerts_await_logged(((struct kap_daemon *)ctx)->alerts);
 }
 
+/* After a task's state was sent to another member, writes the points for InfluxDB that this member has kept back for
+ * that task. The state does not contain them. */
 static void on_state_sent(void *ctx, struct kap_str task)
 {
     kap_standby_service_flush_task(((struct kap_daemon *)ctx)->services.standby, task);
 }
 
-/* Without an input log the winner does not get the points behind the task's output. */
+/* Called when a task has stopped to take its state from the winning side of a network partition. Drops the points for
+ * InfluxDB that it has kept back, because the winner computes them itself. Without an input log the winner does not get
+ * the input from which they were computed, so then they are not dropped. */
 static void on_state_discarded(void *ctx, struct kap_str task)
 {
     const struct kap_daemon *d = ctx;
@@ -158,12 +183,14 @@ static void on_state_discarded(void *ctx, struct kap_str task)
         kap_standby_service_retract(d->services.standby, task);
 }
 
+/* Asks a member that an operator is about to remove to pass its tasks to the others first. */
 static void before_removal(void *ctx, struct kap_str member)
 {
     struct kap_daemon *d = ctx;
     kap_transfer_request_leave(d->state_transfer, member);
 }
 
+/* Disables all tasks after this member's removal, so that they do not run both here and in its former cluster. */
 static void disable_all_tasks(void *arg)
 {
     struct kap_daemon *d = arg;
@@ -172,7 +199,8 @@ static void disable_all_tasks(void *arg)
     kap_cluster_note_tasks_disabled(d->cluster);
 }
 
-/* Disabling writes definitions, which needs the loop: so it cannot be done on it. */
+/* Called on the loop when this member has been removed. The tasks are disabled in the background, because writing
+ * definitions waits for the loop. */
 static void on_removed(void *ctx)
 {
     if (!kap_run_in_background("removal", disable_all_tasks, ctx))
@@ -180,13 +208,16 @@ static void on_removed(void *ctx)
                 "tasks could not be disabled after the removal; none runs until the next start");
 }
 
+/* Returns true if authentication is on and there is an admin. Adding this server to a cluster then needs a join
+ * token. */
 static bool has_admin(void *ctx)
 {
     const struct kap_daemon *d = ctx;
     return d->auth && (kap_config_has_sso_admins(d->config) || kap_users_has_admin(d->users));
 }
 
-/* Nothing is announced: it would be said in the name of the other. What is under way is on disk. */
+/* Exits at once, because an older process at `addr` has this member's identity. No leave is announced, since the
+ * cluster would attribute it to the other process. Work in progress is already on disk. */
 static void on_duplicate_identity(void *ctx, const char *addr)
 {
     kap_log(KAP_LOG_ERROR, "run", "another process runs as this member: was its data folder copied? stopping",
@@ -194,24 +225,30 @@ static void on_duplicate_identity(void *ctx, const char *addr)
     _exit(1);
 }
 
+/* Returns true if this member should run a replica of the task. */
 static bool is_task_placed_here(void *ctx, struct kap_str id)
 {
     const struct kap_daemon *d = ctx;
     return kap_cluster_is_placed_here(d->cluster, id);
 }
 
+/* Returns true if a task that is about to start has to wait for its state, which is then requested from other
+ * members. */
 static bool request_state(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns)
 {
     const struct kap_daemon *d = ctx;
     return kap_transfer_request_state(d->state_transfer, id, run_ns, since_ns);
 }
 
+/* Returns true if a task that is no longer placed here has to keep running until other members have received its
+ * state. */
 static bool offer_state(void *ctx, struct kap_str id)
 {
     const struct kap_daemon *d = ctx;
     return kap_transfer_can_send_state(d->state_transfer, id);
 }
 
+/* Waits briefly until the alert events and the points for InfluxDB so far are delivered or on disk. */
 static void store_outputs(void *ctx)
 {
     const struct kap_daemon *d = ctx;
@@ -219,16 +256,19 @@ static void store_outputs(void *ctx)
     kap_influxdb_store_queues(d->influxdb);
 }
 
+/* Passes a new checkpoint to the state transfer, which may copy it to other members. */
 static void on_checkpoint_saved(void *ctx, const struct kap_saved_task *task)
 {
     kap_transfer_send_checkpoint(((const struct kap_daemon *)ctx)->state_transfer, task);
 }
 
+/* Returns the position in the replicated log of the latest entry that the engine has received. */
 static int64_t get_input_position(void *ctx)
 {
     return kap_transfer_position(((const struct kap_daemon *)ctx)->state_transfer);
 }
 
+/* Deletes the alert state of a deleted task. */
 static void on_task_deleted(void *ctx, struct kap_str id, int64_t run_ns)
 {
     const struct kap_daemon *d = ctx;
@@ -240,34 +280,44 @@ static bool has_all_input(void *ctx)
     return kap_transfer_has_all_input(((const struct kap_daemon *)ctx)->state_transfer);
 }
 
+/* Returns true if [cluster] task-redundancy is set, so that members may keep checkpoints of tasks that they do not
+ * run. */
 static bool may_keep_checkpoint_copies(void *ctx)
 {
     return kap_cluster_get_placement(((const struct kap_daemon *)ctx)->cluster).redundancy > 0;
 }
 
+/* Returns true if each task runs on only some of the members. */
 static bool are_tasks_divided(void *ctx)
 {
     const struct kap_placement p = kap_cluster_get_placement(((const struct kap_daemon *)ctx)->cluster);
     return p.redundancy > 0 && p.redundancy < p.n;
 }
 
+/* Before a task is restarted as `next_run_ns`, waits for the log entry at which all its replicas do so. Input then
+ * pauses until on_task_reloading() is called. */
 static void await_task_change(void *ctx, struct kap_str id, int64_t run_ns, int64_t next_run_ns)
 {
     kap_transfer_await_change(((const struct kap_daemon *)ctx)->state_transfer, id, run_ns, next_run_ns);
 }
 
+/* Called between the stop and the new start of a changed task. Resumes the input, and waits until the topics have the
+ * last events of the previous run. Unless `run_ns` is 0, this includes the events from other members, and the result is
+ * true if there are other members. */
 static bool on_task_reloading(void *ctx, struct kap_str id, int64_t run_ns)
 {
     const struct kap_daemon *d = ctx;
     kap_transfer_end_change(d->state_transfer);
     const bool has_others = run_ns && kap_transfer_await_run_end(d->state_transfer, id, run_ns);
-    /* The next run would take the events that its topics do not have yet as lost, and leave out their recoveries. */
+    /* The next run would regard events that have not reached their topics yet as lost, and would omit their
+     * recoveries. */
     if (kap_transfer_is_in_sync(d->state_transfer))
         (void)kap_alerts_await_logged(d->alerts);
     kap_alerts_await_submitted(d->alerts);
     return has_others;
 }
 
+/* Starts the scheduled queries of a batch task. Does nothing for a stream task. */
 static enum kap_status start_batch_queries(void *ctx, const struct kap_task_copy *task, struct kap_str id,
                                            int64_t run_ns, const struct kap_task_start_params *from,
                                            struct kap_error *err)

@@ -1,3 +1,5 @@
+/* Opens the server's input log, which keeps recent points on disk, and provides its statistics and the route
+ * /input/schema (input_log.h). */
 #include "server/input_log.h"
 
 #include "api/v1/resource.h"
@@ -6,6 +8,8 @@
 #include "config/section_input.h"
 #include "inputs/log/schema.h"
 
+/* Limits of a schema response: the series that are examined, and the values that are listed for each tag. The limit of
+ * values is higher if the request is for one measurement. */
 enum { SCHEMA_SERIES = 200000, SCHEMA_VALUES = 100, SCHEMA_VALUES_OF_ONE = 1000 };
 
 struct kap_input_log *kap_daemon_open_input_log(const struct kap_config *config, const char *data_dir,
@@ -25,6 +29,8 @@ struct kap_input_log *kap_daemon_open_input_log(const struct kap_config *config,
     return log;
 }
 
+/* Stores the progress of batch queries: all up to the scheduled time `tick_ns` are done, except those in
+ * `unanswered`. */
 static void store_batch_progress(void *log, int64_t time_ns, int64_t tick_ns, struct kap_str unanswered)
 {
     kap_input_log_note_tick(log, time_ns, tick_ns, unanswered);
@@ -51,6 +57,7 @@ void kap_daemon_write_input_log_stats(struct kap_input_log *log, struct kap_stat
     kap_stat_end(w);
 }
 
+/* Handles GET /input/schema, which lists the measurements, tags and fields of the logged points. */
 static void show_schema(void *ctx, struct kap_request *rq)
 {
     struct kap_input_log *log = ((const struct kap_api *)ctx)->input_log;

@@ -1,3 +1,5 @@
+/* Creates the server's inputs other than HTTP from their sections of the configuration (inputs.h). It also provides the
+ * callbacks through which they reach the cluster and the users; `ctx` is the struct kap_inputs there. */
 #include "server/inputs.h"
 
 #include "base/log.h"
@@ -16,23 +18,29 @@
 #include "config/definitions/users.h"
 #include "cluster/side_effects/shared_calls.h"
 
-enum { QUEUED_DATAGRAMS = 1000 }; /* of Graphite and collectd that may wait */
+enum { QUEUED_DATAGRAMS = 1000 }; /* Number of datagrams that may be queued for a Graphite or collectd listener. */
 
 struct kap_inputs {
     struct kap_inputs_options opt;
+    /* Where listeners and scrapers send their points: to the engine, or through the cluster. */
     struct kap_point_intake intake;
+    /* Serves all UDP sockets. */
     struct kap_udp *udp;
-    struct kap_tcp *tcp; /* NULL: nothing listens */
+    /* Serves all TCP listeners. NULL if there are none. */
+    struct kap_tcp *tcp;
+    /* One parser for each enabled [[graphite]] section. */
     struct kap_graphite **graphites;
     size_t ngraphites;
+    /* The parser for collectd, or NULL if that is disabled. */
     struct kap_collectd *collectd;
     struct kap_scraper *scraper;
     struct kap_kafka_inputs *kafka;
     struct kap_subscriptions *subscriptions;
+    /* The callbacks through which `subscriptions` manages its tokens. */
     struct kap_subscription_tokens tokens;
 };
 
-/* --- what subscriptions go by --- */
+/* --- callbacks for the subscriptions at InfluxDB --- */
 
 static const struct kap_config *get_current_config(void *ctx)
 {
@@ -56,6 +64,7 @@ static void get_ids(void *ctx, kap_uuid cluster_id, kap_uuid server_id)
     kap_cluster_get_ids(c, cluster_id, server_id);
 }
 
+/* The subscriptions' callback, while the list of members is visited for it. */
 struct member_visitor {
     void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m);
     void *fn_ctx;
@@ -70,19 +79,21 @@ static void report_member(void *ctx, const struct kap_listed_member *m)
     t->fn(t->fn_ctx, &member);
 }
 
+/* Calls `fn` for each member of the cluster. */
 static void visit_members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m), void *fn_ctx)
 {
     struct kap_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
     kap_cluster_each_member(c, report_member, &(struct member_visitor){ fn, fn_ctx });
 }
 
+/* Returns true if the server `id` was a member of this cluster and has been removed. */
 static bool was_member_removed(void *ctx, struct kap_str id)
 {
     struct kap_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
     return kap_cluster_has_removed(c, id);
 }
 
-/* --- tokens --- */
+/* --- tokens with which InfluxDB authenticates the writes of a subscription --- */
 
 static enum kap_status grant_token(void *ctx, struct kap_str token, struct kap_str db, struct kap_str rp,
                                    struct kap_error *err)
@@ -95,6 +106,7 @@ static enum kap_status revoke_token(void *ctx, struct kap_str token, struct kap_
     return kap_users_revoke_subscription(((const struct kap_inputs *)ctx)->opt.users, token, err);
 }
 
+/* Returns true if the token exists and was granted for the database `db`. */
 static bool is_token_valid(void *ctx, struct kap_str token, struct kap_str db)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -108,8 +120,9 @@ static void list_tokens(void *ctx, struct kap_arena *arena, struct kap_str **ret
     kap_users_list_subscriptions(((const struct kap_inputs *)ctx)->opt.users, arena, ret, ret_n);
 }
 
-/* --- life --- */
+/* --- starting and stopping --- */
 
+/* Opens a socket for each enabled [[udp]] section. */
 static enum kap_status open_udp(struct kap_inputs *in, struct kap_error *err)
 {
     size_t n;
@@ -133,6 +146,7 @@ static enum kap_status open_udp(struct kap_inputs *in, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Opens a TCP listener. The first call creates the object that serves all of them. */
 static enum kap_status listen_tcp(struct kap_inputs *in, const struct kap_tcp_options *o, struct kap_error *err)
 {
     int port;
@@ -141,6 +155,7 @@ static enum kap_status listen_tcp(struct kap_inputs *in, const struct kap_tcp_op
     return kap_tcp_listen(in->tcp, o, &port, err);
 }
 
+/* Opens the TCP or UDP listener of one [[graphite]] section. */
 static enum kap_status open_graphite(struct kap_inputs *in, const struct kap_graphite_config *c, struct kap_error *err)
 {
     struct kap_graphite *g;
@@ -224,6 +239,7 @@ static enum kap_status open_opentsdb(struct kap_inputs *in, struct kap_error *er
     return KAP_OK;
 }
 
+/* Returns true if this member is the one that scrapes `url` for the cluster. */
 static bool should_scrape_here(void *ctx, struct kap_str url)
 {
     return kap_shared_calls_is_first(((const struct kap_inputs *)ctx)->opt.shared_calls, url);
@@ -239,6 +255,7 @@ static enum kap_status send_lines(void *cluster_input, const struct kap_write *w
     return kap_cluster_input_send_lines(cluster_input, w, may_wait, err);
 }
 
+/* Creates all inputs. After a failure, kap_inputs_free() releases those that were created. */
 static enum kap_status open_inputs(struct kap_inputs *in, struct kap_error *err)
 {
     in->intake = (struct kap_point_intake){ in->opt.engine, in->opt.cluster_input, has_members, send_lines };
@@ -317,7 +334,7 @@ void kap_inputs_wake(struct kap_inputs *in)
     kap_scraper_reload(in->scraper);
 }
 
-/* --- what the API shows --- */
+/* --- subscriptions and statistics for the API --- */
 
 struct kap_subscriptions *kap_inputs_subscriptions(struct kap_inputs *in)
 {

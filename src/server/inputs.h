@@ -1,6 +1,9 @@
-/* What brings data to the engine besides /write: listeners for other formats ([[udp]], [[graphite]], [collectd],
- * [opentsdb]), scrapers, Kafka, and the subscriptions at InfluxDB.
- * Ownership: owned by the daemon; options are borrowed until freed. Threads: as each function says. */
+/* Starts and stops everything that brings points to the engine besides HTTP writes: the listeners for other protocols
+ * ([[udp]], [[graphite]], [collectd], [opentsdb]), scrapers, Kafka readers, and the subscriptions that make InfluxDB
+ * forward its writes here.
+ *
+ * The daemon owns the object, and creates and frees it on the main thread. The inputs run on their own threads and
+ * timers. */
 #ifndef KAP_SERVER_INPUTS_H
 #define KAP_SERVER_INPUTS_H
 
@@ -11,30 +14,44 @@ struct kap_inputs;
 struct kap_users;
 struct kap_shared_calls;
 
+/* Everything that the options point to is borrowed until kap_inputs_free(). */
 struct kap_inputs_options {
-    const struct kap_config *config; /* of the start: what listens */
+    /* The configuration at the start. It determines the listeners, which do not change later. */
+    const struct kap_config *config;
+    /* Provides the current configuration for scrapers, subscriptions and Kafka. */
     struct kap_overrides *overrides;
+    /* Receives the points on a single server. */
     struct kap_engine *engine;
+    /* Receives the points if there are other members. */
     struct kap_cluster_input *cluster_input;
+    /* Determines which member scrapes a target. */
     struct kap_shared_calls *shared_calls;
     struct kap_cluster *cluster;
-    struct kap_users *users; /* NULL: no tokens are needed */
+    /* Stores the tokens with which subscriptions authenticate. NULL if authentication is disabled. */
+    struct kap_users *users;
+    /* This server's host name, and the retention policy for inputs that name none. */
     struct kap_str hostname, default_rp;
+    /* The port to which subscriptions send their writes. */
     int http_port;
-    struct kap_input_log *log;      /* NULL: there is none */
-    const _Atomic bool *has_set_up; /* The tasks of the [load] directory are defined. */
+    /* The input log, in which Kafka readers store their offsets, or NULL if there is none. */
+    struct kap_input_log *log;
+    /* Becomes true when the tasks of the [load] directory have been defined. Kafka is not read before that. */
+    const _Atomic bool *has_set_up;
 };
 
-/* Listens, and begins to subscribe. */
+/* Opens the listeners, starts the other inputs, and begins to subscribe. The caller owns *ret. */
 enum kap_status kap_inputs_new(const struct kap_inputs_options *options, struct kap_inputs **ret,
                                struct kap_error *err);
-/* Nothing enters the engine by it any more, and what is under way at InfluxDB is cut off. Not on the loop; NULL is
- * fine. */
+/* Stops all inputs, so that no more points enter the engine through them, and cancels requests to InfluxDB in progress.
+ * Must not be called on the control loop. Accepts NULL. */
 void kap_inputs_stop(struct kap_inputs *in);
-void kap_inputs_free(struct kap_inputs *in); /* NULL is fine */
-/* Configuration or members changed. Any thread; does not wait. */
+void kap_inputs_free(struct kap_inputs *in); /* Accepts NULL. */
+/* Has subscriptions and scrapers check again after the configuration or the members have changed. Any thread; does not
+ * wait. */
 void kap_inputs_wake(struct kap_inputs *in);
+/* Returns the subscriptions, which `in` owns. */
 struct kap_subscriptions *kap_inputs_subscriptions(struct kap_inputs *in);
+/* Writes the statistics of the listeners and the Kafka readers. */
 void kap_inputs_write_stats(struct kap_inputs *in, struct kap_stat_writer *w);
 
 #endif

@@ -1,4 +1,6 @@
-/* The Kafka inputs of the server: see kafka_inputs.h. */
+/* Connects the Kafka readers to the engine and the cluster (kafka_inputs.h). In a cluster only the leader reads, and
+ * its points reach all members through the cluster input. A build without librdkafka gets the empty functions at the
+ * end of the file. */
 #include "server/kafka_inputs.h"
 
 #include "base/mem.h"
@@ -11,6 +13,8 @@
 #include "stream/engine/messages.h"
 #include "stream/engine/control_entries.h"
 
+/* Checks section `i` of `all`. It needs the input log, and no earlier section may read the same topic of the same Kafka
+ * cluster. */
 static enum kap_status check_input(const struct kap_config *config, const struct kap_kafka_input_config *all, size_t i,
                                    struct kap_error *err)
 {
@@ -51,6 +55,7 @@ struct kap_kafka_inputs {
     size_t n;
 };
 
+/* Returns true if this member should read from Kafka: it has loaded its tasks, is ready, and is the leader. */
 static bool is_leading(void *inputs)
 {
     const struct kap_inputs_options *o = ((const struct kap_kafka_inputs *)inputs)->opt;
@@ -58,12 +63,15 @@ static bool is_leading(void *inputs)
            kap_cluster_input_is_leading(o->cluster_input);
 }
 
+/* The outcome of a write to the cluster, for which a reader's thread waits. */
 struct write_result {
+    /* Posted when `status` and `why` are set. */
     sem_t is_known;
     enum kap_status status;
     const char *why;
 };
 
+/* Callback of the cluster input: stores the outcome of a write, and wakes the reader. */
 static void set_result(void *result, enum kap_status status, const char *why)
 {
     struct write_result *r = result;
@@ -72,6 +80,9 @@ static void set_result(void *result, enum kap_status status, const char *why)
     sem_post(&r->is_known);
 }
 
+/* Passes a reader's points to the engine, or to the cluster if there are other members, and waits for the outcome.
+ * `bookmark` has the Kafka offsets, which the input log stores with the points. `identity` names the messages for the
+ * quarantine, in case they crash the server. */
 static enum kap_status send_points(void *inputs, struct kap_input *in, struct kap_str bookmark, uint64_t identity,
                                    struct kap_error *err)
 {
@@ -141,7 +152,7 @@ void kap_kafka_inputs_write_stats(const struct kap_kafka_inputs *all, struct kap
         kap_kafka_reader_write_stats(all->readers[i], w);
 }
 
-#else /* kap_kafka_inputs_prepare() has refused all sections. */
+#else /* kap_kafka_inputs_prepare() has refused every enabled section, so there is nothing to do. */
 
 enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, struct kap_kafka_inputs **ret,
                                      struct kap_error *err)

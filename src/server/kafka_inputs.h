@@ -1,4 +1,5 @@
-/* Connects the readers of the [[kafka-input]] sections to the engine and the cluster. Ownership and threads: as in inputs.h. */
+/* Creates a Kafka reader (inputs/kafka/reader.h) for each enabled [[kafka-input]] section, and connects it to the
+ * engine and the cluster. The server's inputs (inputs.h) own the readers, which run on their own threads. */
 #ifndef KAP_SERVER_KAFKA_INPUTS_H
 #define KAP_SERVER_KAFKA_INPUTS_H
 
@@ -6,15 +7,19 @@
 
 struct kap_kafka_inputs;
 
-/* Before any task starts: checks the sections against the other ones, and tells the engine which databases may lag. */
+/* Checks the sections against the rest of the configuration, and registers their databases with the engine as ones
+ * whose points may lag. Must be called before any task starts. Fails if a section is enabled in a build without
+ * librdkafka. */
 enum kap_status kap_kafka_inputs_prepare(const struct kap_config *config, struct kap_engine *engine,
                                          struct kap_error *err);
 
-/* Borrows the options. Sets *ret also when it fails. */
+/* Starts the readers. `options` is borrowed until they are freed. Sets *ret even if it fails, and the caller must free
+ * it. */
 enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, struct kap_kafka_inputs **ret,
                                      struct kap_error *err);
+/* Stops all readers, and waits for them. Must not be called on the control loop. */
 void kap_kafka_inputs_stop(struct kap_kafka_inputs *all);
-void kap_kafka_inputs_free(struct kap_kafka_inputs *all); /* NULL is fine */
+void kap_kafka_inputs_free(struct kap_kafka_inputs *all); /* Accepts NULL. */
 void kap_kafka_inputs_write_stats(const struct kap_kafka_inputs *all, struct kap_stat_writer *w);
 
 #endif

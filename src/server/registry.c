@@ -1,3 +1,5 @@
+/* Defines the lists of node types, handler types and configuration sections that this build supports (registry.h). A
+ * module that defines its own configuration section has to be added to kap_daemon_sections. */
 #include "server/registry.h"
 
 #include "config/config.h"

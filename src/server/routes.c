@@ -1,3 +1,5 @@
+/* Lists the route tables of all modules, and registers them with the HTTP server (routes.h). A new table has to be
+ * added here. */
 #include "server/routes.h"
 
 #include "api/v1/resource.h"
@@ -13,6 +15,8 @@
 #include "api/console/routes.h"
 #include "api/v1/write.h"
 
+/* Callback of the HTTP server: returns true, and writes a warning to `ret`, if a clock is off. Clients that change
+ * definitions need to know this, because the change with the latest timestamp wins. */
 static bool get_clock_warning(void *cluster, char *ret, size_t size)
 {
     return kap_cluster_get_clock_warning(cluster, ret, size);

@@ -1,3 +1,9 @@
+/* Implements the services that the nodes of tasks use, and creates the InfluxDB client (services.h). Most static
+ * functions implement the callback of a similar name in struct kap_services, which stream/runtime/services.h documents;
+ * `ctx` is the struct kap_daemon_services.
+ *
+ * In a cluster a task runs as a replica on several members. A request with an external effect is therefore a shared
+ * call: one replica sends it, and the others get its result. */
 #include "server/services.h"
 
 #include "cluster/alerts/alerts_api.h"
@@ -16,8 +22,11 @@
 #include "stream/runtime/shadow_services.h"
 #include "inputs/scaling/scaling.h"
 
-#define REQUEST_MARGIN_NS (2 * INT64_C(1000000000)) /* for its answer to become known */
+/* Added to the timeout of a shared request, as time for its result to reach the other replicas. */
+#define REQUEST_MARGIN_NS (2 * INT64_C(1000000000))
 
+/* Looks up the state with which a group of an alert node begins, and returns false if there is none. If needed, asks
+ * the leader to continue the group's alerts from an earlier run of the task. */
 static bool alert_restore(void *ctx, const struct kap_alert_lookup *who, struct kap_event_state *ret)
 {
     const struct kap_daemon_services *s = ctx;
@@ -37,6 +46,8 @@ static bool alert_is_inhibited(void *ctx, const struct kap_event *ev)
     return kap_topics_is_inhibited(kap_alerts_topics(s->alerts), ev);
 }
 
+/* Asks the leader to end the alerts of a deleted group, whose last event had the time `last_ns`. If that is INT64_MIN,
+ * the node knows no open alert, and only those that an earlier run has left are ended. */
 static void alert_end_group(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns)
 {
     const struct kap_daemon_services *s = ctx;
@@ -62,18 +73,21 @@ static void alert_collect(void *ctx, struct kap_event *ev)
     kap_alerts_collect(s->alerts, ev);
 }
 
+/* Begins or ends a bundle, within which this thread's events are passed on together. */
 static void alert_bundle(void *ctx, bool open)
 {
     const struct kap_daemon_services *s = ctx;
     kap_alerts_set_bundling(s->alerts, open);
 }
 
+/* Returns the number of handlers that the configuration adds to an alert node. */
 static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *changes_only)
 {
     const struct kap_daemon_services *s = ctx;
     return kap_topics_count_globals(kap_alerts_topics(s->alerts), node, changes_only);
 }
 
+/* Opens the anonymous topic of an alert node, which has the handlers that the script names. */
 static enum kap_status alert_open(void *ctx, struct kap_str topic, const struct kap_graph_node *node,
                                   struct kap_error *err)
 {
@@ -90,6 +104,7 @@ static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_
                            kap_cluster_input_has_members(s->cluster_input) ? KAP_TOPIC_CLOSED : KAP_TOPIC_CLOSED_ALONE);
 }
 
+/* Asks the leader to delete a closed topic with the states of its alerts. */
 static void alert_forget(void *ctx, struct kap_str topic)
 {
     const struct kap_daemon_services *s = ctx;
@@ -98,6 +113,7 @@ static void alert_forget(void *ctx, struct kap_str topic)
     kap_alerts_send_node_command(s->alerts, kap_buf_str(&command));
 }
 
+/* Stores the latest result of an `httpOut` node for the API. */
 static void publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
 {
     const struct kap_daemon_services *s = ctx;
@@ -110,7 +126,8 @@ static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
     kap_outputs_unpublish(s->outputs, task, endpoint);
 }
 
-/* In a cluster each replica proposes the point, and it counts once. */
+/* Writes a point of `kapacitorLoopback` into the server's own input. In a cluster each replica proposes the point, and
+ * it counts only once. */
 static enum kap_status loopback(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
                                 struct kap_error *err)
 {
@@ -131,18 +148,26 @@ static void send_http(void *ctx, const struct kap_http_request *req, struct kap_
     kap_http_client_request(req, ret, arena);
 }
 
-/* The code of a request's result has the status in its lowest bits, and a digest of the request's body above them. */
+/* The result code of a shared request has the HTTP status in these bits, and a digest of the request's body above
+ * them. */
 #define STATUS_MASK INT64_C(0xffff)
 
+/* An HTTP request that is made as a shared call. */
 struct shared_request {
     const struct kap_http_request *req;
+    /* Receives the response, whose body is allocated in `arena`. */
     struct kap_http_reply *reply;
     struct kap_arena *arena;
+    /* Delays the request while this member may be cut off from the cluster. May be NULL. */
     struct kap_standby_service *standby;
+    /* A hash of the request's body, shifted above STATUS_MASK. */
     int64_t digest;
+    /* This replica has made an attempt itself. */
     bool was_sent;
 };
 
+/* Sends the request when it is this replica's turn, and stores the result for the others in `ret`, unless that is NULL.
+ * Returns false if the request was cancelled, so that another replica makes it. */
 static bool make_request(void *ctx, struct kap_shared_call_result *ret)
 {
     struct shared_request *r = ctx;
@@ -171,8 +196,11 @@ static enum kap_shared_call_outcome run_shared_call(void *ctx, const struct kap_
     return kap_shared_call_run(((const struct kap_daemon_services *)ctx)->shared_calls, spec, ret);
 }
 
-/* The name of a request lacks the body, so that a task which has lost state still finds the responses to its requests. Requests with
- * equal names are numbered, and a node that has just started begins at 0. So it skips the numbers that were used for other bodies. */
+/* Makes an HTTP request as a shared call, so that one replica sends it and all get its status.
+ *
+ * The name of the call does not include the body, so that a task which has lost state still finds the responses to its
+ * requests. Calls with equal names are numbered, and a node that has just started begins at 0. The loop therefore skips
+ * the numbers that were used for other bodies, which it recognises by the digest. */
 static void send_http_once(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
                            struct kap_http_reply *ret, struct kap_arena *arena)
 {
@@ -198,13 +226,15 @@ static void send_http_once(void *ctx, const struct kap_request_origin *origin, c
         kap_buf_done(&result.data);
     } while (outcome == KAP_SHARED_CALL_KNOWN && (result.code & ~STATUS_MASK) != r.digest && !r.was_sent);
     ret->is_cancelled |= outcome == KAP_SHARED_CALL_CANCELLED;
-    if (outcome ==
-        KAP_SHARED_CALL_KNOWN) /* Members share only the status, so the cause of a failure is that of an own attempt. */
+    /* Another replica's result counts. Members share only the status, so an error text can only be from this replica's
+     * own attempt. */
+    if (outcome == KAP_SHARED_CALL_KNOWN)
         *ret = (struct kap_http_reply){ .status = (int)(result.code & STATUS_MASK),
                                         .body = KAP_STR("the log of another member has the response"),
                                         .error = r.was_sent ? ret->error : NULL };
 }
 
+/* Returns the [[httppost]] section with that endpoint name, or NULL if there is none. */
 static const struct kap_httppost_endpoint *find_httppost_endpoint(void *ctx, struct kap_str name)
 {
     const struct kap_daemon_services *s = ctx;
@@ -217,6 +247,7 @@ static const struct kap_httppost_endpoint *find_httppost_endpoint(void *ctx, str
     return NULL;
 }
 
+/* Queues lines for InfluxDB. With the standby service, only one replica of the task really writes them. */
 static enum kap_status influxdb_write(void *ctx, const struct kap_influxdb_lines *l, struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
@@ -267,6 +298,7 @@ static enum kap_status scale_set(void *ctx, const struct kap_scale_target *what,
     return kap_scaling_set(kap_overrides_config(s->overrides), what, copies, err);
 }
 
+/* Returns true if this member is the first of those that run the task, or if none is chosen to run it. */
 static bool is_first_replica(void *ctx, struct kap_str task)
 {
     const struct kap_daemon_services *s = ctx;
@@ -316,7 +348,8 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
         kap_services_set_shadow_mode(&s->api);
 }
 
-/* One alone is the default one. */
+/* Converts the enabled [[influxdb]] sections to the client's options, and returns their number. If there is only one,
+ * it is the default. The caller frees *ret. */
 static size_t read_influxdb_sections(const struct kap_config *config, struct kap_influxdb_cluster **ret)
 {
     const struct kap_config_http *http = kap_config_section(config, "http");
@@ -328,7 +361,8 @@ static size_t read_influxdb_sections(const struct kap_config *config, struct kap
         uint64_t max_bytes = 0;
         if (!s->enabled)
             continue;
-        (void)kap_size_parse(s->queue_max_size, &max_bytes); /* it was checked */
+        /* The size was validated when the configuration was loaded. */
+        (void)kap_size_parse(s->queue_max_size, &max_bytes);
         clusters[used++] = (struct kap_influxdb_cluster){
             .name = s->name,
             .is_default = s->is_default,

@@ -1,3 +1,5 @@
+/* The [stats] service (stats.h). A timer formats the server's statistics as line protocol, and writes them to the
+ * engine, or in a cluster to all members. */
 #include "server/stats.h"
 
 #include "base/log.h"
@@ -12,11 +14,12 @@ struct kap_stats_service {
     const struct kap_api *api;
     struct kap_httpd *httpd;
     struct kap_timer timer;
-    int64_t next_ns; /* by the wall clock */
+    int64_t next_ns; /* Wall-clock time of the next write, or 0 before the first run of the timer. */
 };
 
-/* The statistics of all members would reach each of them, so their traffic grows with the square of the cluster's size.
- * While no task can read them, they are only counted as this member's `ingress`. */
+/* Sends the statistics to all members if a task uses their database (`has_readers`). Otherwise only parses them, so
+ * that they count in this member's `ingress` statistic. This saves traffic, which grows with the square of the
+ * cluster's size when every member sends to all others. */
 static enum kap_status write_in_cluster(const struct kap_api *api, const struct kap_write *w, bool has_readers,
                                         struct kap_error *err)
 {
@@ -29,6 +32,7 @@ static enum kap_status write_in_cluster(const struct kap_api *api, const struct 
     return st;
 }
 
+/* Writes all statistics as points with the timestamp `now_ns`. */
 static void write_statistics(const struct kap_stats_service *s, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
@@ -47,7 +51,8 @@ static void write_statistics(const struct kap_stats_service *s, int64_t now_ns)
         kap_log(KAP_LOG_ERROR, "stats", "cannot write statistics", kap_kv_s("err", err.msg));
 }
 
-/* When the clock was set back, the planned time has not come, and the next one is due earlier. */
+/* Timer callback: writes the statistics if their planned time has come, and returns the time until the next multiple of
+ * the interval. If the clock was set back, nothing is written, and an earlier time is planned. */
 static int64_t write_if_due(void *ctx)
 {
     struct kap_stats_service *s = ctx;

@@ -1,3 +1,5 @@
+/* Defines the configuration section of user-defined functions (UDFs), and builds a registry that includes them
+ * (udf.h). */
 #include "server/udf.h"
 
 #include "base/duration.h"
@@ -6,6 +8,7 @@
 #include "base/mem.h"
 #include "server/registry.h"
 
+/* One [udf.functions.NAME] section. The table `props` describes its keys. */
 struct udf_config {
     struct kap_str name, prog, socket;
     struct kap_strings args;
@@ -14,10 +17,14 @@ struct udf_config {
 };
 
 struct kap_udfs {
+    /* Runs the processes and connections of all functions. NULL if none is configured. */
     struct kap_udf_host *host;
+    /* How each of the `n` functions is started or reached. */
     struct kap_udf_program *programs;
     size_t n;
+    /* The descriptions that the functions have given of themselves. */
     struct kap_udf_functions *functions;
+    /* The server's registry, extended by the functions. */
     struct kap_registry registry;
 };
 
@@ -36,6 +43,7 @@ static enum kap_status set_env(void *config, struct kap_arena *arena, const stru
     return kap_config_add_pair(&((struct udf_config *)config)->env, arena, args, nargs, false, err);
 }
 
+/* Validates a section. It needs a timeout, and either a program or a socket. */
 static enum kap_status check_section(const void *config, struct kap_error *err)
 {
     const struct udf_config *c = config;
@@ -77,14 +85,16 @@ const struct kap_section kap_udf_section = {
     .check = check_section,
 };
 
-/* ---- life ---- */
+/* ---- starting and stopping ---- */
 
+/* Copies a line that a function has logged to the server's log. */
 static void log_udf_line(void *ctx, const struct kap_udf_line *line)
 {
     kap_log(KAP_LOG_INFO, "udf", "UDF log", kap_kv_n("udf", line->udf), kap_kv_n("task", line->task),
             kap_kv_n("node", line->node), kap_kv_n("text", line->text));
 }
 
+/* Converts a section to the options for its function. The caller frees the array `env`; the strings are borrowed. */
 static struct kap_udf_program make_program(const struct udf_config *c)
 {
     struct kap_udf_program p = { .name = c->name,
@@ -99,7 +109,8 @@ static struct kap_udf_program make_program(const struct udf_config *c)
     return p;
 }
 
-/* They were all asked at the same time. */
+/* Waits for the description of each function, and logs the outcome. The requests were all sent at once, so the waits
+ * overlap. */
 static void await_descriptions(const struct kap_udfs *u)
 {
     for (size_t i = 0; i < u->n; i++) {

@@ -1,3 +1,9 @@
+/* Implements alert.db (storage/alert_db.h) as a SQLite database behind a write-behind queue (storage/write_behind.h).
+ * Changes are queued under a name, so that a later change can replace or cancel them. An event that is delivered
+ * quickly therefore never reaches SQLite.
+ *
+ * Each event has a sequence number in order of arrival (the column `place`). A marker (a row of the table `mark`) says
+ * that one delivery of an event has ended. */
 #include "storage/alert_db.h"
 
 #include "base/activity.h"
@@ -10,29 +16,37 @@
 #include "storage/write_behind.h"
 #include <sqlite3.h>
 
-enum { MARKERS_PER_EVENT = 256 }; /* numbers that each place has for marks; in the statements below as well */
+/* Marker numbers reserved for each event. The SQL statements below contain this number too. */
+enum { MARKERS_PER_EVENT = 256 };
 
-/* What is in the file, or on the way there, about one event. */
+/* What is known about an event that is in the database or queued for it. */
 struct stored_event {
+    /* The event's sequence number. */
     int64_t seq;
-    bool has_row;      /* that no put can be taken back for */
-    unsigned nmarkers; /* of single deliveries */
+    /* An earlier version of the event has reached the database, so cancelling the queued one does not remove it. */
+    bool has_row;
+    /* Number of its delivery markers. */
+    unsigned nmarkers;
 };
 
-/* Each event has a place, which is a number in the order of arrival, and its marks are numbered by it: rows that come and go
- * together stand together, and no index is needed. Where an event stands is known in memory. A mark whose event is not known
- * has a place of its own. */
+/* An open alert.db. The markers of an event are numbered from its sequence number * MARKERS_PER_EVENT. Rows that are
+ * inserted and deleted together are thus adjacent, and no index is needed, because `events` has the sequence number of
+ * each key. A marker for an unknown event gets a sequence number of its own. */
 struct kap_alert_db {
     struct kap_write_behind *db;
-    struct kap_map *events; /* key -> struct stored_event */
+    /* Maps an event's key to its struct stored_event. */
+    struct kap_map *events;
+    /* The highest sequence number assigned so far. */
     int64_t last_seq;
 };
 
+/* The SQL expressions for the checksums of rows. */
 #define EVENT_SUM "kap_sum(place, hi, lo, meta, blob, handlers)"
 #define STATE_SUM "kap_sum(topic, id, stamp, blob)"
 #define DEAD_SUM "kap_sum(id, time, handler, error, blob)"
 
-/* event.handlers: its handlers when it was stored, each followed by a zero byte; marks show which of them are done. */
+/* The migrations of the schema. The column event.handlers lists the handlers at the time when the event was stored,
+ * each followed by a zero byte. */
 static const char *const migrations[] = {
     "CREATE TABLE event (place INTEGER PRIMARY KEY, hi INTEGER NOT NULL, lo INTEGER NOT NULL,"
     " meta BLOB NOT NULL, blob BLOB NOT NULL, handlers BLOB NOT NULL);"
@@ -46,17 +60,17 @@ static const char *const migrations[] = {
     " PRIMARY KEY (topic, id)) WITHOUT ROWID",
     "CREATE TABLE dead (id INTEGER PRIMARY KEY, time INTEGER NOT NULL, handler TEXT NOT NULL,"
     " error TEXT NOT NULL, blob BLOB NOT NULL)",
-    /* Marks are numbered by their event's place from here on. Older ones come before all places. */
+    /* Version 3 numbers markers by their event's sequence number. Older markers get negative numbers. */
     "DROP INDEX mark_key;"
     "UPDATE mark SET seq = seq - (SELECT max(seq) FROM mark) - 1;"
     "INSERT INTO mark (seq, hi, lo, handler, time)"
     " SELECT place * 256 + row_number() OVER (PARTITION BY place ORDER BY handler) - 1, hi, lo, handler,"
     " strftime('%s', 'now') * 1000000000 FROM delivered JOIN event USING (place);"
     "DROP TABLE delivered",
-    /* Events that are complete are not needed any more, nor are topics that were deleted. */
+    /* Version 4 drops the records of completed events and of deleted topics. */
     "DELETE FROM mark WHERE seq / 256 NOT IN (SELECT place FROM event);"
     "DROP TABLE topic",
-    /* A damaged row would otherwise be sent as an alert, or passed on to other members. */
+    /* Version 5 adds checksums. Without them, a damaged row would be sent as an alert or passed on to other members. */
     "ALTER TABLE event ADD COLUMN sum INTEGER; UPDATE event SET sum = " EVENT_SUM ";"
     "ALTER TABLE state ADD COLUMN sum INTEGER; UPDATE state SET sum = " STATE_SUM ";"
     "ALTER TABLE dead ADD COLUMN sum INTEGER; UPDATE dead SET sum = " DEAD_SUM,
@@ -99,9 +113,12 @@ static const struct kap_db_schema schema = {
     .nstatements = KAP_COUNT(statements),
     .damaged_rows = damaged_rows,
 };
-#define LINGER_NS KAP_MS
-#define APPLY_NS (5 * KAP_S) /* most events have ended by then */
 
+/* How long a change waits so that it is logged together with others. */
+#define LINGER_NS KAP_MS
+#define APPLY_NS (5 * KAP_S) /* How long a change is kept from SQLite. Most events are deleted within this time. */
+
+/* Queues an operation that has no name and no callback. */
 static void queue_steps(struct kap_alert_db *db, const struct kap_db_step *steps, size_t n)
 {
     kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = steps, .n = n });
@@ -112,7 +129,7 @@ static struct kap_str key_bytes(const struct kap_alert_key *key)
     return kap_strn((const char *)key, sizeof *key);
 }
 
-/* --- places --- */
+/* --- Sequence numbers of events --- */
 
 static struct stored_event *find_event(const struct kap_alert_db *db, struct kap_alert_key key)
 {
@@ -127,6 +144,7 @@ static struct stored_event *add_event(struct kap_alert_db *db, struct kap_alert_
     return s;
 }
 
+/* Reads an event's key from two adjacent columns. */
 static struct kap_alert_key read_key(struct sqlite3_stmt *st, int column)
 {
     return (struct kap_alert_key){ (uint64_t)sqlite3_column_int64(st, column),
@@ -141,6 +159,7 @@ static bool load_event_seq(void *ctx, struct sqlite3_stmt *st)
     return true;
 }
 
+/* Raises `last_seq` above the numbers that markers without an event use. */
 static bool load_last_marker(void *ctx, struct sqlite3_stmt *st)
 {
     struct kap_alert_db *db = ctx;
@@ -148,6 +167,7 @@ static bool load_last_marker(void *ctx, struct sqlite3_stmt *st)
     return true;
 }
 
+/* Rebuilds `events` and `last_seq` from the database. */
 static enum kap_status load_sequence_numbers(struct kap_alert_db *db, struct kap_error *err)
 {
     KAP_TRY(kap_db_read(kap_write_behind_db(db->db),
@@ -174,8 +194,8 @@ enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **re
     struct kap_alert_db *a = KAP_NEW(struct kap_alert_db);
     a->db = db;
     a->events = kap_map_new();
-    /* The state without a topic is the position in the cluster's log. With it, the others would send only later changes,
-     * and not the rows that were lost. */
+    /* The state with the empty topic is this member's position in the replicated log. It is deleted after damage,
+     * because the other members would otherwise send only later changes, and not the rows that were lost. */
     if (kap_damage_count() != reports)
         kap_alert_db_drop_topic(a, KAP_STR(""));
     const enum kap_status status = load_sequence_numbers(a, err);
@@ -200,13 +220,14 @@ void kap_alert_db_close(struct kap_alert_db *db)
     kap_free(db);
 }
 
-/* ---- load ---- */
+/* --- Loading --- */
 
 struct load {
     const struct kap_alert_db_loader *loader;
-    struct kap_map *done; /* deliveries: keys of events with handlers behind them */
+    struct kap_map *done; /* The set of ended deliveries, keyed by make_delivery_key(). */
 };
 
+/* Sets `key` to the event's key followed by the handler. */
 static void make_delivery_key(struct kap_buf *key, struct kap_alert_key event, struct kap_str handler)
 {
     kap_buf_reset(key);
@@ -214,6 +235,7 @@ static void make_delivery_key(struct kap_buf *key, struct kap_alert_key event, s
     kap_buf_add(key, handler);
 }
 
+/* Adds a delivery to the set of ended deliveries. */
 static void add_ended_delivery(const struct load *l, struct kap_alert_key key, struct kap_str handler)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -228,6 +250,7 @@ static bool load_marker(void *ctx, struct sqlite3_stmt *st)
     return true;
 }
 
+/* Passes one event to the loader, with those of its handlers that have no marker. */
 static bool load_event(void *ctx, struct sqlite3_stmt *st)
 {
     const struct load *l = ctx;
@@ -295,10 +318,10 @@ enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_aler
     return status;
 }
 
-/* ---- changes ---- */
+/* --- Changes --- */
 
-/* What waiting operations are called: "e" and the place of an event, "m" and the number of a mark, "s" and the topic and ID
- * of a state. */
+/* The name of a queued operation: 'e' and the sequence number of an event, or 'm' and the number of a marker.
+ * Operations on states have longer names, which begin with 's'. */
 struct operation_name {
     char kind;
     int64_t number;
@@ -309,7 +332,7 @@ static struct kap_str name_bytes(const struct operation_name *name)
     return kap_strn((const char *)name, sizeof *name);
 }
 
-/* True: it does not come to the file. */
+/* Cancels a queued operation. Returns false if it has already been passed to the database, or does not exist. */
 static bool cancel_operation(struct kap_alert_db *db, char kind, int64_t number)
 {
     return kap_write_behind_cancel(db->db, name_bytes(&(struct operation_name){ kind, number }));
@@ -340,7 +363,8 @@ void kap_alert_db_put_event(struct kap_alert_db *db, struct kap_alert_key key, s
     s->has_row |= !kap_write_behind_run(db->db, &put) && !is_new;
 }
 
-/* Number of the next mark of the event. */
+/* Returns the number for the event's next marker. If the event is unknown or has used all its numbers, a new sequence
+ * number is taken. */
 static int64_t next_marker_number(struct kap_alert_db *db, struct kap_alert_key key)
 {
     struct stored_event *s = find_event(db, key);
@@ -362,13 +386,14 @@ void kap_alert_db_mark_done(struct kap_alert_db *db, struct kap_alert_key key, s
                     .steps = &step, .n = 1, .name = name_bytes(&name), .done = done, .ctx = ctx, .token = token });
 }
 
-/* Owned; NULL: there is none. */
+/* Removes an event from `events` and returns it, or NULL if it is unknown. The caller frees it. */
 static struct stored_event *remove_event(struct kap_alert_db *db, struct kap_alert_key key)
 {
     return kap_map_del(db->events, key_bytes(&key));
 }
 
-/* True: the file, or the log at least, has some of them. */
+/* Cancels the event's queued markers from index `first` on. Returns whether some could not be cancelled, and must be
+ * deleted from the database. */
 static bool cancel_markers(struct kap_alert_db *db, const struct stored_event *s, unsigned first)
 {
     bool some_stay = false;
@@ -395,7 +420,7 @@ void kap_alert_db_drop(struct kap_alert_db *db, struct kap_alert_key key, bool i
         queue_steps(db, steps, n);
 }
 
-/* It takes the place of what is still to be done with that state. */
+/* Queues a change of a state. It is named by the topic and ID, so it replaces a queued change of the same state. */
 static void queue_state_change(struct kap_alert_db *db, const struct kap_db_step *step, struct kap_str topic,
                                struct kap_str id)
 {

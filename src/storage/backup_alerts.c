@@ -1,3 +1,5 @@
+/* Writes and reads the table of open alerts in a backup (storage/backup_alerts.h). It uses SQLite directly, and writes
+ * all alerts in one transaction. */
 #include "storage/backup_alerts.h"
 
 #include "base/mem.h"
@@ -7,9 +9,10 @@
 struct kap_backup_alerts {
     sqlite3 *db;
     sqlite3_stmt *insert;
-    int first_error; /* the first code that was no success */
+    int first_error; /* The first error code from SQLite, or SQLITE_OK. */
 };
 
+/* Records the result code of an SQLite call if it is the first error. */
 static void record_result(struct kap_backup_alerts *b, int code)
 {
     if (b->first_error == SQLITE_OK && code != SQLITE_DONE)
@@ -56,6 +59,7 @@ enum kap_status kap_backup_alerts_end(struct kap_backup_alerts *b, struct kap_er
     return st;
 }
 
+/* Returns a text or blob column, which is valid until the next row. */
 static struct kap_str get_column(sqlite3_stmt *row, int i)
 {
     const char *p = sqlite3_column_blob(row, i);
@@ -75,7 +79,7 @@ enum kap_status kap_backup_alerts_read(const char *data_dir,
         code = sqlite3_prepare_v2(db, "SELECT 1 FROM sqlite_master WHERE name = 'open_alert'", -1, &table, NULL);
     if (code == SQLITE_OK)
         code = sqlite3_step(table);
-    const bool has_table = code == SQLITE_ROW; /* earlier versions made backups without it */
+    const bool has_table = code == SQLITE_ROW; /* Backups of earlier releases lack the table. */
     if (has_table)
         code = sqlite3_prepare_v2(db, "SELECT topic, id, state FROM open_alert", -1, &rows, NULL);
     while (has_table && (code == SQLITE_OK || code == SQLITE_ROW) && (code = sqlite3_step(rows)) == SQLITE_ROW)

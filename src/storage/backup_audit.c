@@ -1,3 +1,5 @@
+/* Copies audit records between their journal and the table `audit` of a backup (storage/backup_audit.h). Restoring
+ * skips the records that the journal already has, which it recognizes by a hash of their bytes. */
 #include "storage/backup_audit.h"
 
 #include "base/map.h"
@@ -6,6 +8,7 @@
 
 #define CREATE_TABLE "CREATE TABLE IF NOT EXISTS audit (time INTEGER NOT NULL, record BLOB NOT NULL)"
 
+/* Closes the database and converts SQLite's result code into a status. `what` completes the error message. */
 static enum kap_status close_with_status(sqlite3 *db, int code, const char *what, struct kap_error *err)
 {
     sqlite3_close(db);
@@ -33,25 +36,28 @@ enum kap_status kap_backup_audit_write(const char *path, struct kap_journal *aud
         code = sqlite3_prepare_v2(db, "INSERT INTO audit (time, record) VALUES (?,?)", -1, &insert, NULL);
     if (code == SQLITE_OK) {
         kap_journal_read_newest(&audit, 1, 0, insert_record, insert);
-        code = sqlite3_finalize(insert); /* returns the error of the last step */
+        code = sqlite3_finalize(insert); /* This returns the error of the last step. */
     }
     if (code == SQLITE_OK)
         code = sqlite3_exec(db, "COMMIT", NULL, NULL, NULL);
     return close_with_status(db, code, "written to the backup", err);
 }
 
+/* Adds the record's hash to the set `ctx`. Returns whether it is new. */
 static bool add_record_hash(void *ctx, int64_t time_ns, struct kap_str record)
 {
     const uint64_t hash = kap_str_hash(record);
     return kap_map_put(ctx, kap_strn((const char *)&hash, sizeof hash), ctx) == NULL;
 }
 
+/* Journal callback that adds each record to the set `ctx`. */
 static bool on_journal_record(void *ctx, int64_t time_ns, struct kap_str record)
 {
     (void)add_record_hash(ctx, time_ns, record);
     return true;
 }
 
+/* Appends to the journal those rows that it does not have yet. */
 static enum kap_status restore_rows(sqlite3_stmt *rows, struct kap_journal *audit, struct kap_error *err)
 {
     enum kap_status st = KAP_OK;

@@ -1,3 +1,6 @@
+/* Implements catalog.db (storage/catalog_db.h) on top of storage/db.h. The table `entry` has the catalog's entries,
+ * `setting` has named numbers such as the watermark, and `backup` has copies of entries that other members have
+ * replaced. */
 #include "storage/catalog_db.h"
 
 #include "base/activity.h"
@@ -9,6 +12,7 @@ struct kap_catalog_db {
     struct kap_db *db;
 };
 
+/* The SQL expression for the checksum of an entry. */
 #define ENTRY_SUM "kap_sum(kind, id, blob, deleted, is_foreign, stamp, origin)"
 
 static const char *const migrations[] = {
@@ -19,7 +23,8 @@ static const char *const migrations[] = {
     "CREATE TABLE setting (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE backup (kind INTEGER NOT NULL, id TEXT NOT NULL, blob BLOB NOT NULL, origin TEXT NOT NULL,"
     " stamp INTEGER NOT NULL, time INTEGER NOT NULL)",
-    /* Members compare the versions of definitions, not their contents, so only a checksum finds a damaged one. */
+    /* Version 2 adds checksums. Members compare the versions of definitions and not their content, so only a checksum
+     * reveals a damaged one. */
     "ALTER TABLE entry ADD COLUMN sum INTEGER; UPDATE entry SET sum = " ENTRY_SUM ";"
     "ALTER TABLE setting ADD COLUMN sum INTEGER; UPDATE setting SET sum = kap_sum(name, value)",
 };
@@ -77,6 +82,7 @@ void kap_catalog_db_close(struct kap_catalog_db *db)
     kap_free(db);
 }
 
+/* The context of the row callbacks of kap_catalog_db_load(). */
 struct load {
     void (*row)(void *ctx, const struct kap_catalog_row *row);
     void *ctx;
@@ -121,6 +127,7 @@ enum kap_status kap_catalog_db_load(struct kap_catalog_db *db,
     return KAP_OK;
 }
 
+/* Queues one of the prepared `statements` with its values. */
 static void queue_statement(struct kap_catalog_db *db, size_t statement, const struct kap_db_value *values, size_t n,
                             kap_db_done_fn done, void *ctx, uint64_t token)
 {
@@ -158,6 +165,7 @@ void kap_catalog_db_set_incomplete(struct kap_catalog_db *db, bool is_incomplete
     queue_statement(db, SET, values, KAP_COUNT(values), NULL, NULL, 0);
 }
 
+/* Row callback that sets the bool at `ctx` and stops. */
 static bool set_found(void *ctx, struct sqlite3_stmt *st)
 {
     *(bool *)ctx = true;
@@ -181,6 +189,7 @@ void kap_catalog_db_keep_replaced(struct kap_catalog_db *db, const struct kap_ca
     queue_statement(db, BACKUP, values, KAP_COUNT(values), NULL, NULL, 0);
 }
 
+/* The context of load_replaced_row(). */
 struct replaced_listing {
     void (*row)(void *ctx, const struct kap_catalog_row *row, int64_t wall_ns);
     void *ctx;

@@ -1,5 +1,9 @@
-/* The catalog on disk: catalog.db in the data directory. Mirrors protocol/catalog/catalog.h field by field, without
- * knowing it. See db.h for durability, threads and failure. */
+/* The file catalog.db in the data directory. It stores this member's copy of the catalog, which has the definitions
+ * (tasks, handlers, silences, users) and the member list. cluster/membership loads it at the start, and writes every
+ * change to it.
+ *
+ * Changes are queued and committed by a writer thread, so any thread may make them. Functions that read or flush block
+ * the caller. storage/db.h describes durability and failures. */
 #ifndef KAP_STORAGE_CATALOG_DB_H
 #define KAP_STORAGE_CATALOG_DB_H
 
@@ -7,36 +11,54 @@
 
 struct kap_catalog_db;
 
+/* One entry of the catalog, identified by `kind` and `id`. It mirrors struct kap_catalog_entry
+ * (protocol/catalog/catalog.h) without depending on it. */
 struct kap_catalog_row {
+    /* A value of enum kap_catalog_kind. */
     int kind;
+    /* `blob` is the encoded content, and `origin` the ID of the member that wrote it. */
     struct kap_str id, blob, origin;
+    /* `deleted` marks a tombstone. `foreign` marks an entry from before this member joined its cluster that not all
+     * members have yet. */
     bool deleted, foreign;
+    /* The entry's version, from a hybrid logical clock. */
     uint64_t stamp;
 };
 
-/* See db_repair.h. */
+/* Checks the file before it is opened, and rebuilds it from its intact rows if it is damaged. `consequence` ends the
+ * report to the operator, and `ret_repaired` may be NULL (storage/db_repair.h). */
 enum kap_status kap_catalog_db_repair(const char *data_dir, const char *consequence, bool *ret_repaired,
                                       struct kap_error *err);
+/* Opens or creates a catalog database at any path. kap_catalog_db_open() does so in the data directory. */
 enum kap_status kap_catalog_db_open_file(const char *path, struct kap_catalog_db **ret, struct kap_error *err);
 enum kap_status kap_catalog_db_open(const char *data_dir, struct kap_catalog_db **ret, struct kap_error *err);
+/* Commits what is queued, and closes the file. Accepts NULL. */
 void kap_catalog_db_close(struct kap_catalog_db *db);
+/* Calls `row` for each entry, ordered by kind and ID, and returns the stored watermark. A row is valid only during the
+ * call. */
 enum kap_status kap_catalog_db_load(struct kap_catalog_db *db,
                                     void (*row)(void *ctx, const struct kap_catalog_row *row), void *ctx,
                                     uint64_t *ret_watermark, struct kap_error *err);
 
+/* Stores or replaces an entry. `done` may be NULL, and is called on the writer thread after the commit. */
 void kap_catalog_db_put(struct kap_catalog_db *db, const struct kap_catalog_row *row, kap_db_done_fn done, void *ctx,
                         uint64_t token);
+/* Removes an entry entirely, without leaving a tombstone. */
 void kap_catalog_db_forget(struct kap_catalog_db *db, int kind, struct kap_str id);
+/* Stores the watermark, which is the stamp up to which tombstones have been removed. */
 void kap_catalog_db_set_watermark(struct kap_catalog_db *db, uint64_t watermark);
-/* Rows were lost, and have not been received from other members yet. */
+/* Sets or reads a stored flag that says that entries were lost, and have not been received from other members yet. */
 void kap_catalog_db_set_incomplete(struct kap_catalog_db *db, bool is_incomplete);
 bool kap_catalog_db_is_incomplete(struct kap_catalog_db *db);
-/* What a merge replaced, kept for the user. */
+/* Keeps a copy of an entry that another member's version has replaced or deleted, so that the user can recover it. */
 void kap_catalog_db_keep_replaced(struct kap_catalog_db *db, const struct kap_catalog_row *row, int64_t wall_ns);
+/* Calls `row` for each of these copies, the oldest first. */
 enum kap_status kap_catalog_db_list_replaced(struct kap_catalog_db *db,
                                              void (*row)(void *ctx, const struct kap_catalog_row *row, int64_t wall_ns),
                                              void *ctx, struct kap_error *err);
+/* Waits until all queued changes are committed. Returns KAP_EIO if one has failed or nothing can be written. */
 enum kap_status kap_catalog_db_flush(struct kap_catalog_db *db, struct kap_error *err);
+/* Writes a consistent copy of the database to a new file, as for a backup. */
 enum kap_status kap_catalog_db_copy(struct kap_catalog_db *db, const char *path, struct kap_error *err);
 
 #endif

@@ -1,3 +1,6 @@
+/* Implements the reports about damaged files (storage/damage.h). Each report is stored in DATA_DIR/damaged as a copy of
+ * the file and a note of one line, whose name is that of the copy plus NOTE_SUFFIX. The folder is the only list of
+ * reports, so deleting it clears them. */
 #include "storage/damage.h"
 
 #include "base/buf.h"
@@ -19,8 +22,9 @@
 #define NOTE_SUFFIX ".txt"
 enum { NAME_BYTES = 200, NOTE_BYTES = 1024, BLOCK_BYTES = 16384, UNSTORED_MAX = 8 };
 
+/* Empty if damage is only logged. */
 static char data_dir[PATH_MAX];
-/* Notes for which the disk had no room. They are shown until the server ends. */
+/* Notes that could not be written, as on a full disk. They are shown until the server stops. */
 static struct {
     char text[NOTE_BYTES];
     _Atomic bool is_set;
@@ -43,8 +47,9 @@ static char *make_folder_path(void)
     return kap_asprintf("%s/damaged", data_dir);
 }
 
-/* ---- notes ---- */
+/* --- Notes --- */
 
+/* The note files in the folder, with their modification times. */
 struct notes {
     struct note {
         char *path;
@@ -63,6 +68,7 @@ static int compare_note_times(const void *a, const void *b)
     return strcmp(x->path, y->path);
 }
 
+/* Returns the notes in the folder, the oldest first. The caller releases them with notes_done(). */
 static struct notes list_notes(const char *folder)
 {
     struct notes all = { 0 };
@@ -90,7 +96,7 @@ static void notes_done(struct notes *all)
     kap_free(all->v);
 }
 
-/* Makes room for one more report. */
+/* Deletes the oldest notes and their copies, so that one more report fits within KAP_DAMAGE_KEPT. */
 static void delete_oldest(const char *folder)
 {
     struct notes all = list_notes(folder);
@@ -103,6 +109,7 @@ static void delete_oldest(const char *folder)
     notes_done(&all);
 }
 
+/* Writes the note beside the file `copy`, or keeps it in memory if that fails. */
 static void write_note(const char *copy, const char *text)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s" NOTE_SUFFIX, copy);
@@ -143,7 +150,7 @@ void kap_damage_each(void (*fn)(void *ctx, const char *text), void *ctx)
             fn(ctx, unstored[i].text);
 }
 
-/* ---- copies ---- */
+/* --- Copies of damaged files --- */
 
 static uint64_t hash_file(const char *path)
 {
@@ -158,13 +165,15 @@ static uint64_t hash_file(const char *path)
     return hash;
 }
 
+/* Returns the path relative to the data directory, or unchanged if it lies outside. */
 static const char *strip_data_dir(const char *path)
 {
     const size_t n = strlen(data_dir);
     return n && strncmp(path, data_dir, n) == 0 && path[n] == '/' ? path + n + 1 : path;
 }
 
-/* "FOLDER/audit-00000001.journal.5f0c21aa" */
+/* Returns the path for the copy of a file, such as "FOLDER/audit-00000001.journal.5f0c21aa". It ends with a hash of the
+ * content, so a repeated report replaces the earlier one. The caller frees the result. */
 static char *make_copy_path(const char *folder, const char *path)
 {
     char name[NAME_BYTES];
@@ -174,7 +183,8 @@ static char *make_copy_path(const char *folder, const char *path)
     return kap_asprintf("%s/%s.%08x", folder, name + (name[0] == '-'), (unsigned)hash_file(path));
 }
 
-/* Returns whether the file is gone. */
+/* Copies or moves the file into the folder, logs the damage and writes the note. Returns whether the file is gone from
+ * its place. */
 static bool report_file(const char *path, bool should_move, const char *loss)
 {
     char now[32];
@@ -193,7 +203,7 @@ static bool report_file(const char *path, bool should_move, const char *loss)
     if (data_dir[0])
         write_note(copy, text);
     if (should_move && is_kept)
-        (void)unlink(path); /* it is on another file system, and was copied */
+        (void)unlink(path); /* Needed if rename() has failed and the file was copied. */
     return access(path, F_OK) != 0 && errno == ENOENT;
 }
 

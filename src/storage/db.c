@@ -1,3 +1,6 @@
+/* Implements the SQLite database with a writer thread (storage/db.h). The writer takes a group of operations from the
+ * queue, runs it in one transaction, calls the callbacks, and syncs SQLite's write-ahead log (WAL) a few milliseconds
+ * later. If the disk rejects a group, its operations without a callback go back into the queue and are retried. */
 #include "storage/db.h"
 
 #include "base/buf.h"
@@ -19,17 +22,23 @@
 #include <xxhash.h>
 
 enum {
+    /* Size of the queue above which kap_db_run() blocks. */
     QUEUE_BYTES = 64 << 20,
+    /* Most operations in one transaction. */
     GROUP_OPERATIONS = 1024,
-    RETRY_MS = 250,    /* while nothing can be written */
-    SYNC_DELAY_MS = 8, /* a group is written at once, and the sync itself takes a little */
-    /* without anything to do: the log is emptied, and SQLite's pages are given back. It reads them again in milliseconds */
+    /* Pause between attempts while nothing can be written. */
+    RETRY_MS = 250,
+    /* Delay from a commit to the sync. It is below the promised 10 ms, as the sync takes time too. */
+    SYNC_DELAY_MS = 8,
+    /* After this idle time, the WAL is emptied and SQLite's page cache is freed. Reading the pages again takes only
+     * milliseconds. */
     IDLE_AFTER_MS = 500,
 };
 
-/* Its values and their bytes stand behind the steps. */
+/* A queued operation. The values of its `n` steps, and then their bytes, follow the steps in the same allocation. */
 struct operation {
     struct operation *next;
+    /* Size of the allocation. */
     size_t bytes;
     kap_db_done_fn done;
     void *ctx;
@@ -44,26 +53,40 @@ struct kap_db {
     const struct kap_db_schema *schema;
     sqlite3 *sqlite;
     sqlite3_stmt **statements;
+    /* A descriptor for syncing the WAL, or -1 until it is needed. */
     int wal_fd;
-    bool is_disk_full; /* the disk did not take a step; the writer's */
+    /* A step of the current group has failed with a full disk or an I/O error. Writer thread only. */
+    bool is_disk_full;
     pthread_t thread;
     bool has_thread;
 
-    kap_mutex connection; /* who uses `sqlite` */
-    kap_mutex lock;       /* all below */
+    /* Serializes the use of `sqlite`. */
+    kap_mutex connection;
+    /* Protects all fields below. */
+    kap_mutex lock;
+    /* `work` wakes the writer, `space` the callers that wait for the queue to shrink, and `idle` those that wait in a
+     * flush. */
     pthread_cond_t work, space, idle;
+    /* The queue, and the link at which it is appended to. */
     struct operation *first, **last;
+    /* The number and size of unfinished operations, and how many of them the writer has taken from the queue. */
     size_t queued, queued_bytes, in_progress;
-    bool has_unsynced;     /* something that is committed */
-    bool syncs_on_request; /* synced on request only */
+    /* Some commits have not been synced yet. */
+    bool has_unsynced;
+    /* The WAL is synced only when `sync_wanted` is set. */
+    bool syncs_on_request;
     bool sync_wanted;
-    bool has_cached_pages; /* SQLite has read or written some */
+    /* SQLite may have pages in its cache. */
+    bool has_cached_pages;
     bool is_closing;
-    _Atomic bool is_failing; /* nothing can be written; read without the lock */
+    /* Nothing can be written at present. It may be read without the lock. */
+    _Atomic bool is_failing;
+    /* Number of failed operations since the last flush. */
     uint64_t failures_since_flush;
     struct kap_db_stats stats;
 };
 
+/* Converts an SQLite result code into an error. `what` is the action that has failed, such as "write". */
 static enum kap_status fail_sqlite(struct kap_error *err, sqlite3 *sqlite, int code, const char *path, const char *what)
 {
     if (code == SQLITE_BUSY || code == SQLITE_LOCKED)
@@ -95,9 +118,9 @@ static enum kap_status query_int(struct kap_db *db, const char *sql, int64_t *re
     return status;
 }
 
-/* ---- open ---- */
+/* --- Opening --- */
 
-/* Stored checksums depend on this function, so it must not change. */
+/* Implements the SQL function kap_sum(). Stored checksums depend on its result, so it must never change. */
 static void compute_checksum(sqlite3_context *call, int n, sqlite3_value **values)
 {
     uint64_t sum = 0;
@@ -119,6 +142,7 @@ int kap_db_define_sum(sqlite3 *sqlite)
                                    NULL, NULL);
 }
 
+/* Upgrades the schema to the newest version, with one transaction for each version. */
 static enum kap_status migrate(struct kap_db *db, struct kap_error *err)
 {
     int64_t version = 0;
@@ -149,12 +173,13 @@ static enum kap_status prepare_statements(struct kap_db *db, struct kap_error *e
     return KAP_OK;
 }
 
-/* SQLite gives the files beside a database the rights of the database. */
+/* Creates the database file if necessary, and makes it and SQLite's auxiliary files private to this user. Auxiliary
+ * files that SQLite creates later inherit the permissions of the database. */
 static void make_files_private(const char *path)
 {
     static const char *const suffixes[] = { "", "-wal", "-shm", "-journal" };
     const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (fd >= 0) /* if not, SQLite says why */
+    if (fd >= 0) /* After a failure, SQLite will report the reason. */
         close(fd);
     for (size_t i = 0; i < KAP_COUNT(suffixes); i++) {
         KAP_AUTO_FREE char *file = kap_asprintf("%s%s", path, suffixes[i]);
@@ -162,8 +187,9 @@ static void make_files_private(const char *path)
     }
 }
 
-/* Nothing shows that a log was emptied or cut between two frames, so it is kept short: such damage then costs only the
- * latest changes. If the disk is full, the log stays. */
+/* Moves the content of the WAL into the database, and truncates the WAL. If a WAL is damaged by truncation between two
+ * frames, nothing shows it. Keeping it short limits that loss to the latest changes. On a full disk, the WAL stays as
+ * it is. */
 static void truncate_wal(struct kap_db *db)
 {
     (void)sqlite3_wal_checkpoint_v2(db->sqlite, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
@@ -181,7 +207,7 @@ static enum kap_status open_sqlite(struct kap_db *db, struct kap_error *err)
     sqlite3_extended_result_codes(db->sqlite, 0);
     KAP_TRY(exec(db, "PRAGMA locking_mode=EXCLUSIVE", "lock", err));
     KAP_TRY(exec(db, "PRAGMA journal_mode=WAL", "switch to WAL", err));
-    /* Commits reach the system at once and the disk behind sync_wal(): SIGKILL loses nothing. */
+    /* A commit reaches the kernel at once, so SIGKILL loses nothing. sync_wal() later makes it durable on the disk. */
     KAP_TRY(exec(db, "PRAGMA synchronous=NORMAL;PRAGMA wal_autocheckpoint=2000;PRAGMA cache_size=-16384", "configure",
                  err));
     KAP_TRY(exec(db, "BEGIN IMMEDIATE;COMMIT", "write", err));
@@ -190,12 +216,14 @@ static enum kap_status open_sqlite(struct kap_db *db, struct kap_error *err)
     return prepare_statements(db, err);
 }
 
-/* ---- a copy in memory ---- */
+/* --- Opening a copy in memory --- */
 
-/* Where the header says how a database is written and read: 1 with a journal, 2 with a log, which none has in memory. */
+/* The offsets of the two header bytes that give a database's mode: 1 for a rollback journal, and 2 for a WAL. A
+ * database in memory cannot have a WAL. */
 enum { WRITE_VERSION = 18, READ_VERSION = 19, WITH_JOURNAL = 1 };
 
-/* What the file has, with its log. Owned; NULL: it cannot be read. */
+/* Returns the content of the database including its WAL, or NULL if it cannot be read. The caller frees it with
+ * sqlite3_free(). */
 static unsigned char *read_image(const char *path, sqlite3_int64 *ret_size)
 {
     sqlite3 *file = NULL;
@@ -221,7 +249,7 @@ static enum kap_status open_copy(struct kap_db *db, struct kap_error *err)
     int code = sqlite3_open_v2(":memory:", &db->sqlite, SQLITE_OPEN_READWRITE | SQLITE_OPEN_FULLMUTEX, NULL);
     if (code == SQLITE_OK)
         code = kap_db_define_sum(db->sqlite);
-    if (code == SQLITE_OK) /* takes the image, also when it fails */
+    if (code == SQLITE_OK) /* sqlite3_deserialize() takes ownership of the image, even if it fails. */
         code = sqlite3_deserialize(db->sqlite, "main", image, size, size,
                                    SQLITE_DESERIALIZE_FREEONCLOSE | SQLITE_DESERIALIZE_RESIZEABLE);
     else
@@ -234,7 +262,7 @@ static enum kap_status open_copy(struct kap_db *db, struct kap_error *err)
     return prepare_statements(db, err);
 }
 
-/* ---- the writer ---- */
+/* --- The writer thread --- */
 
 int kap_db_bind(sqlite3_stmt *st, const struct kap_db_value *values, size_t n)
 {
@@ -271,6 +299,7 @@ static enum kap_status run_step(struct kap_db *db, const struct kap_db_step *ste
     return status;
 }
 
+/* Runs the steps and sets `op->status`. Several steps run within a savepoint, so that a failure undoes all of them. */
 static void run_operation(struct kap_db *db, struct operation *op, struct kap_error *err)
 {
     const bool several = op->n > 1;
@@ -281,6 +310,7 @@ static void run_operation(struct kap_db *db, struct operation *op, struct kap_er
         exec(db, op->status == KAP_OK ? "RELEASE operation" : "ROLLBACK TO operation;RELEASE operation", "end", NULL);
 }
 
+/* Runs a list of operations in one transaction. Returns an error only if the whole transaction has failed. */
 static enum kap_status write_group(struct kap_db *db, struct operation *group, struct kap_error *err)
 {
     kap_lock(&db->connection);
@@ -288,7 +318,8 @@ static enum kap_status write_group(struct kap_db *db, struct operation *group, s
     enum kap_status group_status = exec(db, "BEGIN IMMEDIATE", "begin", err);
     for (struct operation *op = group; op && group_status == KAP_OK; op = op->next) {
         run_operation(db, op, err);
-        /* A full disk may roll everything back by itself, and nothing else of the group fares better. */
+        /* On a full disk SQLite may roll back the transaction by itself, and the remaining operations would fail
+         * too. */
         if (db->is_disk_full || sqlite3_get_autocommit(db->sqlite) != 0)
             group_status = op->status == KAP_OK ? KAP_EIO : op->status;
     }
@@ -300,8 +331,8 @@ static enum kap_status write_group(struct kap_db *db, struct operation *group, s
     return group_status;
 }
 
-/* Takes those out that want an answer or were done. What is left of a group that could not be written is to be done
- * again. */
+/* Calls the callbacks of a group, removes the finished operations from *group, and returns them. If the whole group has
+ * failed, the operations without a callback stay in *group for a retry, unless the database is closing. */
 static struct operation *finish_operations(struct kap_db *db, struct operation **group, enum kap_status group_status,
                                            const struct kap_error *err)
 {
@@ -323,8 +354,8 @@ static struct operation *finish_operations(struct kap_db *db, struct operation *
     return finished;
 }
 
-/* The space that one group needs. Checked when there is nothing to write, since SQLite reports a full disk only
- * then. */
+/* Tests whether the disk has space again, by writing and deleting about as much as one group needs. It is used when no
+ * operation is queued, because SQLite notices a full disk only when it writes. */
 static enum kap_status probe_disk(struct kap_db *db, struct kap_error *err)
 {
     kap_lock(&db->connection);
@@ -340,7 +371,8 @@ static enum kap_status probe_disk(struct kap_db *db, struct kap_error *err)
     return status;
 }
 
-/* Does a group; true: something was written. *group is what is left of it, *answered what can be given back. */
+/* Writes a group, or probes the disk if the group is empty, and updates the statistics. Afterwards *group has the
+ * operations to retry, and *finished those to free. Returns whether a group was committed. */
 static bool run_group(struct kap_db *db, struct operation **group, struct operation **finished)
 {
     struct kap_error err = { 0 };
@@ -367,11 +399,11 @@ static bool run_group(struct kap_db *db, struct operation **group, struct operat
     return has_operations && group_status == KAP_OK;
 }
 
-/* A failure counts as a failed write. */
+/* Syncs the WAL and returns whether that has worked. A failure sets `is_failing`, like a failed write. */
 static bool sync_wal(struct kap_db *db)
 {
-    /* The log never takes locks of its own, so a second descriptor is safe (SQLite's locks sit on the main
-     * file). */
+    /* Closing a second descriptor of a file would release its POSIX locks. This is safe here, because SQLite locks only
+     * the main file and never the WAL. */
     if (db->wal_fd < 0)
         db->wal_fd = open(db->wal_path, O_RDWR | O_CLOEXEC);
     const bool is_synced = db->wal_fd < 0 || kap_sync_log_file(db->wal_fd, db->wal_path, &db->connection);
@@ -382,7 +414,7 @@ static bool sync_wal(struct kap_db *db)
     return is_synced;
 }
 
-/* Takes a group off the queue; NULL when there is none. */
+/* Removes up to GROUP_OPERATIONS from the queue and returns them, or NULL if it is empty. The caller holds the lock. */
 static struct operation *take_group(struct kap_db *db, size_t *ret_n)
 {
     struct operation *group = db->first, *end = NULL;
@@ -410,7 +442,7 @@ static void free_group(struct operation *op)
     }
 }
 
-/* They come before all that was queued since. With the lock held. */
+/* Puts operations back at the front of the queue for a retry. The caller holds the lock. */
 static void requeue(struct kap_db *db, struct operation *kept)
 {
     if (!kept)
@@ -439,7 +471,7 @@ static int64_t now_ns(void)
     return t.tv_sec * KAP_S + t.tv_nsec;
 }
 
-/* With the lock held, which is given back meanwhile. */
+/* Empties the WAL and frees SQLite's page cache. The caller holds the lock, which is released meanwhile. */
 static void release_cache(struct kap_db *db)
 {
     db->has_cached_pages = false;
@@ -451,8 +483,8 @@ static void release_cache(struct kap_db *db)
     kap_lock(&db->lock);
 }
 
-/* Waits until a group or a sync is due; INT64_MAX: no sync. Not before retry_at_ns while nothing can be written. With the
- * lock held. */
+/* Waits until there are operations to write, a sync is due or the database is closing. `sync_at_ns` is INT64_MAX if no
+ * sync is scheduled. While nothing can be written, operations wait until `retry_at_ns`. The caller holds the lock. */
 static void wait_for_work(struct kap_db *db, int64_t sync_at_ns, int64_t retry_at_ns)
 {
     while (!db->is_closing && !db->sync_wanted) {
@@ -512,7 +544,7 @@ static void *run_writer(void *arg)
     return NULL;
 }
 
-/* ---- life ---- */
+/* --- Creation and destruction --- */
 
 static void free_db(struct kap_db *db)
 {
@@ -532,6 +564,7 @@ static void free_db(struct kap_db *db)
     kap_free(db);
 }
 
+/* Creates the handle, connects to SQLite with `open_sqlite_fn`, and starts the writer thread. */
 static enum kap_status open_db(const char *path, const struct kap_db_schema *schema,
                                enum kap_status (*open_sqlite_fn)(struct kap_db *db, struct kap_error *err),
                                struct kap_db **ret, struct kap_error *err)
@@ -588,8 +621,9 @@ void kap_db_close(struct kap_db *db)
     free_db(db);
 }
 
-/* ---- use ---- */
+/* --- Queuing and reading --- */
 
+/* Copies a string to *at, advances *at, and returns the copy. */
 static struct kap_str copy_bytes(char **at, struct kap_str s)
 {
     if (s.n == 0)
@@ -633,7 +667,7 @@ void kap_db_run(struct kap_db *db, const struct kap_db_operation *from)
     kap_lock(&db->lock);
     while (db->queued_bytes > QUEUE_BYTES && !db->is_failing && !kap_on_loop())
         kap_cond_wait(&db->space, &db->lock);
-    if (!db->first) /* else the writer knows */
+    if (!db->first) /* If the queue is not empty, the writer has been woken already. */
         pthread_cond_signal(&db->work);
     *db->last = op;
     db->last = &op->next;
@@ -733,6 +767,6 @@ static bool ignore_row(void *ctx, sqlite3_stmt *row)
 enum kap_status kap_db_copy(struct kap_db *db, const char *path, struct kap_error *err)
 {
     const struct kap_db_value target = kap_db_text(kap_str(path));
-    (void)kap_db_flush(db, NULL); /* On a full disk, what is committed can still be copied to another one. */
+    (void)kap_db_flush(db, NULL); /* A failure is ignored, as the committed data can still be copied to another disk. */
     return kap_db_read(db, "VACUUM INTO ?1", &target, 1, ignore_row, NULL, err);
 }

@@ -1,5 +1,7 @@
-/* Repairs databases. Their rows have checksums. A damaged database is read page by page without SQLite, into a new
- * one. */
+/* Implements the check and repair of databases (storage/db_repair.h). The check uses SQLite's quick_check and the
+ * checksums of the rows. The repair reads the damaged file page by page without SQLite (storage/salvage.h), inserts the
+ * records into a new database, and deletes those with a wrong checksum. Functions that return int return an SQLite
+ * result code. */
 #include "storage/db_repair.h"
 
 #include "base/buf.h"
@@ -13,7 +15,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { TABLES_MAX = 8, VERSIONS_MAX = 1000 /* a higher number is damage, and not the work of a newer program */ };
+/* The most tables in a schema, and the highest plausible schema version. A higher version is taken as damage, and not
+ * as the work of a newer release. */
+enum { TABLES_MAX = 8, VERSIONS_MAX = 1000 };
 
 static int query_number(sqlite3 *db, const char *sql, int64_t *ret)
 {
@@ -26,9 +30,9 @@ static int query_number(sqlite3 *db, const char *sql, int64_t *ret)
     return code == SQLITE_ROW ? SQLITE_OK : code;
 }
 
-/* ---- checking ---- */
+/* --- Checking --- */
 
-/* The query counts faults. */
+/* Runs a query that counts faults, and returns SQLITE_CORRUPT if there are any. */
 static int expect_none(sqlite3 *db, const char *sql)
 {
     int64_t n;
@@ -36,6 +40,7 @@ static int expect_none(sqlite3 *db, const char *sql)
     return code == SQLITE_OK && n ? SQLITE_CORRUPT : code;
 }
 
+/* Checks that the schema's statements can be prepared, and that no row has a wrong checksum. */
 static int check_rows(sqlite3 *db, const struct kap_db_schema *schema)
 {
     int code = SQLITE_OK;
@@ -51,10 +56,12 @@ static int check_rows(sqlite3 *db, const struct kap_db_schema *schema)
     return code;
 }
 
+/* Checks an open database. `has_version` says that kap_salvage_version() has found an intact header with a version. The
+ * content of a database of a newer release is not checked. */
 static int check_database(sqlite3 *db, const struct kap_db_schema *schema, bool has_version)
 {
     int64_t version = 0;
-    /* Closing must not write the log to the file: the file is kept as it was found. */
+    /* Closing must not checkpoint the write-ahead log, so that the file stays as it was found. */
     int code = sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     if (code == SQLITE_OK)
         code = kap_db_define_sum(db);
@@ -66,7 +73,8 @@ static int check_database(sqlite3 *db, const struct kap_db_schema *schema, bool 
         code = SQLITE_CORRUPT;
     if (code != SQLITE_OK || (size_t)version > schema->nmigrations)
         return code;
-    /* Without a limit of errors: SQLite 3.46 takes any argument of this function for the name of a table. */
+    /* The check gets no limit on errors, because SQLite 3.46 takes any argument of this function as the name of a
+     * table. */
     code = expect_none(db, "SELECT count(*) FROM pragma_quick_check WHERE quick_check <> 'ok'");
     if (code == SQLITE_OK && version == 0)
         code = expect_none(db, "SELECT count(*) FROM sqlite_master");
@@ -83,17 +91,21 @@ static bool is_damaged(const char *path, const struct kap_db_schema *schema, boo
     return code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_ERROR;
 }
 
-/* ---- a new file ---- */
+/* --- Rebuilding --- */
 
+/* The state while the new database is filled. */
 struct rebuild {
     sqlite3 *db;
     struct table {
         sqlite3_stmt *insert;
         size_t ncolumns;
-        bool has_rowid, has_rowid_column; /* as its first column */
+        /* Whether the table has a rowid, and whether its first column is an alias for it. */
+        bool has_rowid, has_rowid_column;
     } tables[TABLES_MAX];
     size_t ntables;
+    /* The first error from SQLite. Later steps are skipped after it. */
     int code;
+    /* Number of rows kept. */
     int64_t rows;
 };
 
@@ -103,6 +115,7 @@ static void exec_sql(struct rebuild *r, const char *sql)
         r->code = sqlite3_exec(r->db, sql, NULL, NULL, NULL);
 }
 
+/* Lists the tables of the new database, and prepares an INSERT statement for each. */
 static void prepare_tables(struct rebuild *r)
 {
     sqlite3_stmt *st = NULL;
@@ -126,6 +139,8 @@ static void prepare_tables(struct rebuild *r)
     sqlite3_finalize(st);
 }
 
+/* Inserts a salvaged record into the table that matches it in the number of columns and in having a rowid. A record
+ * that matches no table is dropped. */
 static void insert_record(void *ctx, const struct kap_salvaged_record *found)
 {
     struct rebuild *r = ctx;
@@ -153,7 +168,8 @@ static void drop_damaged_rows(struct rebuild *r, const struct kap_db_schema *sch
     }
 }
 
-/* The new file has the version of the old one, so that the rows fit. kap_db_open() migrates it. */
+/* Creates the tables and fills them from the damaged file at `path`. The new database gets the schema version of the
+ * old one, so that the records fit. kap_db_open() migrates it later. */
 static void fill_database(struct rebuild *r, const char *path, const struct kap_db_schema *schema)
 {
     const size_t found = kap_salvage_version(path);
@@ -172,6 +188,7 @@ static void fill_database(struct rebuild *r, const char *path, const struct kap_
     exec_sql(r, commit);
 }
 
+/* Writes a new database at `new_path` with the intact rows of the one at `path`. */
 static enum kap_status rebuild_database(const char *path, const char *new_path, const struct kap_db_schema *schema,
                                         int64_t *ret_rows, struct kap_error *err)
 {
@@ -201,7 +218,7 @@ enum kap_status kap_db_repair(const char *path, const struct kap_db_schema *sche
         return KAP_OK;
     const bool has_bad_log = kap_salvage_log_is_damaged(path);
     const uint32_t version = kap_salvage_version(path);
-    /* SQLite would take an empty file for a new database, and delete its log. */
+    /* An empty file counts as damaged. SQLite would take it for a new database, and delete its write-ahead log. */
     if (!has_bad_log && st.st_size > 0 && !is_damaged(path, schema, version != 0))
         return KAP_OK;
     if (has_bad_log && version > schema->nmigrations && version <= VERSIONS_MAX)

@@ -1,3 +1,6 @@
+/* Implements the monitor of the data directory's disk (storage/disk.h). A timer polls the free space, and logs when the
+ * disk becomes full and when it recovers. Status and statistics poll the disk themselves, so they share no mutable
+ * state with the timer. */
 #include "storage/disk.h"
 
 #include "base/duration.h"
@@ -7,20 +10,28 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define MIN_FREE_BYTES (128 << 10) /* with less left, the disk counts as full */
+#define MIN_FREE_BYTES (128 << 10) /* With less free space, the disk counts as full. */
+/* Interval at which the error is logged again. */
 #define LOG_INTERVAL_NS (10 * KAP_MINUTE)
-#define RECOVERY_NS (3 * KAP_S) /* a full disk has room for a moment now and then */
+/* How long the disk must be writable to count as recovered. A full disk often has space for a moment. */
+#define RECOVERY_NS (3 * KAP_S)
 enum { POLL_MS = 500 };
 
 struct kap_disk {
     struct kap_disk_options opts;
     uv_timer_t timer;
-    bool is_full;                         /* as the log says */
-    int64_t logged_ns, writable_since_ns; /* the latest line; since when it could be written again, 0: it cannot */
+    /* The log has reported a full disk, and no recovery yet. */
+    bool is_full;
+    /* When the error was last logged, and since when the disk has been writable again (0 if it is not). Monotonic
+     * clock. */
+    int64_t logged_ns, writable_since_ns;
 };
 
+/* The result of one poll. */
 struct disk_space {
+    /* The total and the available bytes. They are 0 and UINT64_MAX if they are unknown. */
     uint64_t bytes, free_bytes;
+    /* Space is short, or a store cannot write. */
     bool is_full;
 };
 
@@ -48,6 +59,7 @@ static void log_full(struct kap_disk *d, const struct disk_space *r, int64_t now
             kap_kv_s("data_dir", d->opts.data_dir), kap_kv_i("bytes_left", (int64_t)r->free_bytes));
 }
 
+/* Logs the recovery once the disk has been writable for RECOVERY_NS. */
 static void log_recovery(struct kap_disk *d, int64_t now_ns)
 {
     if (d->writable_since_ns == 0)

@@ -1,3 +1,5 @@
+/* Reads, creates and repairs the files with the server's and the cluster's ID, and locks the data directory
+ * (storage/identity.h). */
 #include "storage/identity.h"
 
 #include "base/buf.h"
@@ -22,7 +24,8 @@ static enum kap_status replace_file(const char *dir, const char *name, const cha
     return kap_file_replace(path, kap_str(text), err);
 }
 
-/* A UUID with white space around it; `ret` stays empty when there is no such file. */
+/* Reads a file that contains a UUID, possibly within white space. `ret` is left unchanged if there is no such file.
+ * Returns KAP_EINVAL for any other content. */
 static enum kap_status read_uuid(const char *path, kap_uuid ret, struct kap_error *err)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -42,11 +45,11 @@ static enum kap_status read_uuid(const char *path, kap_uuid ret, struct kap_erro
     return KAP_OK;
 }
 
-/* ---- the copy: "SERVER_ID CLUSTER_ID" ---- */
+/* --- The backup copy of both IDs: "SERVER_ID CLUSTER_ID" --- */
 
 #define COPY_FILE "ids.copy"
 
-/* Leaves the IDs empty if there is no usable copy. */
+/* Reads both IDs from the copy, and leaves them empty if it is missing or damaged. */
 static void read_copy(const char *dir, struct kap_identity *ret)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/" COPY_FILE, dir);
@@ -63,7 +66,8 @@ static void read_copy(const char *dir, struct kap_identity *ret)
     memcpy(ret->cluster_id, text.p + KAP_UUID_LEN + 1, KAP_UUID_LEN);
 }
 
-/* A server works without the copy, as on a full disk, but an outdated one must not stay. */
+/* Writes the copy, or deletes it if that fails, as on a full disk. The server works without a copy, but an outdated one
+ * would restore a wrong ID. */
 static void write_copy(const char *dir, const struct kap_identity *id)
 {
     KAP_AUTO_FREE char *text = kap_asprintf("%s %s", id->server_id, id->cluster_id);
@@ -74,7 +78,8 @@ static void write_copy(const char *dir, const struct kap_identity *id)
         (void)unlink(path);
 }
 
-/* A missing file gets a new ID, as deleting it is the way to ask for one. */
+/* Reads one ID from the file `name`. A damaged file is restored from `copy`, or gets a new ID and sets *is_lost if
+ * `copy` is empty. A missing file always gets a new ID, because deleting the file is how an operator requests one. */
 static enum kap_status load_or_create_id(const char *dir, const char *name, const kap_uuid copy, kap_uuid ret,
                                          bool *is_lost, struct kap_error *err)
 {
@@ -114,6 +119,7 @@ static enum kap_status lock_dir(const char *dir, int *ret_fd, struct kap_error *
     return KAP_OK;
 }
 
+/* Reads or creates both IDs and updates their copy. The directory is already locked. */
 static enum kap_status load_ids(const char *data_dir, struct kap_identity *ret, struct kap_error *err)
 {
     struct kap_identity copy = { .lock_fd = -1 };

@@ -1,3 +1,6 @@
+/* Implements journals (storage/journal.h) on a segmented log (storage/seglog.h). Adding a record only appends it to a
+ * buffer, under a lock that is never held during I/O. Readers copy the list of files under the lock, and then read the
+ * files without it. */
 #include "storage/journal.h"
 
 #include "base/duration.h"
@@ -8,28 +11,34 @@
 #include <stdlib.h>
 
 enum {
-    FILES = 16, /* that share the limits of size and age */
+    /* The limits on size and age are divided among this many files. */
+    FILES = 16,
+    /* Lower bound for the size at which a file is full. */
     MIN_FILE_BYTES = 64 << 10,
-    WAITING_MAX = 8 << 20, /* bytes that are not written yet */
+    /* Records are dropped while this many bytes are buffered. */
+    WAITING_MAX = 8 << 20,
 };
 
 struct kap_journal {
     int64_t age_ns;
     const struct kap_clock *clock;
-    kap_mutex files_lock; /* of the log and the next line; taken before the other */
+    /* Protects `log`, except for its buffer `waiting`, and `retention`. It is taken before `lock`. */
+    kap_mutex files_lock;
     struct kap_seglog log;
     struct kap_retention retention;
-    kap_mutex lock; /* of what waits in the log, and the next line */
+    /* Protects `log.waiting` and `latest_ns`. */
+    kap_mutex lock;
+    /* The highest time of any record so far. */
     int64_t latest_ns;
 };
 
-/* Records before this time are too old. */
+/* Returns the time before which records are too old, or INT64_MIN if there is no clock or no age limit. */
 static int64_t get_age_limit(const struct kap_journal *j)
 {
     return j->clock && j->age_ns ? kap_clock_wall(j->clock) - j->age_ns : INT64_MIN;
 }
 
-/* --- writing --- */
+/* --- Writing --- */
 
 void kap_journal_expire(struct kap_journal *j)
 {
@@ -61,7 +70,8 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
 {
     enum kap_status st = KAP_OK;
     kap_lock(&j->files_lock);
-    for (int i = 0; i < 2 && st == KAP_OK; i++) { /* first what the disk did not take the last time */
+    /* The first pass may only write what the previous flush has left over. */
+    for (int i = 0; i < 2 && st == KAP_OK; i++) {
         kap_lock(&j->lock);
         kap_seglog_take_waiting(&j->log);
         kap_unlock(&j->lock);
@@ -74,14 +84,19 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
     return st;
 }
 
-/* --- reading back --- */
+/* --- Reading --- */
 
+/* A file that a reader will visit. */
 struct listed_file {
     const struct kap_seglog *log;
+    /* A copy of the file's description at the time of listing. */
     struct kap_segment file;
+    /* Earlier records are skipped. */
     int64_t from_ns;
-    struct kap_buf bytes; /* of its records, while they are read */
-    size_t unread;        /* records */
+    /* Its loaded records, with their headers. */
+    struct kap_buf bytes;
+    /* Number of those that have not been passed to the callback yet. */
+    size_t unread;
 };
 
 struct listing {
@@ -89,7 +104,7 @@ struct listing {
     size_t n, cap;
 };
 
-/* Adds the files that have records from `from_ns` on, as they are now. */
+/* Flushes the journal, and adds to `l` the files that have records from `from_ns` on. */
 static void list_files(struct kap_journal *j, int64_t from_ns, struct listing *l)
 {
     (void)kap_journal_flush(j, NULL);
@@ -103,21 +118,24 @@ static void list_files(struct kap_journal *j, int64_t from_ns, struct listing *l
     kap_unlock(&j->files_lock);
 }
 
+/* Returns a record without its header. */
 static struct kap_str get_body(struct kap_segment_record r)
 {
     return kap_strn(r.bytes.p + JOURNAL_HEAD_BYTES, r.bytes.n - JOURNAL_HEAD_BYTES);
 }
 
+/* A stack of loaded records that have not been passed to the callback yet. */
 struct record_stack {
     struct unread_record {
         int64_t time_ns;
-        size_t at, n; /* in the bytes of its file */
+        size_t at, n; /* Offset of the record in `file->bytes`, and the length of its body. */
         struct listed_file *file;
     } * v;
     size_t n, cap;
 };
 
-/* A file that is gone since it was listed has no records. */
+/* Loads the records of a file into memory, and pushes them onto the stack. A file that was deleted since the listing
+ * has none. */
 static void load_records(struct listed_file *f, struct record_stack *all)
 {
     struct kap_segment_reader in = { 0 };
@@ -134,6 +152,7 @@ static void load_records(struct listed_file *f, struct record_stack *all)
     kap_segment_close(&in);
 }
 
+/* Pops a record and passes it to `fn`, whose result it returns. The bytes of a file are freed with its last record. */
 static bool emit_last_record(struct record_stack *all, kap_journal_fn fn, void *ctx)
 {
     const struct unread_record *last = &all->v[--all->n];
@@ -170,13 +189,14 @@ static int compare_file_numbers(const struct kap_segment *a, const struct kap_se
     return (a->number > b->number) - (a->number < b->number);
 }
 
+/* Orders files by the time of their newest record. */
 static int compare_newest_times(const void *a, const void *b)
 {
     const struct kap_segment *x = &((const struct listed_file *)a)->file, *y = &((const struct listed_file *)b)->file;
     return x->newest_ns != y->newest_ns ? (x->newest_ns > y->newest_ns ? 1 : -1) : compare_file_numbers(x, y);
 }
 
-/* Records of equal times stay in the order in which they were added. */
+/* Orders records by time, and records of equal time in the order of adding. */
 static int compare_record_times(const void *a, const void *b)
 {
     const struct unread_record *x = a, *y = b;
@@ -187,7 +207,7 @@ static int compare_record_times(const void *a, const void *b)
     return (x->at > y->at) - (x->at < y->at);
 }
 
-/* A file is read when its newest record is due, so only files whose times overlap are in memory together. */
+/* A file is loaded only when its newest record is next, so only files whose times overlap are in memory together. */
 void kap_journal_read_newest(struct kap_journal *const *journals, size_t n, int64_t from_ns, kap_journal_fn fn,
                              void *ctx)
 {
@@ -230,7 +250,8 @@ bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *
     list_files(j, from_ns, &files);
     for (size_t i = 0; more && i < files.n; i++) {
         const struct kap_segment *s = &files.v[i].file;
-        /* Members ask for a few recent records many times a second, which must not cost the whole file. */
+        /* Members request a few recent records many times a second, so reading starts at an index entry and not at the
+         * start of the file. */
         const struct kap_seglog_position begin = { s->number, kap_segment_find(s, from_ns) },
                                          end = { s->number, s->bytes };
         if (s->oldest_ns > to_ns)
@@ -245,7 +266,8 @@ bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *
     return more;
 }
 
-/* With the files' lock held. INT64_MAX: there is no record from `from_ns` on. */
+/* Returns the time of the oldest record, but at least `from_ns`. Returns INT64_MAX if there is no record from `from_ns`
+ * on. The caller holds `files_lock`. */
 static int64_t find_oldest_time(const struct kap_journal *j, int64_t from_ns)
 {
     int64_t oldest_ns = INT64_MAX;
@@ -273,7 +295,7 @@ int64_t kap_journal_horizon(struct kap_journal *j)
     return oldest_ns == INT64_MAX ? limit_ns : oldest_ns;
 }
 
-/* --- life --- */
+/* --- Opening and closing --- */
 
 enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct kap_journal **ret,
                                  struct kap_error *err)

@@ -1,7 +1,10 @@
-/* A journal: a segmented log (storage/seglog.h) of records with times, within limits of size and age; the file with the
- * oldest records is deleted first. A failure of the machine loses about the latest second: the data are a history, which
- * the server does not need to continue. storage/journal_file.h has the format.
- * Ownership: the caller's. Threads: all; readers do not delay writers. */
+/* A journal is an append-only store of timestamped records with limits on size and age. The audit log and the alert
+ * history are journals. The records are in the files of a segmented log (storage/seglog.h) in the format of
+ * storage/journal_file.h, and the file with the oldest records is deleted first.
+ *
+ * A failure of the machine may lose about the last second. That is acceptable, because the server does not need this
+ * history in order to continue. The caller owns the journal. All functions are thread-safe, and readers do not delay
+ * kap_journal_add(). */
 #ifndef KAP_STORAGE_JOURNAL_H
 #define KAP_STORAGE_JOURNAL_H
 
@@ -12,50 +15,62 @@
 struct kap_journal;
 
 struct kap_journal_options {
-    const char *folder; /* made if need be */
-    uint64_t max_bytes; /* of all files; 0: nothing is kept */
-    int64_t age_ns;     /* 0: any */
-    /* With a clock, records keep their times and may be added in any order, and kap_journal_expire() applies the age.
-     * Without one, times never decrease and the age counts from the latest record. */
+    /* The folder is created if necessary. */
+    const char *folder;
+    /* Size limit for all files together. With 0, nothing is stored. */
+    uint64_t max_bytes;
+    /* Age after which records are deleted, or 0 for no limit. */
+    int64_t age_ns;
+    /* Optional. With a clock, records keep their times and may be added in any order, and kap_journal_expire() applies
+     * the age limit. Without one, the time of a record is raised so that times never decrease, and the age is measured
+     * from the latest record. */
     const struct kap_clock *clock;
 };
 
-/* A damaged part of a file costs only its records, and is reported (storage/damage.h). So is an incomplete end of a file that
- * no kill can have left, except in a journal without a clock. */
+/* Opens a journal and repairs its files. A damaged part of a file loses only the records in it, and is reported
+ * (storage/damage.h). In a journal with a clock, a truncated file is reported too, unless a kill can have caused it. */
 enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct kap_journal **ret,
                                  struct kap_error *err);
-void kap_journal_close(struct kap_journal *j); /* NULL is fine */
+void kap_journal_close(struct kap_journal *j); /* Flushes and frees the journal. Accepts NULL. */
 
-/* Adds a record; it is in the file after kap_journal_flush(). `time_ns`: wall clock. Returns the time that it has. */
+/* Buffers a record with a wall-clock time, until kap_journal_flush() writes it. A record above 1 MiB is dropped.
+ * Returns the time under which it is stored. */
 int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str record);
-/* KAP_EIO: the disk is full or fails. What was added waits in memory, up to 16 MiB, and is written by the first flush that
- * finds room; what comes beyond that is dropped. */
+/* Writes the buffered records. Returns KAP_EIO if the disk is full or fails. Up to 16 MiB of records then stay in
+ * memory for a later flush, and further ones are dropped. */
 enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err);
-/* Deletes the files whose records are all too old. A file spans at most a sixteenth of the age. A wrong clock
- * deletes nothing: see struct kap_retention. */
+/* Deletes the files whose records are all too old. A file spans at most a sixteenth of the age limit. A wall clock that
+ * jumps ahead does not delete records early, because struct kap_retention (base/steady_clock.h) distrusts it. */
 void kap_journal_expire(struct kap_journal *j);
 
-/* Gets a record, which is borrowed for the call. Returns false to stop. */
+/* Receives a record, which is valid only during the call. Returns false to stop reading. */
 typedef bool (*kap_journal_fn)(void *ctx, int64_t time_ns, struct kap_str record);
 
-/* Gives the records from `from_ns` on, the one that was added last first. Also those that are too old. */
+/* Calls `fn` for the records from `from_ns` on, in the reverse order of adding. This includes records that are too old
+ * but not deleted yet. */
 void kap_journal_read(struct kap_journal *j, int64_t from_ns, kap_journal_fn fn, void *ctx);
-/* Gives the records of `n` journals from `from_ns` on by time, the newest first, without those that are too old. */
+/* Calls `fn` for the records of `n` journals from `from_ns` on, merged by time with the newest first. Records that are
+ * too old are left out. */
 void kap_journal_read_newest(struct kap_journal *const *journals, size_t n, int64_t from_ns, kap_journal_fn fn,
                              void *ctx);
 
-struct kap_journal_position { /* valid while the journal is open; zero: its beginning */
+/* A position between two records. It is valid while the journal is open, and a zeroed one is the beginning. */
+struct kap_journal_position {
     uint64_t file, offset;
 };
+
+/* Returns the position after the last record that has been flushed. */
 struct kap_journal_position kap_journal_end(struct kap_journal *j);
-/* Gives the records behind the position with times from `from_ns` to `to_ns`, in the order in which they were added,
- * and moves the position behind each. Returns true at the end of the journal, false if fn has stopped. */
+/* Calls `fn` for the records after *position whose times are from `from_ns` to `to_ns`, in the order of adding, and
+ * advances *position. Returns true at the end of the journal, and false if `fn` has stopped the reading. */
 bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *position, int64_t from_ns,
                             int64_t to_ns, kap_journal_fn fn, void *ctx);
 
-/* From when on it has records that are not too old; 0: it has none. */
+/* Returns the time from which on the journal has records, but no time before the age limit. Returns 0 if it has no such
+ * records. */
 int64_t kap_journal_oldest(struct kap_journal *j);
-/* A record before this time is not worth adding: it is too old, or the journal is full of newer ones. */
+/* Returns the time before which a record is not worth adding, because it is too old or the journal is full of newer
+ * ones. */
 int64_t kap_journal_horizon(struct kap_journal *j);
 
 #endif

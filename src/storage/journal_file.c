@@ -1,9 +1,12 @@
+/* Implements the record format of journals and the repair of their files (storage/journal_file.h). A file that only
+ * ends within a record is truncated. A file with damage elsewhere is rewritten with its intact records. */
 #include "storage/journal_file.h"
 
 #include "base/files.h"
 #include "base/mem.h"
 #include "storage/damage.h"
 
+/* The header of a record: the length of its body, its checksum and its time. */
 struct head {
     uint32_t n, hash;
     int64_t time_ns;
@@ -22,6 +25,7 @@ void journal_file_add(struct kap_buf *out, int64_t time_ns, struct kap_str bytes
     kap_buf_add(out, bytes);
 }
 
+/* Returns the size and time of a record from its header alone. */
 static struct kap_segment_record describe_record(const char *head)
 {
     struct head h;
@@ -44,9 +48,10 @@ const struct kap_segment_format kap_journal_format = {
     .is_intact = is_intact,
 };
 
-/* --- repair --- */
+/* --- Repair --- */
 
-/* Replaces the file by its intact records. */
+/* Replaces the file with one that has only its intact records, and scans it again. Returns false if the file is
+ * unchanged. */
 static bool rewrite_file(const struct kap_seglog *log, struct kap_segment *s, const char *path,
                          struct kap_segment_reader *r)
 {
@@ -65,8 +70,11 @@ static bool rewrite_file(const struct kap_seglog *log, struct kap_segment *s, co
     return true;
 }
 
+/* The state of a file after loading: intact or repaired, damaged and not repairable now, without any intact record, or
+ * unreadable or of another version. */
 enum load_result { IS_INTACT, STAYS_DAMAGED, HAS_NO_RECORDS, IS_UNUSABLE };
 
+/* Scans one file, reports any damage, and tries to repair it. */
 static enum load_result load_file(const struct kap_seglog *log, struct kap_segment *s, bool reports_end,
                                   struct kap_segment_reader *r)
 {

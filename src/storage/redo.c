@@ -1,3 +1,13 @@
+/* Implements the redo log (storage/redo.h), which alternates between two files. A turn is the period during which one
+ * of them is written. Turns count from 1, so from turn 3 on a file may end with blocks of an earlier turn.
+ *
+ * Each write appends one block, which is a struct block followed by entries. All numbers have 8 bytes, and a text is
+ * its length and its bytes:
+ *
+ *    ENTRY_STATEMENTS  count, the SQL text of each statement; the first entry of a turn
+ *    ENTRY_OPERATION   number, count of steps; for each step: statement index, count of values;
+ *                      for each value: kind, then the integer or the text
+ *    ENTRY_CANCELLED   number of an earlier operation */
 #include "storage/redo.h"
 
 #include "base/buf.h"
@@ -12,16 +22,19 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+/* The margin that kap_redo_check_space() demands. */
 #define PROBE_BYTES 65536
 
 static const char magic[8] = { 'k', 'a', 'p', 'r', 'e', 'd', 'o', '1' };
 
-struct block { /* in front of its bytes */
+/* The header of a block. */
+struct block {
     char magic[8];
+    /* The turn in which the block was written, the size of its entries, and their checksum. */
     uint64_t turn, n, hash;
 };
 
-/* What follows in a block: its kind, then numbers of 8 bytes and texts with their lengths. */
+/* The kind of an entry, which is its first number. */
 enum entry { ENTRY_STATEMENTS = 1, ENTRY_OPERATION, ENTRY_CANCELLED };
 
 struct kap_redo {
@@ -29,12 +42,13 @@ struct kap_redo {
     int fds[2];
     const char *const *statements;
     size_t nstatements;
-    uint64_t turn; /* its lowest bit: which file */
-    size_t at;     /* where the next block goes */
+    uint64_t turn; /* The current turn. Its lowest bit selects the file. */
+    size_t at;     /* File offset of the next block. */
     bool has_unsynced;
-    struct kap_buf out; /* a block that is being filled */
+    struct kap_buf out; /* The block that is being filled, with space for its header. */
 };
 
+/* Returns the path of file 0 or 1. The caller frees it. */
 static char *make_file_path(const char *path, int i)
 {
     return kap_asprintf("%s%d", path, i);
@@ -46,8 +60,9 @@ static void put_text(struct kap_buf *b, struct kap_str s)
     kap_buf_add(b, s);
 }
 
-/* ---- writing ---- */
+/* --- Writing --- */
 
+/* Starts a block in `out`, unless one is started. The first block of a turn begins with the SQL of the statements. */
 static void begin_block(struct kap_redo *r)
 {
     const struct block empty = { .n = 0 };
@@ -62,6 +77,7 @@ static void begin_block(struct kap_redo *r)
         put_text(&r->out, kap_str(r->statements[i]));
 }
 
+/* Returns an upper bound of the size of an operation's entry. */
 static size_t measure_operation(const struct kap_db_step *steps, size_t n)
 {
     size_t words = 3 + 2 * n, bytes = 0;
@@ -115,7 +131,8 @@ enum kap_status kap_redo_check_space(const struct kap_redo *r, size_t bytes, str
     int error = fstat(r->fds[file], &st) == 0 ? 0 : errno;
     if (error == 0) {
         error = posix_fallocate(r->fds[file], (off_t)r->at, (off_t)(bytes + PROBE_BYTES));
-        if (ftruncate(r->fds[file], st.st_size) != 0) /* zeros at the end would be taken for damage */
+        /* Restore the size, as zeros at the end would be taken for damage. */
+        if (ftruncate(r->fds[file], st.st_size) != 0)
             error = errno;
     }
     return error ? kap_fail(err, KAP_EIO, "%s: cannot write: %s", r->paths[file], strerror(error)) : KAP_OK;
@@ -134,7 +151,7 @@ enum kap_status kap_redo_write(struct kap_redo *r, struct kap_error *err)
     const ssize_t written = pwrite(r->fds[file], r->out.p, n, (off_t)r->at);
     const int error = written < 0 ? errno : ENOSPC;
     kap_buf_reset(&r->out);
-    if (written != (ssize_t)n) /* the next one begins at the same place */
+    if (written != (ssize_t)n) /* The offset stays, so the next block overwrites a partial one. */
         return kap_fail(err, KAP_EIO, "%s: cannot write: %s", r->paths[file], strerror(error));
     r->at += n;
     r->has_unsynced = true;
@@ -157,13 +174,14 @@ void kap_redo_switch_file(struct kap_redo *r)
     (void)kap_redo_sync(r);
     r->turn++;
     r->at = 0;
-    kap_buf_done(&r->out); /* a burst may have made it large */
+    kap_buf_done(&r->out); /* Free the buffer, which a burst may have made large. */
 }
 
-/* ---- life ---- */
+/* --- Opening and closing --- */
 
-/* Both files begin with an empty block, so that a reader notices if one of them was emptied. The second file is written
- * first, and emptied last. A full disk leaves them empty. */
+/* Writes an empty block at the start of both files, so that a reader can tell when damage has emptied one of them. File
+ * 1 is written first and emptied last, so a crash never leaves content only in file 0. On a full disk the files stay
+ * empty. */
 static void write_empty_blocks(const struct kap_redo *r)
 {
     for (int i = 1; i >= 0; i--) {
@@ -213,15 +231,20 @@ void kap_redo_close(struct kap_redo *r, bool is_done)
     kap_free(r);
 }
 
-/* ---- reading ---- */
+/* --- Reading --- */
 
+/* One of the two files, loaded for a replay. */
 struct file {
+    /* The entries of the intact blocks of the latest turn, or NULL if the file does not exist. */
     char *bytes;
-    size_t n; /* the good blocks, without their heads */
+    /* Length of those entries. */
+    size_t n;
+    /* The latest turn in the file. */
     uint64_t turn;
     bool is_empty, is_damaged;
 };
 
+/* Reads the block header at offset `at`. Returns whether the block is complete and has the right checksum. */
 static bool read_block(struct kap_str all, size_t at, struct block *ret)
 {
     if (all.n - at < sizeof *ret)
@@ -231,7 +254,7 @@ static bool read_block(struct kap_str all, size_t at, struct block *ret)
            ret->hash == compute_checksum(ret->turn, all.p + at + sizeof *ret, ret->n);
 }
 
-/* Moves *at to the next good block. */
+/* Advances *at to the first intact block at or after it. Returns false if there is none. */
 static bool find_block(struct kap_str all, size_t *at, struct block *ret)
 {
     while (!read_block(all, *at, ret)) {
@@ -243,7 +266,8 @@ static bool find_block(struct kap_str all, size_t *at, struct block *ret)
     return true;
 }
 
-/* The first block has the latest turn. If it is bad, its head may still have it, or else the next good block. */
+/* Returns the latest turn of a file, which is that of its first block. If that block is damaged, the next intact one is
+ * used. The damaged header is believed only if it names the file's next turn after that block's. */
 static uint64_t find_latest_turn(struct kap_str all)
 {
     struct block first = { .turn = 0 }, good;
@@ -255,8 +279,9 @@ static uint64_t find_latest_turn(struct kap_str all)
     return first.turn == good.turn + 2 ? first.turn : good.turn;
 }
 
-/* What follows the last good block may be left of an earlier turn, or of a write that a crash or a full disk has
- * interrupted. Such a write ends with a page, unless it overwrites an earlier turn. */
+/* Returns whether the bytes from `at` on, which follow the last intact block, show damage. They do not if they are left
+ * from an earlier turn, or from a write that a crash or a full disk has interrupted. Such a write ends at a page
+ * boundary, unless it overwrites an earlier turn. */
 static bool is_damaged_end(struct kap_str all, size_t at, uint64_t turn)
 {
     struct block head;
@@ -274,7 +299,8 @@ static bool is_damaged_end(struct kap_str all, size_t at, uint64_t turn)
     return turn <= 2 || (head.turn == turn && at + sizeof head + head.n == all.n);
 }
 
-/* Leaves the contents of the good blocks of the latest turn at the beginning of f->bytes. */
+/* Moves the entries of the intact blocks of the latest turn to the start of `f->bytes`, and records whether the file is
+ * damaged. */
 static void keep_good_blocks(struct file *f, size_t size)
 {
     const struct kap_str all = kap_strn(f->bytes, size);
@@ -308,6 +334,7 @@ static enum kap_status read_file(const char *path, struct file *f, struct kap_er
     return KAP_OK;
 }
 
+/* The numbers of cancelled operations. */
 struct cancelled_list {
     uint64_t *v;
     size_t n, cap;
@@ -319,10 +346,13 @@ static int compare_numbers(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
+/* The state of a replay. */
 struct reader {
-    kap_redo_fn fn; /* NULL: looks for what was taken back */
+    /* NULL during the first pass, which only collects the cancelled operations. */
+    kap_redo_fn fn;
     void *ctx;
     struct cancelled_list cancelled;
+    /* The SQL that the statement indices of the current file refer to. */
     struct kap_str *statements;
     size_t nstatements;
 };
@@ -330,7 +360,7 @@ struct reader {
 static size_t get_count(struct kap_reader *in)
 {
     const uint64_t n = kap_get_le64(in, "count");
-    return KAP_MIN(n, in->in.n); /* each takes a byte at least */
+    return KAP_MIN(n, in->in.n); /* Each item takes at least one byte. */
 }
 
 static void read_statements(struct reader *r, struct kap_reader *in)
@@ -342,6 +372,7 @@ static void read_statements(struct reader *r, struct kap_reader *in)
         r->statements[i] = kap_get_raw(in, kap_get_le64(in, "length"), "statement");
 }
 
+/* Reads an operation, and passes its steps to the callback unless it was cancelled. */
 static enum kap_status read_operation(struct reader *r, struct kap_reader *in, struct kap_error *err)
 {
     const uint64_t number = kap_get_le64(in, "number");
@@ -387,6 +418,8 @@ static enum kap_status read_entries(struct reader *r, const struct file *f, stru
     return KAP_OK;
 }
 
+/* Reads both files twice, the older turn first. The first pass collects the cancelled operations, and the second passes
+ * the others to `fn`. */
 static enum kap_status replay(struct file *files, struct reader *r, kap_redo_fn fn, struct kap_error *err)
 {
     const int first = files[1].turn < files[0].turn;
@@ -399,7 +432,8 @@ static enum kap_status replay(struct file *files, struct reader *r, kap_redo_fn 
     return read_entries(r, &files[!first], err);
 }
 
-/* Blocks of earlier turns may follow, which do not count. */
+/* Returns the size of the blocks of a file's latest turn, judging by their headers. Blocks of earlier turns may follow
+ * them, and are not counted. */
 static size_t measure_latest_turn(int fd)
 {
     struct stat st;
@@ -430,6 +464,7 @@ size_t kap_redo_leftover_bytes(const char *path)
     return bytes;
 }
 
+/* Reports each file that is damaged, or that is empty although the other file shows that it had content. */
 static void report_damage(const char *path, const struct file files[2])
 {
     const bool was_emptied[2] = { files[0].is_empty && files[1].turn > 1,

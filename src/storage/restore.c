@@ -1,3 +1,5 @@
+/* Implements the restoring of catalog.db from a backup (storage/restore.h). The backup is copied beside the database,
+ * checked, and then renamed over it. */
 #include "storage/restore.h"
 
 #include "base/files.h"
@@ -15,7 +17,8 @@ static enum kap_status fail_errno(struct kap_error *err, const char *what, const
     return kap_fail(err, KAP_EIO, "cannot %s %s: %s", what, path, strerror(errno));
 }
 
-/* One text that a statement answers; "": it has none. */
+/* Runs a query, and stores the first column of its first row in `ret`. That is empty if there is no row or the query
+ * fails. */
 static void query_text(sqlite3 *db, const char *sql, char *ret, size_t size)
 {
     sqlite3_stmt *st = NULL;
@@ -26,6 +29,7 @@ static void query_text(sqlite3 *db, const char *sql, char *ret, size_t size)
     sqlite3_finalize(st);
 }
 
+/* Checks that the file at `path` is an intact database with a catalog. `name` stands for it in error messages. */
 static enum kap_status check_backup(const char *path, const char *name, struct kap_error *err)
 {
     sqlite3 *db = NULL;
@@ -41,7 +45,8 @@ static enum kap_status check_backup(const char *path, const char *name, struct k
     return entries[0] ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s is no backup of definitions", name);
 }
 
-/* The old database and its log, under another name; they stay where they are until the new one is in place. */
+/* Gives the old database and its write-ahead log a second name with hard links. The original names stay until the new
+ * database is in place. */
 static enum kap_status link_old_database(const char *catalog, bool *ret_kept, struct kap_error *err)
 {
     static const char *const suffixes[] = { "", "-wal" };
@@ -81,7 +86,8 @@ enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_
 
 bool kap_restore_is_backup(const char *path)
 {
-    /* Byte 18 of a database says whether it is written with a log. Ours always is, a backup never. */
+    /* Byte 18 of the SQLite header says whether the database uses a write-ahead log. One that a server has opened
+     * always does, and a backup never does. */
     enum { WRITE_VERSION = 18, WITHOUT_LOG = 1 };
     char head[WRITE_VERSION + 1] = { 0 };
     const int fd = open(path, O_RDONLY | O_CLOEXEC);

@@ -1,5 +1,7 @@
-/* Putting a backup of the definitions in the place of catalog.db. What SQLite keeps beside a database is replayed over
- * whatever file has its name, so it has to go with the old one. Threads: one at a time, with the data folder locked. */
+/* Restores a backup of the definitions by putting it in the place of catalog.db. SQLite replays a write-ahead log
+ * (catalog.db-wal) onto whatever file has the database's name, so the log of the old database must be removed with it.
+ *
+ * One thread at a time may call these functions, while the data directory is locked. */
 #ifndef KAP_STORAGE_RESTORE_H
 #define KAP_STORAGE_RESTORE_H
 
@@ -7,15 +9,18 @@
 
 #include <stdbool.h>
 
-/* Checks the backup before anything changes. What was there is kept as catalog.db.before-restore; *ret_kept: there was
- * something. A crash leaves the one or the other in place. */
+/* Checks the file `backup`, and then makes a copy of it the new catalog.db. The old database is kept as
+ * catalog.db.before-restore, and *ret_kept says whether there was one. After a crash, either the old or the new
+ * database is in place. */
 enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_kept, struct kap_error *err);
-/* Before catalog.db is opened: was it replaced by an operator, and would the log of the old one undo that? Then the
- * log is renamed to catalog.db-wal.old. */
+/* Completes a restore, such as one in which an operator has copied a backup over catalog.db. Call it before that file
+ * is opened. If it is an unopened backup and the old write-ahead log still exists, the log is renamed to
+ * catalog.db-wal.old so that it cannot undo the restore. Returns whether that was done. */
 bool kap_restore_finish(const char *data_dir);
-/* Whether a database is a backup that no server has opened yet. */
+/* Returns whether the database at `path` is a backup that no server has opened yet. */
 bool kap_restore_is_backup(const char *path);
-/* Whether a backup has this entry. The file stays a backup. */
+/* Returns whether a backup has a catalog entry of this kind and ID that is not deleted. The file still counts as an
+ * unopened backup afterwards. */
 bool kap_restore_has_entry(const char *path, int kind, const char *id);
 
 #endif

@@ -1,3 +1,10 @@
+/* Reads the records of a damaged SQLite database without SQLite (storage/salvage.h). It overlays the database with the
+ * intact frames of its write-ahead log, and then decodes the cells of every b-tree page that is not free, without
+ * following the trees. Terms and offsets are those of https://www.sqlite.org/fileformat2.html. All numbers in the files
+ * are big-endian.
+ *
+ *    log header    magic (0), restart count (12), salt (16), checksum (24)
+ *    frame header  page number (0), nonzero for a commit (4), salt (8), checksum (16); the page follows */
 #include "storage/salvage.h"
 
 #include "base/buf.h"
@@ -9,15 +16,21 @@
 #include <unistd.h>
 
 enum {
-    PAGE = 4096, /* SQLite's default, which all our databases have */
+    /* SQLite's default page size, which all our databases use. */
+    PAGE = 4096,
+    /* A higher page number is taken as damage. */
     PAGES_MAX = 1 << 24,
     LOG_HEADER = 32,
     FRAME_HEADER = 24,
     FRAME = FRAME_HEADER + PAGE,
-    LOG_MAGIC = 0x377f0682, /* plus 1 if the checksums take words as big-endian */
+    /* The lowest bit is set if checksums read words as big-endian. */
+    LOG_MAGIC = 0x377f0682,
+    /* Offsets in the database header: the first page of the free list, the schema version, and the reserved zero
+     * bytes. */
     FIRST_FREE_AT = 32,
     USER_VERSION_AT = 60,
     RESERVED_AT = 72,
+    /* The types of b-tree pages that contain records. */
     INTERIOR_INDEX = 2,
     LEAF_INDEX = 10,
     LEAF_TABLE = 13,
@@ -39,7 +52,8 @@ static size_t get_file_size(int fd)
     return fd >= 0 && fstat(fd, &st) == 0 ? (size_t)st.st_size : 0;
 }
 
-/* What cannot be read, as behind the end of the file or in a bad sector, becomes zeros. */
+/* Reads `n` bytes at offset `at`. Bytes that cannot be read, as after the end of the file or in a bad sector, become
+ * zeros. */
 static void read_at(int fd, size_t at, uint8_t *to, size_t n)
 {
     const ssize_t got = fd >= 0 ? pread(fd, to, n, (off_t)at) : 0;
@@ -47,18 +61,21 @@ static void read_at(int fd, size_t at, uint8_t *to, size_t n)
     memset(to + filled, 0, n - filled);
 }
 
-/* ---- the write-ahead log ---- */
+/* --- The write-ahead log --- */
 
 struct log {
     int fd;
     bool is_damaged;
     struct frame {
         uint32_t page;
+        /* File offset of the page's content. */
         size_t at;
-    } * frames; /* the intact ones, up to the last commit */
+        /* The intact frames up to the last commit. */
+    } * frames;
     size_t n, cap;
 };
 
+/* Continues SQLite's checksum for the write-ahead log over `n` bytes. */
 static void add_to_sum(uint32_t sum[2], const uint8_t *p, size_t n, bool is_big_endian)
 {
     for (size_t i = 0; i < n; i += 8) {
@@ -73,7 +90,8 @@ static bool sum_equals(const uint32_t sum[2], const uint8_t *stored)
     return sum[0] == get32(stored) && sum[1] == get32(stored + 4);
 }
 
-/* The checksum of a frame continues the one that is stored before it, so each frame can be checked by itself. */
+/* Returns whether a frame has a valid page number and checksum. Its checksum continues the one stored before it, so a
+ * frame can be checked even after a damaged one. */
 static bool is_intact(const uint8_t *frame, const uint8_t *sum_before, bool is_big_endian)
 {
     uint32_t sum[2] = { get32(sum_before), get32(sum_before + 4) };
@@ -82,16 +100,18 @@ static bool is_intact(const uint8_t *frame, const uint8_t *sum_before, bool is_b
     return get32(frame) != 0 && get32(frame) < PAGES_MAX && sum_equals(sum, frame + 16);
 }
 
-/* A log is written from its beginning again with another salt, so frames with an earlier salt may follow the last one. SQLite
- * counts these restarts in the header, and adds one to the first half of the salt each time. */
+/* Returns whether a frame is left over from before a restart of the log. SQLite reuses the file from its beginning, so
+ * such frames may follow the current ones. It counts the restarts in the header, and adds one to the first half of the
+ * salt each time. */
 static bool is_left_over(const uint8_t *frame, const uint8_t *header)
 {
     const uint32_t age = get32(header + 16) - get32(frame + 8);
     return age > 0 && age <= get32(header + 12);
 }
 
-/* Of a frame that does not continue the log. A crash may leave frames of a transaction that was not committed. In a large one
- * SQLite writes zeros for salt and checksum at first, also in the last frame. */
+/* Returns whether a frame that does not continue the log is evidence of damage. It is not if it is left over, or
+ * belongs to a transaction that a crash kept from committing. In a large transaction, SQLite first writes zeros for the
+ * salt and checksum, even in the last frame. */
 static bool shows_damage(const uint8_t *frame, const uint8_t *header)
 {
     static const uint8_t zeros[16];
@@ -102,6 +122,8 @@ static bool shows_damage(const uint8_t *frame, const uint8_t *header)
     return get32(frame + 4) != 0 || memcmp(frame + 8, zeros, 8) == 0;
 }
 
+/* Collects the intact, committed frames of a log of `size` bytes, and decides whether it is damaged. If the header is
+ * damaged, the first intact frame supplies the salt. */
 static void read_frames(struct log *l, size_t size)
 {
     uint8_t header[LOG_HEADER], frame[FRAME], salt[8], sum_before[8];
@@ -134,7 +156,8 @@ static void read_frames(struct log *l, size_t size)
         committed = commits ? l->n : committed;
     }
     l->n = committed;
-    /* A write that was interrupted ends behind the header of a frame, or with a page of the file system. */
+    /* An interrupted write ends after a frame header or at a page boundary of the file system. Any other partial frame
+     * is damage. */
     l->is_damaged |= !has_gap && size > at && size - at != FRAME_HEADER && !kap_may_be_interrupted(size);
 }
 
@@ -161,13 +184,16 @@ bool kap_salvage_log_is_damaged(const char *path)
     return l.is_damaged;
 }
 
-/* ---- pages ---- */
+/* --- Pages --- */
 
+/* The database as its file and its write-ahead log show it together. */
 struct image {
     int fd;
     struct log log;
     size_t npages;
-    size_t *log_offsets; /* by page number: where its latest version is; 0: in the database */
+    /* For each page number, the offset of its latest version in the log, or 0 if it is only in the database file. */
+    size_t *log_offsets;
+    /* For each page number, whether the page is on the free list. */
     bool *is_free;
 };
 
@@ -193,6 +219,7 @@ static void close_image(struct image *im)
     kap_free(im->is_free);
 }
 
+/* Reads the latest version of a page. Pages are numbered from 1. Returns false if there is no such page. */
 static bool read_page(const struct image *im, size_t number, uint8_t to[PAGE])
 {
     if (number == 0 || number > im->npages)
@@ -209,7 +236,7 @@ static bool read_header(const struct image *im, uint8_t page[PAGE])
     return read_page(im, 1, page) && memcmp(page, "SQLite format 3", 16) == 0;
 }
 
-/* Free pages may still contain rows that were deleted. */
+/* Marks the pages on the free list. They must be skipped, because they may still contain deleted rows. */
 static void find_free_pages(struct image *im)
 {
     uint8_t page[PAGE];
@@ -222,8 +249,9 @@ static void find_free_pages(struct image *im)
     }
 }
 
-/* ---- records ---- */
+/* --- Records --- */
 
+/* A read cursor. `is_bad` is set when a varint is truncated. */
 struct cursor {
     const uint8_t *p, *end;
     bool is_bad;
@@ -244,7 +272,8 @@ static uint64_t get_varint(struct cursor *b)
     return 0;
 }
 
-/* No table of ours has a floating-point value. */
+/* Decodes one value of SQLite's serial type `type` from `body`. Returns false if it is invalid. A float counts as
+ * invalid, because none of our tables has one. */
 static bool read_value(uint64_t type, struct cursor *body, struct kap_db_value *ret)
 {
     static const uint8_t int_bytes[] = { 0, 1, 2, 3, 4, 6, 8 };
@@ -269,6 +298,8 @@ static bool read_value(uint64_t type, struct cursor *body, struct kap_db_value *
     return true;
 }
 
+/* Decodes a record, which is a header with the serial types followed by the values. Returns false if it is
+ * malformed. */
 static bool read_record(struct kap_str payload, struct kap_salvaged_record *ret)
 {
     const uint8_t *start = (const uint8_t *)payload.p;
@@ -283,7 +314,8 @@ static bool read_record(struct kap_str payload, struct kap_salvaged_record *ret)
     return !types.is_bad && body.p == body.end;
 }
 
-/* The part of a record that is in its cell. The rest is in a chain of overflow pages. */
+/* Returns how many of a record's `n` bytes are stored in its cell, by SQLite's formula. The rest is in a chain of
+ * overflow pages. */
 static size_t count_local_bytes(uint64_t n, bool has_rowid)
 {
     const size_t most = has_rowid ? PAGE - 35 : (PAGE - 12) * 64 / 255 - 23, least = (PAGE - 12) * 32 / 255 - 23;
@@ -293,6 +325,8 @@ static size_t count_local_bytes(uint64_t n, bool has_rowid)
     return rest <= most ? rest : least;
 }
 
+/* Collects the record of a cell and its overflow pages in `payload`, and decodes it. Returns false if it is
+ * malformed. */
 static bool read_cell(const struct image *im, struct cursor cell, struct kap_buf *payload,
                       struct kap_salvaged_record *ret)
 {
@@ -312,8 +346,8 @@ static bool read_cell(const struct image *im, struct cursor cell, struct kap_buf
     return read_record(kap_buf_str(payload), ret);
 }
 
-/* The header has no checksum. But damage that begins in the last byte of the version, and so leaves a likely number, reaches the
- * reserved bytes behind it. */
+/* The header has no checksum. But damage that begins in the last byte of the version, and so leaves a plausible number,
+ * usually also reaches the reserved zero bytes after it, so these are checked. */
 uint32_t kap_salvage_version(const char *path)
 {
     static const uint8_t reserved[20];
@@ -330,7 +364,7 @@ void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_s
     KAP_AUTO_BUF struct kap_buf payload = { 0 };
     struct image im = open_image(path);
     find_free_pages(&im);
-    for (size_t number = 2; read_page(&im, number, page); number++) { /* the first page has the schema */
+    for (size_t number = 2; read_page(&im, number, page); number++) { /* Page 1 has only the schema. */
         if (im.is_free[number] || (page[0] != INTERIOR_INDEX && page[0] != LEAF_INDEX && page[0] != LEAF_TABLE))
             continue;
         const size_t child_bytes = page[0] == INTERIOR_INDEX ? 4 : 0, pointers = 8 + child_bytes;

@@ -1,26 +1,32 @@
-/* Reads what is left of a damaged SQLite database, page by page and without SQLite, which refuses a whole table for one
- * bad page and drops all of its write-ahead log behind one bad frame. The file format is described at
- * https://www.sqlite.org/fileformat2.html. Files are not changed. Threads: all. */
+/* Reads the surviving records of a damaged SQLite database, for storage/db_repair.h. It parses the pages itself,
+ * because SQLite rejects a whole table for one bad page, and drops the rest of its write-ahead log after one bad frame.
+ * The file format is described at https://www.sqlite.org/fileformat2.html.
+ *
+ * The functions never change a file, and any thread may call them. */
 #ifndef KAP_STORAGE_SALVAGE_H
 #define KAP_STORAGE_SALVAGE_H
 
 #include "storage/db.h"
 
+/* Records with more columns are skipped. */
 enum { KAP_SALVAGE_COLUMNS = 16 };
 
-/* Nothing on a page says which table it belongs to. The caller tells by the kind of the record and by its values. */
+/* One record with `n` values. A page does not say which table it belongs to, so the caller must infer the table from
+ * `has_rowid` and the values. */
 struct kap_salvaged_record {
-    bool has_rowid; /* else it is of a table WITHOUT ROWID, or of an index */
+    bool has_rowid; /* If this is false, the record belongs to a WITHOUT ROWID table or to an index. */
     int64_t rowid;
     size_t n;
-    struct kap_db_value values[KAP_SALVAGE_COLUMNS]; /* borrowed for the call */
+    struct kap_db_value values[KAP_SALVAGE_COLUMNS]; /* Text and blobs are valid only during the callback. */
 };
 
-/* Has PATH-wal frames that SQLite would drop, other than those that a crash or a full disk leaves half written? */
+/* Returns whether the write-ahead log PATH-wal has frames that SQLite would drop. Frames that a crash or a full disk
+ * has left half written do not count. */
 bool kap_salvage_log_is_damaged(const char *path);
-/* PRAGMA user_version; 0: the header is damaged. */
+/* Returns the database's schema version (PRAGMA user_version), or 0 if the header is damaged. */
 uint32_t kap_salvage_version(const char *path);
-/* Calls fn for each readable record of PATH with the intact frames of PATH-wal, in no order. */
+/* Calls `fn` for each readable record of the database, in no particular order. The intact frames of its write-ahead log
+ * are taken into account. */
 void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_salvaged_record *record), void *ctx);
 
 #endif

@@ -1,5 +1,6 @@
-/* The segmented log. Each of its users has its own format. The input log ends a segment at the first damage. A
- * journal takes records in any order of time, and continues behind damage. A queue deletes what was sent. */
+/* Implements the segmented log (storage/seglog.h), an append-only sequence of records in numbered files. Its users
+ * differ in their formats: the input log has ordered records and ends a segment at the first damage, a journal accepts
+ * records in any order of time and continues after damage, and a spool deletes what it has sent. */
 #include "storage/seglog.h"
 
 #include "base/files.h"
@@ -12,11 +13,12 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-/* A log with `leaves_room` keeps a twentieth of the disk free, or this much if that is less. */
+/* A log with `reserves_disk_space` keeps a twentieth of the disk free, or this many bytes if that is less. */
 #define RESERVE_BYTES (256u << 20)
+/* The divisor for that share of the disk, and the number of bytes written between two checks of the free space. */
 enum { RESERVE_SHARE = 20, CHECK_SPACE_BYTES = 256 << 10 };
 
-/* --- segments --- */
+/* --- Segments --- */
 
 static struct kap_segment empty_segment(uint64_t number, uint64_t bytes)
 {
@@ -30,7 +32,8 @@ static void add_segment(struct kap_seglog *log, uint64_t number, uint64_t bytes)
     log->last_number = number;
 }
 
-/* `end`: the offset behind the record. */
+/* Adds a record to the segment's totals and time range. `end` is the offset after the record. It becomes an index entry
+ * if the segment has grown enough since the last one. */
 static void count_record(const struct kap_seglog *log, struct kap_segment *s, const struct kap_segment_record *r,
                          uint64_t end)
 {
@@ -57,8 +60,9 @@ uint64_t kap_seglog_bytes(const struct kap_seglog *log)
     return bytes;
 }
 
-/* On a full disk the file keeps the name of an open one, and the next start tries again. The sync comes first, so that a
- * power cut leaves no sealed file with holes. */
+/* Seals a segment if the format uses sealing: appends the trailer, syncs the file and renames it. The sync comes first,
+ * so that a power failure leaves no sealed file with holes. On a full disk the file keeps its unsealed name, and the
+ * next start tries again. */
 static void seal_segment(const struct kap_seglog *log, struct kap_segment *s, int fd)
 {
     if (!log->opts.format->sealed_suffix)
@@ -74,12 +78,14 @@ static void seal_segment(const struct kap_seglog *log, struct kap_segment *s, in
     }
 }
 
-/* --- deleting --- */
+/* --- Deleting --- */
 
 void kap_seglog_forget(struct kap_seglog *log, size_t i)
 {
     memmove(log->v + i, log->v + i + 1, (--log->n - i) * sizeof *log->v);
-    if (i == log->n) /* Readers may have a position behind the one that is the last now, so it is not continued. */
+    /* The last segment was removed. The one before it is not continued, because readers may have a position after
+     * it. */
+    if (i == log->n)
         kap_close(&log->fd);
 }
 
@@ -110,7 +116,8 @@ void kap_seglog_trim(struct kap_seglog *log, uint64_t most_bytes, int64_t before
     }
 }
 
-/* The oldest segments go for the newest records. They stay if that would not be enough. */
+/* With `reserves_disk_space`, deletes the oldest segments until the reserve of the disk is free. If deleting all closed
+ * segments would not be enough, it deletes none and fails. */
 static enum kap_status free_disk_space(struct kap_seglog *log, struct kap_error *err)
 {
     struct statvfs fs;
@@ -126,7 +133,7 @@ static enum kap_status free_disk_space(struct kap_seglog *log, struct kap_error 
     return KAP_OK;
 }
 
-/* --- writing --- */
+/* --- Writing --- */
 
 void kap_seglog_end_segment(struct kap_seglog *log)
 {
@@ -141,11 +148,13 @@ void kap_seglog_end_segment(struct kap_seglog *log)
     kap_close(&log->fd);
 }
 
+/* Ends the current segment, and creates the next one with its header. */
 static enum kap_status begin_segment(struct kap_seglog *log, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf head = { 0 };
     if (log->opts.syncs_full_segments)
-        (void)kap_seglog_sync(log); /* A failure raises a problem, and must not keep later records from the disk. */
+        /* A failure is reported as a problem, and must not keep later records from being written. */
+        (void)kap_seglog_sync(log);
     kap_seglog_end_segment(log);
     KAP_TRY(kap_seglog_make_folder(log, err));
     KAP_TRY(free_disk_space(log, err));
@@ -153,7 +162,8 @@ static enum kap_status begin_segment(struct kap_seglog *log, struct kap_error *e
     if (log->opts.write_head)
         log->opts.write_head(log->opts.ctx, &head);
     KAP_AUTO_FREE char *path = kap_segment_path(log->opts.format, log->folder, log->last_number + 1, false);
-    /* A kill must not leave an empty segment, which the next start would report as damaged. */
+    /* The header is written under a temporary name. A kill could otherwise leave an empty segment, which the next start
+     * would report as damaged. */
     KAP_AUTO_FREE char *temp_path = kap_asprintf("%s/next", log->folder);
     log->fd = open(temp_path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (log->fd < 0 || !kap_write_at(log->fd, 0, kap_buf_str(&head)) || rename(temp_path, path) != 0) {
@@ -173,6 +183,8 @@ bool kap_seglog_is_full(const struct kap_seglog *log, uint64_t bytes, uint64_t s
     return bytes >= log->opts.segment_bytes || (log->opts.span_ns && span_ns > (uint64_t)log->opts.span_ns);
 }
 
+/* Returns whether a record may be appended to the segment. In an ordered format the record decides that, and otherwise
+ * the segment's size and time span do. */
 static bool belongs_to(const struct kap_seglog *log, const struct kap_segment *s, struct kap_segment_record r)
 {
     if (log->opts.format->is_ordered)
@@ -181,7 +193,8 @@ static bool belongs_to(const struct kap_seglog *log, const struct kap_segment *s
     return kap_segment_is_empty(s) || !kap_seglog_is_full(log, s->bytes, span_ns);
 }
 
-/* Wholly or not at all. A file whose torn end cannot be cut off must not be continued. */
+/* Writes records at `offset` in the open segment, completely or not at all. If a partial write cannot be truncated
+ * away, the segment is closed so that nothing is appended after it. */
 static enum kap_status append_records(struct kap_seglog *log, uint64_t offset, struct kap_str records,
                                       struct kap_error *err)
 {
@@ -201,7 +214,7 @@ static enum kap_status append_records(struct kap_seglog *log, uint64_t offset, s
     return KAP_OK;
 }
 
-/* Writes the first records, as many as belong to one segment, and removes them from `records`. */
+/* Writes as many of the first records as belong in one segment, and removes them from *records. */
 static enum kap_status write_to_segment(struct kap_seglog *log, struct kap_str *records, struct kap_error *err)
 {
     if (log->fd < 0 || !belongs_to(log, &log->v[log->n - 1], log->opts.format->describe(records->p)))
@@ -253,7 +266,7 @@ bool kap_seglog_sync(struct kap_seglog *log)
     return is_synced && !log->has_new_name;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
 int kap_seglog_position_cmp(struct kap_seglog_position a, struct kap_seglog_position b)
 {
@@ -305,7 +318,7 @@ bool kap_seglog_next(const struct kap_seglog *log, const struct kap_segment *s, 
     return false;
 }
 
-/* --- life --- */
+/* --- Initializing and loading --- */
 
 void kap_seglog_init(struct kap_seglog *log, const char *folder, const struct kap_seglog_options *opts)
 {

@@ -1,9 +1,13 @@
-/* The segmented log: records in the numbered files of a folder (storage/segment.h). It grows at its end, and loses whole
- * segments. The input log, the journals and the queues for InfluxDB are such logs. Only this user can read the files.
+/* A segmented log is an append-only sequence of records in the numbered files (segments) of one folder. It grows at its
+ * end, and shrinks by deleting whole segments. The input log, the journals and the spools of points for InfluxDB are
+ * built on it, each with its own record format (storage/segment.h). Some formats seal a finished segment: it gets a
+ * trailer, is synced, and is renamed. Only the server's user can read the files.
  *
- * Records are added to `waiting`, taken from there in batches, and written. So one who adds never waits for the disk.
- * Ownership: embedded by value; users read its members. Threads: one at a time for `waiting`, and one at a time for the
- * rest. The options never change, and any thread may use them. */
+ * A producer appends encoded records to the buffer `waiting`. The writer swaps that buffer with `writing` and writes it
+ * out, so a producer never waits for the disk.
+ *
+ * The owner embeds the struct, reads its fields directly, and does the locking: one thread at a time may use `waiting`,
+ * and one thread at a time the rest. The options never change, and any thread may read them. */
 #ifndef KAP_STORAGE_SEGLOG_H
 #define KAP_STORAGE_SEGLOG_H
 
@@ -11,15 +15,21 @@
 #include "base/steady_clock.h"
 #include "storage/segment.h"
 
+/* Most entries in the time index of a segment. */
 enum { KAP_SEGMENT_INDEX_MAX = 32 };
 
+/* What is known in memory about one segment. */
 struct kap_segment {
+    /* The number in the file's name, and the file's size. */
     uint64_t number, bytes;
-    int64_t items, oldest_ns, newest_ns; /* of its records */
+    /* The total of its records' `items`, and the range of their times. */
+    int64_t items, oldest_ns, newest_ns;
     size_t nindex;
-    struct kap_segment_index_entry { /* a border between two records, so that a reader can begin there */
+    /* An entry of the sparse time index: a boundary between two records, at which a reader can begin. */
+    struct kap_segment_index_entry {
         uint64_t offset;
-        int64_t newest_ns; /* of all records before it */
+        /* The newest time of all records before `offset`. */
+        int64_t newest_ns;
     } index[KAP_SEGMENT_INDEX_MAX];
 };
 
@@ -28,17 +38,24 @@ static inline bool kap_segment_is_empty(const struct kap_segment *s)
     return s->oldest_ns > s->newest_ns;
 }
 
-/* An offset before which all records are older than `from_ns`. */
+/* Returns an offset before which all records are older than `from_ns`, so that a reader can skip them. It is 0 if the
+ * index has no such entry. */
 uint64_t kap_segment_find(const struct kap_segment *s, int64_t from_ns);
 
 struct kap_seglog_options {
     const struct kap_segment_format *format;
-    uint64_t max_bytes, segment_bytes; /* of all segments; at which one is full */
-    int64_t span_ns;                   /* of the times in a segment, so that a record is deleted near its own; 0: any */
-    bool reserves_disk_space;          /* on the disk, for files that are more important */
-    bool syncs_full_segments; /* so that kap_seglog_sync() covers all records; sealed segments are always synced */
-    /* These may be NULL. They append the head of a new segment, learn of each record that the disk has
-     * taken, and append the end of a segment that is sealed. */
+    /* The size limit of the whole log, and the size at which a segment is full. */
+    uint64_t max_bytes, segment_bytes;
+    /* A segment is also full when its times span more than this, so that records are deleted soon after they expire. 0
+     * means no limit. */
+    int64_t span_ns;
+    /* Old segments are deleted, or writes fail, to keep some of the disk free for more important files. */
+    bool reserves_disk_space;
+    /* A full segment is synced before the next one begins, so that kap_seglog_sync() covers all records. Sealed
+     * segments are always synced. */
+    bool syncs_full_segments;
+    /* Optional callbacks. `write_head` appends to the header of a new segment, `on_written` receives each record after
+     * it was written, and `write_trailer` appends the trailer of a segment that is being sealed. */
     void (*write_head)(void *ctx, struct kap_buf *head);
     void (*on_written)(void *ctx, uint64_t offset, struct kap_str record);
     void (*write_trailer)(void *ctx, struct kap_buf *end);
@@ -48,72 +65,93 @@ struct kap_seglog_options {
 struct kap_seglog {
     struct kap_seglog_options opts;
     char *folder;
-    struct kap_segment *v; /* by number */
+    /* The segments, sorted by number. */
+    struct kap_segment *v;
     size_t n, cap;
-    uint64_t last_number;     /* of all segments so far, also of those that are not listed */
-    int fd;                   /* of the last one; -1: the next record begins a segment */
-    bool has_new_name;        /* that is not durable yet */
-    uint64_t unchecked_bytes; /* written since the free space was looked at */
+    /* The highest segment number so far, including segments that are not in `v`. */
+    uint64_t last_number;
+    /* The last segment while it is open for appending, or -1 if the next record begins a new segment. */
+    int fd;
+    /* A segment was created, and the folder has not been synced since. */
+    bool has_new_name;
+    /* Bytes written since the free space of the disk was last checked. */
+    uint64_t unchecked_bytes;
+    /* Encoded records that producers have appended, and those that the writer has taken but not written yet. */
     struct kap_buf waiting, writing;
 };
 
-void kap_seglog_init(struct kap_seglog *log, const char *folder, const struct kap_seglog_options *opts); /* no I/O */
-void kap_seglog_done(struct kap_seglog *log); /* ends the last segment; what is not written is lost */
+/* Does no I/O. */
+void kap_seglog_init(struct kap_seglog *log, const char *folder, const struct kap_seglog_options *opts);
+/* Closes the last segment and frees the memory. Records that have not been written are lost. */
+void kap_seglog_done(struct kap_seglog *log);
 enum kap_status kap_seglog_make_folder(const struct kap_seglog *log, struct kap_error *err);
+/* Returns the total size of all segments. */
 uint64_t kap_seglog_bytes(const struct kap_seglog *log);
 
-/* --- the start --- */
+/* --- Loading an existing log --- */
 
-/* Finds the segments and their sizes. They count as empty until they are scanned, or the user has set their figures. */
+/* Finds the segments in the folder, and their sizes. They count as empty until kap_seglog_scan() or the owner sets
+ * their items and times. */
 enum kap_status kap_seglog_list(struct kap_seglog *log, struct kap_error *err);
-/* Sets the figures of a segment from the records that the reader has left. */
+/* Sets the items, times and index of a segment from the remaining records of the reader. */
 void kap_seglog_scan(const struct kap_seglog *log, struct kap_segment *s, struct kap_segment_reader *r);
-/* Cuts off the end of a segment, and seals it if the format does that. False: the file has stayed as it was. */
+/* Truncates a segment to `bytes`, and seals it if the format uses sealing. Returns false if the file is unchanged. */
 bool kap_seglog_cut(const struct kap_seglog *log, struct kap_segment *s, uint64_t bytes);
-void kap_seglog_continue(struct kap_seglog *log); /* the last segment gets further records while it is not full */
+/* Reopens the last segment, so that further records are appended to it until it is full. */
+void kap_seglog_continue(struct kap_seglog *log);
 
-/* --- writing --- */
+/* --- Writing --- */
 
-bool kap_seglog_is_full(const struct kap_seglog *log, uint64_t bytes, uint64_t span_ns); /* is such a segment? */
-/* Moves what is waiting to `writing`, if that is empty. It counts as a use of both. */
+/* Returns whether a segment of this size and time span is full. */
+bool kap_seglog_is_full(const struct kap_seglog *log, uint64_t bytes, uint64_t span_ns);
+/* Moves the records in `waiting` to `writing`, if that is empty. The caller needs exclusive access to both. */
 void kap_seglog_take_waiting(struct kap_seglog *log);
-/* Writes the records of `writing`, and keeps the limit of size. Those that the disk does not take stay there, and leave
- * nothing in the file. */
+/* Writes the records in `writing`, begins new segments as needed, and deletes old ones to keep the size limit. After a
+ * failure, the unwritten records stay in `writing`, and no part of them remains in the file. */
 enum kap_status kap_seglog_write(struct kap_seglog *log, struct kap_error *err);
-bool kap_seglog_sync(struct kap_seglog *log);        /* true: what the last segment has survives a power cut */
-void kap_seglog_end_segment(struct kap_seglog *log); /* closes the last segment, and seals it if the format does that */
+/* Syncs the open segment. Returns true if its content will survive a power failure. */
+bool kap_seglog_sync(struct kap_seglog *log);
+/* Closes the last segment, and seals it if the format uses sealing. The next record begins a new segment. */
+void kap_seglog_end_segment(struct kap_seglog *log);
 
-/* --- deleting --- */
+/* --- Deleting --- */
 
-/* When the segments have their figures. */
+/* Returns a tracker for the age limit (base/steady_clock.h) that knows the times of the stored records. Call it after
+ * the segments have been scanned. */
 struct kap_retention kap_seglog_begin_retention(const struct kap_seglog *log, const struct kap_clock *clock,
                                                 int64_t age_ns);
-/* Deletes the oldest segments while all have more than `most_bytes`, or while its records are all before `before_ns`. The
- * one that is written to stays. */
+/* Deletes the oldest segment as long as the log is larger than `most_bytes`, or all records of that segment are older
+ * than `before_ns`. The open segment is never deleted. */
 void kap_seglog_trim(struct kap_seglog *log, uint64_t most_bytes, int64_t before_ns);
+/* Deletes the segment v[i] and its file. */
 void kap_seglog_drop(struct kap_seglog *log, size_t i);
-void kap_seglog_forget(struct kap_seglog *log, size_t i); /* its file stays */
+void kap_seglog_forget(struct kap_seglog *log, size_t i); /* Removes v[i] from the list, but keeps its file. */
 
-/* --- reading --- */
+/* --- Reading --- */
 
-struct kap_seglog_position { /* a border between two records; zero: the beginning of the log */
+/* A position between two records: a segment number and an offset in that file. A zeroed one is the beginning of the
+ * log. */
+struct kap_seglog_position {
     uint64_t segment, offset;
-    int64_t items; /* of the segment, before it */
+    int64_t items; /* The total of the `items` in this segment before the offset. */
 };
 int kap_seglog_position_cmp(struct kap_seglog_position a, struct kap_seglog_position b);
-struct kap_seglog_position kap_seglog_tail(const struct kap_seglog *log); /* behind the last record */
+/* Returns the position after the last written record. */
+struct kap_seglog_position kap_seglog_tail(const struct kap_seglog *log);
 
-/* Puts a reader, open or not, at an offset of a segment; 0 is its beginning. It reads up to s->bytes. `s` may be a copy, so
- * that reading needs no lock. False: the file is gone. */
+/* Positions a reader at `offset` in a segment, where 0 means the first record, and opens the file if necessary. The
+ * reader stops at `s->bytes`. `s` may be a copy, so that reading needs no lock. Returns false if the file is gone. */
 bool kap_seglog_read(const struct kap_seglog *log, const struct kap_segment *s, uint64_t offset,
                      struct kap_segment_reader *r);
 
-struct kap_seglog_walk { /* zeroed at first; its reader needs kap_segment_close() */
+/* The state of kap_seglog_next(). Initialize it with zeros, and finally close `in` with kap_segment_close(). */
+struct kap_seglog_walk {
     struct kap_segment_reader in;
-    uint64_t damaged; /* bytes that were passed over */
+    uint64_t damaged; /* Number of damaged or unreadable bytes that were skipped. */
 };
-/* The first record of `s` between `at` and `end`, borrowed until the next call. `at` moves behind it, or else behind `s` or
- * to `end`. So calls with each segment in turn give the records of the log. */
+/* Reads the first record of segment `s` between *at and `end`, and advances *at past it. The record is valid until the
+ * next call. If there is none, it returns false and advances *at past the segment or to `end`. Calling it for each
+ * segment in turn therefore yields all records of the log. */
 bool kap_seglog_next(const struct kap_seglog *log, const struct kap_segment *s, struct kap_seglog_position *at,
                      struct kap_seglog_position end, struct kap_seglog_walk *w, struct kap_segment_record *ret);
 

@@ -1,3 +1,6 @@
+/* Implements the file names and the reader for the segments of a segmented log (storage/segment.h). The reader buffers
+ * a window of the file. In a format whose records are independent, it skips damage by searching for the next intact
+ * record. */
 #include "storage/segment.h"
 
 #include "base/files.h"
@@ -9,9 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { READ_AHEAD_BYTES = 8 << 10 }; /* that are read behind those that are needed */
+enum { READ_AHEAD_BYTES = 8 << 10 }; /* Bytes that are read ahead beyond those requested. */
 
-/* --- names --- */
+/* --- File names --- */
 
 char *kap_segment_path(const struct kap_segment_format *f, const char *folder, uint64_t number, bool is_sealed)
 {
@@ -42,7 +45,7 @@ uint64_t *kap_segment_list(const struct kap_segment_format *f, const char *folde
     }
     closedir(dir);
     qsort(v, found, sizeof *v, compare_numbers);
-    for (size_t i = 0; i < found; i++) /* a file that is being renamed may be listed under both names */
+    for (size_t i = 0; i < found; i++) /* A file that is being renamed may be listed under both names. */
         if (i == 0 || v[i] != v[i - 1])
             v[(*ret_n)++] = v[i];
     return v;
@@ -56,7 +59,7 @@ void kap_segment_remove(const struct kap_segment_format *f, const char *folder, 
     }
 }
 
-/* The names are tried in the order in which a segment has them. */
+/* The unsealed name is tried first, so that a segment that is being sealed at this moment is not missed. */
 int kap_segment_open_file(const struct kap_segment_format *f, const char *folder, uint64_t number, int flags,
                           bool *ret_is_sealed)
 {
@@ -69,7 +72,7 @@ int kap_segment_open_file(const struct kap_segment_format *f, const char *folder
     return fd;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
 struct kap_str kap_segment_bytes(struct kap_segment_reader *r, uint64_t at, size_t n)
 {
@@ -85,6 +88,8 @@ struct kap_str kap_segment_bytes(struct kap_segment_reader *r, uint64_t at, size
     return kap_strn(kap_buf_str(&r->window).p + (at - r->window_at), (size_t)KAP_MIN((uint64_t)n, r->bytes - at));
 }
 
+/* Compares the start of a file, `found`, with the format's first line. The result tells whether it matches, is
+ * truncated, differs only in the version, or is damaged. */
 static enum kap_segment_end check_first_line(struct kap_str line, struct kap_str found)
 {
     if (kap_str_has_prefix(found, line))
@@ -146,6 +151,8 @@ bool kap_segment_follow(struct kap_segment_reader *r)
     return true;
 }
 
+/* Reads the record at offset `at` without moving the reader. Returns KAP_SEGMENT_CONTINUES if it is intact, and
+ * otherwise what was found there. */
 static enum kap_segment_end read_record(struct kap_segment_reader *r, uint64_t at, struct kap_segment_record *ret)
 {
     const struct kap_str head = kap_segment_bytes(r, at, r->format->record_head_bytes);
@@ -167,7 +174,7 @@ bool kap_segment_next(struct kap_segment_reader *r, struct kap_segment_record *r
         return false;
     uint64_t at = r->at;
     r->end = read_record(r, at, ret);
-    /* The length of a damaged record means nothing, so the search continues at each following byte. */
+    /* The length in a damaged record cannot be trusted, so the search tries each following byte. */
     while (r->end != KAP_SEGMENT_CONTINUES && !r->format->is_ordered && ++at < r->bytes)
         if (read_record(r, at, ret) == KAP_SEGMENT_CONTINUES)
             r->end = KAP_SEGMENT_CONTINUES;

@@ -1,3 +1,5 @@
+/* Implements the syncing of log files (storage/sync.h). After a failed fdatasync(), the file is rewritten and synced
+ * again. */
 #include "storage/sync.h"
 
 #include "base/files.h"
@@ -9,6 +11,8 @@
 
 enum { ATTEMPTS = 2, BLOCK_BYTES = 1 << 20 };
 
+/* Writes each block of the file over itself, so that the kernel marks all its pages as dirty again. Returns false after
+ * an I/O error. */
 static bool rewrite_file(int fd)
 {
     KAP_AUTO_BUF struct kap_buf block = { 0 };
@@ -29,7 +33,7 @@ bool kap_sync_log_file(int fd, const char *path, kap_mutex *writers)
 {
     bool is_written = true;
     for (int i = 0; i < ATTEMPTS && is_written; i++) {
-        if (fdatasync(fd) == 0 || errno == EINVAL) /* EINVAL: the file system has no sync */
+        if (fdatasync(fd) == 0 || errno == EINVAL) /* EINVAL means that the file system does not support syncing. */
             return true;
         report_failure(path, strerror(errno));
         if (writers)

@@ -1,4 +1,14 @@
-/* The write-ahead log in front of the outbox. Operations that are due in the same millisecond are synced together. */
+/* Implements the write-behind queue in front of a database (storage/write_behind.h). The thread `store log` writes
+ * operations in groups to the redo log (storage/redo.h), and later passes them to the database. An operation moves
+ * through four lists, and can be cancelled in any of them:
+ *
+ *    queue     not logged yet
+ *    logging   in the group that is being written to the log
+ *    recent    logged in the current file of the redo log
+ *    older     logged in the other file, and next to be passed to the database
+ *
+ * When the database has durably stored all older operations, the log switches files, and the recent ones become the
+ * older ones. */
 #include "storage/write_behind.h"
 
 #include "base/duration.h"
@@ -14,34 +24,51 @@
 #include <unistd.h>
 
 enum {
+    /* Memory for operations above which kap_write_behind_run() blocks. */
     QUEUE_BYTES = 256 << 20,
-    FULL_GROUP_OPERATIONS = 8192, /* waiting and not taken back: are not kept waiting for company */
-    LOG_BYTES = 128 << 20,        /* of one file, when the database keeps up */
-    APPLY_OPERATIONS = 1024,      /* operations that are handed to the database at a time */
-    RETRY_MS = 250,               /* while nothing can be written */
-    MIN_FREE_BYTES = 65536,       /* a disk with less is full */
-    SYNC_DELAY_MS = 8,            /* and one before the group is written, and a little for the sync itself */
-    UNUSED_MS = 100,              /* before a longer wait, spare memory is freed */
-    POLL_MS = 5,                  /* while the database has more to do than it can */
-    BURST_BYTES = 256 << 10,      /* of operations: they are written to the database when the burst is over: when.. */
-    CALM_BYTES = 128 << 10,       /* ..less than this arrives.. */
-    CALM_DIVISOR = 5,             /* ..in this part of the time that they would wait */
+    /* With this many operations queued, they are logged without waiting for more. */
+    FULL_GROUP_OPERATIONS = 8192,
+    /* Size of a log file at which the log switches files, if the database keeps up. */
+    LOG_BYTES = 128 << 20,
+    /* Number of operations that are passed to the database at a time. */
+    APPLY_OPERATIONS = 1024,
+    /* Pause between attempts while nothing can be written. */
+    RETRY_MS = 250,
+    /* A disk with less free space counts as full. */
+    MIN_FREE_BYTES = 65536,
+    /* Delay from a write to its sync. With 1 ms of lingering and the sync itself, this makes about 10 ms. */
+    SYNC_DELAY_MS = 8,
+    /* Before a longer wait, the free list is emptied. */
+    UNUSED_MS = 100,
+    /* Interval for polling a database that is busy. */
+    POLL_MS = 5,
+    /* More bytes of operations count as a burst, which is passed to the database as soon as it is over. */
+    BURST_BYTES = 256 << 10,
+    /* A burst is over when less than this has arrived within `apply_ns` / CALM_DIVISOR. */
+    CALM_BYTES = 128 << 10,
+    CALM_DIVISOR = 5,
 };
 
+/* The list that an operation is in. */
 enum stage { QUEUED, LOGGING, RECENT, OLDER };
 
-/* Its values and their bytes stand behind the steps. */
+/* A queued operation. The values of its steps, and then its name and their bytes, follow the steps in the same
+ * allocation. */
 struct operation {
     struct operation *next, *prev;
+    /* Size of the allocation. */
     size_t bytes;
     enum stage stage;
-    bool is_cancelled; /* while it was being logged */
+    /* It was cancelled while it was being logged. */
+    bool is_cancelled;
     kap_db_done_fn done;
     void *ctx;
     uint64_t token;
-    uint64_t number; /* in the log */
+    /* Identifies the operation in the redo log. */
+    uint64_t number;
     struct kap_str name;
-    size_t n; /* 0: taken back */
+    /* Number of steps. It is set to 0 if the operation is cancelled before it is logged. */
+    size_t n;
     struct kap_db_step steps[];
 };
 
@@ -50,32 +77,50 @@ struct list {
 };
 
 struct kap_write_behind {
-    struct kap_db *_Atomic db; /* the copy, until there is room */
-    struct kap_db *copy;       /* in memory; NULL: there was room at the start */
+    /* The database. It equals `copy` until the disk has space. */
+    struct kap_db *_Atomic db;
+    /* The copy in memory, or NULL if the disk had space at the start. */
+    struct kap_db *copy;
     char *path;
     const struct kap_db_schema *schema;
-    struct kap_redo *redo; /* the thread's; NULL: there is no room yet */
+    /* Used only by the log thread. NULL until the disk has space. */
+    struct kap_redo *redo;
     struct kap_write_behind_times times;
     pthread_t thread;
     bool has_thread;
 
-    kap_mutex lock; /* all below */
+    /* Protects all fields below. */
+    kap_mutex lock;
+    /* `work` wakes the log thread, `space` the callers that wait for memory, and `idle` those in wait_idle(). */
     pthread_cond_t work, space, idle;
+    /* Operations that are not logged yet, and those that are being logged. */
     struct list queue, logging;
-    struct list recent, older;      /* logged, in this file and in the other one, and not yet handed to the database */
-    struct kap_map *names;          /* of operations that the database has not got */
-    size_t nqueued;                 /* of the queued, those that are not taken back */
-    _Atomic size_t bytes;           /* read without the lock */
-    struct kap_free_list free_list; /* for operations */
-    uint64_t last_number, *cancelled; /* numbers of logged ones, for the log */
+    /* Operations in the current and in the other log file that the database does not have yet. */
+    struct list recent, older;
+    /* Maps names to the operations that have not been passed to the database. */
+    struct kap_map *names;
+    /* Number of operations in `queue` that are not cancelled. */
+    size_t nqueued;
+    /* Memory of all operations. It may be read without the lock. */
+    _Atomic size_t bytes;
+    /* Memory of freed operations, for reuse. */
+    struct kap_free_list free_list;
+    /* The latest operation number, and the numbers of logged operations whose cancellation has yet to be logged. */
+    uint64_t last_number, *cancelled;
     size_t ncancelled, cancelled_cap;
-    int64_t first_at_ns, recent_at_ns;   /* when the lists began to fill */
-    int64_t busy_at_ns;                  /* when CALM_BYTES had arrived the last time */
-    size_t arrived_bytes;                /* since then */
-    size_t flush_waiters, apply_waiters; /* callers that wait */
-    bool is_applying;                    /* operations are between the lists and the database */
+    /* When the oldest unlogged work arrived, and when `recent` got its first operation. */
+    int64_t first_at_ns, recent_at_ns;
+    /* When `arrived_bytes` last reached CALM_BYTES. */
+    int64_t busy_at_ns;
+    /* Bytes of operations queued since `busy_at_ns`. */
+    size_t arrived_bytes;
+    /* Numbers of callers that wait in kap_write_behind_flush() and in kap_write_behind_apply_all(). */
+    size_t flush_waiters, apply_waiters;
+    /* Some operations have left the lists, but are not in the database's queue yet. */
+    bool is_applying;
     bool is_closing;
-    _Atomic bool is_failing; /* read without the lock */
+    /* The log cannot be written at present. It may be read without the lock. */
+    _Atomic bool is_failing;
 };
 
 static int64_t now_ns(void)
@@ -85,7 +130,7 @@ static int64_t now_ns(void)
     return t.tv_sec * KAP_S + t.tv_nsec;
 }
 
-/* ---- lists ---- */
+/* --- Lists --- */
 
 static void append(struct list *l, struct operation *op)
 {
@@ -108,7 +153,7 @@ static struct list take_all(struct list *l)
     return all;
 }
 
-/* ---- operations, with the lock held ---- */
+/* --- Operations: the caller holds the lock --- */
 
 static void free_operation(struct kap_write_behind *b, struct operation *op)
 {
@@ -116,6 +161,7 @@ static void free_operation(struct kap_write_behind *b, struct operation *op)
     kap_free_list_give(&b->free_list, op, op->bytes);
 }
 
+/* Copies a string to *at, advances *at, and returns the copy. */
 static struct kap_str copy_bytes(char **at, struct kap_str s)
 {
     if (s.n == 0)
@@ -126,6 +172,7 @@ static struct kap_str copy_bytes(char **at, struct kap_str s)
     return copy;
 }
 
+/* Copies an operation into one allocation, and assigns it the next number. */
 static struct operation *copy_operation(struct kap_write_behind *b, const struct kap_db_operation *from)
 {
     size_t nvalues = 0, nbytes = from->name.n;
@@ -157,27 +204,30 @@ static struct operation *copy_operation(struct kap_write_behind *b, const struct
     return op;
 }
 
+/* Removes the operation from `names`, unless a later one has taken over its name. */
 static void forget_name(struct kap_write_behind *b, const struct operation *op)
 {
     if (op->name.n && kap_map_get(b->names, op->name) == op)
         kap_map_del(b->names, op->name);
 }
 
-/* Something waits for the log; before: whether something did. */
+/* Starts the linger time and wakes the log thread, because there is new work. `had_work` says whether there was some
+ * already. */
 static void wake_log_thread(struct kap_write_behind *b, bool had_work)
 {
     if (had_work)
-        return; /* the thread knows */
+        return; /* The thread has been woken already. */
     b->first_at_ns = now_ns();
     pthread_cond_signal(&b->work);
 }
 
+/* Returns whether operations or cancellations are waiting to be logged. */
 static bool has_work(const struct kap_write_behind *b)
 {
     return b->queue.first || b->ncancelled;
 }
 
-/* The log gets this with the next group. */
+/* Cancels and frees an operation that is in the log. The cancellation is logged with the next group. */
 static void cancel_logged(struct kap_write_behind *b, struct operation *op)
 {
     wake_log_thread(b, has_work(b));
@@ -186,11 +236,11 @@ static void cancel_logged(struct kap_write_behind *b, struct operation *op)
     free_operation(b, op);
 }
 
-/* Its name leads elsewhere already. */
+/* Cancels an operation in any list. The caller has already removed or replaced its entry in `names`. */
 static void cancel_operation(struct kap_write_behind *b, struct operation *op)
 {
     switch (op->stage) {
-    case QUEUED: /* it stays, to be answered in its turn */
+    case QUEUED: /* The operation stays in the queue, so that its callback is called in order. */
         b->nqueued -= op->n > 0;
         op->n = 0;
         return;
@@ -203,8 +253,9 @@ static void cancel_operation(struct kap_write_behind *b, struct operation *op)
     }
 }
 
-/* ---- the disk ---- */
+/* --- Opening the files --- */
 
+/* Returns the base path of the redo log. The caller frees it. */
 static char *make_redo_path(const struct kap_write_behind *b)
 {
     return kap_asprintf("%s-redo", b->path);
@@ -215,11 +266,13 @@ static bool ignore_row(void *ctx, struct sqlite3_stmt *row)
     return true;
 }
 
+/* Executes SQL on the caller's thread, bypassing the database's queue. */
 static enum kap_status exec_directly(struct kap_db *db, const char *sql, struct kap_error *err)
 {
     return kap_db_read(db, sql, NULL, 0, ignore_row, NULL, err);
 }
 
+/* Tests whether the disk has `bytes` of free space, by allocating a temporary file. */
 static bool has_disk_space(const struct kap_write_behind *b, size_t bytes)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s-room", b->path);
@@ -231,19 +284,22 @@ static bool has_disk_space(const struct kap_write_behind *b, size_t bytes)
     return has;
 }
 
-/* The database gets what the log holds: once in its write-ahead log, and once in itself. */
+/* Returns the free space that opening needs. The content of the redo log is written twice: into SQLite's write-ahead
+ * log, and into the database file. */
 static size_t space_needed_to_open(const struct kap_write_behind *b)
 {
     KAP_AUTO_FREE char *log = make_redo_path(b);
     return MIN_FREE_BYTES + 2 * kap_redo_leftover_bytes(log);
 }
 
+/* The context of replay_statement(). */
 struct replay_context {
     const char *path;
     const struct kap_db_schema *schema;
-    struct kap_db *db; /* NULL: there was nothing to do yet */
+    struct kap_db *db; /* NULL until the first statement is replayed. */
 };
 
+/* Executes one statement from the redo log. For the first one, it opens the database and begins a transaction. */
 static enum kap_status replay_statement(void *ctx, struct kap_str sql, const struct kap_db_value *values, size_t n,
                                         struct kap_error *err)
 {
@@ -256,7 +312,8 @@ static enum kap_status replay_statement(void *ctx, struct kap_str sql, const str
     return kap_db_read(c->db, text, values, n, ignore_row, NULL, err);
 }
 
-/* What the last life left in the log, in the schema that it knew. The checkpoint makes it durable in the database. */
+/* Applies what the previous process has left in the redo log. The database is not migrated first, because the logged
+ * SQL was written for its present schema. The checkpoint makes the changes durable in the database. */
 static enum kap_status replay_redo_log(const struct kap_write_behind *b, const char *log, struct kap_error *err)
 {
     struct kap_db_schema unmigrated = *b->schema;
@@ -273,6 +330,7 @@ static enum kap_status replay_redo_log(const struct kap_write_behind *b, const c
     return status;
 }
 
+/* Replays the redo log, and then opens the database and an empty log. */
 static enum kap_status open_on_disk(struct kap_write_behind *b, struct kap_error *err)
 {
     KAP_AUTO_FREE char *log = make_redo_path(b);
@@ -288,7 +346,7 @@ static enum kap_status open_on_disk(struct kap_write_behind *b, struct kap_error
     return st;
 }
 
-/* ---- the thread: the log ---- */
+/* --- The log thread: writing the redo log --- */
 
 static void call_callback(const struct operation *op, enum kap_status status, const struct kap_error *err)
 {
@@ -296,7 +354,9 @@ static void call_callback(const struct operation *op, enum kap_status status, co
         op->done(op->ctx, op->token, status, status == KAP_OK ? NULL : err);
 }
 
-/* Where an operation goes from the log's thread. With the lock held. */
+/* Decides what happens to an operation after the attempt to log its group. If it was logged, it joins `recent`, and if
+ * it was cancelled, it is freed. After a failure, an operation with a callback is dropped, as its caller has received
+ * the error, and any other goes to `retry`. The caller holds the lock. */
 static void route_after_logging(struct kap_write_behind *b, struct operation *op, bool is_logged, struct list *retry)
 {
     if (op->n == 0) {
@@ -305,7 +365,7 @@ static void route_after_logging(struct kap_write_behind *b, struct operation *op
         cancel_logged(b, op);
     } else if (op->is_cancelled) {
         free_operation(b, op);
-    } else if (is_logged || b->is_closing) { /* at the end the database may still take it */
+    } else if (is_logged || b->is_closing) { /* When closing, the database may still accept what the log did not. */
         if (!b->recent.first)
             b->recent_at_ns = now_ns();
         op->stage = RECENT;
@@ -320,7 +380,7 @@ static void route_after_logging(struct kap_write_behind *b, struct operation *op
     }
 }
 
-/* They come before all that was queued since. */
+/* Puts operations back at the front of the queue for a retry. */
 static void requeue(struct kap_write_behind *b, struct list retry)
 {
     if (!retry.first)
@@ -333,7 +393,8 @@ static void requeue(struct kap_write_behind *b, struct list retry)
     b->queue.first = retry.first;
 }
 
-/* All that is in work, and numbers of logged operations that were undone. */
+/* Writes the cancellations and the operations in `logging` to the redo log. If the disk was full at the start, it first
+ * tries to open the files. The lock is not held. */
 static enum kap_status write_group(struct kap_write_behind *b, const uint64_t *cancelled, size_t ncancelled,
                                    struct kap_error *err)
 {
@@ -341,7 +402,7 @@ static enum kap_status write_group(struct kap_write_behind *b, const uint64_t *c
         return kap_fail(err, KAP_EIO, "%s: the disk is full", b->path);
     if (!b->redo)
         KAP_TRY(open_on_disk(b, err));
-    if (b->is_failing) { /* then much may have gathered, which is not put together before there is room for it */
+    if (b->is_failing) { /* Much may have accumulated, so check for space before encoding it all. */
         size_t bytes = 0;
         for (const struct operation *op = b->logging.first; op; op = op->next)
             bytes += op->n ? op->bytes : 0;
@@ -355,7 +416,8 @@ static enum kap_status write_group(struct kap_write_behind *b, const uint64_t *c
     return kap_redo_write(b->redo, err);
 }
 
-/* Writes what waits with one write; false: nothing can be written. With the lock held, which is given back meanwhile. */
+/* Logs all queued work with one write, and calls the callbacks. Returns false if nothing can be written. The caller
+ * holds the lock, which is released meanwhile. */
 static bool log_group(struct kap_write_behind *b)
 {
     b->logging = take_all(&b->queue);
@@ -392,9 +454,11 @@ static bool log_group(struct kap_write_behind *b)
     return status == KAP_OK;
 }
 
-/* ---- the thread: the database ---- */
+/* --- The log thread: passing operations to the database --- */
 
-/* Begins the other file, whose operations the database has by now. False: it has not. */
+/* Switches the redo log to its other file, and makes the recent operations the older ones. Returns false, and does not
+ * switch, if the database has not yet synced the operations of that file. The caller holds the lock, which is released
+ * meanwhile. */
 static bool switch_log_file(struct kap_write_behind *b)
 {
     kap_unlock(&b->lock);
@@ -411,7 +475,8 @@ static bool switch_log_file(struct kap_write_behind *b)
     return true;
 }
 
-/* With the lock held, which is given back meanwhile. */
+/* Moves up to `most` operations from a list into the database's queue. The caller holds the lock, which is released
+ * meanwhile. */
 static void apply_operations(struct kap_write_behind *b, struct list *from, int most)
 {
     struct list some = { 0 };
@@ -431,24 +496,28 @@ static void apply_operations(struct kap_write_behind *b, struct list *from, int 
         next = op->next;
         free_operation(b, op);
     }
-    pthread_cond_broadcast(&b->space); /* what was logged takes its part of it */
+    pthread_cond_broadcast(&b->space); /* Logged operations count toward the memory limit too. */
 }
 
-/* Hands older operations to the database; false: it has enough to do. */
+/* Passes some older operations to the database. Returns false if its queue is too long for more. */
 static bool apply_older(struct kap_write_behind *b)
 {
     const bool has_capacity = kap_db_stats(b->db).queued < APPLY_OPERATIONS;
     if (has_capacity)
         apply_operations(b, &b->older, APPLY_OPERATIONS);
-    pthread_cond_broadcast(&b->idle); /* it may be failing */
+    pthread_cond_broadcast(&b->idle); /* Waiting callers must notice if the database is failing. */
     return has_capacity;
 }
 
-/* When the thread has to do something again; the lock is held. */
+/* The log thread's schedule, by the monotonic clock. */
 struct schedule {
+    /* The earliest times to sync the log, to retry a failed write, to poll a busy database, and to pass on the older
+     * operations. */
     int64_t sync, retry, poll, apply;
 };
 
+/* Returns when the next group is to be logged: 0 for at once, or INT64_MAX if there is no work. The caller holds the
+ * lock. */
 static int64_t next_group_time(const struct kap_write_behind *b, const struct schedule *t)
 {
     if (b->is_failing && !b->is_closing)
@@ -459,6 +528,8 @@ static int64_t next_group_time(const struct kap_write_behind *b, const struct sc
     return at_once ? 0 : b->first_at_ns + b->times.linger_ns;
 }
 
+/* Returns when older operations are next to be passed to the database, or else when the log is to switch files. Returns
+ * INT64_MAX if neither is needed. The caller holds the lock. */
 static int64_t next_database_time(const struct kap_write_behind *b, const struct schedule *t)
 {
     if (!b->redo)
@@ -472,7 +543,7 @@ static int64_t next_database_time(const struct kap_write_behind *b, const struct
     return b->recent.first ? KAP_MAX(t->poll, KAP_MIN(b->recent_at_ns + b->times.apply_ns, burst_end_ns)) : INT64_MAX;
 }
 
-/* What a burst has left. */
+/* Frees the memory that a burst has left in the free list and in the table of names. */
 static void free_unused(struct kap_write_behind *b)
 {
     kap_free_list_free(&b->free_list);
@@ -513,7 +584,7 @@ static void *run_log_thread(void *arg)
         } else if (next_database_time(b, &t) <= now) {
             const bool has_older = b->older.first, has_progressed = has_older ? apply_older(b) : switch_log_file(b);
             t.poll = has_progressed ? 0 : now_ns() + POLL_MS * KAP_MS;
-            /* Operations that are undone soon need not be written to the database. */
+            /* After a switch, wait before passing operations on, because many of them will be cancelled soon. */
             t.apply = has_older ? t.apply : now_ns() + b->times.apply_ns;
         } else {
             wait_until(b, KAP_MIN(KAP_MIN(next_group_time(b, &t), t.sync), next_database_time(b, &t)));
@@ -527,9 +598,10 @@ static void *run_log_thread(void *arg)
     return NULL;
 }
 
-/* ---- life ---- */
+/* --- Opening and closing --- */
 
-/* The log stays as it is until the database has what it holds. */
+/* Opens a copy of the database in memory and replays the redo log into it, because the disk is full. The log stays
+ * unchanged until it can be applied to the real database. */
 static enum kap_status open_in_memory(struct kap_write_behind *b, struct kap_error *err)
 {
     KAP_AUTO_FREE char *log = make_redo_path(b);
@@ -540,6 +612,7 @@ static enum kap_status open_in_memory(struct kap_write_behind *b, struct kap_err
                            &(struct replay_context){ .db = b->copy }, err);
 }
 
+/* Opens the database on the disk, or in memory if the disk is full, and starts the log thread. */
 static enum kap_status open_parts(struct kap_write_behind *b, struct kap_error *err)
 {
     const enum kap_status st = open_on_disk(b, err);
@@ -604,7 +677,7 @@ void kap_write_behind_close(struct kap_write_behind *b)
     kap_free(b);
 }
 
-/* ---- use ---- */
+/* --- Queuing and waiting --- */
 
 bool kap_write_behind_run(struct kap_write_behind *b, const struct kap_db_operation *from)
 {
@@ -663,13 +736,16 @@ double kap_write_behind_queue_usage(const struct kap_write_behind *b)
     return (double)b->bytes / QUEUE_BYTES;
 }
 
-/* With the lock held. */
+/* Returns whether all operations are logged, and with `until_applied` also passed to the database. The caller holds the
+ * lock. */
 static bool is_idle(const struct kap_write_behind *b, bool until_applied)
 {
     return !has_work(b) && !b->logging.first &&
            !(until_applied && (b->recent.first || b->older.first || b->is_applying));
 }
 
+/* Waits until is_idle() holds, and makes the log thread skip its delays meanwhile. Fails as soon as nothing can be
+ * written. */
 static enum kap_status wait_idle(struct kap_write_behind *b, bool until_applied, struct kap_error *err)
 {
     kap_lock(&b->lock);

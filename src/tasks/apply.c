@@ -1,12 +1,18 @@
-/* Stored definitions, and the changes that other members make: of definitions, and of the list of members. Starting a task
- * waits, so these are queued for the applier. A change of this member is applied by its caller, under the same lock. */
+/* Keeps the tasks that run on this member in line with the stored definitions and with placement, which selects the
+ * members that run each task.
+ *
+ * The store of definitions reports changes that other members have made, and the server reports changes of the member
+ * list. Starting a task blocks, so both are only queued, and the apply timer processes the queue under the change lock.
+ * A change that is made on this member is applied directly by its caller, under the same lock. internal.h defines the
+ * terms run, reload and waiting task. */
 #include "tasks/internal.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
-/* It continues here until other members run it. */
+/* Returns true if a task that is no longer placed here should keep running until other members have its state. Begins
+ * that transfer if necessary. */
 static bool should_run_until_transferred(struct kap_tasks *t, const struct kap_definition *def,
                                          const struct kap_running_task *r)
 {
@@ -15,8 +21,9 @@ static bool should_run_until_transferred(struct kap_tasks *t, const struct kap_d
             (kap_engine_is_executing(t->opt.engine, def->id) && t->opt.begin_leaving(t->opt.cluster_ctx, def->id)));
 }
 
-/* The task may have run here while the members on which it is placed were down. This member then has its newest state. It seeks
- * until that is known, and begins the task if it is so. The others take the state from there. */
+/* Returns true if this member should keep a task that is not placed here, because it may have the newest state. The
+ * task may have run here before the server restarted, while its proper members were down. It waits until that is known,
+ * and starts here if so. The other members then get the state from it. */
 static bool may_have_newest_state(struct kap_tasks *t, const struct kap_definition *def,
                                   const struct kap_running_task *r)
 {
@@ -25,8 +32,9 @@ static bool may_have_newest_state(struct kap_tasks *t, const struct kap_definiti
            kap_tasks_saved_position(t, def->id);
 }
 
-/* The replica is reloaded, and keeps its input meanwhile. A template may have thousands of tasks, which would wait long for each other.
- * Their replicas take the state from the member that was given the template, unless that one may not run them. */
+/* Returns true if another member's reload of a task should be repeated on the local replica, which keeps its input
+ * meanwhile. A template may have thousands of tasks, whose reloads would wait long for each other. So their replicas
+ * instead get the state from the member that received the template, unless that member may not be running them. */
 static bool should_reload_locally(struct kap_tasks *t, const struct kap_definition *def,
                                   const struct kap_running_task *r)
 {
@@ -35,7 +43,7 @@ static bool should_reload_locally(struct kap_tasks *t, const struct kap_definiti
            (def->template_id.n == 0 || t->opt.are_tasks_divided(t->opt.cluster_ctx));
 }
 
-/* Brings what runs here in line with the definition. */
+/* Starts, stops or reloads one task so that this member's replica matches its definition and placement. */
 static void align_replica(struct kap_tasks *t, struct kap_definition *def)
 {
     const struct kap_running_task r = kap_tasks_get_running(t, def->id);
@@ -49,20 +57,21 @@ static void align_replica(struct kap_tasks *t, struct kap_definition *def)
         kap_tasks_set_replica_status(t, def->id, false, false);
     if (should_run && def->reloading && kap_tasks_update_waiting(t, def))
         return;
-    if (def->enabled &&
-        should_reload_locally(t, def, &r)) { /* A task that is moving away may have its only state here. */
+    /* Reload even a task that is leaving, because its only state may be here. */
+    if (def->enabled && should_reload_locally(t, def, &r)) {
         (void)kap_tasks_reload(t, def, def->template_id.n == 0, NULL);
         return;
     }
     if (running_run_ns != 0 && def->reloading && (!def->enabled || (should_run && running_run_ns != def->run_ns)))
         kap_tasks_stop_saving(t, def->id);
     else if (running_run_ns != 0 && (!def->enabled || (should_run && running_run_ns != def->run_ns)))
-        kap_tasks_park(t, def->id); /* It may have been enabled again before this member saw that it was disabled. */
+        /* Keep the state for a moment. The task may even have been enabled again before this member saw it disabled. */
+        kap_tasks_park(t, def->id);
     else if (running_run_ns != 0 && !should_run)
         kap_tasks_stop_discarding(t, def->id, false);
     else if (!def->enabled && !def->reloading)
-        kap_tasks_remove_checkpoint(
-            t, def->id); /* A standby would continue from its copy when the task is enabled again. */
+        /* Otherwise a member with a copy of the checkpoint would continue from it when the task is enabled again. */
+        kap_tasks_remove_checkpoint(t, def->id);
     if (should_run && running_run_ns != def->run_ns)
         kap_tasks_start_or_await_state(t, def);
 }
@@ -76,6 +85,8 @@ static enum kap_status parse_definition(void *ctx, struct kap_str id, struct kap
     return KAP_OK;
 }
 
+/* Called by the store with a task that was loaded, or changed by another member. Updates the table and the replica. If
+ * only this member had some of the task's versions, stores the merged definition for the others. */
 static enum kap_status apply_task(void *ctx, struct kap_str id, void *parsed, struct kap_error *unused)
 {
     struct kap_tasks *t = ctx;
@@ -133,7 +144,8 @@ static bool has_changes(struct kap_tasks *t)
     return has;
 }
 
-/* A change leaves the queue under the change lock, so a request that finds the queue empty comes after it. */
+/* Applies the first queued change. It is dequeued under the change lock, so a request that finds the queue empty and
+ * then takes that lock always comes after it. */
 static void apply_next_change(struct kap_tasks *t)
 {
     kap_lock(&t->change_lock);
@@ -167,6 +179,7 @@ int64_t kap_tasks_apply_changes(void *tasks)
     return left_ns;
 }
 
+/* Queues a change, as described at struct kap_queued_change, and wakes the apply timer. Takes ownership of `id`. */
 static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id, sem_t *barrier)
 {
     struct kap_queued_change *c = KAP_NEW(struct kap_queued_change);
@@ -180,6 +193,7 @@ static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id
     kap_timer_within(&t->apply_timer, 0);
 }
 
+/* Called by the store for each changed definition. Queues those that another member has changed. */
 static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
 {
     if (remote)
@@ -226,7 +240,8 @@ void kap_tasks_await_changes(struct kap_tasks *t)
     sem_destroy(&barrier);
 }
 
-/* The latest change wins as a whole. One that is made to an outdated definition would undo that of another member. */
+/* The latest change of a definition replaces it as a whole. A request that edited an outdated definition would
+ * therefore undo the change of another member. */
 void kap_tasks_lock_for_request(struct kap_tasks *t)
 {
     if (has_changes(t))

@@ -1,15 +1,19 @@
-/* The state of stream tasks from the past. A task that begins without the state of another member continues from its latest
- * checkpoint, or begins without state. Its windows then lack the points of the time in between. They are read from
- * the input log and InfluxDB first, while the input is held:
+/* Schedules backfills, which build the state of stream tasks from past points before the tasks start.
  *
- *  1. kap_backfill_new_if_needed() holds the input. The task seeks, as if another member had its state.
- *  2. A thread reads what the nodes need (inputs/backfill/backfill.h): the shortest past first, for all tasks together that read the same.
- *  3. The task begins with the new state, and with the held points that were not read.
+ * A task that gets no state from another member continues from its checkpoint, or starts empty. Its windows would then
+ * lack the points of the time in between. So these are first read from the input log and InfluxDB:
  *
- * After a change of the script, the nodes that lost their state are filled in the same way, and the others keep theirs.
+ * 1. kap_backfill_new_if_needed() begins to buffer the live input, and kap_backfill_queue() makes the task wait as if
+ *    for the state of another member.
+ * 2. The reader thread ("past") runs the past points through the nodes (inputs/backfill/backfill.h). The tasks with the
+ *    shortest lookback, the span of past data that they need, come first. Tasks that read the same measurements share
+ *    one read.
+ * 3. The scheduler thread ("filling") starts the task with the new state, and with the buffered points that were not
+ *    read.
  *
- * A task waits for DEFAULT_LIMIT_NS at most, then it begins as without this. Two threads: one begins the tasks when it is their time,
- * the other one reads; it is there only meanwhile. */
+ * After a change of the script, the nodes that lost their state are backfilled in the same way, and the others keep
+ * theirs. A task whose backfill fails or takes longer than DEFAULT_LIMIT_NS starts without it. The reader thread exists
+ * only during a read. internal.h declares the functions. */
 #include "tasks/internal.h"
 
 #include "base/duration.h"
@@ -28,60 +32,85 @@
 
 #include <stdatomic.h>
 
+/* How long a task waits for its backfill, unless the options say otherwise. */
 #define DEFAULT_LIMIT_NS (30 * KAP_S)
-#define RETRY_PAUSE_NS \
-    KAP_S /* between two attempts at an InfluxDB that does not answer, while it may be starting, too */
-#define REQUEST_WAIT_NS KAP_S               /* by who has changed the task; half of it for each other one that waits */
-#define RELOAD_AGE_NS (200 * KAP_MS)        /* a checkpoint of this age is that of a reload */
-#define MARGIN_NS KAP_MINUTE                /* by which the data may be behind the clock */
-#define SHORT_LOOKBACK_NS (10 * KAP_MINUTE) /* these are read together, whatever their order */
-enum {
-    MAX_GROUP_TASKS = 256,
-    LOOKBACK_RATIO = 4
-};                         /* LONGER: tasks with a past up to so many times as long are read together */
-enum { RELOADS_MAX = 64 }; /* that wait at a time: each reads the keys of its held points */
+/* Pause before a read is repeated, as when InfluxDB does not respond because it is starting too. */
+#define RETRY_PAUSE_NS KAP_S
+#define REQUEST_WAIT_NS KAP_S /* How long an API request waits for a backfill. It is halved for each waiting task. */
+#define RELOAD_AGE_NS (200 * KAP_MS)        /* A checkpoint that is no older than this was written by a reload. */
+#define MARGIN_NS KAP_MINUTE                /* Extra time that is read, because the data may lag behind the clock. */
+#define SHORT_LOOKBACK_NS (10 * KAP_MINUTE) /* Lookbacks up to this length always share a read. */
+/* One read serves at most MAX_GROUP_TASKS tasks, whose lookbacks are at most LOOKBACK_RATIO times the shortest one. */
+enum { MAX_GROUP_TASKS = 256, LOOKBACK_RATIO = 4 };
+/* Most reloaded tasks that may wait at a time. Each has to read the keys of its buffered points. */
+enum { RELOADS_MAX = 64 };
 
+/* The backfill of one task. */
 struct kap_backfill {
     struct kap_backfill *next;
     struct kap_backfills *all;
-    _Atomic unsigned refs; /* of the list, and of the start that uses the state */
+    /* References of the list, of a replay in progress, and of the start that uses the result. */
+    _Atomic unsigned refs;
     struct kap_definition *def;
-    struct kap_task_start_params from;     /* how it begins without a past */
-    struct kap_input_buffer *input_buffer; /* NULL: `from` has held input */
-    char *sources;                         /* what it reads */
+    /* How the task starts if the backfill fails. */
+    struct kap_task_start_params from;
+    /* Buffers the live input. It is NULL if `from` came with a buffer. */
+    struct kap_input_buffer *input_buffer;
+    /* The databases and measurements that the task reads, as one string to compare. */
+    char *sources;
     bool reads_influxdb, reads_log;
-    int64_t buffered_after_ns;   /* in the input log: the points that arrive later are held */
-    int64_t recovered_ns;        /* the position of the checkpoint of kap_backfill_replay_first(); 0: there is none */
-    struct kap_recovery *missed; /* of past.missed; NULL: there are none */
+    /* The position in the input log after which points are buffered. */
+    int64_t buffered_after_ns;
+    /* Position of the checkpoint that kap_backfill_replay_first() has written, or 0. */
+    int64_t recovered_ns;
+    /* The points of `past.missed` in the form that the engine replays, or NULL. */
+    struct kap_recovery *missed;
+    /* Estimate of the lookback, which orders and groups the reads. */
     int64_t lookback_ns;
-    int64_t deadline_ns, not_before_ns; /* monotonic: it begins in any case; it is read, or begins, not before */
+    /* Monotonic times. At `deadline_ns` the task starts in any case. Before `not_before_ns` it is neither read nor
+     * started. */
+    int64_t deadline_ns, not_before_ns;
+    /* The task is waiting for a read, replaying the input log before that, being read, ready to start, or started. */
     enum { STEP_QUEUED, STEP_REPLAYING, STEP_READING, STEP_READY, STEP_STARTED } step;
+    /* The state from which the backfill continues. */
     struct kap_buf checkpoint;
-    bool *kept_nodes; /* see kap_past_task.kept_nodes */
+    /* For each node, whether it has kept its state over a change of the script. */
+    bool *kept_nodes;
+    /* The parameters and the result of the read. */
     struct kap_past_task past;
-    bool is_backfilled; /* `past` has its result */
+    /* The read has succeeded, so `past` has the new state. */
+    bool is_backfilled;
 };
 
+/* All backfills of this member, and their two threads. */
 struct kap_backfills {
     struct kap_tasks *tasks;
+    /* How long a task waits at most, and the monotonic time until which reads that time out are repeated. */
     int64_t limit_ns, retry_until_ns;
-    int64_t created_ns; /* by the wall clock */
+    /* When this struct was created, by the wall clock. */
+    int64_t created_ns;
     pthread_t scheduler, reader;
-    kap_mutex lock; /* of all that follows */
+    /* Protects all fields below, and the `step` of each backfill. */
+    kap_mutex lock;
+    /* Broadcast when a backfill is queued or changes its step, when a read ends, and at the shutdown. */
     pthread_cond_t changed;
+    /* The list of backfills, oldest first. */
     struct kap_backfill *first, **last;
     bool is_stopping;
-    /* the present read */
+    /* The tasks of the read in progress. `ngroup` is 0 between reads. */
     struct kap_backfill *group[MAX_GROUP_TASKS];
     size_t ngroup;
     bool has_read_ended;
+    /* Makes the reader thread give up. */
     _Atomic bool cancel;
+    /* The result of the latest read. */
     enum kap_status status;
     struct kap_error err;
-    /* since all tasks had begun */
+    /* Counts of backfills that have succeeded and failed since the list was last empty, at `since_ns`. */
     size_t nsucceeded, nfailed;
     int64_t since_ns;
-    char *first_error; /* the first one was not filled */
+    /* The reason for the first of these failures. */
+    char *first_error;
 };
 
 static int64_t now_ns(void)
@@ -108,8 +137,10 @@ void kap_backfill_unref(struct kap_backfill *f)
     kap_free(f);
 }
 
-/* --- tasks that wait --- */
+/* --- Creating and queuing backfills --- */
 
+/* Returns a new string that lists the databases, policies and measurements that the graph reads, or NULL if it reads
+ * none. */
 static char *describe_sources(struct kap_graph *g)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -122,19 +153,20 @@ static char *describe_sources(struct kap_graph *g)
     return b.n ? kap_strndup(b.p, b.n) : NULL;
 }
 
-/* This process has just written the checkpoint, so it lacks nothing. */
+/* Returns true if this process has just written the task's checkpoint, as in a reload. The checkpoint then lacks no
+ * points. */
 static bool was_just_reloaded(const struct kap_tasks *t, struct kap_str id)
 {
     const int64_t at_ns = t->opt.checkpoint_dir ? kap_checkpoint_time(t->opt.checkpoint_dir, id) : 0;
     return at_ns > t->backfills->created_ns && kap_clock_wall(t->opt.clock) - at_ns <= RELOAD_AGE_NS;
 }
 
-/* What the nodes need that find no state in the checkpoint. */
+/* Returns the lookback of the nodes that find no state in the checkpoint, or 0 if the task is unchanged. */
 static int64_t get_lookback_after_reload(const struct kap_tasks *t, const struct kap_definition *def,
                                          struct kap_graph *graph)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
-    struct kap_error ignored; /* the start reports it */
+    struct kap_error ignored; /* The start of the task reports this error. */
     bool changed = false;
     if (t->opt.checkpoint_dir &&
         kap_checkpoint_read(t->opt.checkpoint_dir, def->id, kap_definition_fingerprint(def, graph), &state, &changed,
@@ -145,6 +177,7 @@ static int64_t get_lookback_after_reload(const struct kap_tasks *t, const struct
     return kap_graph_lookback_lost(graph, 1, kept).ns;
 }
 
+/* Returns whether fewer than RELOADS_MAX reloaded tasks are waiting. */
 static bool can_queue_reload(struct kap_backfills *all)
 {
     size_t n = 0;
@@ -155,6 +188,7 @@ static bool can_queue_reload(struct kap_backfills *all)
     return n < RELOADS_MAX;
 }
 
+/* Returns whether the task has nodes that need past points and can get them. If so, sets *lookback_ns. */
 static bool needs_backfill(const struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph,
                            const struct kap_task_start_params *from, int64_t *lookback_ns)
 {
@@ -184,7 +218,7 @@ bool kap_backfill_new_if_needed(struct kap_backfills *all, struct kap_definition
         return false;
     const struct kap_task_backfill *opt = &all->tasks->opt.backfill;
     const bool reads_influxdb = kap_influxdb_check_configured(opt->influxdb, KAP_STR(""), NULL) == KAP_OK;
-    /* After a restart the checkpoint and the recovery have all points of the log. */
+    /* After a restart, the checkpoint and the replay of the recovery already cover all points of the input log. */
     const bool reads_log = opt->log && !from->is_restart && !from->buffered.recovery;
     if ((!reads_influxdb && !reads_log) || !needs_backfill(all->tasks, def, graph, from, &lookback_ns))
         return false;
@@ -216,7 +250,9 @@ bool kap_backfill_new_if_needed(struct kap_backfills *all, struct kap_definition
     return true;
 }
 
-/* A stop or another start of the task waits for this call, so the checkpoint needs no change lock. */
+/* Called by the engine when the task has replayed its recovery, with a NULL `state` after a failure. Writes the state
+ * as the task's checkpoint, and lets the read begin. A stop or another start of the task waits for this call, so the
+ * checkpoint needs no change lock. */
 static void on_replay_done(void *backfill, const struct kap_buf *state, int64_t position_ns)
 {
     struct kap_backfill *f = backfill;
@@ -226,7 +262,8 @@ static void on_replay_done(void *backfill, const struct kap_buf *state, int64_t 
                                                               kap_buf_str(state), position_ns);
     kap_lock(&all->lock);
     if (is_saved) {
-        f->past.recovered = KAP_STEAL(f->from.buffered.recovery); /* `from` keeps it until its release */
+        /* The task must not replay it again. It stays valid until `from.release` is called. */
+        f->past.recovered = KAP_STEAL(f->from.buffered.recovery);
         f->recovered_ns = position_ns;
     }
     f->step = STEP_QUEUED;
@@ -236,9 +273,10 @@ static void on_replay_done(void *backfill, const struct kap_buf *state, int64_t 
     kap_backfill_unref(f);
 }
 
-/* Alert nodes do not see the points that fill a task. So the points of the input log come first, and the filling continues from a
- * new checkpoint. If that fails, the task gets them when it begins. So it does if a window has lost its state in a change, as the
- * new checkpoint would hide that. */
+/* Alert nodes do not see backfilled points. So the points of the input log, which must raise their alerts, are replayed
+ * first, and the backfill continues from a new checkpoint. If that fails, the task replays them when it starts. The
+ * same applies if a window has lost its state in a change of the script, because the new checkpoint would hide that
+ * loss. */
 void kap_backfill_replay_first(struct kap_backfill *f, const struct kap_task_options *opt)
 {
     const struct kap_tasks *t = f->all->tasks;
@@ -265,7 +303,7 @@ void kap_backfill_queue(struct kap_backfills *all, struct kap_backfill *f)
     kap_unlock(&all->lock);
 }
 
-/* Under the lock. */
+/* Returns the backfill for which the task is still waiting, or NULL. The caller holds the lock. */
 static const struct kap_backfill *find_backfill(const struct kap_backfills *all, struct kap_str id)
 {
     const struct kap_backfill *f = all->first;
@@ -303,14 +341,16 @@ void kap_backfills_await(struct kap_backfills *all, struct kap_str id)
     kap_unlock(&all->lock);
 }
 
-/* --- reading --- */
+/* --- The reader thread --- */
 
+/* Returns the time from which points must be read for a lookback. It includes the margin, and is never negative. */
 static int64_t get_read_start(const struct kap_past_backfill_options *options, int64_t lookback_ns)
 {
     return options->now_ns - KAP_MIN(lookback_ns, options->now_ns - MARGIN_NS) - MARGIN_NS;
 }
 
-/* As far back as the nodes need; for those that a checkpoint has, no more is read than it lacks. */
+/* Loads a task's checkpoint and sets in `f->past` from when on it needs points. That is as far back as its nodes need,
+ * but nodes that have a state in the checkpoint later get only what they lack. */
 static enum kap_status prepare_task(const struct kap_past_backfill_options *options, struct kap_backfill *f,
                                     struct kap_error *err)
 {
@@ -338,6 +378,7 @@ static enum kap_status prepare_task(const struct kap_past_backfill_options *opti
     return KAP_OK;
 }
 
+/* Backfills all tasks of the group with one read. The results of single tasks are in their `past`. */
 static enum kap_status read_group(struct kap_backfills *all, struct kap_error *err)
 {
     const struct kap_task_backfill *opt = &all->tasks->opt.backfill;
@@ -351,7 +392,8 @@ static enum kap_status read_group(struct kap_backfills *all, struct kap_error *e
     struct kap_past_task *tasks[MAX_GROUP_TASKS];
     if (options.log)
         kap_input_log_flush(opt->log);
-    for (size_t i = 0; i < all->ngroup; i++) /* Held points are left to the live task, so that their alerts are sent. */
+    /* Buffered points are left to the live task, so that their alerts are sent. */
+    for (size_t i = 0; i < all->ngroup; i++)
         options.log_until_ns = KAP_MAX(options.log_until_ns, all->group[i]->buffered_after_ns);
     for (size_t i = 0; i < all->ngroup; i++) {
         KAP_TRY(prepare_task(&options, all->group[i], err));
@@ -360,8 +402,8 @@ static enum kap_status read_group(struct kap_backfills *all, struct kap_error *e
     return kap_past_backfill(&options, tasks, all->ngroup, err);
 }
 
-/* A task that has got the points of the input log may have raised events. It would take those that its topics do not have yet as
- * lost, and leave out the recoveries that follow them. */
+/* Waits until the alert events from replays of the input log are stored. A task that started earlier would regard the
+ * events that its topics still lack as lost, and leave out the recoveries that follow them. */
 static void await_events(const struct kap_backfills *all)
 {
     const struct kap_tasks *t = all->tasks;
@@ -389,9 +431,9 @@ static void *reader_main(void *arg)
     return NULL;
 }
 
-/* --- the thread that begins tasks; under the lock, which is released while it calls --- */
+/* --- The scheduler thread, which holds the lock except while it starts a task --- */
 
-/* It was not stopped, changed or started anew meanwhile. */
+/* Returns false if the task was stopped, changed or restarted since its backfill was queued. */
 static bool is_still_wanted(const struct kap_backfill *f)
 {
     const struct kap_running_task r = kap_tasks_get_running(f->all->tasks, f->def->id);
@@ -404,6 +446,7 @@ static void note_failure(struct kap_backfills *all, const char *why)
         all->first_error = kap_strdup(why);
 }
 
+/* Counts the backfill as succeeded or failed, for log_summary(). */
 static void note_result(struct kap_backfills *all, const struct kap_backfill *f)
 {
     if (!is_still_wanted(f))
@@ -421,7 +464,8 @@ static void release_backfill(void *backfill)
     kap_backfill_unref(backfill);
 }
 
-/* Without the lock, as is the next one. */
+/* Starts the waiting task with `from`, and keeps the backfill alive while the start uses its data. Returns false if the
+ * task is no longer waiting for this start. Called without the lock. */
 static bool start_task_from(struct kap_backfill *f, struct kap_task_start_params from)
 {
     from.release = release_backfill;
@@ -430,6 +474,8 @@ static bool start_task_from(struct kap_backfill *f, struct kap_task_start_params
     return kap_tasks_start_waiting(f->all->tasks, f->def->id, f->def->run_ns, &from);
 }
 
+/* Starts the task with its backfilled state, and with the missed points that it must process as live ones. Called
+ * without the lock. */
 static bool start_backfilled(struct kap_backfill *f)
 {
     struct kap_task_start_params from = f->from;
@@ -444,7 +490,8 @@ static bool start_backfilled(struct kap_backfill *f)
     return start_task_from(f, from);
 }
 
-/* A task that was changed meanwhile is filled again, and keeps its held input. */
+/* Starts a task whose backfill is over or out of time, with the new state if there is one. If the task was changed
+ * meanwhile, it keeps its buffered input and is backfilled again. Cancels the read if the task is still part of it. */
 static void start_task(struct kap_backfills *all, struct kap_backfill *f)
 {
     const bool is_backfilled = f->is_backfilled;
@@ -462,7 +509,8 @@ static void start_task(struct kap_backfills *all, struct kap_backfill *f)
     pthread_cond_broadcast(&all->changed);
 }
 
-/* One whose time has come; NULL: there is none, and *ret_wait_ns is left until there is. */
+/* Returns a backfill whose task should start at once. Otherwise returns NULL, and sets *ret_wait_ns to the time until
+ * the next deadline or retry, or to INT64_MAX. */
 static struct kap_backfill *find_task_to_start(const struct kap_backfills *all, int64_t *ret_wait_ns)
 {
     const int64_t now = now_ns();
@@ -478,6 +526,7 @@ static struct kap_backfill *find_task_to_start(const struct kap_backfills *all, 
     return NULL;
 }
 
+/* Removes the backfills whose tasks have started from the list. */
 static void remove_started(struct kap_backfills *all)
 {
     for (struct kap_backfill **at = &all->first; *at;) {
@@ -500,7 +549,8 @@ static bool have_same_sources(const struct kap_backfill *a, const struct kap_bac
            strcmp(a->sources, b->sources) == 0;
 }
 
-/* The one that needs the shortest past, and those that read the same and need not much more. */
+/* Fills `group` for the next read: the queued task with the shortest lookback, and those that read the same sources and
+ * need not much more. Backfills that are no longer wanted skip the read. */
 static void choose_group(struct kap_backfills *all)
 {
     const int64_t now = now_ns();
@@ -523,7 +573,8 @@ static void choose_group(struct kap_backfills *all)
     }
 }
 
-/* While this server starts, InfluxDB may be starting too. A task that has just been enabled does not wait for that. */
+/* Returns whether a failed read should be repeated for this task: if it was cancelled, or if it timed out shortly after
+ * the server started, when InfluxDB may be starting too. A task that has just been enabled does not wait for that. */
 static bool should_retry_read(const struct kap_backfills *all, const struct kap_backfill *f)
 {
     const bool may_influxdb_be_starting = now_ns() < all->retry_until_ns && f->def->run_ns < all->created_ns;
@@ -531,6 +582,8 @@ static bool should_retry_read(const struct kap_backfills *all, const struct kap_
            (atomic_load(&all->cancel) || (all->status == KAP_ETIMEOUT && may_influxdb_be_starting));
 }
 
+/* Moves each task of the finished read to its next step: another attempt, an attempt with only the input log if
+ * InfluxDB has failed, or its start. */
 static void end_read(struct kap_backfills *all)
 {
     for (size_t i = 0; i < all->ngroup; i++) {
@@ -550,6 +603,7 @@ static void end_read(struct kap_backfills *all)
     all->ngroup = 0;
 }
 
+/* Starts the reader thread for the next group, if any task is due for a read. */
 static void start_read(struct kap_backfills *all)
 {
     choose_group(all);
@@ -563,7 +617,7 @@ static void start_read(struct kap_backfills *all)
     end_read(all);
 }
 
-/* One line for all tasks that began together. */
+/* Logs the results of all backfills since the list was last empty, instead of one line per task. */
 static void log_summary(struct kap_backfills *all)
 {
     const int64_t took_ns = now_ns() - all->since_ns;
@@ -578,6 +632,8 @@ static void log_summary(struct kap_backfills *all)
     kap_free(KAP_STEAL(all->first_error));
 }
 
+/* The main function of the scheduler thread. Starts the tasks that are ready or out of time, and runs one read after
+ * the other. */
 static void *scheduler_main(void *arg)
 {
     struct kap_backfills *all = arg;
@@ -612,7 +668,7 @@ static void *scheduler_main(void *arg)
     return NULL;
 }
 
-/* --- life --- */
+/* --- Starting and stopping the scheduler --- */
 
 struct kap_backfills *kap_backfills_new(struct kap_tasks *t)
 {

@@ -1,4 +1,9 @@
-/* Creating, changing and deleting tasks. The order of the checks, and their texts, are the reference's. */
+/* Handles the API requests that create, update and delete tasks (task.h), and has the steps that templates.c shares
+ * (internal.h). Each request runs under the change lock: it builds a new definition, checks and stores it, and then
+ * starts or stops the task. The order of the checks and their error texts are those of Kapacitor 1.5.7.
+ *
+ * A dbrp is a database with a retention policy. A task gets those that it reads from either its script or the
+ * request. */
 #include "tasks/internal.h"
 
 #include "base/log.h"
@@ -43,7 +48,7 @@ enum kap_status kap_definition_new_for_request(struct kap_tasks *t, enum kap_def
     return KAP_OK;
 }
 
-/* Script and type of a template, for a task that is made from it. */
+/* Gives a task the script and type of the template `id`. If that does not exist, the error names `id_in_error`. */
 static enum kap_status adopt_template(struct kap_tasks *t, struct kap_definition *def, struct kap_str id,
                                       struct kap_str id_in_error, struct kap_error *err)
 {
@@ -74,6 +79,7 @@ enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_defi
     return st;
 }
 
+/* Moves the variables from the request into the definition. Fails if a value does not fit its type. */
 static enum kap_status move_vars(struct kap_definition *def, struct kap_task_request *rq, struct kap_error *err)
 {
     if (rq->has_bad_vars)
@@ -106,6 +112,7 @@ enum kap_status kap_tasks_handle_request(struct kap_tasks *t, enum kap_definitio
     return st;
 }
 
+/* Returns whether the task must name a database. Only one that reads nothing but queryProm() need not. */
 static bool needs_dbrp(const struct kap_tasks *t, const struct kap_definition *def)
 {
     struct kap_graph *graph;
@@ -117,8 +124,9 @@ static bool needs_dbrp(const struct kap_tasks *t, const struct kap_definition *d
     return needs;
 }
 
-/* --- create --- */
+/* --- Creating a task --- */
 
+/* Fills an empty definition from the request and checks it. */
 static enum kap_status build_new_task(struct kap_tasks *t, struct kap_definition *def, struct kap_task_request *rq,
                                       struct kap_error *err)
 {
@@ -152,6 +160,7 @@ static enum kap_status build_new_task(struct kap_tasks *t, struct kap_definition
     return st;
 }
 
+/* The kap_change_fn that creates a task, and starts it if it is enabled. */
 static enum kap_status create_task(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,
                                    struct kap_buf *out, struct kap_error *err)
 {
@@ -179,7 +188,7 @@ enum kap_status kap_task_create_by(struct kap_tasks *t, const struct kap_task_au
     return kap_tasks_handle_request(t, KAP_DEFINITION_TASK, NULL, body, author, create_task, out, err);
 }
 
-/* --- update --- */
+/* --- Updating and deleting a task --- */
 
 enum kap_status kap_definition_check_dbrps_kept(const struct kap_definition *old, const struct kap_task_request *rq,
                                                 struct kap_error *err)
@@ -197,6 +206,8 @@ enum kap_status kap_definition_check_dbrps_kept(const struct kap_definition *old
     return KAP_OK;
 }
 
+/* Sets the script of the updated task: that of its template if it has one, or else that of the request. If the
+ * databases came from the old script, the update must name new ones, unless the new script needs none. */
 static enum kap_status update_script(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
                                      const struct kap_task_request *rq, struct kap_error *err)
 {
@@ -212,7 +223,8 @@ static enum kap_status update_script(struct kap_tasks *t, const struct kap_defin
     return KAP_OK;
 }
 
-/* A task of a template keeps the template's present script. */
+/* Gives the task the script, variables and databases of an earlier version. A task of a template gets the template's
+ * present script instead. */
 static enum kap_status restore_version(struct kap_tasks *t, struct kap_definition *def,
                                        const struct kap_task_request *rq, struct kap_error *err)
 {
@@ -220,6 +232,8 @@ static enum kap_status restore_version(struct kap_tasks *t, struct kap_definitio
     return def->template_id.n ? adopt_template(t, def, def->template_id, def->template_id, err) : KAP_OK;
 }
 
+/* Applies the databases, status, file and variables of the request, and checks the result. The user's access to the
+ * host is checked only if the script or the variables may have changed. */
 static enum kap_status update_other_fields(struct kap_tasks *t, const struct kap_definition *old,
                                            struct kap_definition *def, struct kap_task_request *rq,
                                            struct kap_error *err)
@@ -238,7 +252,8 @@ static enum kap_status update_other_fields(struct kap_tasks *t, const struct kap
         kap_definition_set_dbrps(def, rq->dbrps, rq->ndbrps);
     if (rq->status != KAP_STATUS_NOT_GIVEN)
         def->enabled = rq->status == KAP_STATUS_ENABLED;
-    if (rq->has_file || !kap_str_eq(old->id, def->id)) /* The old file does not define a task of another ID. */
+    /* A renamed task loses its file, which still defines the old ID. */
+    if (rq->has_file || !kap_str_eq(old->id, def->id))
         def->file = kap_arena_str(def->arena, rq->file);
     if (st == KAP_OK && rq->has_vars)
         st = move_vars(def, rq, err);
@@ -251,7 +266,7 @@ static enum kap_status update_other_fields(struct kap_tasks *t, const struct kap
     return st;
 }
 
-/* Stores the new definition; under a new ID the old one goes. */
+/* Stores the updated definition. If the ID has changed, stops and deletes the task with the old ID. */
 static enum kap_status store_updated_task(struct kap_tasks *t, const struct kap_definition *old,
                                           struct kap_definition *def, struct kap_error *err)
 {
@@ -269,15 +284,17 @@ static enum kap_status store_updated_task(struct kap_tasks *t, const struct kap_
     return KAP_OK;
 }
 
-/* A file that a node reads may be mended by now, a service be back. */
+/* Returns whether the task is down with an error. Enabling such a task again retries it, because a file that a node
+ * reads may have been repaired, or a service may be back. */
 static bool has_failed(struct kap_tasks *t, struct kap_str id)
 {
     KAP_AUTO_FREE char *error = kap_tasks_get_error(t, id);
     return error && t->opt.engine && !kap_engine_is_executing(t->opt.engine, id);
 }
 
-/* A running task keeps its old script until it is disabled and enabled again, as in the reference. `reload` does
- * that at once, and unchanged nodes keep their state. */
+/* The kap_change_fn that updates a task, and starts, stops or reloads it as required. A running task keeps its old
+ * script until it is disabled and enabled again, as in Kapacitor 1.5.7. The request's `reload` does both at once, and
+ * unchanged nodes then keep their state. */
 static enum kap_status update_task(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
                                    struct kap_buf *out, struct kap_error *err)
 {
@@ -295,7 +312,8 @@ static enum kap_status update_task(struct kap_tasks *t, struct kap_definition *o
         def->modified_ns = kap_clock_wall(t->opt.clock);
         const bool is_reload = rq->reload && old->enabled && !renamed;
         const bool begins_new_run = def->enabled && (is_newly_enabled || renamed || is_reload);
-        /* A member may see the reload only with a later change of the same run. */
+        /* The flag stays set for the whole run, because another member may see the reload only together with a later
+         * change. */
         def->reloading = is_reload || (old->reloading && def->enabled && !begins_new_run);
         const bool is_retry = !begins_new_run && rq->status == KAP_STATUS_ENABLED && has_failed(t, def->id);
         if (is_newly_enabled)

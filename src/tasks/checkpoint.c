@@ -1,3 +1,5 @@
+/* Implements the checkpoint files, which hold the saved state of tasks. checkpoint.h describes their format. The state
+ * is written first, after a gap that is left for the header, because the header has its size and checksum. */
 #include "tasks/checkpoint.h"
 
 #include "base/files.h"
@@ -17,8 +19,10 @@
 #include <unistd.h>
 
 #define SUFFIX ".checkpoint"
+/* The suffix of files that are being written, and of spare files. */
 #define TEMPORARY ".writing"
 
+/* An encoded ID that is longer than NAME_MAX_BYTES is cut to NAME_KEPT_BYTES, and gets a hash. */
 enum { NAME_MAX_BYTES = 180, NAME_KEPT_BYTES = 120, HEADER_MAX_BYTES = 4096 };
 
 static enum kap_status fail_errno(struct kap_error *err, const char *what, const char *path)
@@ -26,7 +30,8 @@ static enum kap_status fail_errno(struct kap_error *err, const char *what, const
     return kap_fail(err, KAP_EIO, "cannot %s %s: %s", what, path, strerror(errno));
 }
 
-/* The path without a suffix; owned. An ID may be "..", or longer than a file name. */
+/* Returns the path of a task's file with this suffix, which the caller frees. The ID is encoded and shortened, because
+ * it may be ".." or longer than a file name. */
 static char *make_path(const char *dir, struct kap_str task, const char *suffix)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -45,24 +50,28 @@ enum kap_status kap_checkpoint_open(const char *dir, struct kap_error *err)
     return KAP_OK;
 }
 
-/* --- writing --- */
+/* --- Writing --- */
 
 struct kap_checkpoint_writer {
     int fd;
     char *path;
     char *task;
     uint64_t fingerprint;
+    /* Checksum of the state so far. */
     struct kap_hash *hash;
+    /* Space reserved for the header, and size of the state so far. */
     size_t header_bytes, bytes;
-    size_t old_bytes; /* of the file, if it is a spare one */
+    /* Previous size of a reused spare file, or 0. */
+    size_t old_bytes;
 };
 
+/* Returns the checksum of a position, which has its own so that it can be checked without reading the state. */
 static uint64_t hash_position(int64_t position_ns)
 {
     return kap_str_hash(kap_strn((const char *)&position_ns, sizeof position_ns));
 }
 
-/* The numbers are known at the end only, and the line keeps the length that the largest would have. */
+/* Appends the JSON of the header, without padding or newline. */
 static void write_header(struct kap_buf *out, const struct kap_checkpoint_writer *w, int64_t bytes, uint64_t sum,
                          int64_t position_ns)
 {
@@ -92,6 +101,8 @@ static void write_header(struct kap_buf *out, const struct kap_checkpoint_writer
     kap_json_object_end(&j);
 }
 
+/* Returns the length of the header line. Its numbers are known only at the end, so space is reserved for the largest
+ * ones. */
 static size_t measure_header(const struct kap_checkpoint_writer *w)
 {
     KAP_AUTO_BUF struct kap_buf longest = { 0 };
@@ -108,7 +119,8 @@ static void writer_free(struct kap_checkpoint_writer *w)
     kap_free(w);
 }
 
-/* A file with a second link belongs to somebody's copy of the folder. */
+/* Opens a usable spare file for the writer. Returns false if there is none. A file with a second hard link is not
+ * overwritten, because it belongs to somebody's copy of the folder. */
 static bool open_spare(struct kap_checkpoint_spares *spares, struct kap_checkpoint_writer *w)
 {
     struct stat info;
@@ -139,7 +151,7 @@ void kap_checkpoint_remove_spares(struct kap_checkpoint_spares *spares)
 static enum kap_status create_temporary(const char *dir, struct kap_str task, struct kap_checkpoint_writer *w,
                                         struct kap_error *err)
 {
-    static _Atomic unsigned writes; /* two writers of one task do not meet */
+    static _Atomic unsigned writes; /* Gives concurrent writers for one task different file names. */
     char suffix[32];
     snprintf(suffix, sizeof suffix, ".%u" TEMPORARY, writes++);
     KAP_AUTO_FREE char *path = make_path(dir, task, suffix);
@@ -202,6 +214,7 @@ enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, int64_t posi
     return KAP_OK;
 }
 
+/* Opens a file and calls `sync_fd` on it, which is fsync() or syncfs(). */
 static enum kap_status sync_path(const char *path, int (*sync_fd)(int fd), struct kap_error *err)
 {
     int fd = open(path, O_WRONLY | O_CLOEXEC);
@@ -257,7 +270,8 @@ enum kap_status kap_checkpoint_commit(const char *dir, struct kap_str task, cons
     return kap_folder_sync(dir, err);
 }
 
-/* The exchange fails if the task has no checkpoint, or if the file system does not support it. */
+/* The atomic exchange leaves the previous checkpoint under the temporary name. It fails if the task has no checkpoint
+ * yet or the file system does not support it, and a plain rename is used then. */
 enum kap_status kap_checkpoint_exchange(const char *dir, struct kap_str task, const char *temporary,
                                         struct kap_checkpoint_spares *spares, struct kap_error *err)
 {
@@ -274,8 +288,9 @@ void kap_checkpoint_abandon(const char *temporary)
     unlink(temporary);
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
+/* Reads a whole file into an empty buffer. Returns KAP_ENOTFOUND if it does not exist. */
 static enum kap_status read_file(const char *path, struct kap_buf *out, struct kap_error *err)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -297,6 +312,7 @@ static enum kap_status read_file(const char *path, struct kap_buf *out, struct k
     return st;
 }
 
+/* Returns whether the header's value for `key` is `want` in hexadecimal. */
 static bool has_hex(const json_t *header, const char *key, uint64_t want)
 {
     char hex[17];
@@ -311,13 +327,16 @@ static bool has_task(const json_t *header, struct kap_str task)
     return json_is_string(v) && kap_str_eq(kap_strn(json_string_value(v), json_string_length(v)), task);
 }
 
+/* The consequence of a damaged checkpoint, for the report to the operator. */
 #define LOSS "the saved state is lost. In a cluster a task takes it from another replica"
 
+/* Returns whether a later release has written the file. Such a file is unreadable, but not damaged. */
 static bool has_newer_format(const json_t *header)
 {
     return json_integer_value(json_object_get(header, "format")) > KAP_CHECKPOINT_FORMAT;
 }
 
+/* Checks the format, the task, the size and the checksums of a checkpoint. Fails with KAP_EINVAL. */
 static enum kap_status check_checkpoint(const json_t *header, struct kap_str task, struct kap_str state,
                                         struct kap_error *err)
 {
@@ -334,7 +353,7 @@ static enum kap_status check_checkpoint(const json_t *header, struct kap_str tas
         return kap_fail(err, KAP_EINVAL, "it is damaged: %zu bytes of %lld", state.n, (long long)bytes);
     if (!has_hex(header, "sum", kap_str_hash(state)))
         return kap_fail(err, KAP_EINVAL, "it is damaged: the checksum differs");
-    /* Files of earlier versions have neither key. */
+    /* Files of earlier releases have neither the position nor its checksum. */
     const json_t *position = json_object_get(header, "position");
     if ((position || json_object_get(header, "position_sum")) &&
         !has_hex(header, "position_sum", hash_position(json_integer_value(position))))
@@ -342,7 +361,8 @@ static enum kap_status check_checkpoint(const json_t *header, struct kap_str tas
     return KAP_OK;
 }
 
-/* The header line as JSON (owned, NULL: none), and what is behind it. */
+/* Parses the header line, and sets *state to the rest of the file. Returns the header, which the caller owns, or NULL
+ * if there is none. */
 static json_t *split_header(struct kap_str file, struct kap_str *state)
 {
     const char *end = file.n ? memchr(file.p, '\n', KAP_MIN(file.n, (size_t)HEADER_MAX_BYTES)) : NULL;
@@ -372,7 +392,7 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
     return st;
 }
 
-/* Owned; NULL: there is no such file, or it has no header. */
+/* Reads only the header of a file. The caller owns it. Returns NULL if the file or its header is missing. */
 static json_t *read_header(const char *path)
 {
     char line[HEADER_MAX_BYTES];
@@ -411,7 +431,7 @@ uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task)
     return stat(path, &s) == 0 ? (uint64_t)s.st_size : 0;
 }
 
-/* --- removing --- */
+/* --- Removing --- */
 
 void kap_checkpoint_remove(const char *dir, struct kap_str task)
 {
@@ -419,8 +439,8 @@ void kap_checkpoint_remove(const char *dir, struct kap_str task)
     unlink(path);
 }
 
-/* The task of a file; owned. NULL: the file is damaged. All of it is checked here, because a member that takes its state
- * from another one does not read it later. */
+/* Returns the ID of the task that a file belongs to, which the caller frees, or NULL if the file is damaged. The whole
+ * file is checked here, because a member that gets the state from another one never reads it later. */
 static char *read_task_id(const char *path)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };

@@ -1,8 +1,11 @@
-/* Which checkpoints a round leaves out, because the input log restores these states with fewer written bytes.
+/* Decides which checkpoints of large states are postponed, to write less to the disk. A round is the periodic pass that
+ * saves the states of all tasks. It may leave a state out if replaying the input log (the recent points on disk) from
+ * the older checkpoint would restore it exactly.
  *
- * Each byte that the log writes is a byte of credit for large states, and the one with the oldest checkpoint is saved first. So each
- * is saved when the log has grown by the size of them all, and the writing is spread over the rounds. A state is saved earlier
- * if its replay would be long, or if the log might not have all its points. */
+ * Each byte that the log writes earns one byte of credit for writing large states, and the state with the oldest
+ * checkpoint is saved first. So each is saved once the log has grown by their total size, and the writing is spread
+ * over the rounds. A state is saved earlier if its replay would be long, or if the log might not have all its points.
+ * internal.h declares the functions. */
 #include "tasks/internal.h"
 
 #include "base/duration.h"
@@ -12,10 +15,14 @@
 #include "stream/runtime/lookback.h"
 
 enum {
-    LARGE_BYTES = 64 << 10,    /* of one state */
-    MIN_TOTAL_BYTES = 4 << 20, /* less is not worth a longer replay */
+    /* A state of at least this size is large. */
+    LARGE_BYTES = 64 << 10,
+    /* A smaller total of large states is not worth a longer replay. */
+    MIN_TOTAL_BYTES = 4 << 20,
+    /* A checkpoint is postponed for at most this many rounds. */
     MAX_POSTPONED_ROUNDS = 30,
-    MAX_REPLAY_POINTS = 15000000, /* to replay: 17 minutes of 3,000 Telegraf hosts */
+    /* Most points to replay: 17 minutes of 3,000 Telegraf hosts. */
+    MAX_REPLAY_POINTS = 15000000,
 };
 
 void kap_tasks_note_graph(struct kap_tasks *t, struct kap_str id, struct kap_graph *graph)
@@ -40,7 +47,9 @@ struct kap_input_log_sample kap_tasks_sample_input_log(const struct kap_tasks *t
                                           s.complete_after_ns, kap_clock_mono(t->opt.clock) };
 }
 
-/* A standby must take over quickly. Without stored topics only the checkpoint knows which alerts were sent. */
+/* Returns whether the server's settings allow postponing. They do not if other members keep copies of checkpoints,
+ * since these must take over quickly. Nor do they if topics are not stored, since only the checkpoint then knows which
+ * alerts were sent. */
 static bool may_postpone(const struct kap_tasks *t)
 {
     const struct kap_tasks_options *o = &t->opt;
@@ -48,6 +57,7 @@ static bool may_postpone(const struct kap_tasks *t)
            !(o->keeps_copies && o->keeps_copies(o->cluster_ctx));
 }
 
+/* Returns whether the task's state is large, has changed since its checkpoint, and can be restored by a replay. */
 static bool is_candidate(const struct kap_round_task *task)
 {
     const struct kap_running_task *r = &task->running;
@@ -55,8 +65,10 @@ static bool is_candidate(const struct kap_round_task *task)
            task->change_count != r->saved_change_count;
 }
 
-/* Whether the log will still lead from that checkpoint to the present at the next round, also if the input grows. A log that has
- * deleted segments may be limited by a full disk. */
+/* Returns whether, at the next round, the input log will still have all points since the checkpoint at `saved`, and not
+ * too many to replay. It assumes that the log grows as much as in the last round, and allows only half of its capacity
+ * in case the input grows. If the log has deleted segments, its present size counts as its capacity, because the disk
+ * may be full. */
 static bool can_replay(const struct kap_tasks *t, const struct kap_input_log_stats *log,
                        const struct kap_input_log_sample *saved)
 {

@@ -1,10 +1,12 @@
+/* Parses the text form of a database and retention policy, such as "telegraf"."autogen" (dbrp.h). */
 #include "tasks/dbrp.h"
 
 #include "base/buf.h"
 
 #include <string.h>
 
-/* Reads up to the closing quote; *p is behind it. Quotes inside are written \". */
+/* Appends the quoted name at *p to `out`, and moves *p past the closing quote. A quote inside the name is written as
+ * \". Returns false if the closing quote is missing. */
 static bool read_quoted(const char **p, struct kap_buf *out)
 {
     for ((*p)++; **p && **p != '"'; (*p)++) {

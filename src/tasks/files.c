@@ -1,3 +1,4 @@
+/* Reads the YAML and JSON files that define a task, and converts them to the form that the API accepts (files.h). */
 #include "tasks/files.h"
 
 #include "base/mem.h"
@@ -6,6 +7,8 @@
 #include "lang/tick/tick.h"
 #include "tasks/dbrp.h"
 
+/* Replaces each string in the file's "dbrps", such as "telegraf.autogen", with an object of database and retention
+ * policy. */
 static enum kap_status convert_dbrps(json_t *tree, struct kap_error *err)
 {
     json_t *given = json_object_get(tree, "dbrps"), *dbrps = json_array(), *one;
@@ -37,6 +40,7 @@ enum kap_status kap_task_file_read(struct kap_str text, json_t **ret, struct kap
     json_t *tree = NULL;
     KAP_TRY(kap_single_file_read(text, "task", &tree, err));
     enum kap_status st = convert_dbrps(tree, err);
+    /* The variables are checked on a copy, so that their references to secrets stay unresolved in the result. */
     json_t *vars = json_deep_copy(json_object_get(tree, "vars"));
     if (st == KAP_OK)
         st = kap_references_resolve(vars, NULL, err);
@@ -60,7 +64,7 @@ char *kap_task_file_shorten_path(const char *path)
 bool kap_task_file_is_test(const char *path, struct kap_str text)
 {
     json_t *tree = NULL;
-    struct kap_error ignored; /* The reader of tasks reports it. */
+    struct kap_error ignored; /* The file is then read as a task, which reports the error. */
     if ((!kap_str_has_extension(kap_str(path), ".test.yaml") && !kap_str_has_extension(kap_str(path), ".test.yml")) ||
         kap_yaml_read(text, NULL, &tree, &ignored) != KAP_OK)
         return false;

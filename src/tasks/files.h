@@ -1,16 +1,21 @@
-/* A task with its template and vars in a file, YAML or JSON. Ownership: trees are the caller's. Threads: all. */
+/* Reads task files: YAML or JSON files that define a task by its template, databases ("dbrps") and variables ("vars").
+ * The server uses them for its load directory, and the command-line client for files that the user names.
+ * Thread-safe. */
 #ifndef KAP_TASKS_FILES_H
 #define KAP_TASKS_FILES_H
 
 #include "config/definitions/files.h"
 
-/* As the API takes it: "dbrps" may also be the texts of kap_dbrp_parse() in a file. "id" stays, where there is one. */
+/* Parses a task file into the JSON object that the API accepts, which the caller owns. Entries of "dbrps" may also be
+ * strings in the syntax of kap_dbrp_parse(), and are converted. An "id" in the file is kept. */
 enum kap_status kap_task_file_read(struct kap_str text, json_t **ret, struct kap_error *err);
-/* Says what is wrong with values of vars, of which the API says "invalid JSON" only. */
+/* Checks the JSON of a task's variables. Returns KAP_EINVAL with a precise message for mistakes that the API reports
+ * only as "invalid JSON". */
 enum kap_status kap_vars_check(const json_t *vars, struct kap_error *err);
-/* Whether the file is for `kapacitor test`, and not the definition of a task whose ID ends with ".test". */
+/* Returns whether the file has cases for `kapacitor test`, rather than defining a task whose ID ends with ".test". */
 bool kap_task_file_is_test(const char *path, struct kap_str text);
-/* "tasks/cpu.tick": the end of a path, which a task stores as its "file"; without a line number. The caller's. */
+/* Returns the last folder and the file name of a path, such as "tasks/cpu.tick", without a trailing ":LINE". A task
+ * stores this as its "file". The caller frees the result. */
 char *kap_task_file_shorten_path(const char *path);
 
 #endif

@@ -1,10 +1,11 @@
-/* Tasks and templates in the load directory:
+/* Defines tasks and templates from the files of the load directory. load.c walks the directory and calls the functions
+ * in the tables at the end of this file. Each file becomes an ordinary API request, unless the definition already
+ * equals it.
  *
- *     DIR/templates/NAME.tick                  the template NAME
- *     DIR/tasks/NAME.tick                      the task NAME; the script names its databases
- *     DIR/tasks/NAME.json|.yaml|.yml           template-id, dbrps and vars of the task NAME
- *     DIR/rules/FILE.yml                       the task FILE.ALERT for each alerting rule
- */
+ *     DIR/templates/NAME.tick            the template NAME
+ *     DIR/tasks/NAME.tick                the task NAME; the script names its databases
+ *     DIR/tasks/NAME.json|.yaml|.yml     template-id, dbrps and vars of the task NAME
+ *     DIR/rules/FILE.yml                 the task FILE.ALERT for each Prometheus alerting rule */
 #include "tasks/internal.h"
 
 #include "base/log.h"
@@ -13,6 +14,7 @@
 #include "tasks/files.h"
 #include "tasks/rule_files.h"
 
+/* Appends the JSON text of `tree` to `out`, and returns the contents of `out`. */
 static struct kap_str dump_json(const json_t *tree, struct kap_buf *out)
 {
     KAP_AUTO_FREE char *text = json_dumps(tree, JSON_COMPACT);
@@ -40,7 +42,8 @@ static bool are_dbrps_equal(const struct kap_definition *def, const struct kap_t
     return same;
 }
 
-/* Is the definition equal to the file already? */
+/* Returns true if the request that was made from a file would change nothing. A task that has failed or is disabled
+ * needs the request to start it, except that `keeps_disabled` leaves a disabled one alone. */
 static bool is_up_to_date(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_definition_file *f,
                           const struct kap_definition *def, const struct kap_task_request *rq)
 {
@@ -55,7 +58,8 @@ static bool is_up_to_date(struct kap_tasks *t, enum kap_definition_kind kind, co
     return def->enabled ? error == NULL : f->keeps_disabled;
 }
 
-/* Not at the start of a cluster's member: its definition may be outdated, and would then replace the later one. */
+/* Updates only the name of the file from which a task is defined. This must not be called while a member of a cluster
+ * starts: its definition may be outdated, and would then replace the newer one. */
 static enum kap_status store_file_name(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
                                        struct kap_str file, struct kap_error *err)
 {
@@ -66,6 +70,8 @@ static enum kap_status store_file_name(struct kap_tasks *t, const struct kap_tas
     return st;
 }
 
+/* Creates or updates the task or template that is named after the file, with `tree` as the body of the request. Tasks
+ * are enabled. Sets *changed unless the definition was up to date. */
 static enum kap_status create_or_update(struct kap_tasks *t, enum kap_definition_kind kind,
                                         const struct kap_definition_file *f, json_t *tree, bool *changed,
                                         struct kap_error *err)
@@ -91,7 +97,7 @@ static enum kap_status create_or_update(struct kap_tasks *t, enum kap_definition
                        : kap_template_create(t, text, KAP_HOST_FULL_ACCESS, &ignored, err);
     }
     json_object_del(tree, "status");
-    if (is_task) { /* it takes up its new definition, what did not change in it keeps its state */
+    if (is_task) { /* A reload makes the task use its new definition, while unchanged nodes keep their state. */
         json_object_set_new(tree, "status", json_string("enabled"));
         json_object_set_new(tree, "reload", json_true());
     }
@@ -110,6 +116,7 @@ static enum kap_status create_or_update(struct kap_tasks *t, enum kap_definition
     return st;
 }
 
+/* Defines a task or template from a file that holds its TICKscript. */
 static enum kap_status load_script(struct kap_tasks *t, enum kap_definition_kind kind,
                                    const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
@@ -135,6 +142,7 @@ static enum kap_status load_task_script(void *tasks, const struct kap_definition
     return load_script(tasks, KAP_DEFINITION_TASK, f, changed, err);
 }
 
+/* Defines a task from a YAML or JSON file. Files with test cases are skipped. */
 static enum kap_status load_task_file(void *tasks, const struct kap_definition_file *f, bool *changed,
                                       struct kap_error *err)
 {
@@ -142,7 +150,7 @@ static enum kap_status load_task_file(void *tasks, const struct kap_definition_f
     if (kap_task_file_is_test(f->path, f->text))
         return KAP_OK;
     KAP_TRY(kap_task_file_read(f->text, &tree, err));
-    json_object_del(tree, "id"); /* the file's name is */
+    json_object_del(tree, "id"); /* The name of the file is the ID. */
     enum kap_status st = kap_references_resolve(json_object_get(tree, "vars"), f->path, err);
     if (st == KAP_OK)
         st = create_or_update(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);
@@ -150,7 +158,8 @@ static enum kap_status load_task_file(void *tasks, const struct kap_definition_f
     return st;
 }
 
-/* The value of an ID in f->ids is the name of its file. */
+/* Defines the task for one alerting rule. `f->ids` maps the ID of each such task to the name of its file, which detects
+ * two files that define the same task. */
 static enum kap_status load_rule(void *tasks, const struct kap_definition_file *f, const struct kap_rule_task *rule,
                                  bool *changed, struct kap_error *err)
 {
@@ -163,9 +172,12 @@ static enum kap_status load_rule(void *tasks, const struct kap_definition_file *
     one.name = kap_str(rule->id);
     one.text = rule->script;
     const enum kap_status st = load_task_script(tasks, &one, changed, err);
-    return st == KAP_EEXIST ? load_task_script(tasks, &one, changed, err) : st; /* Other members load the file too. */
+    /* Retry as an update if another member has just created the task from the same file. */
+    return st == KAP_EEXIST ? load_task_script(tasks, &one, changed, err) : st;
 }
 
+/* Defines the tasks of a Prometheus rule file, and logs its warnings. Continues after a rule that fails, and returns
+ * the first error. */
 static enum kap_status load_rule_file(void *tasks, const struct kap_definition_file *f, bool *changed,
                                       struct kap_error *err)
 {
@@ -196,7 +208,7 @@ static enum kap_status delete_task(void *tasks, struct kap_str id, struct kap_er
     return kap_task_delete(tasks, id, err);
 }
 
-/* A task needs its template, so it is loaded after it and deleted before it. */
+/* A task needs its template, so the ranks load templates before tasks and delete them after tasks. */
 const struct kap_definition_folder kap_template_folders[] = {
     { "templates", .load_rank = 1, .drop_rank = 4, .load_script = load_template_script, .drop = delete_template },
     { 0 },

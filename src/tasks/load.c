@@ -1,3 +1,6 @@
+/* Implements the load directory, whose files define tasks, templates and handlers (load.h). A load first passes each
+ * file to the callback of its folder. It then deletes the definitions that are in the manifest of the previous load but
+ * have no file any more, and writes the new manifest. */
 #include "tasks/load.h"
 
 #include "base/files.h"
@@ -14,17 +17,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* A folder of the load directory: its name and callbacks, and the argument for these. */
 struct folder {
     const struct kap_definition_folder *spec;
     void *ctx;
 };
 
-/* The IDs are remembered by folder: {"tasks": {"cpu": true}, "templates": {}, "handlers": {"TOPIC/ID": true}}. */
+/* One load in progress. */
 struct load {
     const struct kap_load_options *opt;
     struct folder *folders;
     size_t n, cap;
-    json_t *old_manifest, *new_manifest; /* in earlier runs; in this one */
+    /* The manifests of the previous load and of this one. Each lists the IDs by folder: {"tasks": {"cpu": true},
+     * "templates": {}, "handlers": {"TOPIC/ID": true}}. */
+    json_t *old_manifest, *new_manifest;
     struct kap_load_counts counts;
 };
 
@@ -33,8 +39,10 @@ static void add_to_manifest(struct load *l, const struct folder *folder, struct 
     json_object_setn_new(json_object_get(l->new_manifest, folder->spec->name), id.p, id.n, json_true());
 }
 
-/* --- files --- */
+/* --- Loading files --- */
 
+/* Reads a regular file of at most KAP_LOAD_FILE_BYTES, and decodes it as text. O_NONBLOCK keeps a named pipe from
+ * blocking the open. */
 static enum kap_status read_file(const char *path, struct kap_buf *out, struct kap_error *err)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -75,6 +83,7 @@ static int compare_names(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
+/* Reads one file, passes it to take(), and counts and logs the result. */
 static void load_file(struct load *l, const char *dir, const struct folder *folder, const char *name,
                       kap_definition_load_fn take)
 {
@@ -90,11 +99,13 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
                                            .ids = json_object_get(l->new_manifest, folder->spec->name) };
     if (st == KAP_OK)
         st = take(folder->ctx, &f, &changed, &err);
-    if (st == KAP_EEXIST) { /* Another member has loaded the same file at this moment. */
+    /* Another member has just created the definition from the same file, so retry as an update. */
+    if (st == KAP_EEXIST) {
         changed = false;
         st = take(folder->ctx, &f, &changed, &err);
     }
-    /* A mistake in a file deletes nothing. If the file may have had any ID, all definitions of the folder stay. */
+    /* A mistake in a file must delete nothing. If the IDs are in the text of a bad file, they are unknown, so all
+     * earlier definitions of the folder stay. */
     if (!folder->spec->text_has_ids)
         add_to_manifest(l, folder, f.name);
     else if (st != KAP_OK)
@@ -110,7 +121,7 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
     }
 }
 
-/* Loads the scripts of a folder, and then its other files. */
+/* Loads the TICKscripts of a folder, and then its YAML and JSON files. A missing folder counts as empty. */
 static enum kap_status load_folder(struct load *l, const struct folder *folder, struct kap_error *err)
 {
     KAP_AUTO_FREE char *dir = kap_asprintf("%s/%s", l->opt->dir, folder->spec->name);
@@ -133,8 +144,9 @@ static enum kap_status load_folder(struct load *l, const struct folder *folder, 
     return KAP_OK;
 }
 
-/* --- memory --- */
+/* --- The manifest, and deleting what has no file --- */
 
+/* Reads the manifest of the previous load. A missing or damaged one counts as empty. */
 static enum kap_status read_manifest(struct load *l, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -161,7 +173,8 @@ static enum kap_status write_manifest(const struct load *l, struct kap_error *er
     return kap_file_replace(l->opt->manifest_path, kap_str(text), err);
 }
 
-/* A definition may have moved between two folders of its kind. */
+/* Returns whether this load has found a file for the ID in any folder of the same kind, as a definition may have moved
+ * between them. Folders of one kind share their `drop` callback. */
 static bool has_file(const struct load *l, const struct folder *folder, const char *id)
 {
     for (size_t i = 0; i < l->n; i++)
@@ -171,7 +184,8 @@ static bool has_file(const struct load *l, const struct folder *folder, const ch
     return false;
 }
 
-/* Deletes definitions whose file was removed. Those that cannot be deleted are tried again the next time. */
+/* Deletes the definitions whose files were removed. Those that cannot be deleted stay in the manifest, so the next load
+ * tries again. */
 static void remove_missing(struct load *l, const struct folder *folder)
 {
     const char *id, *kind = folder->spec->name;
@@ -193,7 +207,7 @@ static void remove_missing(struct load *l, const struct folder *folder)
     }
 }
 
-/* --- all folders --- */
+/* --- The whole directory --- */
 
 static int compare_load_ranks(const void *a, const void *b)
 {
@@ -205,9 +219,10 @@ static int compare_drop_ranks(const void *a, const void *b)
     return ((const struct folder *)a)->spec->drop_rank - ((const struct folder *)b)->spec->drop_rank;
 }
 
+/* Collects the folders of all kinds of definitions. */
 static void find_folders(struct load *l)
 {
-    KAP_GROW(l->folders, l->cap, 1); /* qsort() needs an array even if it is empty */
+    KAP_GROW(l->folders, l->cap, 1); /* qsort() needs a non-NULL array, even an empty one. */
     for (enum kap_definition_kind kind = 0; kind < KAP_DEFINITION_KINDS; kind++) {
         struct folder f;
         for (f.spec = kap_definitions_folders(l->opt->definitions, kind, &f.ctx); f.spec && f.spec->name; f.spec++) {

@@ -1,33 +1,40 @@
-/* The load directory: definitions that are kept as files. Each kind in the registry says which folders it has, and what
- * their files mean (config/definitions/files.h).
+/* Loads the load directory, in which operators keep definitions such as tasks, templates and handlers as files. The
+ * server does so at its start and on SIGHUP. Each kind of definition says which folders it has and how their files are
+ * read (config/definitions/files.h).
  *
- * Files are taken by name within a folder. A task that is loaded is enabled. What was
- * loaded earlier by this member and has no file any more is deleted; what was never loaded is left alone. Two
- * things are better than in the reference: a file that says what is defined already changes nothing, so that
- * a running task keeps its state; and a bad file costs a log line and nothing else: the others are loaded,
- * and whatever it defined earlier stays.
+ * The files of a folder are loaded in the order of their names, and loaded tasks are enabled. A definition that this
+ * member has loaded earlier is deleted when its file is gone. Definitions that were never loaded from a file are left
+ * alone. Two things differ from Kapacitor 1.5.7:
+ * - A file that equals the existing definition changes nothing, so a running task keeps its state.
+ * - A bad file is only logged. The other files are loaded, and what the file defined earlier stays.
  *
- * Ownership: everything is borrowed for the call. Threads: any that may wait for the definitions store. */
+ * All arguments are borrowed for the call. Any thread that may block on the store of definitions can call this. */
 #ifndef KAP_TASKS_LOAD_H
 #define KAP_TASKS_LOAD_H
 
 #include "config/definitions/definitions.h"
 
+/* Largest file that is loaded. */
 #define KAP_LOAD_FILE_BYTES (4 * 1024 * 1024)
 
 struct kap_load_options {
     struct kap_definitions *definitions;
     const char *dir;
-    const char *manifest_path; /* file that holds what was loaded, for deletions; written anew each time */
-    bool keeps_disabled;       /* a disabled task that equals its file is not enabled */
+    /* Path of the manifest, a file that lists what was loaded so that the next load can detect removed files. Each load
+     * rewrites it. */
+    const char *manifest_path;
+    /* Do not enable a disabled task that equals its file. */
+    bool keeps_disabled;
 };
 
 struct kap_load_counts {
-    size_t loaded, unchanged, removed, failed; /* failed: files, each is in the log */
+    /* `removed` counts definitions, and the others count files. Each failure is logged. */
+    size_t loaded, unchanged, removed, failed;
 };
 
-/* Fails only when the directory or the memory cannot be used at all; then nothing was deleted. A directory
- * that does not exist is no failure: nothing is loaded, nothing deleted. */
+/* Loads all folders, and deletes the definitions whose files are gone. Fails only if a folder or the manifest cannot be
+ * read, and then deletes nothing, or if the manifest cannot be written. A missing directory is no failure: nothing is
+ * loaded or deleted. */
 enum kap_status kap_load(const struct kap_load_options *options, struct kap_load_counts *ret, struct kap_error *err);
 
 #endif

@@ -1,3 +1,5 @@
+/* Implements outlines.h, through which the validation of definitions inspects the stored tasks. A task's outline, the
+ * summary of its alert nodes, is made on first use and cached in its definition. */
 #include "tasks/outlines.h"
 
 #include "base/mem.h"
@@ -6,6 +8,7 @@
 #include "stream/nodes/query_prom.h"
 #include "tasks/internal.h"
 
+/* Evaluates the script without a lock, and caches its outline in the definition unless another thread was faster. */
 static void make_outline(struct kap_tasks *t, struct kap_definition *def)
 {
     struct kap_graph *graph;
@@ -57,6 +60,8 @@ json_t *kap_tasks_get_rule(struct kap_tasks *t, enum kap_definition_kind kind, s
     return kap_json_tree_done(&j);
 }
 
+/* Checks one node of a batch task: that queryProm() has a server to query, that queryFlux() passes its precheck, or
+ * that query() parses and reads only the task's databases. Other nodes pass. */
 static enum kap_status check_query(const struct kap_graph_node *node, struct kap_error *err)
 {
     struct kap_influxql *query;

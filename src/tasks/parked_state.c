@@ -1,11 +1,14 @@
-/* Chronograf and the client of Kapacitor change a running task by disabling and enabling it. So the state of a disabled
- * task is parked in memory for a moment. If the task is enabled with another script or other variables by then,
- * its unchanged nodes keep their state. Disabling and enabling alone discards the state, as users expect. */
+/* Parks the state of a task that is disabled: keeps it in memory for a minute instead of discarding it at once.
+ *
+ * Chronograf and the client of Kapacitor 1.x change a running task by disabling and enabling it. If the task is enabled
+ * with another script or other variables within that minute, its unchanged nodes keep their state. Disabling and
+ * enabling an unchanged task discards the state, as users expect. internal.h declares the functions. */
 #include "tasks/internal.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 
+/* How long a parked state is kept. */
 #define PARKED_NS KAP_MINUTE
 
 void kap_parked_free(struct kap_parked_state *p)
@@ -16,7 +19,8 @@ void kap_parked_free(struct kap_parked_state *p)
     kap_free(p);
 }
 
-/* Returns the previous one, or `p` itself if the task does not exist. */
+/* Makes `p`, which may be NULL, the task's parked state. Returns the previous one, or `p` itself if the task does not
+ * exist. The caller owns the result. */
 static struct kap_parked_state *swap_parked_state(struct kap_tasks *t, struct kap_str id, struct kap_parked_state *p)
 {
     kap_lock(&t->table_lock);

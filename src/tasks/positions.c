@@ -1,11 +1,14 @@
-/* Where in the input log a stream task continues after a crash.
+/* Determines where in the input log a stream task continues after a crash. The log has the recent points on disk, and a
+ * position is the time of one of its entries.
  *
- * That is the position of its checkpoint. But a task gets no new checkpoint if it has no state, if its state is unchanged, or if
- * it is postponed. So each round of checkpoints ends with one file that has the positions of all tasks:
+ * Normally that is the position of the task's checkpoint. But a task gets no new checkpoint if it has no state, if its
+ * state is unchanged, or if the checkpoint is postponed. So each periodic round of checkpoints ends by writing one file
+ * with the positions of all tasks:
  *
- *     DATA_DIR/task-positions.checkpoint   for each task: its ID and struct kap_task_positions, as in base/data/binary.h
+ *     DATA_DIR/task-positions.checkpoint   for each task: its ID and struct kap_task_positions (base/data/binary.h)
  *
- * Without that file a task replays all points since its checkpoint, or the recent ones if it has none. */
+ * Without that file a task replays all points since its checkpoint, or only the recent ones if it has none. internal.h
+ * declares the functions. */
 #include "tasks/internal.h"
 
 #include "base/data/binary.h"
@@ -14,12 +17,13 @@
 #include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
 
+/* The file is stored like the checkpoint of a task with this ID, with FORMAT in place of the fingerprint. */
 #define FILE_NAME KAP_STR("task-positions")
 enum { FORMAT = 1 };
 
-/* --- at the start of a task --- */
+/* --- When a task starts --- */
 
-/* A task without a checkpoint has had no state since it was enabled, or was not saved yet. */
+/* A task without a checkpoint has had no state since it was enabled, or has not been saved yet. */
 int64_t kap_tasks_get_state_position(const struct kap_tasks *t, const struct kap_definition *def,
                                      const struct kap_task_start_params *from)
 {
@@ -29,6 +33,7 @@ int64_t kap_tasks_get_state_position(const struct kap_tasks *t, const struct kap
     return from->since_ns ? from->since_ns : def->run_ns;
 }
 
+/* Returns whether the task has a checkpoint that is no older than one checkpoint interval and a margin. */
 static bool is_saved_recently(struct kap_tasks *t, struct kap_str id)
 {
     const int64_t span_ns = kap_input_log_unsaved_span(t->opt.checkpoint_interval_ns);
@@ -65,7 +70,9 @@ static void set_positions(struct kap_tasks *t, struct kap_str id, struct kap_tas
     kap_unlock(&t->table_lock);
 }
 
-/* Recent points are never skipped, as a task without state may have left their outputs to another member. */
+/* The replay skips the entries for which the task's state is known to be unchanged. But it never skips recent ones,
+ * because a task without state may have left their outputs to another member. The state counts as outdated if the task
+ * has moved here without a recent checkpoint, and the log cannot fill the gap. */
 void kap_tasks_plan_replay(struct kap_tasks *t, const struct kap_definition *def, struct kap_task_start_params *from)
 {
     struct kap_buffered_input *buffered = &from->buffered;
@@ -82,12 +89,12 @@ void kap_tasks_plan_replay(struct kap_tasks *t, const struct kap_definition *def
     buffered->outputs_stored_ns = stored.outputs_ns;
 }
 
-/* --- the file --- */
+/* --- The file of positions --- */
 
 void kap_tasks_load_positions(struct kap_tasks *t)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
-    struct kap_error ignored; /* Damage is reported by the reading. */
+    struct kap_error ignored; /* kap_checkpoint_read() reports a damaged file itself. */
     bool is_other_format;
     if (!t->opt.data_dir ||
         kap_checkpoint_read(t->opt.data_dir, FILE_NAME, FORMAT, &file, &is_other_format, &ignored) != KAP_OK ||
@@ -104,6 +111,8 @@ void kap_tasks_load_positions(struct kap_tasks *t)
     }
 }
 
+/* Updates and returns a task's positions after a round. If its checkpoint was postponed, only its outputs are known to
+ * be stored up to its position. If the checkpoint is up to date, it is valid up to that position. */
 static struct kap_task_positions advance_positions(struct kap_tasks *t, const struct kap_round_task *task)
 {
     const struct kap_str id = task->def->id;
@@ -115,11 +124,11 @@ static struct kap_task_positions advance_positions(struct kap_tasks *t, const st
         positions.outputs_ns = task->position_ns;
     else if (has_run && now.saved_change_count >= task->change_count)
         positions = (struct kap_task_positions){ .unchanged_ns = task->position_ns };
-    else if (replica.run_ns == 0) /* It runs on other members. */
+    else if (replica.run_ns == 0) /* The task runs only on other members. */
         positions = (struct kap_task_positions){ 0 };
     else if (replica.status == KAP_TASK_ABSENT && !replica.is_starting && !kap_tasks_has_background_start(t, id))
-        positions.unchanged_ns =
-            kap_input_log_stats(t->opt.backfill.log).last_ns; /* A task that has failed misses its points. */
+        /* The task has failed. It misses the points that arrive meanwhile, and must not replay them. */
+        positions.unchanged_ns = kap_input_log_stats(t->opt.backfill.log).last_ns;
     set_positions(t, id, positions);
     return positions;
 }

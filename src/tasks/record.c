@@ -1,12 +1,15 @@
-/* Definitions as they are stored, and requests as they come. */
+/* Implements struct kap_definition, a task or template, with the JSON in which it is stored. Also parses the JSON of
+ * the API requests that create and update definitions. internal.h declares the functions. */
 #include "tasks/internal.h"
 
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "stream/nodes/alert_outline.h"
 
+/* The "file" of a request is cut to this length. */
 enum { FILE_BYTES = 1024 };
 
+/* Creates an empty definition inside `arena`, and makes it the owner of the arena. */
 static struct kap_definition *new_definition(struct kap_arena *arena)
 {
     struct kap_definition *d = KAP_ARENA_NEW(arena, struct kap_definition);
@@ -40,7 +43,7 @@ void kap_definition_unref(struct kap_definition *d)
         return;
     kap_tick_vars_done(&d->vars);
     kap_task_outline_free(d->outline);
-    kap_arena_free(d->arena); /* the definition with it */
+    kap_arena_free(d->arena); /* This frees the definition too. */
 }
 
 void kap_definition_set_dbrps(struct kap_definition *d, const struct kap_dbrp *v, size_t n)
@@ -51,6 +54,7 @@ void kap_definition_set_dbrps(struct kap_definition *d, const struct kap_dbrp *v
         d->dbrps[i] = (struct kap_dbrp){ kap_arena_str(d->arena, v[i].db), kap_arena_str(d->arena, v[i].rp) };
 }
 
+/* Copies variables by writing them as JSON and parsing that. */
 static void copy_vars(const struct kap_tick_vars *from, struct kap_tick_vars *to)
 {
     if (from->n == 0)
@@ -62,7 +66,8 @@ static void copy_vars(const struct kap_tick_vars *from, struct kap_tick_vars *to
     kap_tick_vars_parse(kap_buf_str(&b), to, NULL);
 }
 
-/* In one piece of memory, but for the variables: there may be thousands. */
+/* The arena is sized to hold everything but the variables in one piece, because there may be thousands of
+ * definitions. */
 struct kap_definition *kap_definition_copy(const struct kap_definition *d)
 {
     size_t bytes = sizeof *d + d->ndbrps * sizeof *d->dbrps + d->id.n + d->template_id.n + d->script.n + d->versions.n +
@@ -88,7 +93,7 @@ struct kap_definition *kap_definition_copy(const struct kap_definition *d)
     return copy;
 }
 
-/* --- as it is stored --- */
+/* --- The stored JSON --- */
 
 static const char *type_name(enum kap_task_type type)
 {
@@ -191,9 +196,9 @@ enum kap_status kap_definition_decode(struct kap_str id, struct kap_str text, st
     return KAP_OK;
 }
 
-/* --- requests --- */
+/* --- Parsing requests --- */
 
-/* An optional string; false: it is something else. */
+/* Reads an optional string. Returns false if the value has another type. */
 static bool read_optional_str(const json_t *json, const char *name, struct kap_str *ret)
 {
     const json_t *v = json_object_get(json, name);
@@ -201,7 +206,7 @@ static bool read_optional_str(const json_t *json, const char *name, struct kap_s
     return v == NULL || json_is_null(v) || json_is_string(v);
 }
 
-/* An optional number from 1; false: it is something else. */
+/* Reads an optional positive integer, or 0 if it is missing. Returns false for any other value. */
 static bool read_optional_number(const json_t *json, const char *name, int64_t *ret)
 {
     const json_t *v = json_object_get(json, name);
@@ -209,6 +214,7 @@ static bool read_optional_number(const json_t *json, const char *name, int64_t *
     return v == NULL || json_is_null(v) || *ret > 0;
 }
 
+/* Reads the optional list of databases and retention policies. Returns false if it is malformed. */
 static bool read_dbrps(struct kap_task_request *rq, const json_t *list)
 {
     if (list == NULL || json_is_null(list))
@@ -226,6 +232,7 @@ static bool read_dbrps(struct kap_task_request *rq, const json_t *list)
     return true;
 }
 
+/* Fills the request from its JSON. Returns false if anything is malformed. */
 static bool read_request(struct kap_task_request *rq, json_t *json)
 {
     static const char *const members[] = { "id",    "template-id", "script", "type", "status",

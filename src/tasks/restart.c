@@ -1,4 +1,9 @@
-/* Tasks that have failed are started again, after pauses that grow. */
+/* Restarts tasks that have failed, after pauses that double from one second to five minutes. A task that keeps crashing
+ * is restarted without its state. This file also stops and starts tasks as their quarantine begins and ends; a task is
+ * quarantined if it has crashed the server (base/quarantine.h).
+ *
+ * Each task's struct kap_restart is under the table lock, and the apply timer (apply.c) makes the restarts that are
+ * due. internal.h and failing.h declare the functions. */
 #include "tasks/internal.h"
 
 #include "base/duration.h"
@@ -8,10 +13,12 @@
 
 #define FIRST_PAUSE_NS KAP_S
 #define LONGEST_PAUSE_NS (5 * KAP_MINUTE)
-#define RECOVERED_AFTER_NS (30 * KAP_S) /* a task that ran for so long has recovered */
+#define RECOVERED_AFTER_NS (30 * KAP_S) /* A task that has run for this long has recovered. */
 
-enum { CRASHES_WITH_STATE = 3 }; /* then it is started without its state, which may be what makes it fail */
+/* After this many crashes in a row the task starts without its state, which may be their cause. */
+enum { CRASHES_WITH_STATE = 3 };
 
+/* Returns the pause before the restart that follows this many consecutive failures. */
 static int64_t compute_pause(unsigned failures)
 {
     int64_t pause_ns = FIRST_PAUSE_NS;
@@ -41,7 +48,8 @@ void kap_tasks_note_started(struct kap_tasks *t, struct kap_str id)
     const int64_t now_ns = kap_clock_mono(t->opt.clock);
     kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    if (e && e->restart.due_ns == 0) { /* else the first points have ended it already */
+    /* A scheduled restart means that the first points have already made the task fail. */
+    if (e && e->restart.due_ns == 0) {
         e->restart.started_ns = now_ns;
         kap_task_entry_set_error(e, NULL);
     }
@@ -83,7 +91,7 @@ void kap_tasks_note_failure(struct kap_tasks *t, struct kap_str id, const char *
     kap_timer_within(&t->apply_timer, 0);
 }
 
-/* The one that is due first; NULL: none is waiting. With the table's lock held. */
+/* Returns the task with the earliest scheduled restart, or NULL if there is none. The caller holds the table lock. */
 static struct kap_task_entry *find_next_restart(struct kap_tasks *t)
 {
     struct kap_task_entry *first = NULL;
@@ -106,6 +114,8 @@ int64_t kap_tasks_time_until_restart(struct kap_tasks *t)
     return KAP_MAX(left_ns, 0);
 }
 
+/* Starts a task again, unless it should no longer run here, or is already running or about to. The caller holds the
+ * change lock. */
 static void restart_task(struct kap_tasks *t, struct kap_definition *def, bool without_state)
 {
     const struct kap_running_task r = kap_tasks_get_running(t, def->id);
@@ -123,7 +133,7 @@ static void restart_task(struct kap_tasks *t, struct kap_definition *def, bool w
     kap_tasks_start_or_await_state(t, def);
 }
 
-/* Returns the value before. */
+/* Sets the task's `is_quarantined`, and returns its previous value. */
 static bool set_quarantined(struct kap_tasks *t, struct kap_str id, bool quarantined)
 {
     kap_lock(&t->table_lock);

@@ -1,4 +1,6 @@
-/* Evaluates a task's script for a message. The sending thread must not wait for a program, so UDFs are not asked for their options. */
+/* Implements rule_facts.h: evaluates a task's script, to describe the rule behind an alert event in a notification. The
+ * thread that sends the notification must not wait for another program, so user-defined functions (UDFs) are replaced
+ * by a stub instead of being asked for their options. */
 #include "tasks/rule_facts.h"
 
 #include "stream/nodes/alert_facts.h"

@@ -1,4 +1,6 @@
-/* What the definition of a task says about one of its events, whichever member runs the task. Threads: all. */
+/* Describes the rule behind an alert event in words, such as "alerts if used is more than 90 for 5m", for the text of
+ * notifications. The facts come from the task's stored definition, so this also works on a member that does not run the
+ * task. Thread-safe. */
 #ifndef KAP_TASKS_RULE_FACTS_H
 #define KAP_TASKS_RULE_FACTS_H
 
@@ -6,7 +8,8 @@
 
 struct kap_tasks;
 
-/* `ret` is not changed if the task does not exist. */
+/* Fills *ret with what the script of the event's task says about the event. New strings are allocated in `arena`. *ret
+ * is left unchanged if the task does not exist or its script cannot be evaluated. */
 void kap_tasks_find_rule_facts(struct kap_tasks *t, const struct kap_event *ev, struct kap_arena *arena,
                                struct kap_rule_facts *ret);
 

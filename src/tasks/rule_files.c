@@ -1,3 +1,6 @@
+/* Reads a Prometheus rule file and makes a task of each alerting rule, as described in rule_files.h. It walks the
+ * parsed YAML from documents over groups to rules, checks each value, and tracks the current line for messages. At the
+ * end it makes the IDs of the tasks unique. */
 #include "tasks/rule_files.h"
 
 #include "base/json_member.h"
@@ -13,21 +16,31 @@
 
 #include <ctype.h>
 
-enum { ID_PART_BYTES = 80, SEVERITY_BYTES = 20, RECORDS_NAMED = 3 }; /* An ID must fit into the name of a file. */
+/* The first two limit the parts of a task's ID, which must fit into a file name. RECORDS_NAMED is how many recording
+ * rules a warning names. */
+enum { ID_PART_BYTES = 80, SEVERITY_BYTES = 20, RECORDS_NAMED = 3 };
 
+/* The state while one file is read. */
 struct reader {
-    const char *name; /* of the file, without folders */
+    /* The file's name without folders. */
+    const char *name;
+    /* The line numbers of the parsed values, for kap_yaml_find_line(). */
     struct kap_map *lines;
-    size_t line; /* of what is being read */
+    /* The current line, which errors and warnings name. */
+    size_t line;
+    /* The result. */
     struct kap_rule_file *file;
-    struct kap_buf records; /* the first names of recording rules */
+    /* The names of the first recording rules, which are skipped with one warning. */
+    struct kap_buf records;
+    /* Number of recording rules, and the line of the first one. */
     size_t nrecords, records_line;
     struct kap_error *err;
 };
 
-/* --- values --- */
+/* --- Reading single values --- */
 
-/* Returns a member, or with `key` NULL the value itself, and makes its line the present one. */
+/* Returns the value of `key` in an object, or `value` itself if `key` is NULL, and makes its line the current one.
+ * Returns NULL for a missing or null value. */
 static const json_t *visit_value(struct reader *r, const json_t *value, const char *key)
 {
     const json_t *member = key ? json_object_get(value, key) : value;
@@ -43,6 +56,8 @@ static void add_warning(const struct reader *r, const char *text, bool is_harmle
     f->warnings[f->nwarnings++] = (struct kap_rule_warning){ r->line, text, is_harmless };
 }
 
+/* Fails unless `object` is a map that has only keys from `keys`. The message calls the object `what`, and suggests a
+ * similar key. */
 static enum kap_status check_keys(struct reader *r, const json_t *object, const char *what, const char *const *keys,
                                   size_t n)
 {
@@ -67,7 +82,7 @@ static enum kap_status check_keys(struct reader *r, const json_t *object, const 
     return KAP_OK;
 }
 
-/* A missing member is empty. */
+/* Reads the string at `key`. A missing one is returned as empty. */
 static enum kap_status read_text(struct reader *r, const json_t *object, const char *key, struct kap_str *ret)
 {
     const json_t *value = visit_value(r, object, key);
@@ -77,12 +92,14 @@ static enum kap_status read_text(struct reader *r, const json_t *object, const c
     return strlen(ret->p) == ret->n ? KAP_OK : kap_fail(r->err, KAP_EINVAL, "%s has a null character", key);
 }
 
+/* Like read_text(), but fails if the string is missing or blank. */
 static enum kap_status require_text(struct reader *r, const json_t *object, const char *key, struct kap_str *ret)
 {
     KAP_TRY(read_text(r, object, key, ret));
     return kap_str_trim(*ret).n ? KAP_OK : kap_fail(r->err, KAP_EINVAL, "%s is missing or empty", key);
 }
 
+/* Reads the list at `key`, or sets *ret to NULL if it is missing. */
 static enum kap_status read_list(struct reader *r, const json_t *object, const char *key, const json_t **ret)
 {
     *ret = visit_value(r, object, key);
@@ -98,8 +115,9 @@ static enum kap_status check_duration(struct reader *r, const json_t *object, co
                                                                                      : kap_wrap(r->err, "%s", key);
 }
 
-/* --- rules --- */
+/* --- Rules --- */
 
+/* Checks the name and the template text of one label or annotation. */
 static enum kap_status check_template(struct reader *r, const json_t *map, const char *name, struct kap_str alert,
                                       bool is_label)
 {
@@ -123,6 +141,7 @@ static enum kap_status check_template(struct reader *r, const json_t *map, const
     return KAP_OK;
 }
 
+/* Checks all entries of the "labels" or "annotations" of a rule or group, as `key` selects. */
 static enum kap_status check_templates(struct reader *r, const json_t *owner, const char *key, struct kap_str alert)
 {
     const json_t *map = visit_value(r, owner, key), *value;
@@ -136,7 +155,8 @@ static enum kap_status check_templates(struct reader *r, const json_t *owner, co
     return KAP_OK;
 }
 
-/* The length of the string, comment, name or other character that PromQL text begins with; 0: a string does not end. */
+/* Returns the length of the first token of PromQL text: a string, a comment, a name or a single other character.
+ * Returns 0 for a string without its closing quote. */
 static size_t measure_token(const char *s)
 {
     size_t n = 0;
@@ -152,7 +172,8 @@ static size_t measure_token(const char *s)
     return s[n] ? n + 1 : 0;
 }
 
-/* Only the store parses PromQL. Quotes and brackets are paired in each of its dialects. */
+/* Checks that the quotes and brackets of a PromQL expression are paired, which all dialects require. Only the queried
+ * server parses it fully. Also warns of expressions that behave differently than in Prometheus. */
 static enum kap_status check_expression(const struct reader *r, const char *s)
 {
     KAP_AUTO_BUF struct kap_buf expected = { 0 };
@@ -176,7 +197,7 @@ static enum kap_status check_expression(const struct reader *r, const char *s)
                       : KAP_OK;
 }
 
-/* Characters that an ID cannot have become '_'. */
+/* Returns `text` as a part of a task ID: cut to `max` bytes, and with '_' for each character that an ID cannot have. */
 static const char *make_id_part(struct kap_arena *arena, struct kap_str text, size_t max)
 {
     KAP_AUTO_BUF struct kap_buf part = { 0 };
@@ -190,6 +211,7 @@ static const char *make_id_part(struct kap_arena *arena, struct kap_str text, si
     return kap_arena_str(arena, kap_buf_str(&part)).p;
 }
 
+/* Adds the task for a checked rule, with its generated script and an ID that may not be unique yet. */
 static enum kap_status add_task(struct reader *r, const json_t *group, const json_t *rule, struct kap_str alert)
 {
     struct kap_rule_file *f = r->file;
@@ -216,6 +238,7 @@ static enum kap_status add_task(struct reader *r, const json_t *group, const jso
     return KAP_OK;
 }
 
+/* Checks a recording rule, which makes no task, and notes it for warn_of_recording_rules(). */
 static enum kap_status skip_recording_rule(struct reader *r, const json_t *rule)
 {
     static const char *const keys[] = { "record", "expr", "labels" };
@@ -257,9 +280,10 @@ static enum kap_status read_rule(struct reader *r, const json_t *group, const js
     return add_task(r, group, rule, alert);
 }
 
-/* --- groups and documents --- */
+/* --- Groups and documents --- */
 
-/* partial_response_strategy is Thanos' key, and evaluation_delay Mimir's older name of query_offset. */
+/* Checks the settings of a group. partial_response_strategy is a key of Thanos, and evaluation_delay is Mimir's older
+ * name for query_offset. */
 static enum kap_status check_group_settings(struct reader *r, const json_t *group)
 {
     struct kap_str text;
@@ -296,6 +320,7 @@ static enum kap_status read_groups(struct reader *r, const json_t *groups)
     return KAP_OK;
 }
 
+/* Reads an object with "groups": a plain rule file, or the "spec" of a Kubernetes resource. */
 static enum kap_status read_spec(struct reader *r, const json_t *spec, const char *what)
 {
     static const char *const keys[] = { "groups", "namespace" }; /* Mimir's files name their namespace. */
@@ -305,7 +330,7 @@ static enum kap_status read_spec(struct reader *r, const json_t *spec, const cha
     return read_groups(r, groups);
 }
 
-/* `value` is a rule file, a resource of Kubernetes, or a list of these or of groups. */
+/* Reads `value`, which is a rule file, a Kubernetes resource, or a list of these or of groups. */
 static enum kap_status read_document(struct reader *r, const json_t *value)
 {
     if (json_object_get(json_array_get(value, 0), "rules"))
@@ -313,7 +338,8 @@ static enum kap_status read_document(struct reader *r, const json_t *value)
     for (size_t i = 0; i < json_array_size(value); i++)
         KAP_TRY(read_document(r, json_array_get(value, i)));
     if (json_is_array(value) || (json_object_get(value, "rule_files") && json_object_get(value, "tests")))
-        return KAP_OK; /* Files for `promtool test rules` often lie beside the rules. */
+        /* An array was read above. Files for `promtool test rules` are skipped, as they often lie beside the rules. */
+        return KAP_OK;
     const struct kap_str kind = kap_json_text(visit_value(r, value, "kind"));
     if (kap_str_is(kind, "PrometheusRule") || json_object_get(json_object_get(value, "spec"), "groups"))
         return read_spec(r, visit_value(r, value, "spec"), "spec");
@@ -328,11 +354,13 @@ static enum kap_status read_document(struct reader *r, const json_t *value)
     return KAP_OK;
 }
 
-/* --- IDs --- */
+/* --- Making IDs unique, and reading a whole file --- */
 
+/* What is appended to equal IDs, in the order in which it is tried: the severity, a hash of the labels, or a serial
+ * number. */
 enum suffix { SEVERITY, LABELS, NUMBER };
 
-/* Appends a suffix to IDs that several tasks have. Returns false if all were distinct. */
+/* Appends one kind of suffix to the IDs that several tasks share. Returns false if all IDs were already distinct. */
 static bool separate_ids(struct kap_rule_file *f, enum suffix suffix)
 {
     struct kap_names ids = { 0 };

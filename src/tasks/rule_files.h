@@ -1,5 +1,8 @@
-/* Prometheus' rule files and PrometheusRule resources. Each alerting rule becomes the batch task FILE.ALERT.
- * rule_files.c reads and checks a file; rule_scripts.c converts between rules and scripts. Threads: no state. */
+/* Converts Prometheus rule files and Kubernetes PrometheusRule resources into tasks. Each alerting rule becomes a batch
+ * task with the ID FILE.ALERT and a generated TICKscript. The server's load directory and the command-line client use
+ * this.
+ *
+ * rule_files.c reads and checks a file, and rule_scripts.c converts between rules and scripts. Thread-safe. */
 #ifndef KAP_TASKS_RULE_FILES_H
 #define KAP_TASKS_RULE_FILES_H
 
@@ -8,44 +11,56 @@
 
 #include <jansson.h>
 
+/* The folder of the load directory that has rule files. */
 #define KAP_RULES_FOLDER "rules"
-#define KAP_RULES_EXTENSION ".rules" /* besides those of YAML and JSON */
+#define KAP_RULES_EXTENSION ".rules" /* Accepted besides .yml, .yaml and .json. */
 
 struct kap_registry;
 
+/* The task for one alerting rule. */
 struct kap_rule_task {
+    /* The task's ID, and the name of the alert. */
     const char *id, *alert;
     struct kap_str script;
+    /* The line of the rule in its file. */
     size_t line;
-    const char *severity; /* These two tell rules with equal names apart. */
+    /* The label "severity" and a hash of all labels. They give rules with equal names different IDs. */
+    const char *severity;
     uint64_t labels_hash;
 };
 
+/* A part of a rule file that is ignored, or that works differently than in Prometheus. */
 struct kap_rule_warning {
     size_t line;
     const char *text;
-    bool is_harmless; /* the alerts of the file are not affected */
+    bool is_harmless; /* The alerts of the file are not affected. */
 };
 
-struct kap_rule_file { /* The arena owns everything. */
+struct kap_rule_file { /* The result of reading a rule file. The arena owns everything. */
     struct kap_arena *arena;
     struct kap_rule_task *tasks;
     struct kap_rule_warning *warnings;
     size_t ntasks, nwarnings;
 };
 
-/* One mistake refuses the whole file, with "PATH:LINE: cause"; *ret is empty then. */
+/* Converts the text of a rule file. Release *ret with kap_rule_file_done(). One mistake fails the whole file with the
+ * message "PATH:LINE: cause", and leaves *ret empty. */
 enum kap_status kap_rule_file_read(const char *path, struct kap_str text, struct kap_rule_file *ret,
                                    struct kap_error *err);
 void kap_rule_file_done(struct kap_rule_file *f);
+/* Returns whether the path has an extension that rule files may have. */
 bool kap_rule_file_has_extension(const char *path);
 
-json_t *kap_rule_merge_labels(const json_t *group, const json_t *rule); /* a new object */
-/* Appends the script of a valid rule of a group; all their scalars are strings. `file` is a name without folders. */
+/* Returns a new JSON object with the labels of the group and of the rule. Those of the rule take precedence. */
+json_t *kap_rule_merge_labels(const json_t *group, const json_t *rule);
+/* Appends the TICKscript for a valid rule of a group. All scalars in `group` and `rule` must be strings. `file` is the
+ * file's name without folders. */
 void kap_rule_script_write(const char *file, const json_t *group, const json_t *rule, struct kap_buf *out);
+/* Returns whether the script begins like one from kap_rule_script_write(). */
 bool kap_rule_script_is_generated(struct kap_str script);
-/* Returns {"file": NAME, "group": a group without rules, "rule": ..}, or NULL if the script is not generated. The result is
- * incomplete if somebody has edited the script. */
+/* Converts a generated script back to {"file": NAME, "group": the group without its rules, "rule": ..}, which the
+ * caller owns. Returns NULL if the script is not a generated one. The result is incomplete if somebody has edited the
+ * script. */
 json_t *kap_rule_script_read(struct kap_str script, const struct kap_registry *registry);
 
 #endif

@@ -1,4 +1,6 @@
-/* The TICKscript of an alerting rule, and the rule of such a script. */
+/* Generates the TICKscript for a Prometheus alerting rule, and converts such a script back to its rule (rule_files.h).
+ * The script has the form batch|queryProm(EXPR)|rule(NAME)|alert(). To convert it back, it is evaluated, and the
+ * settings of its nodes are read. */
 #include "tasks/rule_files.h"
 
 #include "base/json_member.h"
@@ -7,7 +9,7 @@
 #include "stream/nodes/query_prom.h"
 #include "stream/nodes/rule.h"
 
-/* Stored tasks are recognised by this line, so it must not change. */
+/* The first line of each generated script. Stored tasks are recognized by it, so it must not change. */
 #define FIRST_LINE "// Generated from a rule file.\n"
 
 bool kap_rule_script_is_generated(struct kap_str script)
@@ -23,9 +25,10 @@ json_t *kap_rule_merge_labels(const json_t *group, const json_t *rule)
     return labels;
 }
 
-/* --- writing --- */
+/* --- From a rule to a script --- */
 
-/* TICKscript's only escape is \'. A final backslash would escape the closing quote, so it gets triple quotes of its own. */
+/* Appends `s` as a TICKscript string, whose only escape is \'. A final backslash would escape the closing quote, so
+ * trailing backslashes are added as a separate triple-quoted string. */
 static void write_string(struct kap_buf *out, struct kap_str s)
 {
     size_t end = s.n;
@@ -42,6 +45,7 @@ static void write_string(struct kap_buf *out, struct kap_str s)
         kap_buf_addf(out, " + '''%.*s'''", (int)(s.n - end), s.p + end);
 }
 
+/* Appends the line .property('first', 'second'). */
 static void write_pair(struct kap_buf *out, const char *property, const char *first, struct kap_str second)
 {
     kap_buf_addf(out, "        .%s(", property);
@@ -51,6 +55,7 @@ static void write_pair(struct kap_buf *out, const char *property, const char *fi
     kap_buf_adds(out, ")\n");
 }
 
+/* Appends such a line for each entry of a JSON object. */
 static void write_pairs(struct kap_buf *out, const char *property, json_t *map)
 {
     const char *name;
@@ -58,6 +63,8 @@ static void write_pairs(struct kap_buf *out, const char *property, json_t *map)
     json_object_foreach(map, name, text) write_pair(out, property, name, kap_json_text(text));
 }
 
+/* Appends the line .property(DURATION) for a duration in Prometheus syntax. Appends nothing if it is missing, or if it
+ * is zero and `keeps_zero` is not set. */
 static void write_duration(struct kap_buf *out, const char *property, struct kap_str text, bool keeps_zero)
 {
     int64_t ns;
@@ -92,13 +99,14 @@ void kap_rule_script_write(const char *file, const json_t *group, const json_t *
     json_decref(labels);
 }
 
-/* --- reading --- */
+/* --- From a script to a rule --- */
 
 static void set_text(json_t *object, const char *key, struct kap_str text)
 {
     json_object_set_new(object, key, json_stringn(text.n ? text.p : "", text.n));
 }
 
+/* Sets `key` to a duration, unless that is zero and `keeps_zero` is not set. */
 static void set_duration(json_t *object, const char *key, int64_t ns, bool keeps_zero)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -107,6 +115,7 @@ static void set_duration(json_t *object, const char *key, int64_t ns, bool keeps
         set_text(object, key, kap_buf_str(&text));
 }
 
+/* Sets `key` to an object with the labels or annotations, unless there are none. */
 static void set_entries(json_t *rule, const char *key, struct kap_rule_entries entries)
 {
     if (entries.n == 0)
@@ -117,6 +126,7 @@ static void set_entries(json_t *rule, const char *key, struct kap_rule_entries e
     json_object_set_new(rule, key, map);
 }
 
+/* Builds the result of kap_rule_script_read() from the settings of the queryProm node and the rule node. */
 static json_t *describe_rule(const struct kap_query_prom *query, const struct kap_rule_config *c)
 {
     json_t *group = json_object(), *rule = json_object(), *all = json_pack("{s:o, s:o}", "group", group, "rule", rule);

@@ -1,4 +1,9 @@
-/* Starting and stopping a task at this member. */
+/* Starts, reloads and stops single tasks on this member, and reports the status of their replicas. The second half
+ * serves the transfer of tasks between members (cluster/transfer). start.c does the actual work of a start.
+ *
+ * A run is the life of a task since it was enabled or reloaded. A waiting task cannot start until it has a state, and a
+ * leaving task runs here only until other members have its state. The functions from internal.h need the change lock,
+ * which those from task.h take themselves if they start or stop a task. */
 #include "tasks/internal.h"
 
 #include "base/log.h"
@@ -16,13 +21,15 @@ bool kap_tasks_is_placed(const struct kap_tasks *t, struct kap_str id)
     return t->opt.is_placed == NULL || t->opt.is_placed(t->opt.cluster_ctx, id);
 }
 
+/* Starts a task with `from`, unless it is quarantined, and records the result. A failure is logged and schedules a
+ * restart. `err` may be NULL. */
 static enum kap_status start_task(struct kap_tasks *t, struct kap_definition *def,
                                   const struct kap_task_start_params *from, struct kap_error *err)
 {
     struct kap_error local = { 0 };
     struct kap_error *e = err ? err : &local;
     kap_tasks_set_error(t, def->id, NULL);
-    /* remembered also when it fails: restart.c starts it again */
+    /* The run is recorded even if the start fails, so that restart.c starts the task again. */
     kap_tasks_set_running(t, def->id, def->run_ns, 0);
     if (kap_tasks_note_quarantine(t, def->id)) {
         if (from->release)
@@ -51,7 +58,8 @@ enum kap_status kap_tasks_start_locally(struct kap_tasks *t, struct kap_definiti
 {
     if (t->opt.engine == NULL || !t->is_started)
         return KAP_OK;
-    if (!kap_tasks_is_placed(t, def->id)) /* The user who enables it here is told why it fails elsewhere. */
+    /* Still check the queries, so that the user who enables the task here learns why it fails on other members. */
+    if (!kap_tasks_is_placed(t, def->id))
         return t->request && def->type == KAP_TASK_BATCH ? kap_tasks_check_queries(t, def, err) : KAP_OK;
     kap_tasks_unpark(t, def);
     const struct kap_task_start_params from = { .buffered.recovery = kap_recovery_ref(t->recovery),
@@ -61,10 +69,14 @@ enum kap_status kap_tasks_start_locally(struct kap_tasks *t, struct kap_definiti
     return start_task(t, def, &from, err);
 }
 
+/* The input that a reload passes from the old run to the new one. */
 struct reload {
+    /* The points that arrive after the old run has stopped. */
     struct kap_input_buffer *input_buffer;
+    /* Points that the state has from a backfill, and that must not count again if they still arrive. May be NULL. */
     struct kap_point_set *backfilled_points;
-    _Atomic unsigned refs; /* of kap_tasks_reload(), and of the start, which may take longer */
+    /* References of kap_tasks_reload() and of the start, which may outlast it. */
+    _Atomic unsigned refs;
 };
 
 static void reload_unref(void *ctx)
@@ -88,7 +100,9 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
                                                                                          def->dbrps, def->ndbrps)
                                                          : NULL;
     struct kap_point_set *backfilled_points = input_buffer ? kap_engine_get_backfilled(t->opt.engine, def->id) : NULL;
-    if (input_buffer) /* Other members wait for this state. Their own would lack the points since they stopped the task. */
+    /* Announce the new run, so that other members wait for this state. Their own would lack the points since they
+     * stopped the task. */
+    if (input_buffer)
         kap_tasks_set_next_run(t, def->id, def->run_ns);
     if (input_buffer && awaits_replicas && t->opt.before_reload_stop)
         t->opt.before_reload_stop(t->opt.cluster_ctx, def->id, old_run_ns, def->run_ns);
@@ -107,14 +121,15 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
     };
     const enum kap_status st = start_task(t, def, &from, err);
     kap_tasks_set_next_run(t, def->id, 0);
-    kap_input_buffer_unblock_writers(
-        input_buffer); /* A start that was set aside must not delay the input of other tasks. */
+    /* A full buffer blocks all input. A start that continues in the background must not delay other tasks that way. */
+    kap_input_buffer_unblock_writers(input_buffer);
     reload_unref(r);
     return st;
 }
 
-/* A reload keeps the state, so a member without a checkpoint needs the points before it too. That does not apply to batch tasks and
- * a template's tasks: their replicas may seek at any reload, and have a checkpoint then. */
+/* Returns the time at which the task's state began. A reload keeps the state, so a member without a checkpoint needs
+ * the points from before the reload too. That does not apply to batch tasks and tasks of a template: their replicas may
+ * request a state at any reload, and have a checkpoint then. */
 static int64_t get_state_start_time(const struct kap_definition *def)
 {
     const bool continues = def->reloading && def->type == KAP_TASK_STREAM && def->template_id.n == 0;
@@ -128,8 +143,8 @@ void kap_tasks_start_or_await_state(struct kap_tasks *t, struct kap_definition *
         kap_tasks_unpark(t, def);
         kap_tasks_set_error(t, def->id, NULL);
         kap_tasks_set_running(t, def->id, def->run_ns, 0);
-        kap_tasks_set_replica_status(t, def->id, true,
-                                     false); /* before another thread checks whether it looks for a state */
+        /* Mark the task as waiting before the request, because another thread may check that at once. */
+        kap_tasks_set_replica_status(t, def->id, true, false);
         if (t->opt.request_state(t->opt.cluster_ctx, def->id, def->run_ns, get_state_start_time(def)))
             return;
         kap_tasks_set_running(t, def->id, 0, 0);
@@ -154,22 +169,22 @@ void kap_tasks_note_stopped(struct kap_tasks *t, struct kap_str id)
     kap_log(KAP_LOG_DEBUG, "task_store", "stopped task", kap_kv_n("task", id));
 }
 
-/* A node has ended its task. Called on a worker of the engine, which must not be called back. */
+/* This runs on a worker of the engine, so it must not call the engine. */
 void kap_tasks_on_failure(void *ctx, struct kap_str id, const char *reason)
 {
     kap_log(KAP_LOG_ERROR, "task_store", "task finished with error", kap_kv_n("task", id), kap_kv_s("err", reason));
     kap_tasks_note_failure(ctx, id, reason, true);
 }
 
-/* --- tasks that move --- */
+/* --- Replica status, and tasks that move between members --- */
 
 static enum kap_replica_status get_replica_status(struct kap_tasks *t, struct kap_str id,
                                                   const struct kap_running_task *r)
 {
     if (r->run_ns != 0 && r->is_awaiting_state)
         return KAP_TASK_AWAITING_STATE;
-    /* The engine executes a task a moment before its fingerprint is set. Until then it still counts as starting, as other
-     * members compare the fingerprint. */
+    /* The engine executes a task a moment before its fingerprint is set. Until then the task is reported as absent and
+     * starting, because other members compare the fingerprint. */
     if (r->fingerprint == 0 || !t->opt.engine || !kap_engine_is_executing(t->opt.engine, id))
         return KAP_TASK_ABSENT;
     return r->is_leaving ? KAP_TASK_LEAVING : KAP_TASK_PRESENT;
@@ -246,6 +261,8 @@ int64_t kap_tasks_enabled_run(struct kap_tasks *t, struct kap_str id)
     return run_ns;
 }
 
+/* Calls fn() for each enabled task that is_wanted() accepts, or for all if that is NULL. No lock is held during
+ * fn(). */
 static void visit_enabled(struct kap_tasks *t, bool (*is_wanted)(const struct kap_task_entry *e),
                           void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx)
 {

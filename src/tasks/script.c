@@ -1,4 +1,5 @@
-/* From a definition to the graph of its script. */
+/* Parses the TICKscript of a task or template, and evaluates it with the definition's variables to a graph of nodes.
+ * The functions are declared in internal.h and, for kap_task_copy(), in task.h. */
 #include "tasks/internal.h"
 
 enum kap_status kap_script_parse(struct kap_str script, struct kap_tick_script **ret, struct kap_error *err)
@@ -9,6 +10,7 @@ enum kap_status kap_script_parse(struct kap_str script, struct kap_tick_script *
     return KAP_EINVAL;
 }
 
+/* Writes a warning of the evaluator, with its location, as a string to the JSON writer `ctx`. */
 static void write_warning(void *ctx, int line, int character, const char *message)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };

@@ -1,10 +1,16 @@
-/* Starting tasks. Each start runs on a starter thread while its caller waits, under the change lock. Some starts
- * take long: a file on a server that does not answer, or a huge script. Such a start is set aside: the caller
- * continues, the task's input is held, and the start completes in the background. Until then the task can be
+/* Starts tasks in the engine, without letting one slow start block all other changes.
+ *
+ * Each start runs on a starter thread, while its caller waits and holds the change lock, which serializes all changes
+ * of tasks. Most starts are quick, and the caller returns their result. But evaluating the script and opening the nodes
+ * can take long, as with a huge script or a file on a server that does not respond. The caller then stops waiting, and
+ * the start becomes a background start ("set aside" in the log): the task's input is buffered, and the task can be
  * deleted, disabled or started again like any other.
  *
- * A start that was set aside takes the change lock before the task begins to run, and ends if the task is no longer
- * wanted. */
+ * A background start takes the change lock itself before the task begins to run, and gives up if the task was stopped
+ * or restarted meanwhile. It then reports its own result and frees itself.
+ *
+ * A task that needs a backfill, which builds its state from past points, is passed to backfill.c instead of the engine,
+ * and comes through here again afterwards. internal.h declares the functions and defines the other terms. */
 #include "tasks/internal.h"
 
 #include "base/activity.h"
@@ -20,47 +26,78 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define CALLER_WAIT_NS (600 * KAP_MS) /* of a caller; half of it for each start that is set aside already */
+/* How long a caller waits before a start moves to the background. The time is halved for each start that is there
+ * already, down to MIN_CALLER_WAIT_NS, so that many slow tasks do not add up to a long delay. */
+#define CALLER_WAIT_NS (600 * KAP_MS)
 #define MIN_CALLER_WAIT_NS (5 * KAP_MS)
-#define SHUTDOWN_WAIT_NS (300 * KAP_MS) /* for starts that are under way when the server stops */
-#define REQUEST_WAIT_NS (10 * KAP_S)    /* by who changed the task, without the change lock */
-#define MAX_REQUERY_NS KAP_MINUTE /* of queries that a batch task repeats when it has moved without a checkpoint */
+#define SHUTDOWN_WAIT_NS (300 * KAP_MS) /* How long a stopping server waits for starts in progress. */
+/* How long an API request waits for a background start, without the change lock. */
+#define REQUEST_WAIT_NS (10 * KAP_S)
+/* A batch task that moves here without a checkpoint repeats the queries of at most this time. */
+#define MAX_REQUERY_NS KAP_MINUTE
 
+/* The error that a task shows during a background start. */
 #define STILL_STARTING \
     "it is still starting: its script is large, or a file or server that it reads from does not respond; its input " \
     "is held until then"
 
+/* One attempt to start a task. It belongs to the caller, or to the starter thread once it is in the background. */
 struct start {
+    /* Links in the pool's queue and in its list of background starts. */
     struct start *next, *next_background;
     struct kap_tasks *tasks;
-    struct kap_definition *def; /* a reference */
+    /* The start owns a reference. */
+    struct kap_definition *def;
+    /* The state and the earlier input with which the task starts. */
     struct kap_task_start_params from;
-    uint64_t generation;                   /* of the task; it changes when the task is stopped or started anew */
-    struct kap_input_buffer *input_buffer; /* what came since the start was set aside; NULL: `from` has it */
-    struct kap_backfill *backfill;         /* its past is read first; NULL: it is not */
+    /* The task's generation when the start moved to the background. The task gets another one whenever it is stopped or
+     * started. */
+    uint64_t generation;
+    /* Buffers the input from the move to the background on. It is NULL before that, for batch tasks, and if `from` has
+     * a buffer. */
+    struct kap_input_buffer *input_buffer;
+    /* The backfill that must come first, or NULL if none is needed. */
+    struct kap_backfill *backfill;
+    /* `backfill` has taken over `from`, and is responsible for starting the task. */
     bool is_passed_to_backfill;
+    /* When the start began, by the monotonic clock. */
     int64_t began_ns;
+    /* The result of the start. */
     enum kap_status status;
     struct kap_error err;
-    bool is_past_slow_part, is_in_background, is_done; /* under the lock of the starts; opened: the rest is quick */
-    bool holds_change_lock;                            /* the starter itself has the change lock */
+    /* These flags are under the pool's lock. Once `is_past_slow_part` is set, the rest is quick and the start no longer
+     * moves to the background. */
+    bool is_past_slow_part, is_in_background, is_done;
+    /* The starter thread has taken the change lock, which only a background start does. */
+    bool holds_change_lock;
 };
 
+/* A starter thread. */
 struct starter {
     struct starter *next;
     struct kap_starter_pool *pool;
     pthread_t thread;
+    /* The thread is running a start. Under the pool's lock. */
     bool is_busy;
 };
 
+/* The starter threads and their work. A thread is added whenever none is free, so a start never queues behind a slow
+ * one. */
 struct kap_starter_pool {
+    /* Protects all other fields. */
     kap_mutex lock;
+    /* `has_work` wakes idle starters. `progress` is broadcast when a start is done or a starter becomes idle. */
     pthread_cond_t has_work, progress;
+    /* The starts that no thread has taken yet, oldest first. */
     struct start *queue, **queue_end;
+    /* Number of queued starts, and of idle threads. */
     size_t nqueued, nidle;
+    /* The background starts in progress. */
     struct start *background;
     size_t nbackground;
     struct starter *starters;
+    /* `is_stopping` makes idle threads exit. `is_abandoned` is set if the shutdown has given up waiting for busy
+     * ones. */
     bool is_stopping, is_abandoned;
 };
 
@@ -76,8 +113,11 @@ void kap_task_restrict_input_buffer(struct kap_input_buffer *buffer, struct kap_
     kap_past_sources_done(&sources);
 }
 
-/* --- on the starter --- */
+/* --- On a starter thread --- */
 
+/* Ends the slow part of a start, and ensures that the change lock covers the rest. Either the caller is still waiting
+ * with the lock, and from here on waits without a time limit, or the start is in the background and takes the lock
+ * here. May be called more than once. */
 static void ensure_change_lock(struct start *s)
 {
     struct kap_starter_pool *pool = s->tasks->starter_pool;
@@ -85,7 +125,7 @@ static void ensure_change_lock(struct start *s)
     s->is_past_slow_part = true;
     const bool is_in_background = s->is_in_background, is_abandoned = pool->is_abandoned;
     kap_unlock(&pool->lock);
-    if (is_abandoned) /* the process ends, and has freed what this thread would use */
+    if (is_abandoned) /* The process is exiting and may have freed what this thread would use, so never continue. */
         for (;;)
             pause();
     if (!is_in_background || s->holds_change_lock)
@@ -94,12 +134,16 @@ static void ensure_change_lock(struct start *s)
     s->holds_change_lock = true;
 }
 
+/* Returns false if the task, or the whole module, was stopped or restarted during a background start. That cannot
+ * happen while the caller waits with the change lock. Valid after ensure_change_lock(). */
 static bool is_still_wanted(const struct start *s)
 {
     return !s->holds_change_lock ||
            (s->tasks->is_started && kap_tasks_get_running(s->tasks, s->def->id).generation == s->generation);
 }
 
+/* Called by the engine after it has opened the task's nodes, or failed to, and before the task gets any point. Passes
+ * on the input that was buffered during a background start. Returns false to cancel the start. */
 static bool on_opened(void *ctx, struct kap_buffered_input *buffered)
 {
     struct start *s = ctx;
@@ -112,6 +156,11 @@ static bool on_opened(void *ctx, struct kap_buffered_input *buffered)
     return true;
 }
 
+/* Starts the task in the engine, with the state in `from` or else its checkpoint, and then starts its source, such as
+ * the queries of a batch task. A task that is no longer placed here is marked as leaving at once.
+ *
+ * If a backfill is pending, the task only replays its recovery from the input log here, and is started after the
+ * backfill. */
 static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
 {
     struct kap_tasks *t = s->tasks;
@@ -154,15 +203,17 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     if (!kap_tasks_is_placed(t, def->id) && t->opt.begin_leaving && t->opt.begin_leaving(t->opt.cluster_ctx, def->id))
         kap_tasks_set_replica_status(t, def->id, false, true);
     s->generation = kap_tasks_get_running(t, def->id).generation;
-    /* The input log does not lead from its checkpoint to this state, or a standby has the checkpoint of the previous run.
-     * A task that may move needs a first checkpoint too, as only that lets its `stats` nodes continue their intervals. */
+    /* Write a checkpoint soon if the existing one would not do after a crash: the input log does not lead from it to
+     * this state, or other members have a copy from the previous run. A task that may move to another member needs a
+     * first checkpoint too, because only that lets its `stats` nodes continue their intervals. */
     const bool may_move = t->opt.keeps_copies && t->opt.keeps_copies(t->opt.cluster_ctx);
     if (opt.replica_ns || opt.buffered.recovery || opt.backfilled_from_ns || has_task_changed || def->reloading ||
         may_move)
         kap_tasks_save_soon(t, def->id);
     if (!t->opt.source_start)
         return KAP_OK;
-    /* The checkpoint may be newer than the server's record of queries, as when it has responses that other members have got. */
+    /* The checkpoint may be newer than the server's own record of finished queries, for example if it contains
+     * responses that other members received. */
     if (s->from.is_restart && def->type == KAP_TASK_BATCH)
         s->from.queried_ns = kap_tasks_saved_position(t, def->id);
     s->from.is_spread = def->is_spread;
@@ -174,6 +225,8 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     return st;
 }
 
+/* Evaluates the script, and then either prepares a backfill in `s->backfill` or starts the task in the engine. This
+ * includes the slow part of a start. */
 static enum kap_status evaluate_and_start(struct start *s)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->def->id });
@@ -181,14 +234,17 @@ static enum kap_status evaluate_and_start(struct start *s)
     KAP_TRY(kap_definition_build_graph(s->tasks, s->def, false, &graph, NULL, NULL, &s->err));
     if (s->from.buffered.buffer)
         kap_task_restrict_input_buffer(s->from.buffered.buffer, graph);
-    (void)kap_engine_await_task(s->tasks->opt.engine, s->def->id, INT64_MAX); /* see kap_backfill_replay_first() */
+    /* An earlier start may still be replaying the input log for kap_backfill_replay_first(), which ends by writing the
+     * task's checkpoint. */
+    (void)kap_engine_await_task(s->tasks->opt.engine, s->def->id, INT64_MAX);
     const bool needs_backfill = kap_backfill_new_if_needed(s->tasks->backfills, s->def, graph, &s->from, &s->backfill);
     const enum kap_status st = needs_backfill && !s->from.buffered.recovery ? KAP_OK : start_in_engine(s, graph);
     kap_graph_unref(graph);
     return st;
 }
 
-/* What the task was to begin with belongs to the filling now. */
+/* Queues the start's backfill, if it has one, or drops it if the start is no longer wanted. The backfill has taken over
+ * the resources in `from`, so the start must not release them. */
 static void pass_to_backfill(struct start *s)
 {
     if (!s->backfill)
@@ -201,13 +257,14 @@ static void pass_to_backfill(struct start *s)
         kap_backfill_unref(s->backfill);
 }
 
+/* Returns whether the task's error is only the note that it is still starting. */
 static bool is_shown_as_starting(struct kap_tasks *t, struct kap_str id)
 {
     KAP_AUTO_FREE char *error = kap_tasks_get_error(t, id);
     return error && strcmp(error, STILL_STARTING) == 0;
 }
 
-/* The caller did not wait for the result. */
+/* Logs and records the result of a background start, whose caller is no longer there to do so. */
 static void report_background_result(const struct start *s)
 {
     const struct kap_str id = s->def->id;
@@ -233,6 +290,7 @@ static void start_free(struct start *s)
     kap_free(s);
 }
 
+/* Unlinks a start from the list of background starts. The caller holds the pool's lock. */
 static void remove_from_background(struct kap_starter_pool *pool, struct start *s)
 {
     struct start **at = &pool->background;
@@ -242,13 +300,15 @@ static void remove_from_background(struct kap_starter_pool *pool, struct start *
     pool->nbackground--;
 }
 
+/* Runs a start to its end. Then wakes the waiting caller or, for a background start, reports the result and frees the
+ * start. */
 static void run_start(struct kap_starter_pool *pool, struct start *s)
 {
     s->status = evaluate_and_start(s);
     ensure_change_lock(s);
     pass_to_backfill(s);
-    const bool is_in_background =
-        s->holds_change_lock; /* else it is the caller's, who may free it as soon as it is done */
+    /* Any other start belongs to its caller, who may free it as soon as `is_done` is set. */
+    const bool is_in_background = s->holds_change_lock;
     if (is_in_background)
         report_background_result(s);
     kap_lock(&pool->lock);
@@ -259,13 +319,15 @@ static void run_start(struct kap_starter_pool *pool, struct start *s)
     kap_unlock(&pool->lock);
     if (!is_in_background)
         return;
-    /* The task was disabled meanwhile, or is being filled now. */
+    /* Clear a leftover STILL_STARTING, as when the task was disabled meanwhile or is being backfilled. Keep it if
+     * another background start of the task is in progress. */
     if (!kap_tasks_has_background_start(s->tasks, s->def->id) && is_shown_as_starting(s->tasks, s->def->id))
         kap_tasks_set_error(s->tasks, s->def->id, NULL);
     kap_unlock(&s->tasks->change_lock);
     start_free(s);
 }
 
+/* The main function of a starter thread. Runs queued starts until the pool stops. */
 static void *starter_main(void *arg)
 {
     struct starter *me = arg;
@@ -294,9 +356,9 @@ static void *starter_main(void *arg)
     return NULL;
 }
 
-/* --- on the thread of the caller --- */
+/* --- On the caller's thread --- */
 
-/* Under the lock. */
+/* Adds an idle starter thread. Returns false if it cannot be created. The caller holds the pool's lock. */
 static bool add_starter(struct kap_starter_pool *pool)
 {
     struct starter *starter = KAP_NEW(struct starter);
@@ -310,7 +372,7 @@ static bool add_starter(struct kap_starter_pool *pool)
     return true;
 }
 
-/* False: it takes too long. Under the lock. */
+/* Waits until the start is done. Returns false if its slow part takes too long. The caller holds the pool's lock. */
 static bool wait_for_start(struct kap_starter_pool *pool, struct start *s)
 {
     const int64_t limit_ns = KAP_MAX(CALLER_WAIT_NS >> KAP_MIN(pool->nbackground, (size_t)16), MIN_CALLER_WAIT_NS);
@@ -327,7 +389,8 @@ static bool wait_for_start(struct kap_starter_pool *pool, struct start *s)
     return true;
 }
 
-/* The starter cannot continue before the caller releases the change lock. */
+/* Prepares a task for a background start: buffers its input, notes its generation and shows it as still starting. `s`
+ * is still safe to use, because the starter cannot finish before the caller releases the change lock. */
 static void continue_in_background(struct start *s)
 {
     struct kap_tasks *t = s->tasks;
@@ -378,7 +441,7 @@ enum kap_status kap_tasks_start_instance(struct kap_tasks *t, struct kap_definit
     return st;
 }
 
-/* Under the lock. */
+/* Returns whether the task has a background start. The caller holds the pool's lock. */
 static bool has_background_start(const struct kap_starter_pool *pool, struct kap_str id)
 {
     const struct start *s = pool->background;
@@ -395,7 +458,7 @@ bool kap_tasks_has_background_start(struct kap_tasks *t, struct kap_str id)
     return is_found;
 }
 
-/* False: it takes too long. */
+/* Waits until the task has no background start. Returns false if that takes longer than REQUEST_WAIT_NS. */
 static bool await_background_start(struct kap_starter_pool *pool, struct kap_str id)
 {
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + REQUEST_WAIT_NS;
@@ -414,19 +477,21 @@ enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, st
     if (!t->opt.engine || (!kap_backfills_has_task(t->backfills, id) && !kap_tasks_has_background_start(t, id) &&
                            kap_engine_await_task(t->opt.engine, id, 0)))
         return KAP_OK;
-    const struct kap_task_request *request = KAP_STEAL(t->request); /* what others do now is not part of it */
+    /* Changes that other threads make while the lock is released must not be attributed to this request. */
+    const struct kap_task_request *request = KAP_STEAL(t->request);
     kap_unlock(&t->change_lock);
     kap_backfills_await(t->backfills, id);
+    /* After the start, the task also gets a moment to catch up with its buffered input, which may make it fail. */
     const bool has_finished = await_background_start(t->starter_pool, id) &&
                               kap_engine_await_task(t->opt.engine, id, CALLER_WAIT_NS);
     kap_lock(&t->change_lock);
     t->request = request;
-    /* Another request may have started it again meanwhile. */
+    /* STILL_STARTING is no failure: another request may have started the task again meanwhile. */
     KAP_AUTO_FREE char *error = has_finished && !is_shown_as_starting(t, id) ? kap_tasks_get_error(t, id) : NULL;
     return error ? kap_fail(err, KAP_EINTERNAL, "%s", error) : KAP_OK;
 }
 
-/* --- life --- */
+/* --- Creating and freeing the pool --- */
 
 struct kap_starter_pool *kap_starter_pool_new(void)
 {
@@ -438,6 +503,7 @@ struct kap_starter_pool *kap_starter_pool_new(void)
     return pool;
 }
 
+/* Returns whether any thread is running a start. The caller holds the pool's lock. */
 static bool has_busy_starter(const struct kap_starter_pool *pool)
 {
     const struct starter *starter = pool->starters;

@@ -1,4 +1,6 @@
-/* The tables of tasks and templates, and what runs here of them. */
+/* The in-memory tables of tasks and templates, by ID. An entry has the definition and, for a task, its error and its
+ * status on this member. The accessors here take the table lock and return copies or references, so that callers never
+ * keep a pointer to an entry. internal.h and task.h describe them. */
 #include "tasks/internal.h"
 
 #include "base/mem.h"
@@ -27,7 +29,8 @@ void kap_tasks_table_put(struct kap_tasks *t, enum kap_definition_kind kind, str
         kap_map_put(get_table(t, kind), def->id, e);
     }
     kap_definition_unref(e->def);
-    e->def = kap_definition_copy(def); /* smaller */
+    /* The copy is allocated in one piece, and takes less memory than the original. */
+    e->def = kap_definition_copy(def);
     kap_unlock(&t->table_lock);
     kap_definition_unref(def);
 }
@@ -85,6 +88,8 @@ static int compare_ids(const void *a, const void *b)
     return kap_str_cmp((*x)->id, (*y)->id);
 }
 
+/* Returns the definitions that match the glob `pattern` and is_wanted(), sorted by ID. An empty pattern and a NULL
+ * function match all. The caller owns the array and a reference to each. */
 static struct kap_definition **list_definitions(struct kap_tasks *t, enum kap_definition_kind kind,
                                                 struct kap_str pattern,
                                                 bool (*is_wanted)(const struct kap_task_entry *e), size_t *ret_n)

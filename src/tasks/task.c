@@ -1,4 +1,5 @@
-/* Loading, starting and stopping all tasks. */
+/* The lifecycle of the tasks module as a whole: creating it, which loads the stored definitions, starting and stopping
+ * all tasks, and freeing it. task.h describes the module and these functions. */
 #include "tasks/internal.h"
 
 #include "base/mem.h"
@@ -50,6 +51,8 @@ const struct kap_registry *kap_tasks_registry(const struct kap_tasks *t)
     return t->opt.registry;
 }
 
+/* Begins the shutdown: stops receiving changed definitions, restarting failed tasks and writing periodic checkpoints.
+ * May be called more than once. */
 static void refuse_new_work(struct kap_tasks *t)
 {
     kap_tasks_unregister(t);
@@ -101,11 +104,14 @@ void kap_tasks_start(struct kap_tasks *t)
 bool kap_tasks_stop(struct kap_tasks *t)
 {
     kap_lock(&t->change_lock);
+    /* The stored positions in the input log are obsolete only if every task leaves a new checkpoint. A task that still
+     * awaits its state does not. */
     bool have_all_started = t->is_started;
     t->is_started = false;
     t->has_failed_to_save = false;
     if (t->opt.engine)
-        kap_engine_drain(t->opt.engine); /* tasks that write into other tasks, too */
+        /* Process all accepted points first, including those that tasks write to other tasks. */
+        kap_engine_drain(t->opt.engine);
     size_t n;
     struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {

@@ -1,9 +1,17 @@
-/* Keeping the state of running tasks over restarts and reloads.
+/* Decides when the states of running tasks are saved as checkpoints, so that they survive restarts and reloads.
+ * checkpoint.h implements the files, and internal.h and task.h declare the functions.
  *
- * A task is saved if its state has changed, also at a reload; large states less often (checkpoint_deferral.c). With task-redundancy each stream task is saved, so the
- * age of a copy shows whether it is outdated. A task that has taken or recovered a state is saved at once. While a
- * script changes, the task's input is held (kap_engine_buffer_input_after). Deleting a task discards its state; that of a
- * disabled one is kept for a minute (parked_state.c). */
+ * A task is saved when it is stopped or reloaded, and by the save timer:
+ * - A periodic round saves each task whose state has changed, but large states less often (checkpoint_deferral.c). If
+ *   other members keep copies (task-redundancy), it saves every stream task, so that the age of a copy shows whether it
+ *   is outdated.
+ * - kap_tasks_save_soon() requests a checkpoint in between, as for a task that has just received or recovered its
+ *   state.
+ *
+ * The timer works in batches. It writes temporary files without the change lock, syncs them together, waits until the
+ * tasks' outputs are stored, and then commits each file by renaming it under the lock.
+ *
+ * Deleting a task discards its state. That of a disabled task is kept for a minute (parked_state.c). */
 #include "tasks/internal.h"
 
 #include "base/duration.h"
@@ -17,11 +25,14 @@
 
 #include <stdatomic.h>
 
-#define GATHER_NS (100 * KAP_MS)     /* for other tasks that start */
-#define BUSY_PAUSE_NS (400 * KAP_MS) /* after a round with several tasks, so that more of them share the next sync */
-#define CROWDED_PAUSE_NS KAP_S       /* the same after a round with more than CROWDED_TASKS */
+#define GATHER_NS (100 * KAP_MS) /* Delay of a requested checkpoint, so that tasks that start together share a batch. */
+/* Pause after serving the requests of several tasks, so that more of them share the next sync. */
+#define BUSY_PAUSE_NS (400 * KAP_MS)
+#define CROWDED_PAUSE_NS KAP_S /* The pause after serving more than CROWDED_TASKS requests. */
+/* A batch has at most MAX_BATCH_TASKS tasks, and ends when the copies for other members reach MAX_BATCH_BYTES. After
+ * requested checkpoints the timer pauses at least PAUSE_FACTOR times as long as they took. */
 enum { CROWDED_TASKS = 20, MAX_BATCH_TASKS = 512, MAX_BATCH_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
-enum { SPARE_BYTES = 16 << 10 }; /* A larger file does not stay as a spare one. */
+enum { SPARE_BYTES = 16 << 10 }; /* Largest replaced checkpoint that is kept as a spare file. */
 
 static bool are_checkpoints_enabled(const struct kap_tasks *t)
 {
@@ -33,7 +44,6 @@ static void log_failure(const char *what, struct kap_str id, const struct kap_er
     kap_log(KAP_LOG_WARN, "task_store", what, kap_kv_n("task", id), kap_kv_s("err", err->msg));
 }
 
-/* Everything that nodes' states mean something in: the script, its variables, the graph. */
 uint64_t kap_definition_fingerprint(const struct kap_definition *def, const struct kap_graph *graph)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -83,8 +93,8 @@ static bool is_stream_task(struct kap_tasks *t, struct kap_str id)
     return is_stream;
 }
 
-/* The task has a new checkpoint in each interval, also if its state is empty or unchanged. So a member that takes it over can tell from
- * the age of its copy whether it lacks points. */
+/* Returns whether the task gets a checkpoint in every round, even if its state is empty or unchanged. A member that
+ * takes it over can then tell from the age of its copy whether points are missing. */
 static bool is_always_saved(struct kap_tasks *t, struct kap_str id)
 {
     return t->opt.keeps_copies && t->opt.keeps_copies(t->opt.cluster_ctx) && is_stream_task(t, id);
@@ -96,7 +106,7 @@ void kap_tasks_remove_checkpoint(struct kap_tasks *t, struct kap_str id)
         kap_checkpoint_remove(t->opt.checkpoint_dir, id);
 }
 
-/* --- what runs, and what of it is on disk --- */
+/* --- Saving one task at once --- */
 
 bool kap_tasks_write_checkpoint(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint, struct kap_str state,
                                 int64_t position_ns)
@@ -111,13 +121,14 @@ bool kap_tasks_write_checkpoint(struct kap_tasks *t, struct kap_str id, uint64_t
     return false;
 }
 
-/* A task that has failed keeps its latest checkpoint: the next start uses it. */
+/* A task that has failed has no state to save. It keeps its latest checkpoint for the next start. */
 void kap_tasks_stop_saving(struct kap_tasks *t, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     const struct kap_running_task r = kap_tasks_get_running(t, id);
     struct kap_error err;
-    if (r.is_awaiting_state || kap_tasks_has_background_start(t, id)) { /* what is on disk is still all there is */
+    /* The task has not run yet, so the existing checkpoint is still its newest state. */
+    if (r.is_awaiting_state || kap_tasks_has_background_start(t, id)) {
         kap_tasks_note_stopped(t, id);
         return;
     }
@@ -136,16 +147,18 @@ void kap_tasks_stop_saving(struct kap_tasks *t, struct kap_str id)
     kap_tasks_note_stopped(t, id);
 }
 
-/* --- every interval --- */
+/* --- The save timer --- */
 
+/* The context of write_part() while the engine passes a task's state to a checkpoint file. */
 struct state_writer {
     struct kap_checkpoint_writer *w;
-    struct kap_buf *copy; /* NULL: no copy is needed */
+    struct kap_buf *copy; /* Also receives the state, for other members. May be NULL. */
     size_t bytes;
     struct kap_error *err;
     bool has_failed;
 };
 
+/* Appends one piece of the state to the file. Returns false after an error, which ends the saving. */
 static bool write_part(void *ctx, struct kap_str bytes)
 {
     struct state_writer *wr = ctx;
@@ -156,7 +169,9 @@ static bool write_part(void *ctx, struct kap_str bytes)
     return !wr->has_failed;
 }
 
-/* The checkpoints of other tasks do not wait for a busy UDF. Its own must follow, even if nothing changes. */
+/* Schedules another attempt for a task whose user-defined function (UDF) was too busy to be saved, so that other tasks
+ * need not wait for it. The attempt must follow even if the state does not change, because the UDF gets no input until
+ * then. */
 static void postpone_saving(struct kap_tasks *t, struct kap_str id)
 {
     kap_lock(&t->table_lock);
@@ -167,7 +182,9 @@ static void postpone_saving(struct kap_tasks *t, struct kap_str id)
     kap_tasks_save_soon(t, id);
 }
 
-/* KAP_ENOTFOUND: the task has no state. KAP_ESTATE: it does not execute any more, or is saved later. */
+/* Writes the state of a running task to a temporary file, and appends it to `copy` unless that is NULL. The caller
+ * frees the path *temporary. Returns KAP_ENOTFOUND if the task has no state, and KAP_ESTATE if it no longer executes or
+ * will be saved later. */
 static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint,
                                    struct kap_checkpoint_spares *spares, char **temporary, struct kap_buf *copy,
                                    int64_t *ret_position_ns, struct kap_error *err)
@@ -189,27 +206,35 @@ static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint6
     return st == KAP_OK ? KAP_ENOTFOUND : KAP_ESTATE;
 }
 
-struct pending_checkpoint { /* a checkpoint that is written, and not committed */
+/* A checkpoint that is written to a temporary file, but not committed yet. */
+struct pending_checkpoint {
     struct kap_str id;
+    /* The replica, the engine's change counter and the input log as they were just before the saving. */
     struct kap_running_task running;
     uint64_t change_count;
     struct kap_input_log_sample log_sample;
-    enum kap_status status; /* KAP_ENOTFOUND: the task has no state */
+    /* KAP_OK, or KAP_ENOTFOUND if the task has no state and its checkpoint is to be deleted. */
+    enum kap_status status;
+    /* Path of the temporary file, or NULL. */
     char *temporary;
-    bool is_copied; /* to other members, from `state` */
+    /* The checkpoint is also sent to other members, from `state`. */
+    bool is_copied;
     struct kap_buf state;
-    int64_t position_ns, input_ns; /* see struct kap_saved_task */
+    /* The position of the state, and that up to which it has all input (struct kap_saved_task). */
+    int64_t position_ns, input_ns;
 };
 
-/* The state is copied on the task's worker, part by part, and written here. False: the latest checkpoint stays. */
+/* Writes a task's state to a temporary file and describes it in *ret. The task's worker copies the state piece by
+ * piece, and this thread writes it. Returns false if there is nothing to commit, so that the previous checkpoint
+ * stays. */
 static bool write_pending_checkpoint(struct kap_tasks *t, struct kap_str id, bool also_unchanged,
                                      struct pending_checkpoint *ret)
 {
     struct kap_error err;
     *ret = (struct pending_checkpoint){ .id = id, .running = kap_tasks_get_running(t, id) };
     ret->change_count = ret->running.fingerprint == 0 ? 0 : kap_engine_task_change_count(t->opt.engine, id);
-    if (ret->change_count == 0 && ret->running.fingerprint &&
-        kap_engine_is_executing(t->opt.engine, id)) /* It is behind. */
+    /* The task is still catching up, so try again soon. */
+    if (ret->change_count == 0 && ret->running.fingerprint && kap_engine_is_executing(t->opt.engine, id))
         kap_tasks_save_soon(t, id);
     if (ret->change_count == 0 ||
         (ret->change_count == ret->running.saved_change_count && !also_unchanged && !is_always_saved(t, id)))
@@ -228,6 +253,7 @@ static bool write_pending_checkpoint(struct kap_tasks *t, struct kap_str id, boo
     return false;
 }
 
+/* Records in the table which state the task's checkpoint has. */
 static void set_saved(struct kap_tasks *t, const struct pending_checkpoint *s)
 {
     const uint64_t bytes = kap_checkpoint_bytes(t->opt.checkpoint_dir, s->id);
@@ -241,7 +267,9 @@ static void set_saved(struct kap_tasks *t, const struct pending_checkpoint *s)
     kap_unlock(&t->table_lock);
 }
 
-/* A task that was stopped meanwhile, or started anew, must not find the checkpoint. */
+/* Makes the temporary file the task's checkpoint, or deletes the checkpoint if the task has no state, and passes a copy
+ * on for other members. If the task was stopped or restarted meanwhile, the file is discarded, because the next start
+ * must not find it. */
 static void commit_checkpoint(struct kap_tasks *t, const struct pending_checkpoint *s)
 {
     struct kap_error err;
@@ -268,11 +296,14 @@ static void commit_checkpoint(struct kap_tasks *t, const struct pending_checkpoi
                                                   s->running.fingerprint, s->position_ns, s->input_ns });
 }
 
-struct checkpoint_batch { /* they wait together for their outputs */
+/* Pending checkpoints that share one sync and one wait for their tasks' outputs. `bytes` is the size of their copies in
+ * memory. */
+struct checkpoint_batch {
     struct pending_checkpoint v[MAX_BATCH_TASKS];
     size_t n, bytes;
 };
 
+/* Makes the temporary files of a batch durable. */
 static enum kap_status sync_batch(struct kap_tasks *t, const struct checkpoint_batch *batch, struct kap_error *err)
 {
     char *files[MAX_BATCH_TASKS] = { NULL };
@@ -281,12 +312,15 @@ static enum kap_status sync_batch(struct kap_tasks *t, const struct checkpoint_b
         if (s->temporary)
             files[n++] = s->temporary;
     t->has_unsynced_renames |= n > 0;
-    if (n > 0 && t->opt.backfill.log) /* After a power cut Kafka must not deliver again what a checkpoint contains. */
+    /* Sync the Kafka offsets first, so that after a power cut Kafka does not deliver again what a checkpoint
+     * contains. */
+    if (n > 0 && t->opt.backfill.log)
         (void)kap_input_log_sync_bookmarks(t->opt.backfill.log);
     return kap_checkpoint_sync(files, n, &t->spares, err);
 }
 
-/* After a crash no task makes the outputs for the points that its checkpoint contains, so they must be stored first. */
+/* Syncs and commits all checkpoints of a batch, and empties it. The tasks' outputs are stored before the commit,
+ * because after a crash no task repeats the outputs for points that its checkpoint contains. */
 static void commit_batch(struct kap_tasks *t, struct checkpoint_batch *batch)
 {
     struct kap_error err;
@@ -306,7 +340,7 @@ static void commit_batch(struct kap_tasks *t, struct checkpoint_batch *batch)
     batch->n = batch->bytes = 0;
 }
 
-/* Without the change lock, which the thread that hangs may hold. */
+/* This does not take the change lock, because the thread that hangs may hold it. */
 void kap_tasks_rescue_checkpoints(struct kap_tasks *t, unsigned worker)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -353,7 +387,8 @@ enum kap_status kap_tasks_store_checkpoint_copy(struct kap_tasks *t, const struc
     return st;
 }
 
-/* A task with a large state and frequent queries must not keep the disk busy. The first checkpoint after a start does not wait. */
+/* Requests wait for the end of the timer's pause, so that a task with a large state and frequent queries cannot keep
+ * the disk busy. The first checkpoint after a start does not wait. */
 void kap_tasks_save_soon(struct kap_tasks *t, struct kap_str id)
 {
     const int64_t pause_ns = kap_tasks_get_running(t, id).saved_change_count
@@ -373,6 +408,7 @@ void kap_tasks_save_again(struct kap_tasks *t)
     kap_timer_within(&t->save_timer, GATHER_NS);
 }
 
+/* Writes a task's checkpoint if one is needed and adds it to the batch. Commits the batch when it is full. */
 static void add_to_batch(struct kap_tasks *t, struct checkpoint_batch *batch, struct kap_str id, bool also_unchanged)
 {
     if (write_pending_checkpoint(t, id, also_unchanged, &batch->v[batch->n]))
@@ -381,6 +417,8 @@ static void add_to_batch(struct kap_tasks *t, struct checkpoint_batch *batch, st
         commit_batch(t, batch);
 }
 
+/* Returns the enabled tasks with their present positions. The caller owns the array and a reference to each
+ * definition. */
 static struct kap_round_task *list_enabled(struct kap_tasks *t, size_t *ret_n)
 {
     size_t n;
@@ -400,6 +438,8 @@ static struct kap_round_task *list_enabled(struct kap_tasks *t, size_t *ret_n)
     return v;
 }
 
+/* Runs one round: saves the enabled tasks, and then stores their positions if the checkpoints are durable. With
+ * `also_unchanged`, no task is skipped as unchanged or postponed. */
 static void save_all(struct kap_tasks *t, bool also_unchanged)
 {
     size_t n;
@@ -421,7 +461,8 @@ static void save_all(struct kap_tasks *t, bool also_unchanged)
         kap_definition_unref(v[i].def);
 }
 
-/* Saves the tasks that were given to kap_tasks_save_soon(). */
+/* Saves the tasks that were passed to kap_tasks_save_soon(), and sets the pause before the next such requests are
+ * served. */
 static void save_requested(struct kap_tasks *t)
 {
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
@@ -435,7 +476,8 @@ static void save_requested(struct kap_tasks *t)
     const int64_t least_pause_ns = kap_map_len(due) > CROWDED_TASKS            ? CROWDED_PAUSE_NS
                                    : kap_map_len(due) > KAP_CHECKPOINT_FEW / 2 ? BUSY_PAUSE_NS
                                                                                : 0;
-    t->save_pause_until_ns = began_ns + KAP_MAX(t->save_pause_ns, least_pause_ns); /* for requests during this round */
+    /* A preliminary value, for requests that arrive meanwhile. */
+    t->save_pause_until_ns = began_ns + KAP_MAX(t->save_pause_ns, least_pause_ns);
     for (size_t i = 0; !t->is_shutting_down && kap_map_next(due, &i, &id, &unused);)
         add_to_batch(t, batch, id, false);
     commit_batch(t, batch);
@@ -445,6 +487,8 @@ static void save_requested(struct kap_tasks *t)
     t->save_pause_until_ns = now_ns + KAP_MAX(t->save_pause_ns, least_pause_ns);
 }
 
+/* The callback of the save timer. Serves the requests, and runs a round if one is due. Returns the nanoseconds until
+ * the next periodic round. */
 static int64_t on_save_timer(void *ctx)
 {
     struct kap_tasks *t = ctx;

@@ -1,9 +1,12 @@
-/* Creating, changing and deleting templates; the tasks made from them follow. */
+/* Handles the API requests that create, update and delete templates (task.h). A template is a TICKscript from which
+ * tasks are made by setting its variables. Each such task has a copy of the script, so an update of the template also
+ * updates and reloads its tasks. Requests run under the change lock. */
 #include "tasks/internal.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 
+/* The kap_change_fn that creates a template. */
 static enum kap_status create_template(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,
                                        struct kap_buf *out, struct kap_error *err)
 {
@@ -33,7 +36,7 @@ enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, st
     return kap_tasks_handle_request(t, KAP_DEFINITION_TEMPLATE, NULL, body, &author, create_template, out, err);
 }
 
-/* Gives a task the script of its template, and reloads it when it is enabled. */
+/* Gives a task the script of a template and stores it. Reloads the task if it is enabled. */
 static enum kap_status apply_template_to_task(struct kap_tasks *t, const struct kap_definition *task,
                                               const struct kap_definition *tmpl, struct kap_error *err)
 {
@@ -53,12 +56,14 @@ static enum kap_status apply_template_to_task(struct kap_tasks *t, const struct 
         kap_definition_begin_run(def, kap_clock_wall(t->opt.clock));
     enum kap_status st = kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), err);
     if (st == KAP_OK && def->enabled)
-        st = kap_tasks_reload(t, def, false, err); /* A template may have thousands of tasks. */
+        /* Do not wait for the other members, because a template may have thousands of tasks. */
+        st = kap_tasks_reload(t, def, false, err);
     kap_definition_unref(def);
     return st;
 }
 
-/* All tasks of a template, or none: when one fails, those changed so far go back to the old script. */
+/* Gives the new template `tmpl` to all tasks of `old`. If one fails, the tasks changed so far go back to the old
+ * script. */
 static enum kap_status apply_template_to_tasks(struct kap_tasks *t, const struct kap_definition *old,
                                                const struct kap_definition *tmpl, struct kap_error *err)
 {
@@ -86,7 +91,7 @@ static enum kap_status apply_template_to_tasks(struct kap_tasks *t, const struct
     return st;
 }
 
-/* Tasks read the databases that the script of their template names: a new script must also name some. */
+/* Fails if the template has tasks, and its old script names their databases while the new one names none. */
 static enum kap_status check_dbrps(struct kap_tasks *t, const struct kap_definition *old,
                                    const struct kap_task_request *rq, struct kap_error *err)
 {
@@ -106,7 +111,8 @@ static enum kap_status check_dbrps(struct kap_tasks *t, const struct kap_definit
     return st;
 }
 
-/* The tasks of the template are checked too, because the new script may use one of their vars as a path. */
+/* Checks that the new script does no more on the host than `access` allows. It is also checked with the variables of
+ * each task of the template, because it may use one of them as a path. */
 static enum kap_status check_host_access(struct kap_tasks *t, const struct kap_definition *old,
                                          const struct kap_definition *tmpl, const struct kap_graph *graph,
                                          struct kap_host_access access, struct kap_error *err)
@@ -118,7 +124,7 @@ static enum kap_status check_host_access(struct kap_tasks *t, const struct kap_d
         if (st == KAP_OK && kap_str_eq(v[i]->template_id, old->id)) {
             struct kap_definition *def = kap_definition_copy(v[i]);
             struct kap_graph *task_graph = NULL;
-            struct kap_error unusable; /* such a task cannot run, and its next change is checked */
+            struct kap_error unusable; /* A task that does not evaluate cannot run, and its next change is checked. */
             def->script = kap_arena_str(def->arena, tmpl->script);
             def->type = tmpl->type;
             if (kap_definition_build_graph(t, def, false, &task_graph, NULL, NULL, &unusable) == KAP_OK &&
@@ -133,6 +139,7 @@ static enum kap_status check_host_access(struct kap_tasks *t, const struct kap_d
     return st;
 }
 
+/* Stores the updated template. If the ID has changed, deletes the template with the old ID. */
 static enum kap_status store_updated_template(struct kap_tasks *t, const struct kap_definition *old,
                                               struct kap_definition *def, struct kap_error *err)
 {
@@ -146,6 +153,7 @@ static enum kap_status store_updated_template(struct kap_tasks *t, const struct 
     return renamed ? kap_tasks_remove(t, KAP_DEFINITION_TEMPLATE, old->id, err) : KAP_OK;
 }
 
+/* The kap_change_fn that updates a template and its tasks. */
 static enum kap_status update_template(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
                                        struct kap_buf *out, struct kap_error *err)
 {

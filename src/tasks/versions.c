@@ -1,13 +1,15 @@
-/* The versions of a task: who changed its rule, when and why, and what the rule was. A version is a JSON object:
+/* Keeps the version history of a task: who changed its rule, when and why. The rule is the task's template ID, type,
+ * databases, script and variables. A version is a JSON object:
  *
  *     {"version": 7, "time": NS, "user": "ann", "program": "", "note": "..", "rule": {"script": .., "vars": .., ..}}
  *
- * They are a part of the task's definition, so every member has them: "versions": "FORMAT SIZE TEXT", where TEXT is the
- * array of SIZE bytes, packed by zlib, in base64. The last one is the present rule. Texts of a later format stay as they
- * are. Members of releases without versions drop them; members that have them add them again.
+ * The history is part of the task's definition, so every member has it. It is stored as "versions": "FORMAT SIZE TEXT".
+ * TEXT is the JSON array of SIZE bytes, compressed with zlib and encoded in base64. Its last element is the present
+ * rule. A history in a later format is left as it is. Members that run a release without versions drop the history, and
+ * the others add it again.
  *
- * When two members change a task at the same moment, the member whose change is replaced adds its version to the
- * other one. */
+ * If two members change a task at the same time, the member whose change is replaced adds its version to the winner's
+ * history. internal.h and task.h declare the functions. */
 #include "tasks/internal.h"
 
 #include "base/base64.h"
@@ -19,11 +21,13 @@
 #include <zlib.h>
 
 #define FORMAT "1 "
+/* Size limits of a note, of the name of a user or program, and of the history before and after compression. */
 enum { NOTE_BYTES = 1000, NAME_BYTES = 200, ARRAY_BYTES = 4 << 20, COMPRESSED_BYTES = 128 << 10 };
 
-/* --- the packed text --- */
+/* --- The stored form --- */
 
-/* False: it is of a later format, or damaged. */
+/* Decodes a stored history into a JSON array, which the caller owns. An empty string gives an empty array. Returns
+ * false if it has a later format or is damaged. */
 static bool decode_versions(struct kap_str stored, json_t **ret)
 {
     KAP_AUTO_BUF struct kap_buf compressed = { 0 };
@@ -48,7 +52,7 @@ static bool decode_versions(struct kap_str stored, json_t **ret)
     return false;
 }
 
-/* False: it is too large. */
+/* Replaces the contents of `to` with the stored form of the history. Returns false if that is too large. */
 static bool encode_versions(const json_t *versions, struct kap_buf *to)
 {
     KAP_AUTO_FREE char *text = json_dumps(versions, JSON_COMPACT);
@@ -66,7 +70,7 @@ static bool encode_versions(const json_t *versions, struct kap_buf *to)
     return true;
 }
 
-/* As many of the latest ones as there is room for. */
+/* Stores the history in the definition. Removes the oldest versions from the array until it fits the limits. */
 static void set_versions(struct kap_definition *def, json_t *versions)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -78,8 +82,9 @@ static void set_versions(struct kap_definition *def, json_t *versions)
     def->versions = kap_arena_str(def->arena, kap_buf_str(&text));
 }
 
-/* --- single versions --- */
+/* --- Adding a version --- */
 
+/* Returns the definition's rule as a new JSON object. */
 static json_t *make_rule(const struct kap_definition *def)
 {
     struct kap_json_tree tree;
@@ -104,7 +109,8 @@ static void set_text(json_t *version, const char *name, struct kap_str text, siz
         json_object_set_new(version, name, json_stringn(part.p, part.n));
 }
 
-/* Adds the rule unless it is the latest one. `rq`: whose change it is; NULL: nobody knows. */
+/* Appends a version with the rule of `def`, and returns true, unless the latest version has that rule already. `rq` is
+ * the request that made the change, or NULL if the author is unknown. */
 static bool add_version(json_t *versions, const struct kap_definition *def, int64_t time_ns,
                         const struct kap_task_request *rq)
 {
@@ -131,7 +137,9 @@ void kap_versions_record(struct kap_tasks *t, struct kap_definition *def, const 
 {
     json_t *versions = NULL, *now = make_rule(def), *before = old ? make_rule(old) : NULL;
     if (!json_equal(now, before) && decode_versions(def->versions, &versions)) {
-        if (old) /* it may be older than the versions, or the change of a member that has none */
+        /* The history may lack the old rule, if that predates versions or comes from a member whose release has
+         * none. */
+        if (old)
             add_version(versions, old, old->modified_ns, NULL);
         if (add_version(versions, def, kap_clock_wall(t->opt.clock), t->request))
             set_versions(def, versions);
@@ -141,7 +149,7 @@ void kap_versions_record(struct kap_tasks *t, struct kap_definition *def, const 
     json_decref(versions);
 }
 
-/* All of them, with the present rule as the last one. Owned. */
+/* Returns the task's history with the present rule as its last version. The caller owns the array. */
 static json_t *load_versions(const struct kap_definition *def)
 {
     json_t *versions;
@@ -151,8 +159,9 @@ static json_t *load_versions(const struct kap_definition *def)
     return versions;
 }
 
-/* --- two members changed the task at the same time --- */
+/* --- Merging concurrent changes of two members --- */
 
+/* Returns whether the history has a version with the same time and rule. Their numbers may differ. */
 static bool contains_version(const json_t *versions, const json_t *version)
 {
     for (size_t i = 0; i < json_array_size(versions); i++) {
@@ -164,7 +173,7 @@ static bool contains_version(const json_t *versions, const json_t *version)
     return false;
 }
 
-/* Before the present rule, in the order of their times. */
+/* Inserts a copy of `version` in the order of time, but always before the last version, which is the present rule. */
 static void insert_version(json_t *versions, json_t *version)
 {
     size_t at = json_array_size(versions) - 1;
@@ -173,6 +182,7 @@ static void insert_version(json_t *versions, json_t *version)
     json_array_insert_new(versions, at, json_deep_copy(version));
 }
 
+/* Raises version numbers where necessary, so that they increase strictly. */
 static void renumber_versions(json_t *versions)
 {
     int64_t last = 0;
@@ -196,6 +206,8 @@ bool kap_versions_merge(struct kap_definition *def, const struct kap_definition 
         add_version(theirs, def, def->modified_ns, NULL);
     } else {
         const json_t *first = json_array_get(theirs, 0);
+        /* If their history no longer begins with version 1, older versions were dropped for space and must not
+         * return. */
         const int64_t dropped_ns = kap_json_get_int(first, "version") > 1 ? kap_json_get_int(first, "time") : INT64_MIN;
         for (size_t i = 0; i < json_array_size(ours); i++) {
             json_t *version = json_array_get(ours, i);
@@ -214,9 +226,10 @@ bool kap_versions_merge(struct kap_definition *def, const struct kap_definition 
     return merged;
 }
 
-/* --- what requests ask for --- */
+/* --- API requests --- */
 
-/* As the API shows it: {"version": 7, "time": "..", "user": .., "note": .., "type": ..}; `whole`: with the rule. */
+/* Returns a version as a new object in the form of the API: {"version": 7, "time": "..", "user": .., "program": ..,
+ * "note": ..}. With `with_rule` it also has the keys of the rule. */
 static json_t *format_version(const json_t *version, bool with_rule)
 {
     static const char *const texts[] = { "user", "program", "note" };
@@ -241,6 +254,7 @@ static void put_json(const json_t *response, struct kap_buf *out)
     kap_buf_adds(out, text ? text : "{}");
 }
 
+/* Returns the version with this number, or NULL. */
 static json_t *find_version(const json_t *versions, int64_t number)
 {
     for (size_t i = json_array_size(versions); i-- > 0;)

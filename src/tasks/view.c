@@ -1,4 +1,6 @@
-/* Tasks and templates as the API shows them. */
+/* Writes tasks and templates as the JSON that the HTTP API returns, singly or as lists, in the format of Kapacitor
+ * 1.5.7. The table `fields` has a writer function for each key of the object. struct kap_task_view in task.h has the
+ * options of the request. */
 #include "tasks/internal.h"
 
 #include "base/duration.h"
@@ -9,24 +11,34 @@
 #include "lang/pipeline/dot.h"
 #include "tasks/activity.h"
 
-#define NEVER "0001-01-01T00:00:00Z" /* a time that was not */
+#define NEVER "0001-01-01T00:00:00Z" /* How an unset time is shown: the zero time of Go. */
 
-struct shown_definition { /* one definition, and what is worked out for it at most once */
+/* A task or template that is being shown, with the data that its fields share, which are computed only once. */
+struct shown_definition {
     struct kap_tasks *tasks;
     enum kap_definition_kind kind;
     struct kap_definition *def;
     const struct kap_task_view *view;
     bool is_executing, is_in_list;
-    bool needs_graph;              /* it takes most of the time */
-    struct kap_graph *graph;       /* evaluated; NULL: it cannot be, `graph_error` says why */
-    struct kap_tick_vars declared; /* templates */
+    /* The script must be evaluated, which takes most of the time. */
+    bool needs_graph;
+    /* The evaluated script. It is NULL if it is not needed, or if the evaluation has failed with `graph_error`. */
+    struct kap_graph *graph;
+    /* The variables that a template declares. */
+    struct kap_tick_vars declared;
     struct kap_error graph_error;
-    struct kap_buf warnings;     /* JSON array of strings; lists do not show them */
-    struct kap_task_stats stats; /* when executing */
+    /* A JSON array of strings. Lists do not show it. */
+    struct kap_buf warnings;
+    /* Valid if `running_graph` is set. */
+    struct kap_task_stats stats;
+    /* The graph that the task executes here, which may be older than the definition, or NULL. */
     struct kap_graph *running_graph;
-    char *error; /* of running */
+    /* Why the task does not run here, or NULL. */
+    char *error;
 };
 
+/* Fills in the shared data: evaluates the script if necessary, and gets a task's statistics and error.
+ * release_details() frees them. */
 static void load_details(struct shown_definition *v)
 {
     const bool is_template = v->kind == KAP_DEFINITION_TEMPLATE;
@@ -65,8 +77,9 @@ static void release_details(struct shown_definition *v)
     kap_free(v->error);
 }
 
-/* --- DOT with counters --- */
+/* --- The graph in Graphviz DOT format, with counters --- */
 
+/* One statistic of a node. */
 struct counter {
     const char *name;
     int64_t value;
@@ -79,7 +92,8 @@ static int compare_counter_names(const void *a, const void *b)
     return strcmp(x->name, y->name);
 }
 
-/* The numbers of nodes have gaps, those of the statistics have none. */
+/* Returns the statistics of a node, or NULL. They must be searched, because node IDs have gaps and the array has
+ * none. */
 static const struct kap_node_stats *find_node_stats(const struct shown_definition *v, const struct kap_graph_node *n)
 {
     for (size_t i = 0; i < v->stats.n; i++)
@@ -88,6 +102,7 @@ static const struct kap_node_stats *find_node_stats(const struct shown_definitio
     return NULL;
 }
 
+/* Callback of the DOT writer. Calls each() with the name and value of every counter of a node, sorted by name. */
 static void list_node_counters(void *ctx, const struct kap_graph_node *n,
                                void (*each)(void *to, const char *name, const char *value), void *to)
 {
@@ -114,6 +129,7 @@ static void list_node_counters(void *ctx, const struct kap_graph_node *n,
     kap_free(counters);
 }
 
+/* Callback of the DOT writer. Returns the number of messages that a node has passed to one of its children. */
 static int64_t get_edge_count(void *ctx, const struct kap_graph_node *from, size_t child)
 {
     const struct shown_definition *v = ctx;
@@ -121,7 +137,7 @@ static int64_t get_edge_count(void *ctx, const struct kap_graph_node *from, size
     return st && child < st->nedges ? st->edges[child].processed : 0;
 }
 
-/* --- members --- */
+/* --- The writers of single fields --- */
 
 static void write_link(struct kap_json *j, const struct shown_definition *v)
 {
@@ -146,6 +162,7 @@ static void write_dbrps(struct kap_json *j, const struct shown_definition *v)
     kap_json_array_end(j);
 }
 
+/* Writes the script formatted, or as it is if the request says so or it does not parse. */
 static void write_script(struct kap_json *j, const struct shown_definition *v)
 {
     struct kap_tick_script *script;
@@ -189,7 +206,8 @@ static void write_stats(struct kap_json *j, const struct shown_definition *v)
     }
 }
 
-/* Not in the reference, so shown to those who ask. */
+/* Writes the task's use of memory and processor time. Kapacitor 1.5.7 lacks this field, so it is shown only on
+ * request. */
 static void write_cost(struct kap_json *j, const struct shown_definition *v)
 {
     if (v->running_graph)
@@ -198,6 +216,7 @@ static void write_cost(struct kap_json *j, const struct shown_definition *v)
         kap_json_null(j);
 }
 
+/* Writes the summary of the task's statistics, from this member or else from one that runs the task. */
 static void write_activity(struct kap_json *j, const struct shown_definition *v)
 {
     const struct kap_task_cluster_facts *facts = v->view->find_cluster_facts
@@ -223,7 +242,8 @@ static void write_vars(struct kap_json *j, const struct shown_definition *v)
         kap_tick_vars_json(j, &v->def->vars, false);
 }
 
-/* The error of a definition that no longer evaluates; else the error that stopped the task, if any. */
+/* Writes the error that stopped the task, if any. For a single object, an error in evaluating the script takes
+ * precedence. */
 static void write_error(struct kap_json *j, const struct shown_definition *v)
 {
     if (v->graph == NULL && !v->is_in_list)
@@ -261,6 +281,7 @@ static int compare_strs(const void *key, const void *at)
     return kap_str_cmp(*(const struct kap_str *)key, *(const struct kap_str *)at);
 }
 
+/* Writes whether the task executes here or on another member. */
 static void write_executing(struct kap_json *j, const struct shown_definition *v)
 {
     const struct kap_task_view *view = v->view;
@@ -284,13 +305,15 @@ static void write_type(struct kap_json *j, const struct shown_definition *v)
     kap_json_cstr(j, v->def->type == KAP_TASK_BATCH ? "batch" : "stream");
 }
 
+/* The keys of the JSON object, with the kinds of definition that have them. A key with `on_request` is not shown by
+ * default. */
 static const struct field {
     const char *name;
     void (*write)(struct kap_json *j, const struct shown_definition *v);
     bool of_task, of_template;
     bool on_request;
 } fields[] = {
-    /* in the order of the whole object */
+    /* A single object has its keys in this order. Lists always show the first two. */
     { "link", write_link, true, true },
     { "id", write_id, true, true },
     { "template-id", write_template_id, true, false },
@@ -316,7 +339,7 @@ static bool kind_has_field(const struct field *f, enum kap_definition_kind kind)
     return kind == KAP_DEFINITION_TASK ? f->of_task : f->of_template;
 }
 
-/* --- one --- */
+/* --- A single object --- */
 
 enum kap_status kap_definition_show(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def,
                                     const struct kap_task_view *view, struct kap_buf *out, struct kap_error *err)
@@ -364,7 +387,7 @@ enum kap_status kap_template_show(struct kap_tasks *t, struct kap_str id, const 
     return show_by_id(t, KAP_DEFINITION_TEMPLATE, id, view, out, err);
 }
 
-/* --- many: the members of each in byte order, as Go prints a map --- */
+/* --- Lists, whose objects have sorted keys as Go prints a map --- */
 
 static int compare_field_names(const void *a, const void *b)
 {
@@ -372,7 +395,8 @@ static int compare_field_names(const void *a, const void *b)
     return strcmp((*x)->name, (*y)->name);
 }
 
-/* The members wanted, without doubles; `ret` has room for all. */
+/* Puts the fields that a list shows into `ret`, sorted by name and without duplicates. `ret` must have space for all
+ * fields. Fails if the request names an unknown one. */
 static enum kap_status choose_fields(enum kap_definition_kind kind, const struct kap_task_view *view,
                                      const struct field **ret, size_t *ret_n, struct kap_error *err)
 {
@@ -404,6 +428,7 @@ static enum kap_status choose_fields(enum kap_definition_kind kind, const struct
     return KAP_OK;
 }
 
+/* Writes one object of a list with the chosen fields. An empty "template-id" is left out. */
 static void write_list_item(struct kap_json *j, struct shown_definition *v, const struct field *const *chosen, size_t n)
 {
     load_details(v);
@@ -418,7 +443,8 @@ static void write_list_item(struct kap_json *j, struct shown_definition *v, cons
     release_details(v);
 }
 
-/* Errors of scripts are not shown in lists. */
+/* Returns whether a list must evaluate the scripts. For tasks only the field "dot" needs that, because lists do not
+ * show errors of scripts. */
 static bool list_needs_graph(enum kap_definition_kind kind, const struct field *const *chosen, size_t n)
 {
     bool wants = kind == KAP_DEFINITION_TEMPLATE;
@@ -427,6 +453,7 @@ static bool list_needs_graph(enum kap_definition_kind kind, const struct field *
     return wants;
 }
 
+/* Writes the page of tasks or templates that `view` selects. */
 static enum kap_status write_list(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_task_view *view,
                                   struct kap_buf *out, struct kap_error *err)
 {
@@ -435,7 +462,7 @@ static enum kap_status write_list(struct kap_tasks *t, enum kap_definition_kind 
     const size_t first = view->offset < 0 ? 0 : KAP_MIN((size_t)view->offset, n);
     const size_t last = view->limit < 0 || (size_t)view->limit > n - first ? n : first + (size_t)view->limit;
     const struct field *chosen[KAP_COUNT(fields)];
-    /* an unknown field is only found out where there is something to show, as in the reference */
+    /* An unknown field is an error only if there is something to show, as in Kapacitor 1.5.7. */
     enum kap_status st = first < last ? choose_fields(kind, view, chosen, &nchosen, err) : KAP_OK;
     if (st == KAP_OK) {
         struct kap_json j;

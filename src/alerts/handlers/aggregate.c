@@ -1,3 +1,14 @@
+/* The `aggregate` handler, which collects the events of a topic for an interval, and then publishes one "result" event
+ * for all of them on another topic.
+ *
+ * The option `group-by` splits the events into groups by their tags. A group's first event opens a "window", which
+ * collects the group's events until the interval has passed. The result has the highest level of the group's alerts
+ * that are open at that moment, whether or not they had events in the window.
+ *
+ * The handler is internal: it runs on the control loop of every cluster member, and does no I/O. All members collect,
+ * but only the leader closes windows. A follower drops a window when its result appears in the replicated log, so that
+ * after a failover the new leader has the events that are not yet reported. The descriptor at the end of the file lists
+ * the entry points. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
 
@@ -5,37 +16,48 @@
 #include "base/duration.h"
 #include "base/map.h"
 
-/* Collects the events of each group (`group-by`) from the first event to the end of the interval. All members do this,
- * but only the leader ends an interval. Followers drop their events when the log has its result, so a new leader has the rest.
- * A result has the highest level of the alerts that are open at the end of the interval, whether they had events in it or not. */
-
+/* The options of one handler. The table `props` describes them. */
 struct options {
     struct kap_str id, topic, message;
     struct kap_strings group_by;
     int64_t interval_ns;
 };
 
-struct window { /* of one group */
+/* The events of one group in the current interval. */
+struct window {
     struct window *next;
-    char *group;                 /* "host=a,dc=b"; "" */
-    const struct kap_tags *tags; /* its tags */
+    /* The group's name, such as "host=a,dc=b". Empty without `group-by`. */
+    char *group;
+    /* The `group-by` tags with the group's values. */
+    const struct kap_tags *tags;
+    /* The collected events in order of arrival, each with a reference. */
     struct kap_event **events;
     size_t n, cap;
+    /* When the interval ends. */
     int64_t due_ns;
 };
 
+/* The state of one handler on this member. */
 struct state {
-    struct kap_map *windows;     /* by group; NULL: none yet */
-    struct kap_map *open_ids;    /* by group: the set of IDs that may be open. The alert table has their levels */
-    struct window *first, *last; /* in the order in which they opened, which is that of their ends */
-    size_t nevents;              /* events in all of them */
+    /* The open windows by group name. NULL before the first event. */
+    struct kap_map *windows;
+    /* Maps a group name to the set of event IDs whose alerts may be open. Their levels are in the alert table. */
+    struct kap_map *open_ids;
+    /* The list of open windows, oldest first, which is also the order in which they end. */
+    struct window *first, *last;
+    /* Number of events in all windows. */
+    size_t nevents;
 };
 
-#define MAX_EVENTS 100000 /* gathered; the result of the oldest window then goes out before its time */
+#define MAX_EVENTS 100000 /* With this many collected events, the oldest window is closed early. */
 
+/* The `node` of a result is this prefix followed by the topic of the collected events. */
 #define NODE_PREFIX "aggregate:"
-#define LEADER_CHECK_NS (100 * KAP_MS) /* how often a follower with a result that is due looks whether it leads */
-#define STALE_NS KAP_MINUTE            /* a result is not that late, unless the leader has never had these events */
+/* How often a follower with an overdue window checks whether it has become the leader. */
+#define LEADER_CHECK_NS (100 * KAP_MS)
+/* A follower drops a window that is overdue by this long. A result is that late only if the leader never had these
+ * events. */
+#define STALE_NS KAP_MINUTE
 
 static void init_options(void *options)
 {
@@ -46,6 +68,7 @@ static void init_options(void *options)
     };
 }
 
+/* Renders the `message` template for a result that stands for `count` events of a group. */
 static enum kap_status render_message(const struct options *o, size_t count, const char *group, struct kap_arena *arena,
                                       struct kap_str *ret, struct kap_error *err)
 {
@@ -78,6 +101,8 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
+/* Merges an event's level, time and duration into the result `to`, which keeps the maximum of each. The result is
+ * withheld from external handlers only if all its events are. */
 static void merge_event(struct kap_event *to, const struct kap_event *ev)
 {
     to->level = KAP_MAX(to->level, ev->level);
@@ -86,7 +111,7 @@ static void merge_event(struct kap_event *to, const struct kap_event *ev)
     to->is_internal_only &= ev->is_internal_only;
 }
 
-/* A copy of a row that lives as long as the new event. */
+/* Appends deep copies of the event's data rows to the result `to`, in the result's arena. */
 static void add_rows(struct kap_event *to, const struct kap_event *ev)
 {
     for (size_t i = 0; i < ev->nrows; i++) {
@@ -110,7 +135,7 @@ static void add_rows(struct kap_event *to, const struct kap_event *ev)
     }
 }
 
-/* The ID of a group's events: the option, then the group. */
+/* Returns the event ID of a window's result: the option `id`, followed by ":" and the group's name if there is one. */
 static struct kap_str make_result_id(const struct options *o, const struct window *w, struct kap_arena *arena)
 {
     if (!*w->group)
@@ -118,6 +143,8 @@ static struct kap_str make_result_id(const struct options *o, const struct windo
     return kap_str(kap_arena_printf(arena, "%.*s:%s", KAP_STR_ARG(o->id), w->group));
 }
 
+/* Builds the result of a window. It has the rows of all events, and their messages as its details. The caller owns the
+ * reference. */
 static struct kap_event *make_result(const struct options *o, const struct window *w)
 {
     struct kap_event *agg = kap_event_new();
@@ -144,7 +171,8 @@ static struct kap_event *make_result(const struct options *o, const struct windo
     agg->tags = kap_tags_ref(w->tags);
     agg->node = kap_str(kap_arena_printf(agg->arena, NODE_PREFIX "%.*s", KAP_STR_ARG(w->events[0]->topic)));
     agg->sequence = w->events[w->n - 1]->sequence;
-    render_message(o, w->n, w->group, agg->arena, &agg->message, NULL); /* checked when the handler was made */
+    /* Cannot fail, as check_options() has tried the template. */
+    render_message(o, w->n, w->group, agg->arena, &agg->message, NULL);
     return agg;
 }
 
@@ -158,6 +186,8 @@ static void free_window(struct window *w)
     kap_free(w);
 }
 
+/* Returns the highest current level of the alerts of the window's group, from the alert table. Removes the IDs of
+ * recovered alerts from `open_ids`. */
 static enum kap_level find_open_level(struct state *s, const struct window *w, struct kap_topics *topics)
 {
     struct kap_map *ids = kap_map_get(s->open_ids, kap_str(w->group));
@@ -174,7 +204,7 @@ static enum kap_level find_open_level(struct state *s, const struct window *w, s
     return highest;
 }
 
-/* The caller frees the window. */
+/* Removes a window from the state and returns it. The caller frees it. */
 static struct window *unlink_window(struct state *s, struct window *w)
 {
     struct window *before = NULL;
@@ -188,7 +218,7 @@ static struct window *unlink_window(struct state *s, struct window *w)
     return w;
 }
 
-/* Closes the oldest window and publishes what is in it. */
+/* Closes the oldest window and publishes its result. */
 static void close_oldest_window(const struct options *o, struct state *s, const struct kap_handler_env *env)
 {
     struct window *w = unlink_window(s, s->first);
@@ -201,6 +231,7 @@ static void close_oldest_window(const struct options *o, struct state *s, const 
     kap_event_unref(agg);
 }
 
+/* Returns the value of a tag of the event, or "" if it lacks the tag. */
 static struct kap_str get_tag(const struct kap_event *ev, struct kap_str key)
 {
     const struct kap_str *value = ev->tags ? kap_tags_get(ev->tags, kap_sym(key)) : NULL;
@@ -217,6 +248,7 @@ static const struct kap_tags *make_group_tags(const struct options *o, const str
     return set;
 }
 
+/* Appends the name of the event's group, such as "host=a,dc=b". */
 static void write_group_name(const struct options *o, const struct kap_event *ev, struct kap_buf *out)
 {
     for (size_t i = 0; i < o->group_by.n; i++) {
@@ -225,6 +257,8 @@ static void write_group_name(const struct options *o, const struct kap_event *ev
     }
 }
 
+/* Records that the alert `id` of a group may be open. The inner map is a set, so its values only have to be
+ * non-NULL. */
 static void add_open_id(struct state *s, struct kap_str group, struct kap_str id)
 {
     struct kap_map *ids = kap_map_get(s->open_ids, group);
@@ -233,11 +267,13 @@ static void add_open_id(struct state *s, struct kap_str group, struct kap_str id
     (void)kap_map_put(ids, id, s);
 }
 
+/* The context of restore_open_id(). */
 struct restore_context {
     const struct options *o;
     struct state *s;
 };
 
+/* Records an open alert from the alert table in `open_ids`. */
 static void restore_open_id(void *ctx, const struct kap_event *ev)
 {
     const struct restore_context *r = ctx;
@@ -246,6 +282,7 @@ static void restore_open_id(void *ctx, const struct kap_event *ev)
     add_open_id(r->s, kap_buf_str(&group), ev->id);
 }
 
+/* Returns the window of the event's group, and opens one if there is none. */
 static struct window *get_or_open_window(const struct options *o, struct state *s, const struct kap_event *ev,
                                          int64_t now_ns)
 {
@@ -273,6 +310,8 @@ static void add_event(struct state *s, struct window *w, struct kap_event *ev)
     s->nevents++;
 }
 
+/* Adds an event of the handler's topic to its window. Returns when on_tick() has to be called, or 0 if no window is
+ * open. */
 static int64_t collect_event(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
                              int64_t now_ns)
 {
@@ -281,7 +320,7 @@ static int64_t collect_event(const void *options, void *state, const struct kap_
     struct window *w = get_or_open_window(o, s, ev, now_ns);
     if (!s->open_ids) {
         s->open_ids = kap_map_new();
-        if (env->topics) /* alerts may be open since before the start, or a change of the handler */
+        if (env->topics) /* Alerts may have been open since before the server started or the handler was changed. */
             kap_topics_each_sent(env->topics, ev->topic, o, restore_open_id, &(struct restore_context){ o, s });
     }
     if (ev->level != KAP_LEVEL_OK)
@@ -292,6 +331,9 @@ static int64_t collect_event(const void *options, void *state, const struct kap_
     return s->first ? s->first->due_ns : 0;
 }
 
+/* Closes the windows whose interval has ended. A follower leaves them open, and drops them once they are stale.
+ * `now_ns` is INT64_MAX for the final call, which closes all windows on any member. Returns the time of the next call,
+ * or 0 if no window is open. */
 static int64_t on_tick(const void *options, void *state, const struct kap_handler_env *env, int64_t now_ns)
 {
     struct state *s = state;
@@ -313,7 +355,9 @@ static bool is_result_of(const struct options *o, const struct window *w, const 
            kap_str_is(ev->node, kap_arena_printf(arena, NODE_PREFIX "%.*s", KAP_STR_ARG(w->events[0]->topic)));
 }
 
-/* Events with a later time than the result were logged after the leader had ended the interval. They begin the next one. */
+/* Is called on followers when the leader has logged an event, and drops the window whose result that event is.
+ * Collected events with a later time than the result were logged after the leader closed its window, so they move to a
+ * new window. */
 static void on_leader_published(const void *options, void *state, const struct kap_event *ev, int64_t now_ns)
 {
     const struct options *o = options;
@@ -328,6 +372,7 @@ static void on_leader_published(const void *options, void *state, const struct k
     free_window(w);
 }
 
+/* Calls `fn` for each collected event, with the time at which its window was opened. */
 static void each_collected(const void *options, const void *state,
                            void (*fn)(void *ctx, const struct kap_event *ev, int64_t began_ns), void *ctx)
 {

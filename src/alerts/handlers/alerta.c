@@ -1,10 +1,15 @@
+/* The `alerta` handler, which posts each event as an alert to the monitoring system Alerta. The format is described at
+ * https://docs.alerta.io/api/alert.html.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "base/duration.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 
-/* Format: https://docs.alerta.io/api/alert.html */
-
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str token, token_prefix, resource, event, environment, group, value, origin;
     struct kap_strings services, correlated;
@@ -12,6 +17,7 @@ struct options {
     int64_t timeout_ns;
 };
 
+/* The [alerta] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, insecure_skip_verify;
     struct kap_str url, token, token_prefix, environment, origin;
@@ -62,6 +68,7 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_templates_check(options, props, err);
 }
 
+/* Renders each template of `texts`, and writes the results as the JSON array `key`. */
 static enum kap_status write_rendered_list(const struct kap_rendering *r, const char *key, struct kap_strings texts)
 {
     kap_json_key(r->j, key);
@@ -75,6 +82,7 @@ static enum kap_status write_rendered_list(const struct kap_rendering *r, const 
     return KAP_OK;
 }
 
+/* Writes the event's tags as an array of "key=value" strings. */
 static void write_tags(const struct kap_rendering *r)
 {
     kap_json_key(r->j, "tags");
@@ -86,6 +94,7 @@ static void write_tags(const struct kap_rendering *r)
     kap_json_array_end(r->j);
 }
 
+/* Writes the fields of the Alerta alert. Options that are not set fall back to the configuration or to a default. */
 static enum kap_status write_alert(const struct kap_rendering *r, const struct options *o, const struct config *c)
 {
     static const char *const severities[] = { "ok", "informational", "warning", "critical" };
@@ -136,6 +145,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "resource", NULL, "\"testResource\"" },
     { "event", NULL, "\"testEvent\"" },
@@ -150,6 +161,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },

@@ -1,3 +1,13 @@
+/* The `alertmanager` handler, which sends alerts to Prometheus Alertmanager
+ * (https://prometheus.io/docs/alerting/latest/alerts_api/).
+ *
+ * Alertmanager identifies an alert by its labels. The level is one of them (`severity`), because routes need it. Each
+ * level of an event ID is therefore a separate alert there, and an event also has to end the alerts that were sent for
+ * other levels. An alert is ended by sending it with an `endsAt` that has passed.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "base/clock.h"
 #include "base/duration.h"
 #include "alerts/handlers/handlers.h"
@@ -5,20 +15,18 @@
 #include "alerts/handlers/util.h"
 #include "alerts/state/table.h"
 
-/* https://prometheus.io/docs/alerting/latest/alerts_api/
- *
- * Labels identify an alert. The level is one of them, as routes need it, so an event of another level ends the
- * alerts of the levels that were sent before. Alertmanager ends an alert without updates after some minutes, unless
- * it has an end time; this one lasts until its recovery. */
+/* How far in the future an open alert's `endsAt` lies if no timeout is configured. Without an end time, Alertmanager
+ * would end the alert after some minutes without updates, while it has to last until its recovery. */
+#define DEFAULT_LIFETIME_NS (365 * 24 * KAP_HOUR)
 
-#define DEFAULT_LIFETIME_NS (365 * 24 * KAP_HOUR) /* unless a timeout is given */
-
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str url, alert_name;
     struct kap_pairs labels, annotations;
     int64_t timeout_ns;
 };
 
+/* The [alertmanager] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global, state_changes_only, insecure_skip_verify;
     struct kap_str url, username, password, token;
@@ -63,7 +71,8 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_templates_check(options, props, err);
 }
 
-/* Names have letters, digits and '_', and begin with no digit. Empty values are no labels. */
+/* Sets a label or annotation, unless its name or value is empty. A name may have only letters, digits and '_', and must
+ * not begin with a digit. So other characters become '_', and a leading digit gets a '_' before it. */
 static void set_label(struct kap_pairs *labels, struct kap_arena *arena, struct kap_str name, struct kap_str value)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -78,6 +87,7 @@ static void set_label(struct kap_pairs *labels, struct kap_arena *arena, struct 
         kap_pairs_set(labels, arena, kap_buf_str(&b), kap_value_s(value));
 }
 
+/* Sets the pairs of `from` as labels or annotations in `to`. String values are rendered as templates. */
 static enum kap_status add_rendered(const struct kap_rendering *r, const struct kap_pairs *from, struct kap_pairs *to)
 {
     for (size_t i = 0; i < from->n; i++) {
@@ -91,6 +101,7 @@ static enum kap_status add_rendered(const struct kap_rendering *r, const struct 
     return KAP_OK;
 }
 
+/* Writes pairs with string values as the JSON object `key`. */
 static void write_string_map(struct kap_json *j, const char *key, const struct kap_pairs *p)
 {
     kap_json_key(j, key);
@@ -100,11 +111,13 @@ static void write_string_map(struct kap_json *j, const char *key, const struct k
     kap_json_object_end(j);
 }
 
+/* The `startsAt` and `endsAt` of an alert. */
 struct span {
     int64_t from_ns, to_ns;
 };
 
-/* The alert that the event is while it has this level: templates in its labels may show the level, too. */
+/* Writes the Alertmanager alert that stands for the event's ID at `level`. Label templates are rendered as if the event
+ * had that level. They may contain the level, and the labels must equal those that were sent earlier. */
 static enum kap_status write_alert(const struct kap_rendering *r, const struct options *o, enum kap_level level,
                                    struct span s)
 {
@@ -133,6 +146,8 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     return KAP_OK;
 }
 
+/* Builds a request that ends the alerts of previously sent levels and, unless the event is a recovery, raises the one
+ * of its level. */
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -164,6 +179,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "alert_id", ".id", "\"testAlertID\"" },
     { "alert_name", "alert-name", "\"testAlert\"" },
@@ -172,6 +189,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },

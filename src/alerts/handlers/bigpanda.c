@@ -1,14 +1,20 @@
+/* The `bigpanda` handler, which posts each event as an alert to BigPanda. The alert is a flat JSON object of attributes
+ * (https://docs.bigpanda.io/reference/alerts).
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 
-/* Format: https://docs.bigpanda.io/reference/alerts */
-
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str app_key, url, host, primary_property, secondary_property;
     struct kap_pairs attributes;
 };
 
+/* The [bigpanda] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, insecure_skip_verify, global, state_changes_only;
     struct kap_str url, token, app_key, auto_attributes;
@@ -52,13 +58,15 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_templates_check(options, props, err);
 }
 
+/* Sets an attribute, unless the value is empty. */
 static void set_attribute(struct kap_pairs *p, struct kap_arena *arena, const char *key, struct kap_str v)
 {
     if (v.n)
         kap_pairs_set(p, arena, kap_str(key), kap_value_s(v));
 }
 
-/* Without the entities that templates make of '"', '&', '\'', '+', '<' and '>'. */
+/* Returns a copy of the text in which the HTML entities that templates produce for the characters "&'+<> are
+ * decoded. */
 static struct kap_str decode_entities(struct kap_str html, struct kap_arena *arena)
 {
     static const char *const entities[] = { "&#34;", "&amp;", "&#39;", "&#43;", "&lt;", "&gt;" };
@@ -74,13 +82,15 @@ static struct kap_str decode_entities(struct kap_str html, struct kap_arena *are
     return kap_strn(text, (size_t)(to - text));
 }
 
-/* A tag or field called "status" says nothing about the alert, and BigPanda refuses what it does not know there. */
+/* Sets an attribute from a tag or field, unless its name is reserved. For example, a tag called "status" says nothing
+ * about the alert, and BigPanda rejects values that it does not know there. */
 static void set_unless_reserved(struct kap_pairs *p, struct kap_arena *arena, struct kap_str key, struct kap_str value)
 {
     if (!kap_str_is(key, "status") && !kap_str_is(key, "timestamp") && !kap_str_is(key, "app_key"))
         kap_pairs_set(p, arena, key, kap_value_s(value));
 }
 
+/* Adds the event's tags and fields as attributes, as far as the key `auto-attributes` selects them. */
 static void add_auto_attributes(struct kap_pairs *p, const struct config *c, const struct kap_event *ev,
                                 struct kap_arena *arena)
 {
@@ -95,6 +105,7 @@ static void add_auto_attributes(struct kap_pairs *p, const struct config *c, con
     }
 }
 
+/* Adds the host and the attributes from the handler's options, with their templates rendered. */
 static enum kap_status add_option_attributes(struct kap_pairs *p, const struct options *o, const struct kap_event *ev,
                                              const struct kap_handler_env *env, struct kap_arena *arena,
                                              struct kap_error *err)
@@ -114,6 +125,8 @@ static enum kap_status add_option_attributes(struct kap_pairs *p, const struct o
     return KAP_OK;
 }
 
+/* Builds the request. An attribute that is set later replaces an earlier one, so options have the highest
+ * precedence. */
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -123,7 +136,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     struct kap_pairs p = { 0 };
     const struct kap_links links = kap_alert_links(env, ev, arena);
     set_attribute(&p, arena, "description", ev->message);
-    /* Details are HTML, and BigPanda shows plain text. The default ones are the whole event as JSON: of no use there. */
+    /* Details are HTML, while BigPanda shows plain text. The default details are the whole event as JSON, which is of
+     * no use there. */
     const struct kap_str details = decode_entities(kap_event_get_details(ev, arena), arena);
     if (!kap_str_has_prefix(details, KAP_STR("{")))
         set_attribute(&p, arena, "details", details);
@@ -150,6 +164,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "app_key", "app-key", NULL },
     { "message", ".message", "\"test bigpanda message\"" },

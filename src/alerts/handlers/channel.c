@@ -1,3 +1,6 @@
+/* Implements the blocking TCP and TLS client connection of channel.h. libcurl only connects (CURLOPT_CONNECT_ONLY).
+ * After that, data passes through curl_easy_send() and curl_easy_recv(), with short waits in poll() so that
+ * cancellation is noticed. */
 #include "alerts/handlers/channel.h"
 
 #include "base/buf.h"
@@ -16,17 +19,24 @@ enum { READ_BYTES = 4096, CANCEL_CHECK_MS = 100 };
 struct kap_channel {
     CURL *easy;
     curl_socket_t fd;
+    /* The deadline, on the monotonic clock. */
     int64_t deadline_ns;
+    /* The caller's flag that aborts waits, or NULL. */
     const atomic_bool *cancel;
-    struct kap_buf in; /* received; unread from `read_offset` on */
+    /* Received bytes. */
+    struct kap_buf in;
+    /* Offset of the first unread byte of `in`. */
     size_t read_offset;
 };
 
+/* Returns whether the caller has cancelled, or the server's shutdown cannot wait any longer. */
 static bool is_cancelled(const struct kap_channel *c)
 {
     return (c->cancel && atomic_load(c->cancel)) || kap_stop_is_overdue();
 }
 
+/* Waits briefly for the socket to become ready for `events`. KAP_OK only means that the caller should try again. Fails
+ * at the deadline and on cancellation. */
 static enum kap_status wait_for_socket(const struct kap_channel *c, short events, struct kap_error *err)
 {
     const int64_t left_ms = (c->deadline_ns - kap_clock_mono(&kap_clock_system)) / KAP_MS;
@@ -35,7 +45,7 @@ static enum kap_status wait_for_socket(const struct kap_channel *c, short events
         return kap_fail(err, KAP_ETIMEOUT, "no response in time");
     if (is_cancelled(c))
         return kap_fail(err, KAP_ESTATE, CANCELLED);
-    (void)poll(&p, 1, (int)KAP_MIN(left_ms, CANCEL_CHECK_MS)); /* the next call says what is wrong */
+    (void)poll(&p, 1, (int)KAP_MIN(left_ms, CANCEL_CHECK_MS)); /* The next send or receive reports any error. */
     return KAP_OK;
 }
 
@@ -53,7 +63,8 @@ enum kap_status kap_channel_write(struct kap_channel *c, struct kap_str data, st
     return KAP_OK;
 }
 
-/* The time limit also holds for a server that sends without a pause. */
+/* Refills the input buffer, or waits briefly and leaves it empty if nothing has arrived. It checks the deadline itself,
+ * so that the limit also applies to a server that sends without a pause. */
 static enum kap_status refill_input(struct kap_channel *c, struct kap_error *err)
 {
     size_t got = 0;
@@ -86,11 +97,13 @@ enum kap_status kap_channel_read(struct kap_channel *c, void *to, size_t n, stru
     return KAP_OK;
 }
 
+/* The progress callback of libcurl. A nonzero result aborts the attempt to connect. */
 static int on_progress(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
 {
     return is_cancelled(ctx);
 }
 
+/* Configures the libcurl handle to connect only. The URL's scheme just selects between TLS and plain TCP. */
 static void set_curl_options(struct kap_channel *c, const struct kap_channel_options *o)
 {
     KAP_AUTO_FREE char *url = kap_asprintf("%s://%s", o->uses_tls ? "https" : "http", o->address);
@@ -101,7 +114,7 @@ static void set_curl_options(struct kap_channel *c, const struct kap_channel_opt
     } else {
         curl_easy_setopt(e, CURLOPT_URL, url);
         kap_http_proxy(e, "");
-        curl_easy_setopt(e, CURLOPT_SSL_ENABLE_ALPN, 0L); /* it would announce HTTP */
+        curl_easy_setopt(e, CURLOPT_SSL_ENABLE_ALPN, 0L); /* ALPN would announce HTTP as the protocol. */
     }
     kap_http_set_up(e, (struct kap_http_tls){ .ca_file = o->ca_file,
                                               .cert_file = o->cert_file,

@@ -1,9 +1,13 @@
+/* Implements what the Mattermost and Rocket.Chat handlers share (chat.h): the tables of their options and configuration
+ * keys, and the webhook request, which has the event's text in Markdown followed by links to the alert. */
 #include "alerts/handlers/chat.h"
 #include "alerts/notify/escape_data.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
 #include "base/json_member.h"
 
+/* Entries of the property tables. `k` is the kind of value, `tick` the name in TICKscript, `opt` the key in files, and
+ * `text` the documentation. */
 #define OPTION(k, member, tick, opt, text) KAP_PROP_AT(k, struct kap_chat_options, member, tick, opt, text)
 #define CONFIG(k, member, opt, text) KAP_PROP_AT(k, struct kap_chat_config, member, NULL, opt, text)
 
@@ -43,7 +47,9 @@ void kap_chat_config_init(void *config)
     ((struct kap_chat_config *)config)->username = KAP_STR("kapacitor");
 }
 
-/* A space of no width parts a name from its "@". Both services take Slack's "<https://example.com|text>" as well. */
+/* Markup to disable where it comes from tags or fields, so that data cannot notify everybody or form a link. Each entry
+ * has the markup and the replacement of its first character. A zero-width space separates a name from its "@". "<"
+ * becomes a similar quotation mark, because both services also accept Slack's links, "<https://example.com|text>". */
 static const struct kap_markup_escape escapes[] = { { "@all", "@\xe2\x80\x8b" },
                                                     { "@channel", "@\xe2\x80\x8b" },
                                                     { "@here", "@\xe2\x80\x8b" },

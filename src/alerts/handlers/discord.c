@@ -1,3 +1,9 @@
+/* The `discord` handler, which posts each event to a Discord webhook. The message is one "embed", which is Discord's
+ * box with a colour, a title and a text.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "base/gotime.h"
 #include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
@@ -5,13 +11,15 @@
 #include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
-/* Limits: https://javacord.org/wiki/basic-tutorials/embeds.html */
+/* Discord's length limits in characters: https://javacord.org/wiki/basic-tutorials/embeds.html */
 enum { TITLE_CHARS = 256, TEXT_CHARS = 4096, NAME_CHARS = 80 };
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str workspace, username, avatar_url, embed_title;
 };
 
+/* One [[discord]] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, is_default, timestamp, global, state_changes_only, insecure_skip_verify;
     struct kap_str workspace, url, username, avatar_url, embed_title, ssl_ca, ssl_cert, ssl_key;
@@ -61,15 +69,20 @@ static int64_t get_level_color(enum kap_level l)
     return l == KAP_LEVEL_CRITICAL ? 0xF95F53 : l == KAP_LEVEL_WARNING ? 0xF48D38 : 0x7A65F2;
 }
 
-/* Discord refuses a name of no characters. The reference sends all members, so they stay where it gets along with them. */
+/* Writes a string field, but omits an empty one unless `keep_empty` is set.
+ *
+ * Discord rejects an empty user name. Kapacitor 1.5.7 sends all fields even if they are empty, so the callers do the
+ * same whenever there is a user name, which is the case in which that works. */
 static void write_field(struct kap_json *j, const char *key, struct kap_str value, bool keep_empty)
 {
     if (keep_empty || value.n)
         kap_json_member_str(j, key, value);
 }
 
+/* Markdown to disable where it comes from tags or fields: links and code blocks. */
 static const struct kap_markup_escape escapes[] = { KAP_MARKDOWN_MARKS, { 0 } };
 
+/* Writes the embed with the event's text and the links to the alert. */
 static void write_embed(struct kap_json *j, const struct kap_handler_env *env, struct kap_str title,
                         const struct kap_event *ev, bool keep_empty, struct kap_arena *arena)
 {
@@ -86,7 +99,8 @@ static void write_embed(struct kap_json *j, const struct kap_handler_env *env, s
     kap_json_object_end(j);
 }
 
-/* A webhook's URL as Discord shows it has no version, and leads to one that returns pauses in milliseconds:
+/* Inserts the API version "v10" into a webhook URL of Discord's own hosts. The URL that Discord shows has no version,
+ * and leads to an old one that returns retry delays in milliseconds instead of seconds:
  * https://github.com/discord/discord-api-docs/issues/2360 */
 static struct kap_str add_api_version(struct kap_str url, struct kap_arena *arena)
 {
@@ -99,8 +113,8 @@ static struct kap_str add_api_version(struct kap_str url, struct kap_arena *aren
                                     (int)(url.n - host.n - strlen("/api")), at + strlen("/api")));
 }
 
-/* The answer comes when the message is saved, and says whether it is:
- * https://github.com/discord/discord-api-docs/issues/6750 */
+/* Adds "wait=true" to the URL, unless it has that parameter. Discord then responds only after saving the message, and
+ * reports whether that worked: https://github.com/discord/discord-api-docs/issues/6750 */
 static struct kap_str add_wait_parameter(struct kap_str url, struct kap_arena *arena)
 {
     if (memmem(url.p, url.n, "wait=", 5))
@@ -132,7 +146,9 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
-/* Some names are refused, as "discord bot", and pictures without a whole URL: the alert goes out without. */
+/* Removes the user name or avatar from a request if the error response complains about it, so that the alert is still
+ * posted. Discord rejects some names, such as "discord bot", and incomplete avatar URLs. Returns true if the request
+ * was changed and should be sent again. */
 static bool amend_request(struct kap_http_out *out, long status, struct kap_str response, struct kap_arena *arena)
 {
     static const char *const optional_keys[] = { "username", "avatar_url" };
@@ -149,6 +165,8 @@ static bool amend_request(struct kap_http_out *out, long status, struct kap_str 
     return changed;
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "workspace", NULL, NULL },
     { "message", ".message", "\"test discord message\"" },
@@ -161,6 +179,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "url", "Must specify the Discord channel webhook URL" },
     { 0 },

@@ -1,3 +1,10 @@
+/* The `exec` handler, which runs a program for each event and passes the event as JSON on its standard input. The
+ * program gets a process group of its own, which is killed if it runs too long. The beginning of its output becomes the
+ * error message if it fails.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event a thread of the dispatcher calls send_event(), which may block. Its result is a verdict: sent, retry
+ * later, or give up. */
 #include "base/duration.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
@@ -13,12 +20,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#define OUTPUT_BYTES 4096 /* of what the program prints are kept for the message */
+#define OUTPUT_BYTES 4096 /* How much of the program's output is kept for the error message. */
+/* How long a program may run before it is killed. */
 #define TIMEOUT_NS (10 * KAP_MINUTE)
+/* The longest wait between checks whether the program has exited or the server is stopping. */
 #define POLL_INTERVAL_MS 200
 
 extern char **environ;
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str prog;
     struct kap_strings args;
@@ -37,7 +47,8 @@ static enum kap_status read_args(void *options, struct kap_arena *arena, const s
     return kap_arg_texts(&o->args, arena, args, nargs, 1, "exec", err);
 }
 
-/* Starts it with its input and output connected to the two pipe ends. */
+/* Starts the program with `in` as its standard input, and `out` as its standard output and error. No signals are
+ * blocked in it, and SIGPIPE has its default action. Returns 0 or an errno value. */
 static int spawn_program(const struct options *o, int in, int out, pid_t *pid, struct kap_arena *arena)
 {
     char **argv = KAP_ARENA_ARRAY(arena, char *, o->args.n + 2);
@@ -57,7 +68,7 @@ static int spawn_program(const struct options *o, int in, int out, pid_t *pid, s
     sigaddset(&pipe_default, SIGPIPE);
     posix_spawnattr_setsigmask(&attr, &none);
     posix_spawnattr_setsigdefault(&attr, &pipe_default);
-    posix_spawnattr_setpgroup(&attr, 0); /* so that all of it can be ended */
+    posix_spawnattr_setpgroup(&attr, 0); /* A new process group, so that its children can be killed with it. */
     posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
     const int rc = posix_spawnp(pid, o->prog.p, &actions, &attr, argv, environ);
     posix_spawnattr_destroy(&attr);
@@ -72,14 +83,18 @@ static int64_t mono_ns(void)
     return (int64_t)t.tv_sec * KAP_S + t.tv_nsec;
 }
 
+/* Returns whether the process has exited, without reaping it. */
 static bool has_exited(pid_t pid)
 {
     siginfo_t how = { 0 };
     return waitid(P_PID, (id_t)pid, &how, WEXITED | WNOHANG | WNOWAIT) < 0 || how.si_pid == pid;
 }
 
-enum wait_result { EXITED, TIMED_OUT, SERVER_STOPPING /* The stop of the server cannot wait longer. */ };
+/* How the wait for a program ended: it exited, it exceeded TIMEOUT_NS, or the server's shutdown could not wait any
+ * longer. */
+enum wait_result { EXITED, TIMED_OUT, SERVER_STOPPING };
 
+/* Polls with growing pauses until the process has exited, at most until the monotonic time `until_ns`. */
 static enum wait_result await_exit(pid_t pid, int64_t until_ns)
 {
     for (int64_t pause_ns = KAP_MS / 20; !has_exited(pid);
@@ -93,8 +108,12 @@ static enum wait_result await_exit(pid_t pid, int64_t until_ns)
     return EXITED;
 }
 
-/* Feeds the input and takes the output until the program has ended. It may close its output earlier, and a service that it has
- * started keeps it open. A stop of the server waits too, as a service manager kills the programs that the server leaves behind. */
+/* Writes `input` to the pipe `to` and collects the output from the pipe `from`, until the program has exited. Closes
+ * `to` and sets it to -1.
+ *
+ * The end of the output does not show that the program has exited: it may close its output earlier, and a daemon that
+ * it has started keeps the pipe open. A shutdown of the server waits for the program too, because a service manager
+ * would kill any that are left behind. */
 static enum wait_result communicate(pid_t pid, int *to, int from, struct kap_str input, struct kap_buf *output)
 {
     const int64_t until_ns = mono_ns() + TIMEOUT_NS;
@@ -115,7 +134,7 @@ static enum wait_result communicate(pid_t pid, int *to, int from, struct kap_str
             if (n >= 0)
                 input = kap_strn(input.p + n, input.n - (size_t)n);
             else if (errno != EAGAIN && errno != EINTR)
-                input.n = 0; /* it does not read: that is its business */
+                input.n = 0; /* The program may choose not to read its input. */
         }
         if (p[0].revents) {
             char chunk[4096];
@@ -132,7 +151,8 @@ static enum wait_result communicate(pid_t pid, int *to, int from, struct kap_str
     return await_exit(pid, until_ns);
 }
 
-/* A program that does not read its input is no reason for SIGPIPE to end us. */
+/* Calls communicate() with SIGPIPE blocked, and discards that signal if it occurred. Otherwise a program that does not
+ * read its input could terminate the server. */
 static enum wait_result communicate_without_sigpipe(pid_t pid, int *to, int from, struct kap_str input,
                                                     struct kap_buf *output)
 {
@@ -148,6 +168,8 @@ static enum wait_result communicate_without_sigpipe(pid_t pid, int *to, int from
     return result;
 }
 
+/* Converts the program's wait status to a verdict. For a failure, `err` gets the reason and the beginning of the
+ * output. */
 static enum kap_verdict evaluate_exit(int status, struct kap_str output, bool in_time, struct kap_error *err)
 {
     output = kap_str_trim(output);
@@ -160,9 +182,11 @@ static enum kap_verdict evaluate_exit(int status, struct kap_str output, bool in
         kap_fail(err, KAP_EIO, "exec command failed: exit status %d: %.*s", WEXITSTATUS(status), KAP_STR_ARG(output));
     else
         return KAP_SENT;
-    return KAP_GIVE_UP; /* what a program did once is not to be done twice */
+    return KAP_GIVE_UP; /* No retry, because the program's side effects must not happen twice. */
 }
 
+/* Runs the program with `input` and waits for it. The delivery is retried only if the program could not be started for
+ * a temporary reason, or was killed by the server's shutdown. */
 static enum kap_verdict run_program(const struct options *o, struct kap_str input, struct kap_arena *arena,
                                     struct kap_error *err)
 {
@@ -203,6 +227,7 @@ static enum kap_verdict run_program(const struct options *o, struct kap_str inpu
     return evaluate_exit(status, kap_buf_str(&output), result == EXITED, err);
 }
 
+/* Runs the program for one event, unless another cluster member may have taken over the delivery. */
 static enum kap_verdict send_event(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                    struct kap_error *err)
 {

@@ -1,16 +1,24 @@
+/* The `googlechat` handler, which posts each event to the webhook of a Google Chat space. By default, all events of one
+ * event ID go to the same thread.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
-/* https://developers.google.com/workspace/chat/limits */
+/* Length limits of a message and a thread key, in characters: https://developers.google.com/workspace/chat/limits */
 enum { TEXT_CHARS = 4096, THREAD_CHARS = 128 };
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str url, thread;
 };
 
+/* The [googlechat] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global, state_changes_only;
     struct kap_str url;
@@ -39,7 +47,8 @@ static void init_config(void *config)
     kap_props_init_strings(config, config_props);
 }
 
-/* "<users/all>" calls all members, "<https://example.com|text>" is a link. */
+/* Markup to disable where it comes from tags or fields. "<users/all>" would notify everybody and
+ * "<https://example.com|text>" would be a link, so "<" becomes a similar quotation mark. */
 static const struct kap_markup_escape escapes[] = { { "<", "\xe2\x80\xb9" }, { 0 } };
 
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
@@ -63,12 +72,14 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return kap_body_make_request(&body, arena, kap_str(full_url), ret);
 }
 
-/* A space takes one message in a second from its webhooks. */
+/* Retries after a second on HTTP 429, because a space accepts one message per second from its webhooks. */
 static const struct kap_http_rule response_rules[] = {
     { 429, .verdict = KAP_RETRY, .pause_s = 1 },
     { 0 },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "url", "", NULL },
     { "message", ".message", "\"test Google Chat message\"" },

@@ -1,3 +1,5 @@
+/* Defines the list of all kinds of alert handlers, which handlers.h explains. The Kafka and SNMP handlers are included
+ * only if the build has their libraries. */
 #include "alerts/handlers/handlers.h"
 
 #include <stddef.h>

@@ -1,3 +1,9 @@
+/* The `hipchat` handler, which posts each event as a notification to a HipChat room. HipChat was shut down in 2019, and
+ * the handler remains for other servers that offer its API.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
@@ -5,12 +11,12 @@
 #include "alerts/handlers/util.h"
 #include "base/percent.h"
 
-/* HipChat ended in 2019; kept for replacements that support its API. */
-
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str room, token;
 };
 
+/* The [hipchat] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global, state_changes_only;
     struct kap_str url, token, room;
@@ -41,7 +47,7 @@ static void init_config(void *config)
     kap_props_init_strings(config, config_props);
 }
 
-/* Messages are HTML. */
+/* Messages are HTML, so a "<" that comes from tags or fields is escaped. */
 static const struct kap_markup_escape escapes[] = { { "<", "&lt;" }, { 0 } };
 
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
@@ -65,6 +71,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return kap_body_make_request(&body, arena, kap_arena_str(arena, kap_buf_str(&url)), ret);
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "room", NULL, NULL },
     { "message", ".message", "\"test hipchat message\"" },
@@ -72,6 +80,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },

@@ -1,3 +1,6 @@
+/* Reads and validates the [[httppost]] sections of the configuration, and so implements alerts/notify/httppost.h. Each
+ * section defines a named HTTP endpoint with a URL, headers, a login and templates for the body. The `post` handler
+ * (post.c) and httpPost nodes refer to an endpoint by its name. */
 #include "alerts/notify/httppost.h"
 
 #include "base/mem.h"
@@ -17,7 +20,8 @@ void kap_httppost_init(void *config)
     };
 }
 
-/* A template is given as it is or as a file, not as both. */
+/* Checks the template of the key `option`. It may be given as `text` or as the absolute path `file`, but not as both.
+ * Only a text is parsed here. */
 static enum kap_status check_template(const char *option, struct kap_str text, struct kap_str file,
                                       struct kap_error *err)
 {
@@ -37,7 +41,8 @@ enum kap_status kap_httppost_check(const void *endpoint, struct kap_error *err)
     return check_template("row-template", e->row_template, e->row_template_file, err);
 }
 
-/* An entry of a table: a name and its text. */
+/* Reads one entry of a TOML table, which the configuration loader passes as two arguments: the name and the value. Both
+ * must be strings. */
 static enum kap_status read_table_entry(const struct kap_arg *args, size_t nargs, struct kap_httppost_header *ret,
                                         struct kap_error *err)
 {
@@ -49,6 +54,7 @@ static enum kap_status read_table_entry(const struct kap_arg *args, size_t nargs
     return KAP_OK;
 }
 
+/* Stores one entry of the table `headers`. A repeated name replaces the earlier value. */
 static enum kap_status set_header(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                   struct kap_error *err)
 {
@@ -64,6 +70,7 @@ static enum kap_status set_header(void *config, struct kap_arena *arena, const s
     return KAP_OK;
 }
 
+/* Stores one entry of the table `basic-auth`. */
 static enum kap_status set_basic_auth(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                       struct kap_error *err)
 {
@@ -79,8 +86,10 @@ static enum kap_status set_basic_auth(void *config, struct kap_arena *arena, con
     return KAP_OK;
 }
 
+/* A table entry for the string field `member`, with the key `opt` and the documentation `text`. */
 #define CONFIG(member, opt, text) KAP_PROP_AT(STRING, struct kap_httppost_endpoint, member, NULL, opt, text)
 
+/* Like CONFIG, for the template of a body, whose final newline is kept. */
 #define BODY(member, opt, text) \
     { \
         .kind = KAP_PROP_STRING, .keeps_final_newline = true, .option = (opt), \

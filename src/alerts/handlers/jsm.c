@@ -1,8 +1,11 @@
+/* The `jsm` handler, which creates alerts in Jira Service Management and closes them on recovery. That service has the
+ * alerts API of its predecessor OpsGenie. So this file only has the handler's descriptor and its defaults, and
+ * opsgenie2.c builds the requests. The API is described at
+ * https://developer.atlassian.com/cloud/jira/service-desk-ops/rest/v1/api-group-integration-events. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/opsgenie2.h"
 
-/* https://developer.atlassian.com/cloud/jira/service-desk-ops/rest/v1/api-group-integration-events */
-
+/* Sets the defaults of the [jsm] section: Atlassian's URL, and that a recovery closes the alert. */
 static void init_config(void *config)
 {
     kap_opsgenie_config_init(config, KAP_STR("https://api.atlassian.com/jsm/ops/integration/v2/alerts"),

@@ -1,3 +1,11 @@
+/* The `kafka` handler, which sends each event as a message to a Kafka topic and waits for the brokers to confirm it.
+ * Handlers share librdkafka producers, which are created on first use and replaced when their [[kafka]] section
+ * changes. The file also implements kafka.h, which opens clients for both this handler and the Kafka input. "Cluster"
+ * and "partition" have Kafka's meaning here.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event a thread of the dispatcher calls send_message(), which may block. Its result is a verdict: sent, retry
+ * later, or give up. */
 #include "alerts/notify/event_fixups.h"
 #include "base/clock.h"
 #include "base/duration.h"
@@ -11,14 +19,19 @@
 #include <librdkafka/rdkafka.h>
 #include <stdatomic.h>
 
-#define REFUSAL_NS KAP_MINUTE    /* librdkafka repeats an error that lasts every 30 s */
-#define STOP_WAIT_NS (5 * KAP_S) /* how long a stop waits for the answer to a message that has left */
+/* How long a rejected certificate or login stays a client's `cause` in spite of other errors. librdkafka repeats a
+ * lasting error every 30 s. */
+#define REFUSAL_NS KAP_MINUTE
+/* How long a shutdown waits for the confirmation of a message that is already in flight. */
+#define STOP_WAIT_NS (5 * KAP_S)
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str cluster, topic, template, algorithm;
     bool no_partition_by_id;
 };
 
+/* One [[kafka]] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, use_ssl, insecure_skip_verify;
     struct kap_str id, ssl_ca, ssl_cert, ssl_key;
@@ -28,7 +41,7 @@ struct config {
         struct kap_str auth_type, kerberos_config;
         bool no_pafxfast;
         int64_t sasl_version;
-    } unused; /* the client library does it otherwise */
+    } unused; /* Keys that are accepted, but ignored because librdkafka works differently. */
     struct kap_kafka_oauth oauth;
     struct kap_strings brokers;
     int64_t timeout_ns, batch_size, batch_timeout_ns;
@@ -109,7 +122,7 @@ static void init_config(void *config)
     ((struct config *)config)->oauth.margin_ns = 10 * KAP_S;
 }
 
-/* librdkafka's name of the algorithm; NULL: not known. */
+/* Returns librdkafka's name of the partitioner that the options select, or NULL if the algorithm is unknown. */
 static const char *get_partitioner_name(const struct options *o)
 {
     if (o->no_partition_by_id)
@@ -119,7 +132,7 @@ static const char *get_partitioner_name(const struct options *o)
     if (kap_str_is(o->algorithm, "murmur2"))
         return "murmur2";
     if (kap_str_is(o->algorithm, "murmur3"))
-        return "murmur3"; /* librdkafka has none: see partition_by_murmur3() */
+        return "murmur3"; /* librdkafka lacks it, so partition_by_murmur3() is used. */
     return kap_str_is(o->algorithm, "fnv-1a") ? "fnv1a" : NULL;
 }
 
@@ -144,8 +157,9 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_templates_check(o, props, err);
 }
 
-/* --- the partition by MurmurHash3, as Kapacitor has it since 1.6.6 --- */
+/* --- Partitioning by MurmurHash3, compatible with Kapacitor 1.6.6 and later --- */
 
+/* Returns the 32-bit MurmurHash3 of `n` bytes, with the seed 0. */
 static uint32_t murmur3(const uint8_t *p, size_t n)
 {
     uint32_t h = 0;
@@ -169,6 +183,7 @@ static uint32_t murmur3(const uint8_t *p, size_t n)
     return h ^ h >> 16;
 }
 
+/* The partitioner callback for librdkafka. Returns the partition for a message's key. */
 static int32_t partition_by_murmur3(const rd_kafka_topic_t *topic, const void *key, size_t n, int32_t partitions,
                                     void *ctx, void *message)
 {
@@ -176,23 +191,30 @@ static int32_t partition_by_murmur3(const rd_kafka_topic_t *topic, const void *k
     return at < 0 ? -at : at;
 }
 
-/* --- producers: one for each cluster and way to choose partitions, with the settings that are in force --- */
+/* --- Clients, and the shared producers --- */
 
+/* The producer that all handlers with the same cluster and partitioner share. */
 struct producer {
     struct kap_kafka_client client;
+    /* The section from which it was made, as kap_kafka_describe_section() writes it. */
     char *settings;
+    /* Number of deliveries that are using the producer. */
     size_t users;
-    bool is_replaced; /* the last user ends it */
+    /* A producer with newer settings exists, so the last user frees this one. */
+    bool is_replaced;
 };
 
-/* Also protects the private members of all clients. */
+/* Protects `producers`, the `users` and `is_replaced` of each producer, and the `cause` and `refused_ns` of all
+ * clients. */
 static kap_mutex producers_lock = KAP_MUTEX("handlers/kafka:producers");
+/* The current producers, by partitioner and cluster ID. */
 static struct kap_map *producers;
 
+/* The outcome of one message. on_delivered() fills it in, on whichever thread polls the producer. */
 struct delivery_report {
     _Atomic bool is_done;
     rd_kafka_resp_err_t error;
-    bool may_be_stored; /* the brokers may have it */
+    bool may_be_stored; /* The brokers may have stored the message in spite of the error. */
 };
 
 static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *ctx)
@@ -203,16 +225,19 @@ static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *ctx)
     r->is_done = true;
 }
 
-/* A message only says that it has timed out. A refusal says more than the failures of other addresses and brokers. */
+/* The error callback for librdkafka. Records the reason in the client's `cause`, because a failed message itself only
+ * reports a timeout. A rejected certificate or login is more informative than the failures of other addresses and
+ * brokers, so these do not overwrite it for REFUSAL_NS. */
 static void on_error(rd_kafka_t *rk, int error, const char *reason, void *ctx)
 {
     struct kap_kafka_client *p = ctx;
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    /* With OpenSSL 3, a broker that goes away during the handshake is an SSL error too. A handshake that fails in
-     * librdkafka's first call of SSL_connect(), because the broker responded at once, is a transport error. */
+    /* With OpenSSL 3, a broker that disconnects during the handshake also causes an SSL error, which is not a
+     * rejection. Conversely, a handshake that fails in librdkafka's first call of SSL_connect(), because the broker
+     * responded at once, is reported as a transport error. */
     const bool is_refusal = (error == RD_KAFKA_RESP_ERR__SSL && !strstr(reason, "unexpected eof")) ||
                             error == RD_KAFKA_RESP_ERR__AUTHENTICATION || strstr(reason, "certificate verify failed");
-    if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) /* a summary of the others */
+    if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) /* This error only summarizes the others. */
         return;
     kap_lock(&producers_lock);
     if (is_refusal || !p->refused_ns || now_ns - p->refused_ns > REFUSAL_NS) {
@@ -257,7 +282,7 @@ enum kap_status kap_kafka_set_option(rd_kafka_conf_t *conf, const char *name, co
     return set_property(conf, name, value, err);
 }
 
-/* "": none. */
+/* Returns the SASL mechanism: the configured one, else PLAIN if there is a user name, else "" for no SASL. */
 static struct kap_str get_sasl_mechanism(const struct config *c)
 {
     return c->sasl_mechanism.n || c->sasl_username.n == 0 ? c->sasl_mechanism : KAP_STR("PLAIN");
@@ -275,6 +300,7 @@ static const char *get_security_protocol(const struct config *c)
     return c->use_ssl ? "ssl" : "plaintext";
 }
 
+/* Configures the login: by OAuth tokens, by Kerberos (GSSAPI), or by user name and password. */
 static enum kap_status set_sasl(rd_kafka_conf_t *conf, const struct config *c, struct kap_error *err)
 {
     KAP_TRY(set_property(conf, "sasl.mechanism", get_sasl_mechanism(c).p, err));
@@ -319,7 +345,7 @@ static enum kap_status set_connection(rd_kafka_conf_t *conf, const struct config
         return kap_fail(err, KAP_EINVAL, "kafka: no brokers are configured");
     KAP_TRY(set_property(conf, "bootstrap.servers", brokers.p, err));
     KAP_TRY(set_property(conf, "client.id", "kapacitor", err));
-    KAP_TRY(set_property(conf, "log_level", "0", err)); /* see on_error() */
+    KAP_TRY(set_property(conf, "log_level", "0", err)); /* No log output, as on_error() records the errors. */
     return set_security(conf, c, err);
 }
 
@@ -338,7 +364,7 @@ enum kap_status kap_kafka_open_client(const void *section, rd_kafka_type_t type,
     rd_kafka_conf_enable_sasl_queue(conf, 1);
     char error[256];
     ret->rk = rd_kafka_new(type, conf, error, sizeof error);
-    if (ret->rk) { /* tokens are renewed also while there is nothing to send */
+    if (ret->rk) { /* Renew tokens on librdkafka's background thread, so that it also happens while nothing is sent. */
         rd_kafka_error_destroy(rd_kafka_sasl_background_callbacks_enable(ret->rk));
         return KAP_OK;
     }
@@ -353,6 +379,8 @@ void kap_kafka_close_client(struct kap_kafka_client *client)
     kap_kafka_tokens_free(client->tokens);
 }
 
+/* Sets the properties that only a producer needs: batching, the time limit, the partitioner and the delivery
+ * callback. */
 static enum kap_status set_producer_properties(rd_kafka_conf_t *conf, const struct config *c, const char *partitioner,
                                                struct kap_error *err)
 {
@@ -417,6 +445,7 @@ static void free_producer(struct producer *p)
     kap_free(p);
 }
 
+/* Ends one use of a producer, and frees it if it has been replaced and this was the last use. */
 static void release_producer(struct producer *p)
 {
     kap_lock(&producers_lock);
@@ -427,7 +456,8 @@ static void release_producer(struct producer *p)
         free_producer(p);
 }
 
-/* Owned by the caller until release_producer(). */
+/* Returns in `ret` the shared producer for a cluster and partitioner. Creates it if there is none, or if the section
+ * has changed. After a success, the caller must call release_producer(). */
 static enum kap_status acquire_producer(const struct config *c, const char *partitioner, struct producer **ret,
                                         struct kap_error *err)
 {
@@ -462,7 +492,7 @@ static enum kap_status acquire_producer(const struct config *c, const char *part
     return status;
 }
 
-/* What brokers will never take. */
+/* Returns whether the error means that the brokers will never accept the message. */
 static bool is_permanent_error(rd_kafka_resp_err_t error)
 {
     return error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE || error == RD_KAFKA_RESP_ERR_INVALID_MSG_SIZE ||
@@ -470,7 +500,8 @@ static bool is_permanent_error(rd_kafka_resp_err_t error)
            error == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION;
 }
 
-/* A producer keeps what it cannot send, for when it can. */
+/* Returns whether a broker responds to a metadata request within a second. This check comes before queuing a message,
+ * because a producer keeps what it cannot send, and transmits it whenever the connection returns. */
 static bool is_cluster_reachable(struct producer *p, struct kap_error *err)
 {
     const struct rd_kafka_metadata *brokers = NULL;
@@ -485,12 +516,14 @@ static bool is_too_large(rd_kafka_resp_err_t error)
     return error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE || error == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE;
 }
 
+/* One Kafka message. */
 struct message {
     const char *topic;
-    struct kap_str key, body; /* without a key the partition is random */
-    bool is_too_large;        /* as the brokers answered */
+    struct kap_str key, body; /* With an empty key, the partition is random. */
+    bool is_too_large;        /* The latest attempt was rejected because of its size. */
 };
 
+/* Converts the result code of a message to a verdict, and sets the message's `is_too_large`. */
 static enum kap_verdict evaluate_result(struct producer *p, struct message *m, rd_kafka_resp_err_t error,
                                         bool may_be_stored, struct kap_error *err)
 {
@@ -500,6 +533,9 @@ static enum kap_verdict evaluate_result(struct producer *p, struct message *m, r
     return is_permanent_error(error) ? KAP_GIVE_UP : may_be_stored ? KAP_UNSURE : KAP_RETRY;
 }
 
+/* Queues a message and waits for its outcome. If the server is stopping, or another member may take over the delivery,
+ * the producer's unsent messages are purged. Messages in flight are abandoned only when a shutdown cannot wait any
+ * longer. */
 static enum kap_verdict produce_and_wait(struct producer *p, struct message *m, const struct kap_handler_env *env,
                                          struct kap_error *err)
 {
@@ -514,7 +550,7 @@ static enum kap_verdict produce_and_wait(struct producer *p, struct message *m, 
     if (rc != RD_KAFKA_RESP_ERR_NO_ERROR)
         return evaluate_result(p, m, rc, false, err);
     int64_t stop_ns = 0;
-    while (!report.is_done) { /* librdkafka reports every message, at the latest after message.timeout.ms */
+    while (!report.is_done) { /* librdkafka reports every message, at the latest after message.timeout.ms. */
         if (rd_kafka_poll(rk, 100) > 0 || report.is_done)
             continue;
         if (stop_ns == 0 && kap_server_is_stopping(env))
@@ -529,7 +565,8 @@ static enum kap_verdict produce_and_wait(struct producer *p, struct message *m, 
     return evaluate_result(p, m, report.error, report.may_be_stored, err);
 }
 
-/* Topics have letters, digits, and "._-"; a tag in the name may have others. */
+/* Returns a copy of the name in which the characters that a Kafka topic must not have are replaced by '_'. Only
+ * letters, digits and "._-" are allowed, while a tag in the template may contain others. */
 static const char *sanitize_topic(struct kap_str name, struct kap_arena *arena)
 {
     char *topic = kap_arena_strdup(arena, kap_cstr(arena, name));
@@ -539,6 +576,8 @@ static const char *sanitize_topic(struct kap_str name, struct kap_arena *arena)
     return topic;
 }
 
+/* Returns in `ret` the rendered `template` option, or the event as JSON if there is none. A rendered text is also
+ * recorded for the alert history. */
 static enum kap_status make_body(const struct options *o, const struct kap_handler_env *env, const struct kap_event *ev,
                                  struct kap_arena *arena, struct kap_str *ret, struct kap_error *err)
 {
@@ -551,6 +590,7 @@ static enum kap_status make_body(const struct options *o, const struct kap_handl
     return KAP_OK;
 }
 
+/* Sends one event. If the message is rejected as too large, it is sent once more without the event's data. */
 static enum kap_verdict send_message(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_error *err)
 {
@@ -573,6 +613,8 @@ static enum kap_verdict send_message(const void *options, const struct kap_handl
     return verdict;
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "cluster", NULL, "\"example\"" },
     { "topic", NULL, "\"test\"" },
@@ -581,6 +623,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "id", "id must not be empty" },
     { "brokers", "no brokers specified, must provide at least one broker URL" },

@@ -1,17 +1,27 @@
+/* Implements the token source for Kafka's OAUTHBEARER login, which kafka_oauth.h explains. It caches nothing: each
+ * refresh passes librdkafka the fixed token or a newly fetched one. */
 #include "alerts/handlers/kafka_oauth.h"
 
 #include "base/clock.h"
 #include "base/duration.h"
 
-#define FIXED_TOKEN_LIFE_NS (365 * 24 * KAP_HOUR) /* the lifetime of a configured token is not known */
+/* The lifetime that is assumed for a fixed token, whose real expiry is unknown. */
+#define FIXED_TOKEN_LIFE_NS (365 * 24 * KAP_HOUR)
 
 struct kap_kafka_tokens {
-    struct kap_arena *arena; /* holds all of it */
+    /* Owns this struct and all its strings. */
+    struct kap_arena *arena;
+    /* The request for the token endpoint. Unused with a fixed token. */
     struct kap_oauth_request request;
-    const char *fixed_token; /* NULL: tokens are requested */
+    /* The fixed token, or NULL if tokens are fetched. */
+    const char *fixed_token;
+    /* The Kafka principal, which is the OAuth client ID. */
     const char *principal;
-    const char **extensions; /* names and values in turn */
+    /* SASL extensions, as alternating names and values. */
+    const char **extensions;
+    /* Number of strings in `extensions`, two for each extension. */
     size_t nextensions;
+    /* Is subtracted from the lifetime of each token. */
     int64_t margin_ns;
 };
 

@@ -1,6 +1,9 @@
+/* Shortens texts to the length limits of services, as limits.h describes. Characters are counted in UTF-16 code
+ * units. */
 #include "alerts/handlers/limits.h"
 
-/* The end of the character that begins at i, and what it counts. */
+/* Returns the offset after the character that begins at offset `i`, and sets `units` to its length in UTF-16 code
+ * units. An invalid byte counts as one character. */
 static size_t skip_character(struct kap_str s, size_t i, size_t *units)
 {
     uint32_t rune = 0;
@@ -12,7 +15,7 @@ static size_t skip_character(struct kap_str s, size_t i, size_t *units)
 size_t kap_prefix_length(struct kap_str s, size_t max_chars)
 {
     size_t units, used = 0, i = 0;
-    if (s.n <= max_chars) /* no character is shorter than a byte */
+    if (s.n <= max_chars) /* No character counts for more units than it has bytes. */
         return s.n;
     while (i < s.n) {
         const size_t end = skip_character(s, i, &units);

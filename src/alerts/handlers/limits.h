@@ -1,20 +1,24 @@
-/* Texts as services take them: cut to their limits between characters.
- * Ownership: results live in the arena given, or are what was given. Threads: none of its own. */
+/* Shortens texts to the length limits of the services that alert handlers send to, without splitting a UTF-8 character.
+ *
+ * Characters are counted as UTF-16 code units, as many services do, so an emoji counts as two. A text that fits is
+ * returned itself, and a shortened one is allocated in the arena. Any thread may call the functions. */
 #ifndef KAP_ALERTS_HANDLERS_LIMITS_H
 #define KAP_ALERTS_HANDLERS_LIMITS_H
 
 #include "base/arena.h"
 #include "base/str.h"
 
+/* The character "…" in UTF-8. */
 #define KAP_ELLIPSIS "\xe2\x80\xa6"
 
-/* The bytes at its beginning that hold at most so many characters, counted as below. */
+/* Returns the length in bytes of the longest prefix of `s` that has at most `max_chars` characters. */
 size_t kap_prefix_length(struct kap_str s, size_t max_chars);
-/* At most so many characters; what is cut ends with "…". An emoji counts as two, as services with UTF-16 count it. */
+/* Shortens `s` to at most `max_chars` characters. A shortened text ends with "…", which is counted. */
 struct kap_str kap_cut(struct kap_str s, size_t max_chars, struct kap_arena *arena);
-/* The same, counted in bytes of UTF-8; `most` is at least 3. */
+/* Like kap_cut(), but the limit is in bytes of UTF-8. `max_bytes` must be at least 3. */
 struct kap_str kap_cut_bytes(struct kap_str s, size_t max_bytes, struct kap_arena *arena);
-/* A key of at most so many characters, at least 20. Different texts give different keys, the same one always the same. */
+/* Shortens an identifier to at most `max_chars` characters, which must be at least 20. A shortened one ends with a hash
+ * of the whole text, so that different texts keep different keys, and the same text always has the same key. */
 struct kap_str kap_cut_key(struct kap_str s, size_t max_chars, struct kap_arena *arena);
 
 #endif

@@ -1,3 +1,5 @@
+/* Formats the links of a notification (open, acknowledge, silence) in a service's markup, and appends them to a message
+ * within its length limit. links.h describes the functions. */
 #include "alerts/handlers/links.h"
 
 #include "base/html.h"
@@ -32,7 +34,8 @@ struct kap_str kap_links_line(const struct kap_handler_env *env, const struct ka
     return kap_arena_str(arena, kap_buf_str(&line));
 }
 
-/* Links that leave no room for the message are left out. */
+/* Returns the message followed by `links`, with the message shortened so that both fit into `max_chars`. Links that
+ * would need more than half of the space are omitted. */
 static struct kap_str append_links(struct kap_str message, struct kap_str links, enum kap_markup markup,
                                    size_t max_chars, struct kap_arena *arena)
 {

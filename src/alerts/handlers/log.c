@@ -1,3 +1,10 @@
+/* The `log` handler, which appends each event as a line of JSON to a file or named pipe. The path may be a template.
+ * The file is opened anew for each delivery. When several events are queued, the dispatcher passes them to
+ * send_batch(), which combines them into large writes.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event a thread of the dispatcher calls send_event(), which may block. Its result is a verdict: sent, retry
+ * later, or give up. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
 
@@ -7,8 +14,10 @@
 #include <pthread.h>
 #include <unistd.h>
 
+/* How long a write waits for space in a full pipe. */
 #define SLOW_READER_MS 1000
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str path;
     int64_t mode;
@@ -39,7 +48,8 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_event_render_check("path", o->path, err);
 }
 
-/* -1: *ret says whether a later attempt may work. A pipe without a reader fails for now, and does not block. */
+/* Opens the file for appending, and returns its descriptor. On failure, returns -1 and sets `ret` to whether a retry
+ * may help. A pipe without a reader does not block, but fails and is retried. */
 static int open_file(const struct options *o, enum kap_verdict *ret, struct kap_error *err)
 {
     const int fd = open(o->path.p, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, (mode_t)o->mode);
@@ -50,7 +60,8 @@ static int open_file(const struct options *o, enum kap_verdict *ret, struct kap_
     return fd;
 }
 
-/* One write to a file, so that lines of several writers do not mix; more where a pipe's reader is slow. Says how much was done. */
+/* Writes `lines` to the file, and sets `written` to the number of bytes written. Normally this is a single write(), so
+ * that the lines of several writers do not mix. A pipe with a slow reader may need several. */
 static enum kap_verdict append_lines(const struct options *o, int fd, struct kap_str lines, size_t *written,
                                      struct kap_error *err)
 {
@@ -79,8 +90,11 @@ static void add_line(const struct kap_event *ev, struct kap_buf *lines)
     kap_buf_addc(lines, '\n');
 }
 
-/* Of one write: a large one takes half as long for each line as a small one. Its memory stays with the thread. */
+/* A write is complete with LINES_MAX lines or ENOUGH_BYTES. Large writes take half as long per line as small ones. Each
+ * thread keeps its buffer for the next batch, unless it has grown beyond KEPT_BYTES. */
 enum { LINES_MAX = 128, ENOUGH_BYTES = 160 << 10, KEPT_BYTES = 512 << 10 };
+
+/* The key of each thread's buffer for the lines of one write. */
 static pthread_key_t lines_key;
 
 static void free_lines(void *lines)
@@ -94,6 +108,7 @@ static void make_key(void)
     pthread_key_create(&lines_key, free_lines);
 }
 
+/* Returns the calling thread's buffer for lines, and creates it on first use. */
 static struct kap_buf *get_thread_buffer(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -106,7 +121,8 @@ static struct kap_buf *get_thread_buffer(void)
     return lines;
 }
 
-/* Sends the first events, as many as go into one write; returns how many. */
+/* Writes as many of the first events as fit into one write, sets their verdicts, and returns their number. After a
+ * partial write, the events whose lines are complete count as sent. */
 static size_t send_portion(const struct options *o, int fd, struct kap_event *const *evs, size_t n,
                            struct kap_buf *lines, enum kap_verdict *verdicts, struct kap_error *err)
 {
@@ -124,7 +140,8 @@ static size_t send_portion(const struct options *o, int fd, struct kap_event *co
     return taken;
 }
 
-/* The file of an event: by its tags, when the path is a template. No tag leads out of the folder that was meant. */
+/* Copies the options to `ret`, with the path rendered for the event. Rejects a rendered template that contains "/..",
+ * so that a tag cannot lead out of the intended folder. */
 static enum kap_status render_options(const struct options *o, const struct kap_handler_env *env,
                                       const struct kap_event *ev, struct kap_arena *arena, struct options *ret,
                                       struct kap_error *err)
@@ -136,6 +153,7 @@ static enum kap_status render_options(const struct options *o, const struct kap_
     return KAP_OK;
 }
 
+/* Appends one event, unless another cluster member may have taken over the delivery. */
 static enum kap_verdict send_event(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                    struct kap_error *err)
 {
@@ -157,12 +175,14 @@ static enum kap_verdict send_event(const void *options, const struct kap_handler
     return verdict;
 }
 
+/* Appends `n` events and sets a verdict for each. If the path is a template, the events may go to different files, and
+ * are written one by one. */
 static void send_batch(const void *options, const struct kap_handler_env *env, struct kap_event *const *evs, size_t n,
                        enum kap_verdict *verdicts, struct kap_error *err)
 {
     const struct options *o = options;
     const bool is_template = memmem(o->path.p, o->path.n, "{{", 2) != NULL;
-    if (!kap_may_send(env)) /* all verdicts are KAP_RETRY at first */
+    if (!kap_may_send(env)) /* The caller has preset all verdicts to KAP_RETRY. */
         return;
     for (size_t i = 0; is_template && i < n; i++)
         verdicts[i] = send_event(o, env, evs[i], err);

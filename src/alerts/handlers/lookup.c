@@ -1,3 +1,5 @@
+/* Implements the host name lookups with a time limit of lookup.h. Each lookup is a reference-counted job, so its
+ * background thread can finish after all callers have stopped waiting. */
 #include "alerts/handlers/lookup.h"
 
 #include "base/clock.h"
@@ -11,25 +13,35 @@
 #include <stdio.h>
 #include <unistd.h>
 
+/* How often a waiting caller checks for cancellation and its deadline. */
 #define CANCEL_CHECK_NS (100 * KAP_MS)
 
+/* One call of getaddrinfo(), which all callers with the same request share. */
 struct job {
+    /* `key` identifies the request by family, host and port. */
     char *key, *host, *port;
     struct addrinfo hints, *found;
+    /* The result of getaddrinfo(), once `is_done` is set. */
     int code;
     bool is_done;
-    size_t refs; /* its thread and the callers that wait */
+    /* One for the background thread, and one for each waiting caller. */
+    size_t refs;
 };
 
-static kap_mutex lock = KAP_MUTEX("handlers/lookup"); /* Protects `running`, the results and refs of jobs, and `own`. */
+/* Protects `running_jobs`, the results and `refs` of all jobs, and `own_name`. */
+static kap_mutex lock = KAP_MUTEX("handlers/lookup");
+/* Is signalled when any lookup ends. */
 static pthread_cond_t lookup_ended = PTHREAD_COND_INITIALIZER;
-static struct kap_map *running_jobs; /* struct job, by its key */
+static struct kap_map *running_jobs; /* The unfinished jobs, by their `key`. */
 static struct {
     char name[NI_MAXHOST];
     bool is_running;
-    int64_t wait_until_ns; /* 0: no lookup has begun yet */
+    /* Callers wait for a result until this monotonic time. 0 before the first lookup. */
+    int64_t wait_until_ns;
+    /* The cached, fully qualified name of this machine. `name` is empty until a lookup has succeeded. */
 } own_name;
 
+/* Drops a reference, and frees the job with the last one. The caller holds `lock`. */
 static void release_job(struct job *j)
 {
     if (--j->refs)
@@ -42,6 +54,7 @@ static void release_job(struct job *j)
     kap_free(j);
 }
 
+/* Records the job's result and wakes the waiting callers. The caller holds `lock`. */
 static void end_job(struct job *j, int code)
 {
     j->code = code;
@@ -50,6 +63,7 @@ static void end_job(struct job *j, int code)
     pthread_cond_broadcast(&lookup_ended);
 }
 
+/* Performs the lookup, on a background thread. */
 static void run_job(void *job)
 {
     struct job *j = job;
@@ -60,6 +74,8 @@ static void run_job(void *job)
     kap_unlock(&lock);
 }
 
+/* Returns a new reference to the running job for this request, and starts one if there is none. The caller holds
+ * `lock`. */
 static struct job *join_job(const struct kap_lookup *wanted)
 {
     KAP_AUTO_FREE char *key = kap_asprintf("%d %s:%s", wanted->family, wanted->host, wanted->port ? wanted->port : "");
@@ -82,7 +98,8 @@ static struct job *join_job(const struct kap_lookup *wanted)
     return j;
 }
 
-/* Returns why there are no addresses, or NULL. */
+/* Waits for the job, with `lock` held. Returns NULL if it has found addresses, and otherwise the reason for the
+ * failure. */
 static const char *await_job(const struct job *j, const struct kap_lookup *wanted)
 {
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + wanted->timeout_ns;
@@ -96,6 +113,7 @@ static const char *await_job(const struct job *j, const struct kap_lookup *wante
     return j->code ? gai_strerror(j->code) : NULL;
 }
 
+/* Copies a list of addresses into the arena. */
 static void copy_addresses(const struct addrinfo *a, struct kap_arena *arena, struct addrinfo **to)
 {
     for (; a; a = a->ai_next, to = &(*to)->ai_next) {
@@ -127,6 +145,8 @@ enum kap_status kap_look_up_host(const struct kap_lookup *wanted, struct kap_are
     return why ? kap_fail(err, KAP_EIO, "lookup %s: %s", wanted->host, why) : KAP_OK;
 }
 
+/* Updates `own_name`, on a background thread. Uses the host name if it has a domain, and otherwise its canonical name.
+ * A result without a domain is ignored. */
 static void update_own_name(void *unused)
 {
     const struct addrinfo hints = { .ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM };

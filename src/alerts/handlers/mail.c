@@ -1,3 +1,6 @@
+/* Composes emails and parses lists of recipients, as mail.h describes. A mail is multipart/alternative, with a text
+ * part and an HTML part in quoted-printable encoding. Header text that is not plain ASCII is written as "encoded
+ * words", =?UTF-8?Q?..?= (RFC 2047). A "mailbox" is "Name <address>" or a bare address. */
 #include "alerts/handlers/mail.h"
 
 #include "base/gotime.h"
@@ -9,12 +12,14 @@
 #include <ctype.h>
 #include <strings.h>
 
-#define WORD_BYTES 45      /* of one encoded word: 75 characters with all around it */
-#define SUBJECT_CHARS 1000 /* servers refuse mails whose headers are large */
+/* Limits the encoded text in one encoded word, so that the word with its delimiters stays within 75 characters. */
+#define WORD_BYTES 45
+#define SUBJECT_CHARS 1000 /* Longer subjects are cut, because servers reject mails with large headers. */
 
-/* --- headers --- */
+/* --- Headers --- */
 
-/* Printable ASCII that no reader takes for an encoded word. */
+/* Returns whether the text is printable ASCII without "=?", which a mail program would take for the start of an encoded
+ * word. */
 static bool is_plain(struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++)
@@ -23,7 +28,8 @@ static bool is_plain(struct kap_str s)
     return true;
 }
 
-/* RFC 2047: texts that are not plain as words of one line each. */
+/* Appends text to a header. Text that is not plain ASCII, or too long for one line, is written as encoded words, one on
+ * each line. */
 static void add_header_text(struct kap_buf *b, struct kap_str text)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 };
@@ -49,7 +55,8 @@ static void add_header_text(struct kap_buf *b, struct kap_str text)
     kap_buf_adds(b, "?=");
 }
 
-/* Texts of several lines, with a space for each break. */
+/* Returns the trimmed text as one line. Each run of line breaks and tabs, with the spaces after it, becomes one
+ * space. */
 static struct kap_str join_lines(struct kap_str s, struct kap_arena *arena)
 {
     s = kap_str_trim(s);
@@ -81,7 +88,8 @@ struct kap_str kap_mail_get_address(struct kap_str s)
     return close ? kap_strn(open + 1, (size_t)(close - open - 1)) : kap_str_trim(s);
 }
 
-/* The first mailbox of a list ends at a comma behind its address; one before that is part of the name: "Doe, Bob <bob@x>". */
+/* Returns the length of the first mailbox in a list. It ends at a comma or semicolon after its address. A comma before
+ * the address belongs to the name, as in "Doe, Bob <bob@x>". */
 static size_t find_mailbox_end(struct kap_str list)
 {
     bool quoted = false, has_address = false;
@@ -105,10 +113,10 @@ void kap_mail_add_list(struct kap_strings *to, struct kap_str list, struct kap_a
         const size_t end = find_mailbox_end(list), past = end + (end < list.n);
         struct kap_str one = kap_str_trim(kap_strn(list.p, end));
         list = kap_strn(list.p + past, list.n - past);
-        while (one.n && strchr(",; ", *one.p)) /* of a list that a tag has left empty */
+        while (one.n && strchr(",; ", *one.p)) /* Skip separators that remain where a template inserted an empty tag. */
             one = kap_strn(one.p + 1, one.n - 1);
         const struct kap_str address = kap_mail_get_address(one);
-        if (address.n == 0 || *address.p == '@') /* a tag that is missing has left "Ann <>" or "@example.org" */
+        if (address.n == 0 || *address.p == '@') /* A missing tag in a template leaves "Ann <>" or "@example.org". */
             continue;
         struct kap_str *v = KAP_ARENA_ARRAY(arena, struct kap_str, to->n + 1);
         if (to->n)
@@ -118,7 +126,8 @@ void kap_mail_add_list(struct kap_strings *to, struct kap_str list, struct kap_a
     }
 }
 
-/* RFC 5322, 3.2.4: what would end a name stands in quotes. */
+/* Appends the display name of a mailbox. A name that is not plain ASCII is unquoted and written as encoded words. One
+ * with special characters is put in quotes (RFC 5322, 3.2.4). */
 static void add_name(struct kap_buf *b, struct kap_str name)
 {
     const bool quoted = name.n >= 2 && name.p[0] == '"' && name.p[name.n - 1] == '"';
@@ -142,7 +151,7 @@ static void add_name(struct kap_buf *b, struct kap_str name)
     }
 }
 
-/* Only the name may be an encoded word, never the address. */
+/* Appends a mailbox. Only its name may be an encoded word, never its address. */
 static void add_mailbox(struct kap_buf *b, struct kap_str s)
 {
     const struct kap_str address = kap_mail_get_address(s);
@@ -156,6 +165,7 @@ static void add_mailbox(struct kap_buf *b, struct kap_str s)
     kap_buf_addf(b, " <%.*s>", KAP_STR_ARG(address));
 }
 
+/* Appends the header `name` with a list of mailboxes, two on each line. */
 static void add_mailbox_header(struct kap_buf *b, const char *name, struct kap_strings all)
 {
     kap_buf_addf(b, "%s: ", name);
@@ -166,9 +176,9 @@ static void add_mailbox_header(struct kap_buf *b, const char *name, struct kap_s
     kap_buf_adds(b, "\r\n");
 }
 
-/* --- parts --- */
+/* --- Body parts --- */
 
-/* RFC 2045, 6.7. Lines end with CR LF, however the text has them. */
+/* Appends the text in quoted-printable encoding (RFC 2045, 6.7). All kinds of line ends become CR LF. */
 static void add_quoted_printable(struct kap_buf *b, struct kap_str s)
 {
     size_t column = 0;
@@ -205,7 +215,8 @@ static bool has_prefix_nocase(struct kap_str s, const char *word)
     return s.n >= n && strncasecmp(s.p, word, n) == 0;
 }
 
-/* Skips a tag, and all of a style or script; the text after it. */
+/* Skips the HTML tag at the start of `s`, or a whole style or script element, and returns the text after it. Appends a
+ * line break for a tag that ends a line or block, and a space for the end of a table cell. */
 static struct kap_str skip_tag(struct kap_str s, struct kap_buf *out)
 {
     static const char *const breaks[] = { "<br", "</p", "</div", "</tr", "</li", "</h", "</table" };
@@ -226,7 +237,8 @@ static struct kap_str skip_tag(struct kap_str s, struct kap_buf *out)
     return end ? kap_strn(end + 1, (size_t)(s.p + s.n - end) - 1) : KAP_STR("");
 }
 
-/* "&#252;" or "&#xfc;"; returns its length, 0: it is none. */
+/* Decodes a numeric entity such as "&#252;" or "&#xfc;" at the start of `s`, and appends its character. Returns the
+ * entity's length, or 0 if there is none. */
 static size_t add_numeric_entity(struct kap_buf *out, struct kap_str s)
 {
     uint32_t rune = 0;
@@ -248,7 +260,7 @@ void kap_mail_html_to_text(struct kap_buf *out, struct kap_str html)
         const char *entity, *text;
     } entities[] = { { "&amp;", "&" },   { "&lt;", "<" },   { "&gt;", ">" },
                      { "&quot;", "\"" }, { "&apos;", "'" }, { "&nbsp;", " " } };
-    const char *last = html.n ? memrchr(html.p, '>', html.n) : NULL; /* a '<' behind it begins no tag */
+    const char *last = html.n ? memrchr(html.p, '>', html.n) : NULL; /* A '<' after the last '>' cannot begin a tag. */
     while (html.n) {
         const char next = html.n > 1 ? html.p[1] : ' ';
         if (html.p[0] == '<' && html.p < last &&
@@ -273,6 +285,7 @@ void kap_mail_html_to_text(struct kap_buf *out, struct kap_str html)
     }
 }
 
+/* Appends one MIME part. `type` is "plain" or "html". */
 static void add_part(struct kap_buf *b, const char *boundary, const char *type, struct kap_str text)
 {
     kap_buf_addf(b,
@@ -283,7 +296,8 @@ static void add_part(struct kap_buf *b, const char *boundary, const char *type, 
     add_quoted_printable(b, kap_buf_str(&valid));
 }
 
-/* The same for every attempt and on every member, so that a mailbox shows one. */
+/* Returns a hash of the event's identity, for the Message-ID. It is the same in every attempt and on every cluster
+ * member, so that the recipient sees a mail that was sent twice only once. */
 static uint64_t hash_event_identity(const struct kap_event *ev)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -296,7 +310,7 @@ static uint64_t hash_event_identity(const struct kap_event *ev)
     return kap_str_hash(kap_buf_str(&b));
 }
 
-/* The details below a message that is too long for a subject. */
+/* Returns the HTML with the whole message before it. This is for a message that is too long for the subject. */
 static struct kap_str prepend_message(struct kap_str message, struct kap_str html, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -307,7 +321,7 @@ static struct kap_str prepend_message(struct kap_str message, struct kap_str htm
     return kap_arena_str(arena, kap_buf_str(&b));
 }
 
-/* Links stand before the end of a whole document. */
+/* Returns the HTML with the links inserted before its </body> tag, or appended if it has none. */
 static struct kap_str insert_links(struct kap_str html, struct kap_str links, struct kap_arena *arena)
 {
     if (links.n == 0)

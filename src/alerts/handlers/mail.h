@@ -1,26 +1,37 @@
-/* The text of an email, by RFC 5322, 2045 and 2047.
- * Ownership: results are in the buffer or arena given. Threads: none of its own. */
+/* Composes the text of an email for the `smtp` handler (smtp.c), according to RFC 5322, 2045 and 2047. Also parses
+ * lists of recipients. A "mailbox" is either "Name <address>" or a bare address.
+ *
+ * Results go to the given buffer or arena. The functions have no state, and any thread may call them. */
 #ifndef KAP_ALERTS_HANDLERS_MAIL_H
 #define KAP_ALERTS_HANDLERS_MAIL_H
 
 #include "alerts/state/event.h"
 #include "lang/pipeline/descriptor.h"
 
+/* The parts of a mail that do not come from the event. */
 struct kap_mail {
+    /* The sender's mailbox. */
     struct kap_str from;
-    struct kap_strings to; /* "Name <address>" or an address */
+    /* The recipients' mailboxes. */
+    struct kap_strings to;
+    /* The time for the Date header. */
     int64_t sent_ns;
-    struct kap_str html_links, plain_links; /* for the end of both parts: HTML, and text */
-    struct kap_str plain;                   /* the text part; empty: it is derived from the HTML */
+    /* Links to the alert, for the end of the HTML part and of the text part. */
+    struct kap_str html_links, plain_links;
+    /* The text part. If it is empty, it is derived from the HTML. */
+    struct kap_str plain;
 };
 
-/* Headers, a text part and an HTML part of the event's details. */
+/* Appends a complete mail to `out`: the headers, a text part and an HTML part. The event's message is the subject, and
+ * its details are the HTML. */
 void kap_mail_write(struct kap_buf *out, const struct kap_mail *m, const struct kap_event *ev);
-/* The address in "Name <address>", or all of it. */
+/* Returns the address of a mailbox, as a slice of `s`. */
 struct kap_str kap_mail_get_address(struct kap_str s);
-/* Adds the mailboxes of "Ann <ann@x>, \"Doe, Bob\" <bob@x>; c@x"; borrowed from the list. */
+/* Splits a list like 'Ann <ann@x>, "Doe, Bob" <bob@x>; c@x' and appends its mailboxes to `to`. They point into `list`.
+ * Entries without an address are skipped. */
 void kap_mail_add_list(struct kap_strings *to, struct kap_str list, struct kap_arena *arena);
-/* What HTML says, as plain text. */
+/* Appends HTML converted to plain text: tags are removed, ends of blocks become line breaks, and common entities are
+ * decoded. */
 void kap_mail_html_to_text(struct kap_buf *out, struct kap_str html);
 
 #endif

@@ -1,3 +1,6 @@
+/* Shortens Markdown and HTML without breaking their syntax (markup.h). A "unit" is an entity, a tag or a link, which
+ * must not be split. The text is cut before a unit, and followed by whatever closes the code blocks or elements that
+ * are still open. */
 #include "alerts/handlers/markup.h"
 
 #include "base/buf.h"
@@ -6,6 +9,7 @@
 
 #include <ctype.h>
 
+/* The longest entity, the longest tag or link, and the deepest nesting of elements that are recognized. */
 enum { ENTITY_BYTES = 10, LINK_BYTES = 2000, TAGS_MAX = 32 };
 
 static struct kap_str slice(struct kap_str s, size_t from, size_t to)
@@ -13,7 +17,7 @@ static struct kap_str slice(struct kap_str s, size_t from, size_t to)
     return kap_strn(s.p + from, to - from);
 }
 
-/* Where what begins at `i` ends, if it is an entity, a tag or a link; else i. */
+/* Returns the offset after the unit that begins at offset `i`, or `i` if none begins there. */
 static size_t find_unit_end(struct kap_str s, size_t i)
 {
     const struct kap_str rest = slice(s, i, KAP_MIN(s.n, i + LINK_BYTES));
@@ -32,7 +36,7 @@ static size_t find_unit_end(struct kap_str s, size_t i)
     return end ? (size_t)(end - s.p) + 1 : i;
 }
 
-/* n, or before the entity, tag or link that it is in. */
+/* Returns the offset `n` if it does not lie inside a unit, and otherwise the offset at which that unit begins. */
 static size_t find_safe_cut(struct kap_str s, size_t n)
 {
     for (size_t i = 0; i < n;) {
@@ -44,7 +48,7 @@ static size_t find_safe_cut(struct kap_str s, size_t n)
     return n;
 }
 
-/* What ends the blocks of code that are open. */
+/* Appends a closing fence to `out` if the Markdown `s` ends inside a code block. */
 static void close_code(struct kap_str s, struct kap_buf *out)
 {
     bool open = false;
@@ -57,7 +61,7 @@ static void close_code(struct kap_str s, struct kap_buf *out)
     kap_buf_adds(out, open ? "\n```" : "");
 }
 
-/* What ends the tags that are open. */
+/* Appends to `out` the closing tags of the elements that are open at the end of the HTML `s`, innermost first. */
 static void close_tags(struct kap_str s, struct kap_buf *out)
 {
     struct kap_str open[TAGS_MAX];
@@ -87,7 +91,8 @@ struct kap_str kap_cut_markup(struct kap_str s, size_t max_chars, enum kap_marku
     size_t n = kap_prefix_length(s, max_chars);
     if (n == s.n)
         return s;
-    for (size_t reserved = 0;; reserved = closing.n) { /* for the ends; with less text there may be fewer of them */
+    /* Reserve space for the closing markup. A shorter text may need other closing markup, so repeat until it fits. */
+    for (size_t reserved = 0;; reserved = closing.n) {
         n = find_safe_cut(s, kap_prefix_length(s, max_chars - 1 - reserved));
         kap_buf_reset(&closing);
         (markup == KAP_HTML ? close_tags : close_code)(slice(s, 0, n), &closing);

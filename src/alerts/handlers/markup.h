@@ -1,5 +1,5 @@
-/* Texts with markup, cut to the limits of services so that the rest is still well formed.
- * Ownership: results live in the arena given, or are what was given. Threads: none of its own. */
+/* Shortens a text with Markdown or HTML to the length limit of a chat service, so that the result is still well formed.
+ * The alert handlers use it for messages, while limits.h is for plain text. Any thread may call the function. */
 #ifndef KAP_ALERTS_HANDLERS_MARKUP_H
 #define KAP_ALERTS_HANDLERS_MARKUP_H
 
@@ -7,12 +7,13 @@
 #include "base/str.h"
 
 enum kap_markup {
-    KAP_MARKDOWN, /* and what Slack makes of it: `code`, [links](url), <url|links>, &amp; */
+    KAP_MARKDOWN, /* Markdown, including Slack's variant: `code`, [links](url), <url|links> and entities like &amp;. */
     KAP_HTML,
 };
 
-/* As kap_cut(): at most so many characters, and "…" at the end. No link, tag or entity is left half, and what is open (a block of
- * code, <b>) is closed. */
+/* Shortens `s` to at most `max_chars` characters, and marks the cut with "…". No link, tag or entity is split. Open
+ * code blocks (Markdown) or elements like <b> (HTML) are closed. Returns `s` itself if it fits, and otherwise a text in
+ * the arena. */
 struct kap_str kap_cut_markup(struct kap_str s, size_t max_chars, enum kap_markup markup, struct kap_arena *arena);
 
 #endif

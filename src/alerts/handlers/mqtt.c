@@ -1,3 +1,10 @@
+/* The `mqtt` handler, which publishes the message of each event to an MQTT broker. This file has the options, and
+ * prepares the broker's address and the topic. mqtt_clients.c keeps the connections, and mqtt_session.c implements the
+ * protocol.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event a thread of the dispatcher calls send_event(), which may block. Its result is a verdict: sent, retry
+ * later, or give up. */
 #include "alerts/notify/spec.h"
 #include "base/address.h"
 #include "base/duration.h"
@@ -9,14 +16,17 @@
 #include "alerts/handlers/util.h"
 #include "base/url.h"
 
+/* Time limit for connecting, and for each message. */
 #define TIMEOUT_NS (10 * KAP_S)
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str broker, topic;
     int64_t qos;
     bool retained;
 };
 
+/* One [[mqtt]] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, is_default, insecure_skip_verify;
     struct kap_str name, url, client_id, username, password, ssl_ca, ssl_cert, ssl_key;
@@ -28,9 +38,11 @@ static enum kap_status read_args(void *options, struct kap_arena *arena, const s
     return kap_arg_text(&((struct options *)options)->topic, arena, args, nargs, 0, "mqtt", err);
 }
 
+/* The names of the quality-of-service levels 0 to 2. */
 static const char *const qos_names[] = { "at-most-once", "at-least-once", "exactly-once" };
 
-/* The quality of service by its name; a number is read by the table. */
+/* Reads the option `qos` of a handler definition if it is given as a name. Returns KAP_ENOTFOUND for all else,
+ * including a number, which is then read through the table `props`. */
 static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
                                    struct kap_error *err)
 {
@@ -91,16 +103,18 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_templates_check(o, props, err);
 }
 
-/* --- sending --- */
+/* --- Sending --- */
 
+/* The parts of a broker's URL. */
 struct address {
     const char *host_port;
-    const char *username, *password; /* NULL: the URL names none */
+    const char *username, *password; /* The login in the URL, or NULL if it has none. */
     bool uses_tls, uses_websocket;
-    struct kap_str path; /* of a WebSocket, "/mqtt" */
+    struct kap_str path; /* The path for a WebSocket, such as "/mqtt". */
 };
 
-/* "tcp://user:password@host:port/"; false: not of that form. */
+/* Parses a URL like "tcp://user:password@host:port/" into `a`. The scheme selects the transport and the default port.
+ * Returns false if the URL is invalid. */
 static bool parse_url(struct kap_str text, struct kap_arena *arena, struct address *a)
 {
     const struct kap_url url = kap_url_split_at_slash(kap_str_trim(text));
@@ -129,6 +143,7 @@ static bool parse_url(struct kap_str text, struct kap_arena *arena, struct addre
 
 #define BAD_URL "the url must be tcp://host:port, ssl://host:port, ws://host:port/path or wss://host:port/path"
 
+/* Returns a warning if the configured URL is invalid, and otherwise NULL. */
 static const char *precheck(const void *options, const void *config)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -136,7 +151,8 @@ static const char *precheck(const void *options, const void *config)
     return !config || parse_url(((const struct config *)config)->url, arena, &address) ? NULL : BAD_URL;
 }
 
-/* Wildcards, control characters and noncharacters are no part of a topic name (MQTT 3.1.1, 1.5.3 and 4.7.1). */
+/* Returns whether a topic name may contain the code point. Wildcards, control characters and Unicode noncharacters are
+ * not allowed (MQTT 3.1.1, sections 1.5.3 and 4.7.1). */
 static bool is_topic_character(uint32_t c)
 {
     const bool is_control = c < 0x20 || (c >= 0x7f && c <= 0x9f);
@@ -144,7 +160,8 @@ static bool is_topic_character(uint32_t c)
     return c != '+' && c != '#' && !is_control && !is_noncharacter;
 }
 
-/* A tag in the topic may have any characters. */
+/* Returns the rendered topic as valid UTF-8, with forbidden characters replaced by '_'. A tag in the template may
+ * contain any character. */
 static struct kap_str sanitize_topic(struct kap_str rendered, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 }, topic = { 0 };
@@ -158,6 +175,8 @@ static struct kap_str sanitize_topic(struct kap_str rendered, struct kap_arena *
     return kap_arena_str(arena, kap_buf_str(&topic));
 }
 
+/* Returns the connection settings for a section and its parsed URL. The section's user name takes precedence over one
+ * in the URL. */
 static struct kap_mqtt_broker make_broker(const struct config *c, const struct address *a,
                                           const struct kap_handler_env *env)
 {
@@ -201,11 +220,14 @@ static enum kap_verdict send_event(const void *options, const struct kap_handler
     return kap_mqtt_send(&broker, &msg, env, err);
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "broker-name", NULL, NULL },       { "topic", NULL, "\"\"" },  { "message", ".message", "\"test MQTT message\"" },
     { "qos", NULL, "\"at-most-once\"" }, { "retained", NULL, NULL }, { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "name", "must specify a name for the mqtt broker" },
     { "url", "must specify a url for mqtt service" },

@@ -1,3 +1,6 @@
+/* Implements the shared MQTT connections of mqtt_clients.h. A "client" is one connection with a ticket lock, by which
+ * threads take turns in the order of their arrival. A timer of each client pings the broker, and closes a connection
+ * that is no longer used. */
 #include "alerts/handlers/mqtt_clients.h"
 
 #include "base/buf.h"
@@ -9,25 +12,37 @@
 #include "base/timer.h"
 
 #define PING_EVERY_NS (KAP_MQTT_KEEP_ALIVE_S * KAP_S / 2)
-#define TRUST_NS (5 * KAP_S) /* After a longer pause a firewall may have forgotten the connection. */
-#define UNUSED_NS KAP_HOUR   /* The connection is closed then, as its section may have been deleted. */
-#define RECONNECT_NS KAP_S   /* AWS IoT allows one CONNECT a second. */
-enum { CLOSINGS_MAX = 3 };   /* MQTT 3.1.1 has no other way to refuse a message than to close the connection. */
+/* After a longer silence the broker is pinged before a message, as a firewall may have dropped the connection. */
+#define TRUST_NS (5 * KAP_S)
+/* A connection that is unused for this long is closed, as its configuration section may have been deleted. */
+#define UNUSED_NS KAP_HOUR
+#define RECONNECT_NS KAP_S /* The pause before reconnecting. AWS IoT allows one CONNECT per second. */
+/* A message counts as rejected when the broker has closed the connection this often on receiving it. MQTT 3.1.1 has no
+ * other way to reject a message. */
+enum { CLOSINGS_MAX = 3 };
 
+/* The connection for one broker address and client ID. */
 struct client {
+    /* Runs keep_session_alive(). */
     struct kap_timer timer;
     pthread_cond_t turn_ended;
+    /* The next ticket to hand out, and the ticket whose holder may use the connection. */
     uint64_t next_ticket, turn;
-    /* The thread whose ticket is `turn` owns the rest. */
+    /* Only the thread whose ticket equals `turn` may use the following fields. */
     struct kap_mqtt_session session;
-    struct kap_buf settings; /* of the session, or of the failure */
+    /* The settings to which `session` and `failure` belong, as a text for comparison. */
+    struct kap_buf settings;
+    /* The latest failure of the broker. */
     struct kap_error failure;
-    int64_t failed_ns, used_ns; /* monotonic */
+    /* Monotonic times of that failure (0 if there is none), and of the end of the latest attempt. */
+    int64_t failed_ns, used_ns;
 };
 
-static kap_mutex lock = KAP_MUTEX("handlers/mqtt_clients"); /* Protects `clients`, and their tickets and turns. */
-static struct kap_map *clients;                             /* by address and client ID */
+/* Protects `clients`, and the `next_ticket` and `turn` of each client. */
+static kap_mutex lock = KAP_MUTEX("handlers/mqtt_clients");
+static struct kap_map *clients; /* All clients, by broker address and client ID. */
 
+/* Blocks until the calling thread has the client for itself. end_turn() passes it on. */
 static void take_turn(struct client *c)
 {
     kap_lock(&lock);
@@ -45,6 +60,8 @@ static void end_turn(struct client *c)
     kap_unlock(&lock);
 }
 
+/* The timer callback. Pings the broker, or closes a connection that has long been unused. Returns the delay until the
+ * next call. */
 static int64_t keep_session_alive(void *client)
 {
     struct client *c = client;
@@ -57,6 +74,7 @@ static int64_t keep_session_alive(void *client)
     return next_ns;
 }
 
+/* Returns the client for the broker's address and client ID, and creates it on first use. */
 static struct client *get_client(const struct kap_mqtt_broker *broker)
 {
     KAP_AUTO_FREE char *key = kap_asprintf("%s %s", broker->channel.address, broker->client_id);
@@ -74,6 +92,7 @@ static struct client *get_client(const struct kap_mqtt_broker *broker)
     return c;
 }
 
+/* Closes the connection and forgets the latest failure if the login, TLS or WebSocket settings have changed. */
 static void apply_settings(struct client *c, const struct kap_mqtt_broker *b)
 {
     const char *const texts[] = { b->username, b->password, b->channel.ca_file, b->channel.cert_file,
@@ -91,7 +110,9 @@ static void apply_settings(struct client *c, const struct kap_mqtt_broker *b)
     c->failed_ns = 0;
 }
 
-/* KAP_ESTATE: the message must not leave now. KAP_EINVAL: the broker refuses it. Other errors are failures of the broker. */
+/* Publishes a message during the caller's turn. Connects as needed, and tries again if the broker closes the
+ * connection. Returns KAP_ESTATE if this member must not send at present, and KAP_EINVAL if the broker rejects the
+ * message. Other errors are failures of the broker. */
 static enum kap_status deliver_message(struct client *c, const struct kap_mqtt_broker *broker,
                                        const struct kap_mqtt_message *m, const struct kap_handler_env *env,
                                        struct kap_error *err)
@@ -106,7 +127,7 @@ static enum kap_status deliver_message(struct client *c, const struct kap_mqtt_b
             KAP_TRY(kap_mqtt_open_session(&c->session, broker, err));
             kap_timer_within(&c->timer, PING_EVERY_NS);
         }
-        if (closings) /* A broker that closes all connections is not refusing this message. */
+        if (closings) /* Ping first, because a broker that closes all connections is not rejecting this message. */
             kap_mqtt_check_session(&c->session, 0);
         if (!c->session.channel)
             return kap_fail(err, KAP_EIO, "the broker does not respond after the login");
@@ -122,7 +143,9 @@ static enum kap_status deliver_message(struct client *c, const struct kap_mqtt_b
                     CLOSINGS_MAX, m->text.n);
 }
 
-/* Messages that have waited for a failed attempt share its result, so that a silent broker costs them one time limit together. */
+/* Waits for the client's turn and publishes the message. If another message failed because of the broker during that
+ * wait, this one gets the same error without an attempt. A silent broker thus costs the waiting messages one timeout
+ * together, instead of one each. */
 static enum kap_status deliver_in_turn(const struct kap_mqtt_broker *broker, const struct kap_mqtt_message *m,
                                        const struct kap_handler_env *env, struct kap_error *err)
 {

@@ -1,3 +1,6 @@
+/* Implements the MQTT client connection of mqtt_session.h: the packets for logging in, publishing and pinging,
+ * according to http://docs.oasis-open.org/mqtt/mqtt/v3.1.1. Each exchange is synchronous, so at most one message is
+ * unconfirmed at a time. */
 #include "alerts/handlers/mqtt_session.h"
 
 #include "base/buf.h"
@@ -9,20 +12,27 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+/* Time limit for the response to a ping. */
 #define PING_TIMEOUT_NS (3 * KAP_S)
 
-/* http://docs.oasis-open.org/mqtt/mqtt/v3.1.1: types of packets, with the flags that they must have */
+/* The first byte of each type of packet, including its mandatory flags. TYPE_MASK selects the type from such a byte. */
 enum { CONNECT = 0x10, CONNACK = 0x20, PUBLISH = 0x30, PUBACK = 0x40, PUBREC = 0x50, PUBREL = 0x62, PUBCOMP = 0x70 };
 enum { PINGREQ = 0xC0, PINGRESP = 0xD0, DISCONNECT = 0xE0, TYPE_MASK = 0xF0 };
+
+/* The time within which a broker normally responds, and the largest packet body that is accepted from it. */
 enum { USUAL_RESPONSE_MS = 250, RESPONSE_MAX_BYTES = 1024 };
+
+/* The protocol's limits for a string and for a packet body, in bytes. */
 enum { TEXT_MAX = 65535, PACKET_MAX = (1 << 28) - 1 };
 
+/* Reads exactly `n` bytes, through the WebSocket if there is one. */
 static enum kap_status receive(struct kap_mqtt_session *s, void *to, size_t n, struct kap_error *err)
 {
     return s->websocket.channel ? kap_websocket_read(&s->websocket, to, n, err)
                                 : kap_channel_read(s->channel, to, n, err);
 }
 
+/* Appends an MQTT string: a length of two bytes in big-endian order, and the text. */
 static void add_string(struct kap_buf *b, struct kap_str s)
 {
     kap_buf_addc(b, (char)(s.n >> 8));
@@ -30,6 +40,7 @@ static void add_string(struct kap_buf *b, struct kap_str s)
     kap_buf_add(b, s);
 }
 
+/* Sends a packet: its first byte `head`, the body's length with seven bits in each byte, and the body. */
 static enum kap_status send_packet(struct kap_mqtt_session *s, int head, struct kap_str body, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf packet = { 0 };
@@ -44,7 +55,7 @@ static enum kap_status send_packet(struct kap_mqtt_session *s, int head, struct 
                                 : kap_channel_write(s->channel, kap_buf_str(&packet), err);
 }
 
-/* The answer to what was sent: its two bytes. */
+/* Reads packets until one of the given type arrives, and returns the first two bytes of its body in `ret`. */
 static enum kap_status await_packet(struct kap_mqtt_session *s, int type, unsigned char ret[2], struct kap_error *err)
 {
     unsigned char head = 0, part, body[RESPONSE_MAX_BYTES] = { 0 };
@@ -66,6 +77,8 @@ static enum kap_status await_packet(struct kap_mqtt_session *s, int type, unsign
     return KAP_OK;
 }
 
+/* Performs the WebSocket handshake if needed, sends CONNECT for a clean session, and checks the return code of
+ * CONNACK. */
 static enum kap_status log_in(struct kap_mqtt_session *s, const struct kap_mqtt_broker *broker, struct kap_error *err)
 {
     enum { CLEAN = 0x02, HAS_PASSWORD = 0x40, HAS_USERNAME = 0x80, LEVEL = 4 };
@@ -94,12 +107,15 @@ static enum kap_status log_in(struct kap_mqtt_session *s, const struct kap_mqtt_
                     response[1] <= KAP_COUNT(refusals) ? refusals[response[1] - 1] : "no reason is known");
 }
 
-/* The end of the connection counts as input. */
+/* Returns whether the socket becomes readable within `wait_ms`. A closed connection counts as readable. */
 static bool has_input(const struct kap_mqtt_session *s, int wait_ms)
 {
     return poll(&(struct pollfd){ .fd = kap_channel_socket(s->channel), .events = POLLIN }, 1, wait_ms) > 0;
 }
 
+/* Sends PUBLISH and waits for the confirmation that its quality of service requires. If the broker does not respond
+ * promptly, it first waits for TCP to deliver the packet, and gives up if another cluster member may take over the
+ * delivery. */
 static enum kap_status publish(struct kap_mqtt_session *s, const struct kap_mqtt_message *m,
                                const struct kap_handler_env *env, struct kap_error *err)
 {
@@ -113,7 +129,8 @@ static enum kap_status publish(struct kap_mqtt_session *s, const struct kap_mqtt
         kap_buf_addn(&body, id, sizeof id);
     kap_buf_add(&body, m->text);
     KAP_TRY(send_packet(s, PUBLISH | m->qos << 1 | m->retained, kap_buf_str(&body), err));
-    if (m->qos == 0) /* It has no confirmation of its own, but a broker reads packets in order. */
+    /* QoS 0 has no confirmation. But a broker reads packets in order, so its response to a ping serves as one. */
+    if (m->qos == 0)
         KAP_TRY(send_packet(s, PINGREQ, KAP_STR(""), err));
     if (!has_input(s, USUAL_RESPONSE_MS) && !kap_tcp_await_ack(kap_channel_socket(s->channel), env, s->timeout_ns))
         return kap_fail(err, has_input(s, 0) ? KAP_EIO : KAP_ETIMEOUT, "the broker has not taken the message");
@@ -138,7 +155,8 @@ const char *kap_mqtt_find_flaw(const struct kap_mqtt_broker *broker, const struc
     return NULL;
 }
 
-/* A reset discards what TCP has not delivered, which could otherwise arrive after later messages. */
+/* Closes the connection with a TCP reset if `status` is an error, and returns `status`. The reset discards undelivered
+ * data, which could otherwise arrive after later messages. */
 static enum kap_status reset_on_failure(struct kap_mqtt_session *s, enum kap_status status)
 {
     const struct linger none = { .l_onoff = 1 };

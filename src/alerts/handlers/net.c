@@ -1,3 +1,6 @@
+/* Implements the blocking TCP helpers of net.h with non-blocking sockets and poll(). To learn that the peer has
+ * received the data, it polls the kernel's send queue (SIOCOUTQ) until that is empty. Deadlines (`until_ns`) are on the
+ * monotonic clock. */
 #include "alerts/handlers/net.h"
 
 #include "alerts/handlers/lookup.h"
@@ -23,7 +26,8 @@ static int64_t mono_ns(void)
     return (int64_t)t.tv_sec * KAP_S + t.tv_nsec;
 }
 
-/* 0 when the socket is ready, else ETIMEDOUT or ECANCELED. With `env`, a stop of the server ends the wait. */
+/* Waits until the socket is ready for `events`. Returns 0, ETIMEDOUT or ECANCELED. With an `env`, the wait is cancelled
+ * as soon as the server begins to stop. Without one, it is cancelled only when the shutdown cannot wait any longer. */
 static int wait_for_socket(int fd, short events, int64_t until_ns, const struct kap_handler_env *env)
 {
     enum { STOP_CHECK_MS = 100 };
@@ -34,12 +38,13 @@ static int wait_for_socket(int fd, short events, int64_t until_ns, const struct 
         struct pollfd p = { .fd = fd, .events = events };
         const int rc = poll(&p, 1, (int)KAP_MIN(left_ns / KAP_MS + 1, STOP_CHECK_MS));
         if (rc > 0 || (rc < 0 && errno != EINTR))
-            return 0; /* the next call on the socket says what is wrong */
+            return 0; /* The next call on the socket reports any error. */
         if ((env && kap_server_is_stopping(env)) || kap_stop_is_overdue())
             return ECANCELED;
     }
 }
 
+/* Connects to one address. Returns the socket, or -1 with an errno value in `error`. */
 static int connect_one(const struct addrinfo *a, int64_t until_ns, const struct kap_handler_env *env, int *error)
 {
     const int fd = socket(a->ai_family, a->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, a->ai_protocol);
@@ -60,6 +65,7 @@ static int connect_one(const struct addrinfo *a, int64_t until_ns, const struct 
     return -1;
 }
 
+/* Writes all of `data`. Returns 0 or an errno value. */
 static int send_all(int fd, struct kap_str data, int64_t until_ns)
 {
     while (data.n) {
@@ -103,7 +109,8 @@ bool kap_tcp_await_ack(int fd, const struct kap_handler_env *env, int64_t timeou
     return true;
 }
 
-/* A reset that comes now means that the data was not taken. */
+/* Shuts down the sending direction, and returns the socket's pending errno value or 0. A reset at this point means that
+ * the peer did not accept the data. */
 static int end_sending(int fd)
 {
     int error = 0;
@@ -112,6 +119,7 @@ static int end_sending(int fd)
     return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0 ? errno : error;
 }
 
+/* Appends the first bytes that the peer sends before the deadline, if there are any. */
 static void read_response(int fd, int64_t until_ns, struct kap_buf *response)
 {
     char chunk[512];

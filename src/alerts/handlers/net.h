@@ -1,4 +1,9 @@
-/* Blocking TCP with a time limit, for handlers that run on threads of the dispatcher. */
+/* Blocking TCP with a time limit, for alert handlers that do not use HTTP (tcp, sensu and mqtt). The functions run on
+ * the threads of the dispatcher.
+ *
+ * In a cluster, another member may take over a delivery, for example after a change of the leader. The handler's
+ * environment `env` tells whether this member may still send. If not, unsent data is discarded, so that the event does
+ * not arrive twice. */
 #ifndef KAP_ALERTS_HANDLERS_NET_H
 #define KAP_ALERTS_HANDLERS_NET_H
 
@@ -7,18 +12,24 @@
 #include "base/str.h"
 #include "lang/pipeline/handler.h"
 
+/* The parameters of kap_tcp_exchange(). */
 struct kap_tcp_call {
-    const struct kap_handler_env *env; /* says whether `data` may leave */
+    /* Tells whether `data` may still be sent, and whether the server is stopping. */
+    const struct kap_handler_env *env;
     struct kap_str address, data;
+    /* Time limit for resolving, connecting and sending together. */
     int64_t timeout_ns;
-    int64_t response_wait_ns; /* for an answer, which may be none */
+    /* How long to wait for a response. It is no error if none arrives. */
+    int64_t response_wait_ns;
 };
 
-/* Connects to "host:port" ("[::1]:port", ":port"), sends all of `data`, and closes when the other side has taken it (or
- * closed). Adds what came back to `answer`, which may be NULL. KAP_EINVAL: the address makes no sense. */
+/* Connects to the address ("host:port", "[::1]:port", or ":port" for localhost), sends all of `data`, and closes the
+ * connection once the peer has acknowledged it. Appends up to 512 bytes of a response to `response`, unless that is
+ * NULL. Returns KAP_EINVAL if the address has no port, and KAP_EIO for other failures. */
 enum kap_status kap_tcp_exchange(const struct kap_tcp_call *call, struct kap_buf *response, struct kap_error *err);
-/* Waits until the other side has taken what was sent. False: it did not in time, or others may deliver it by now; then it does not get
- * what is left when the socket is closed. */
+/* Waits until the peer's TCP has acknowledged everything that was written to `fd`. Returns false if the time runs out,
+ * the connection fails, or another member may take over the delivery. In that case, closing the socket discards the
+ * remaining data. */
 bool kap_tcp_await_ack(int fd, const struct kap_handler_env *env, int64_t timeout_ns);
 
 #endif

@@ -1,3 +1,10 @@
+/* The `ntfy` handler, which publishes each event as a push notification to a topic of an ntfy server
+ * (https://docs.ntfy.sh/publish/#publish-as-json). The server limits the size of the whole request, so the message is
+ * shortened until the request fits.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
@@ -5,17 +12,19 @@
 #include "base/text.h"
 #include "base/url.h"
 
-/* https://docs.ntfy.sh/publish/#publish-as-json. A message of 4,096 bytes becomes an attachment, which a server refuses by default,
- * and a request of 8,192 bytes is refused. */
+/* The limits of ntfy. A message of 4,096 bytes would become an attachment, which a server rejects by default, and a
+ * request of 8,192 bytes is rejected. BUTTONS is the maximum number of action buttons. */
 enum { TEXT_BYTES = 4095, REQUEST_BYTES = 8191, TITLE_CHARS = 250, BUTTONS = 3 };
-enum { MIN_TEXT_BYTES = 1024 }; /* links are left out before the message gets shorter */
+enum { MIN_TEXT_BYTES = 1024 }; /* Links are dropped before the message is cut below this size. */
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str topic, title, click;
     struct kap_strings tags;
     int64_t priority;
 };
 
+/* The [ntfy] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global, state_changes_only, insecure_skip_verify;
     struct kap_str url, topic, token, username, password;
@@ -63,7 +72,8 @@ static enum kap_status check_options(const void *options, const struct kap_handl
                : KAP_OK;
 }
 
-/* The server of a URL that was copied with its topic: ntfy is always at the root of its host. */
+/* Returns the URL without its path, and sets an empty `topic` to that path. ntfy always runs at the root of its host,
+ * so a path means that the URL was copied together with its topic. */
 static struct kap_str split_server_url(struct kap_str url, struct kap_str *topic)
 {
     const struct kap_str rest = kap_url_split_at_slash(url).rest;
@@ -76,8 +86,9 @@ static struct kap_str split_server_url(struct kap_str url, struct kap_str *topic
     return kap_strn(url.p, url.n - rest.n);
 }
 
-/* https://docs.ntfy.sh/publish/#action-buttons. Answers are sent from the phone, without a browser. The notification itself
- * opens the alert. */
+/* Writes the links as buttons (https://docs.ntfy.sh/publish/#action-buttons). The first link, to the alert, needs none,
+ * because tapping the notification opens it. The action links (acknowledge, silence) are posted by the phone itself,
+ * without a browser. */
 static void write_buttons(struct kap_json *j, const struct kap_links *links)
 {
     if (links->n < 2)
@@ -98,6 +109,7 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
     kap_json_array_end(j);
 }
 
+/* The content of one request. `click` is the URL that a tap on the notification opens. */
 struct notification {
     struct kap_str topic, title, message, click;
     struct kap_strings tags;
@@ -117,7 +129,8 @@ static void write_notification(struct kap_json *j, const struct notification *n)
     write_buttons(j, &n->links);
 }
 
-/* Cuts the message to so many bytes. True: the request is small enough then. */
+/* Sets the notification's message to `message` cut to `bytes`, and returns whether the whole request is then small
+ * enough. */
 static bool try_message_size(struct notification *n, struct kap_str message, size_t bytes, struct kap_arena *arena)
 {
     KAP_AUTO_BODY struct kap_body body;
@@ -126,10 +139,13 @@ static bool try_message_size(struct notification *n, struct kap_str message, siz
     return body.text.n + strlen("}\n") <= REQUEST_BYTES;
 }
 
-/* A byte takes up to six in JSON, so the longest message that fits is searched for. */
+/* Sets the notification's message to the longest prefix of `given` with which the request fits. If less than
+ * MIN_TEXT_BYTES would remain, it first drops the `click` URL and then the buttons. The length is found by binary
+ * search, because a byte takes up to six bytes in JSON. */
 static void fit_message(struct notification *n, struct kap_str given, struct kap_arena *arena)
 {
-    KAP_AUTO_BUF struct kap_buf valid = { 0 }; /* ntfy counts three bytes for each one that is not UTF-8 */
+    /* Invalid UTF-8 is replaced first, because ntfy counts three bytes for each invalid one. */
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
     kap_text_add_valid(&valid, kap_utf8_cut(given, 2 * (size_t)TEXT_BYTES));
     const struct kap_str message = kap_arena_str(arena, kap_buf_str(&valid));
     if (try_message_size(n, message, TEXT_BYTES, arena))
@@ -149,6 +165,8 @@ static void fit_message(struct notification *n, struct kap_str given, struct kap
     n->message = kap_cut_bytes(message, low, arena);
 }
 
+/* Builds the request. If the text is the generated default and the option `title` is not set, its first line becomes
+ * the title. */
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -181,13 +199,16 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
-/* Error 42908: the day's messages are used up. */
+/* Retries on HTTP 429 (too many requests) after 5 s. The error code 42908 means that the daily quota is used up, so its
+ * pause is 900 s. */
 static const struct kap_http_rule response_rules[] = {
     { 429, "code", "42908", KAP_RETRY, 900 },
     { 429, .verdict = KAP_RETRY, .pause_s = 5 },
     { 0 },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "topic", NULL, NULL },
     { "title", NULL, "\"test\"" },
@@ -196,6 +217,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },

@@ -1,3 +1,5 @@
+/* Implements oauth.h: prepares requests for OAuth 2 access tokens, and sends them to the token endpoint with blocking
+ * calls of libcurl. */
 #include "alerts/handlers/oauth.h"
 
 #include "base/blocked_addresses.h"
@@ -5,18 +7,22 @@
 #include "base/http.h"
 #include "base/percent.h"
 
+/* Time limit of one HTTP request. */
 #define TIMEOUT_S 10L
+/* Longer lifetimes of tokens are reduced to this. */
 #define LONGEST_LIFE_NS (365 * 24 * KAP_HOUR)
 
-/* --- tokens --- */
+/* --- Fetching tokens --- */
 
+/* The write callback of libcurl. Appends to the buffer `ctx`. */
 static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
 {
     kap_buf_addn(ctx, p, size * n);
     return size * n;
 }
 
-/* The endpoint's answer: {"access_token": "..", "expires_in": seconds}. */
+/* Reads the token and its lifetime from the endpoint's response, {"access_token": "..", "expires_in": seconds}. The
+ * default lifetime is an hour. Fails if there is no token. */
 static enum kap_status parse_response(struct kap_str body, long status, struct kap_buf *token, int64_t *life_ns,
                                       struct kap_error *err)
 {
@@ -32,7 +38,8 @@ static enum kap_status parse_response(struct kap_str body, long status, struct k
                                (int)KAP_MIN(body.n, (size_t)200), body.p);
 }
 
-/* Once; `form` has the client's ID and secret, or they go as HTTP Basic. */
+/* Posts `form` to the endpoint once, and sets `status` to the HTTP status. With `use_basic_auth`, the client's ID and
+ * secret are sent by HTTP Basic. Otherwise `form` must contain them. */
 static enum kap_status request_token(const struct kap_oauth_request *s, const char *form, bool use_basic_auth,
                                      struct kap_buf *token, int64_t *life_ns, long *status, struct kap_error *err)
 {
@@ -60,7 +67,8 @@ static enum kap_status request_token(const struct kap_oauth_request *s, const ch
     return parse_response(kap_buf_str(&body), *status, token, life_ns, err);
 }
 
-/* RFC 6749, 2.3.1: every server knows clients that log in by HTTP Basic; some want them in the form. */
+/* Tries HTTP Basic first, which every server must support (RFC 6749, 2.3.1). Some still require the credentials in the
+ * form, so that is tried after a status of 4xx. */
 enum kap_status kap_oauth_fetch_token(const struct kap_oauth_request *r, struct kap_buf *token, int64_t *life_ns,
                                       struct kap_error *err)
 {
@@ -72,7 +80,7 @@ enum kap_status kap_oauth_fetch_token(const struct kap_oauth_request *r, struct 
     return request_token(r, form, false, token, life_ns, &status, err);
 }
 
-/* --- requests --- */
+/* --- Preparing requests --- */
 
 static void add_field(struct kap_buf *form, const char *name, struct kap_str value)
 {
@@ -80,6 +88,7 @@ static void add_field(struct kap_buf *form, const char *name, struct kap_str val
     kap_url_escape(form, value);
 }
 
+/* Writes the form of a token request: the grant type, the scopes and the additional parameters. */
 static void write_form(const struct kap_oauth_client *c, struct kap_buf *form)
 {
     KAP_AUTO_BUF struct kap_buf scopes = { 0 };

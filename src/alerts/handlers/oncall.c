@@ -1,8 +1,16 @@
+/* The `oncall` handler, which notifies the people of an on-call schedule, one after the other, until somebody
+ * acknowledges the alert.
+ *
+ * This file only defines the handler's single option and its descriptor (lang/pipeline/handler.h). It has no function
+ * that sends. The flag `escalates` makes the alert table run an escalation instead (alerts/state/escalation.c), which
+ * notifies each person through other handlers. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
 
 struct options {
-    struct kap_str schedule; /* the first member: see kap_handler_type.escalates */
+    /* The name of the schedule. It must be the first field, because users of `escalates` read the options as a struct
+     * kap_str. */
+    struct kap_str schedule;
 };
 
 static void init_options(void *options)

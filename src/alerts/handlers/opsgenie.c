@@ -1,13 +1,20 @@
+/* The `opsgenie` handler, which creates alerts through version 1 of the OpsGenie API, and posts recoveries to a
+ * separate URL. That API was shut down in 2018, and the handler remains for other servers that offer it. opsgenie2.c
+ * implements version 2.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 
-/* The first API of OpsGenie, which ended in 2018; kept for replacements that support it. */
-
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_strings teams, recipients;
 };
 
+/* The [opsgenie] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global;
     struct kap_str api_key, url, recovery_url;
@@ -44,6 +51,7 @@ static void init_config(void *config)
     ((struct config *)config)->recovery_url = KAP_STR("https://api.opsgenie.com/v1/json/alert/note");
 }
 
+/* Writes the strings as the JSON array `key`, unless there are none. */
 static void write_list(struct kap_json *j, const char *key, struct kap_strings list)
 {
     if (list.n == 0)
@@ -84,6 +92,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return kap_body_make_request(&body, arena, kap_str(kap_arena_printf(arena, "%.*s/", KAP_STR_ARG(base))), ret);
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "teams", "teams-list", NULL },
     { "recipients", "recipients-list", NULL },
@@ -93,6 +103,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "api-key", "api-key cannot be empty" },
     { 0 },

@@ -1,13 +1,20 @@
+/* The `opsgenie2` handler, which creates alerts through version 2 of the OpsGenie API, and closes them or adds a note
+ * on recovery. The `jsm` handler shares this code through opsgenie2.h. OpsGenie identifies an alert by its "alias",
+ * which here is the event ID in base64.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls kap_opsgenie_build(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/opsgenie2.h"
 #include "base/base64.h"
 #include "base/json_member.h"
 
-/* Limits: https://docs.opsgenie.com/docs/alerts-and-alert-fields */
+/* Length limits in characters: https://docs.opsgenie.com/docs/alerts-and-alert-fields */
 enum { MESSAGE_CHARS = 130, KEY_CHARS = 512, TEXT_CHARS = 15000, DETAILS_CHARS = 8000, NOTE_CHARS = 25000 };
 
-#define options kap_opsgenie_options /* for the macros of tables */
+#define options kap_opsgenie_options /* The table macros of util.h refer to `struct options` and `struct config`. */
 #define config kap_opsgenie_config
 
 const struct kap_prop kap_opsgenie_props[] = {
@@ -52,7 +59,7 @@ static void init_config(void *config)
     kap_opsgenie_config_init(config, KAP_STR("https://api.opsgenie.com/v2/alerts"), KAP_STR("notes"));
 }
 
-/* RFC 4648 section 5, with padding. */
+/* Returns the text in URL-safe base64 with padding (RFC 4648, section 5). */
 static struct kap_str encode_base64url(struct kap_str s, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -66,6 +73,8 @@ static bool is_known_action(struct kap_str action)
     return kap_str_is(action, "close") || kap_str_is(action, "notes");
 }
 
+/* Builds the request that closes the alert or adds a note to it. The action comes from the options, else from the
+ * configuration, and is "notes" if neither has a valid one. */
 static enum kap_status build_recovery(const struct kap_opsgenie_options *o, const struct kap_opsgenie_config *c,
                                       const struct kap_event *ev, struct kap_str alias, struct kap_arena *arena,
                                       struct kap_http_out *ret)
@@ -81,6 +90,8 @@ static enum kap_status build_recovery(const struct kap_opsgenie_options *o, cons
     return kap_body_make_request(&body, arena, kap_str(full), ret);
 }
 
+/* Writes the alert's custom properties: some fixed ones, the link to the alert, and as many tags of the first series as
+ * fit. */
 static void write_details(struct kap_json *j, const struct kap_event *ev, struct kap_str link)
 {
     kap_json_key(j, "details");
@@ -95,13 +106,13 @@ static void write_details(struct kap_json *j, const struct kap_event *ev, struct
     for (uint32_t i = 0; ev->nrows && i < ev->rows[0]->tags->n; i++) {
         const struct kap_tag *t = &ev->rows[0]->tags->v[i];
         used += t->key->n + t->val.n;
-        if (used + link.n <= DETAILS_CHARS - 200) /* what is said before takes some, too */
+        if (used + link.n <= DETAILS_CHARS - 200) /* Reserve 200 characters for the fixed properties above. */
             kap_json_member_str(j, t->key->s, t->val);
     }
     kap_json_object_end(j);
 }
 
-/* An ID of Atlassian: 8-4-4-4-12 hexadecimal digits. */
+/* Returns whether the text has the form of an Atlassian ID: 8-4-4-4-12 hexadecimal digits. */
 static bool is_uuid(struct kap_str s)
 {
     bool good = s.n == 36;
@@ -112,6 +123,8 @@ static bool is_uuid(struct kap_str s)
     return good;
 }
 
+/* Writes one team or user to notify. `who` is sent as an ID if it looks like one, and otherwise under the key
+ * `name_key`. */
 static void write_responder(struct kap_json *j, struct kap_str who, const char *type, const char *name_key)
 {
     kap_json_object(j);
@@ -133,6 +146,8 @@ static void write_responders(struct kap_json *j, struct kap_strings teams, struc
     kap_json_array_end(j);
 }
 
+/* Builds the request that creates an alert. Its description is the event's details if the option `details` or the
+ * handler's own `text` calls for them, and otherwise the event's data as JSON. */
 static enum kap_status build_alert(const struct kap_opsgenie_options *o, const struct kap_handler_env *env,
                                    const struct kap_event *ev, struct kap_str alias, struct kap_arena *arena,
                                    struct kap_http_out *ret)
@@ -169,6 +184,8 @@ enum kap_status kap_opsgenie_build(const void *options, const struct kap_handler
     return KAP_OK;
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 const struct kap_handler_test kap_opsgenie_test_params[] = {
     { "teams", "teams-list", NULL },
     { "recipients", "recipients-list", NULL },
@@ -186,7 +203,8 @@ const struct kap_handler_need kap_opsgenie_required_keys[] = {
 
 #define SHUTDOWN_WARNING "Opsgenie closes on 5 April 2027: use the handler jsm, for Jira Service Management"
 
-/* Other services offer the same API. */
+/* Returns a warning about OpsGenie's shutdown if the configured URL is one of OpsGenie's own, and otherwise NULL. Other
+ * services offer the same API. */
 static const char *precheck(const void *options, const void *config)
 {
     const struct kap_opsgenie_config *c = config;

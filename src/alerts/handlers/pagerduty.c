@@ -1,15 +1,22 @@
+/* The `pagerduty` handler, which triggers, acknowledges and resolves PagerDuty incidents through version 1 of the
+ * Events API. The event ID is the incident's key. New integrations use version 2, in pagerduty2.c.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 
-/* The Events API, version 1; new integrations use pagerduty2. */
-
+/* Maximum length of the description, in characters. */
 #define TEXT_CHARS 1024
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str service_key;
 };
 
+/* The [pagerduty] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global;
     struct kap_str url, service_key;
@@ -44,7 +51,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
 {
     const struct options *o = options;
     const struct config *c = env->config;
-    if (ev->level == KAP_LEVEL_INFO) /* which is no failure of the delivery */
+    /* KAP_ENOTFOUND means that there is nothing to send, and is not a failed delivery. */
+    if (ev->level == KAP_LEVEL_INFO)
         return kap_fail(err, KAP_ENOTFOUND, "AlertLevel 'info' is currently ignored by the PagerDuty service");
     const struct kap_links links = kap_alert_links(env, ev, arena);
     const char *open_event_type = ev->nth == KAP_NTH_ACKNOWLEDGEMENT ? "acknowledge" : "trigger";
@@ -60,12 +68,14 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return kap_body_make_request(&body, arena, c->url, ret);
 }
 
-/* This API says 403 where others say 429. */
+/* Retries after 10 s on HTTP 403, which this API returns for its rate limit instead of 429. */
 static const struct kap_http_rule response_rules[] = {
     { 403, .verdict = KAP_RETRY, .pause_s = 10 },
     { 0 },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "incident-key", ".id", "\"testIncidentKey\"" },
     { "description", ".message", "\"test pagerduty message\"" },

@@ -1,3 +1,10 @@
+/* The `pagerduty2` handler, which triggers, acknowledges and resolves PagerDuty incidents through version 2 of the
+ * Events API (https://developer.pagerduty.com/docs/events-api-v2-overview). The event ID is the incident's
+ * deduplication key.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/notify/spec.h"
 #include "base/gotime.h"
 #include "alerts/notify/escape_data.h"
@@ -5,22 +12,24 @@
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 
-/* Format: https://developer.pagerduty.com/docs/events-api-v2-overview */
-
+/* Size limits of the summary, the deduplication key, one rendered text, and the whole request. */
 enum { SUMMARY_CHARS = 1024, KEY_CHARS = 255, TEXT_BYTES = 10000, EVENT_BYTES = 512000 };
 
+/* A link that the user adds to the incident. */
 struct link {
-    struct kap_str href, text; /* templates; an empty text is the link itself */
+    struct kap_str href, text; /* Both are templates. If the text is empty, the URL is shown. */
 };
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str routing_key;
-    struct kap_str severity, source, class, component, group; /* templates */
+    struct kap_str severity, source, class, component, group; /* Templates for the payload's fields of these names. */
     struct kap_pairs details;
     struct link *links;
     size_t nlinks;
 };
 
+/* The [pagerduty2] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global;
     struct kap_str url, routing_key;
@@ -32,6 +41,7 @@ static void add_link(struct options *o, struct kap_arena *arena, struct link lin
     o->links[o->nlinks++] = link;
 }
 
+/* Reads the arguments of the TICKscript property .link(url, text). The text is optional. */
 static enum kap_status set_link(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                 struct kap_error *err)
 {
@@ -43,6 +53,8 @@ static enum kap_status set_link(void *options, struct kap_arena *arena, const st
     return KAP_OK;
 }
 
+/* Reads the options `details` (a map) and `links` (a list of objects) of a handler definition. Returns KAP_ENOTFOUND
+ * for other keys. */
 static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
                                    struct kap_error *err)
 {
@@ -117,7 +129,8 @@ static void write_link(struct kap_json *j, struct kap_str href, struct kap_str t
     kap_json_object_end(j);
 }
 
-/* The first of `own` is the client's URL. */
+/* Writes the user's links, followed by Kapacitor's `alert_links`. The first of those is omitted, because it is sent as
+ * `client_url`. */
 static enum kap_status write_links(struct kap_json *j, const struct options *o, const struct kap_links *alert_links,
                                    const struct kap_event *ev, const struct kap_handler_env *env,
                                    struct kap_arena *arena, struct kap_error *err)
@@ -142,7 +155,8 @@ static enum kap_status write_links(struct kap_json *j, const struct options *o, 
     return KAP_OK;
 }
 
-/* A template that fails gives its error as text, so that the page is still sent. */
+/* Renders a template and cuts the result to TEXT_BYTES. If it fails, the error message is the result, so that people
+ * are still paged. */
 static struct kap_str render_field(const char *name, struct kap_str text, const struct kap_event *ev,
                                    const struct kap_handler_env *env, struct kap_arena *arena)
 {
@@ -153,17 +167,20 @@ static struct kap_str render_field(const char *name, struct kap_str text, const 
     return kap_cut_bytes(result, TEXT_BYTES, arena);
 }
 
-/* The service refuses an event with another severity. */
+/* Returns `wanted` if it is a severity that PagerDuty knows, and otherwise the severity for the level. PagerDuty
+ * rejects an event with any other value. */
 static const char *choose_severity(struct kap_str wanted, enum kap_level level)
 {
     static const char *const severities[] = { "info", "info", "warning", "critical",
-                                              "error" }; /* the first four by level */
+                                              "error" }; /* The first four are indexed by level. */
     for (size_t i = 0; i < KAP_COUNT(severities); i++)
         if (kap_str_is_nocase(kap_str_trim(wanted), severities[i]))
             return severities[i];
     return severities[level];
 }
 
+/* Writes `custom_details`: the user's details, the event's `data` as "result", and the handler's text as "text". The
+ * user's details take precedence over the last two. */
 static void write_details(struct kap_json *j, const struct kap_pairs *details, const struct kap_event *ev,
                           const struct kap_handler_env *env, struct kap_str data, struct kap_arena *arena)
 {
@@ -183,7 +200,7 @@ static void write_details(struct kap_json *j, const struct kap_pairs *details, c
         kap_json_key(j, "result");
         kap_json_raw(j, data);
     }
-    if (!has_text && ev->group_data && ev->details.n) /* the `text` of the handler */
+    if (!has_text && ev->group_data && ev->details.n) /* The handler's `text` option was rendered into the details. */
         kap_json_member_str(j, "text", kap_cut_bytes(ev->details, TEXT_BYTES, arena));
     kap_json_object_end(j);
 }
@@ -209,6 +226,8 @@ static void write_payload(struct kap_json *j, const struct options *o, const str
     kap_json_object_end(j);
 }
 
+/* Builds the request, with the JSON text `data` as the event's data. Only a trigger has a payload, while acknowledging
+ * and resolving need just the key. */
 static enum kap_status build_with_data(const void *options, const struct kap_handler_env *env,
                                        const struct kap_event *ev, struct kap_str data, struct kap_arena *arena,
                                        struct kap_http_out *ret, struct kap_error *err)
@@ -239,7 +258,8 @@ static enum kap_status build_with_data(const void *options, const struct kap_han
     return KAP_OK;
 }
 
-/* The data of a long window may be more than the service takes: the page goes out without them. */
+/* Builds the request. The data of a long window may exceed PagerDuty's size limit, in which case the event is sent
+ * without it. */
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -249,6 +269,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return build_with_data(options, env, ev, KAP_STR("\"left out: too large\""), arena, ret, err);
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "alert_id", ".id", "\"testAlertID\"" },
     { "description", ".message", "\"test pagerduty2 message\"" },

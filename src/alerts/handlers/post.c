@@ -1,3 +1,10 @@
+/* The `post` handler, which sends each event in an HTTP POST request. The destination is a URL in the options, or a
+ * named "endpoint" from an [[httppost]] section (httppost.c). The body is the event as JSON, the result of the
+ * endpoint's template, or the payload of Alertmanager's webhook.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/notify/group_data.h"
 #include "alerts/notify/httppost.h"
@@ -5,10 +12,12 @@
 #include "alerts/notify/escape_data.h"
 #include "alerts/handlers/util.h"
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str url, endpoint, format;
     struct kap_pairs headers;
     bool capture_response, skip_verify;
+    /* The handler is defined in a TICKscript, which changes some error messages. */
     bool is_in_script;
     int64_t timeout_ns, max_alerts;
 };
@@ -30,6 +39,7 @@ static enum kap_status read_args(void *options, struct kap_arena *arena, const s
     return KAP_OK;
 }
 
+/* Returns the [[httppost]] section that the option `endpoint` names, or NULL if there is none. */
 static const struct kap_httppost_endpoint *find_endpoint(const struct options *o, const struct kap_handler_env *env)
 {
     const struct kap_httppost_endpoint *v = env->config;
@@ -44,6 +54,7 @@ static bool uses_alertmanager_format(const struct options *o)
     return kap_str_is_nocase(o->format, "alertmanager");
 }
 
+/* Checks the format, and that there is an existing endpoint or a valid URL template. */
 static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
@@ -61,6 +72,7 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
+/* Rejects a header called "authenticate". This check runs as soon as a TICKscript is defined. */
 static enum kap_status check_script(const void *options, struct kap_error *err)
 {
     const struct options *o = options;
@@ -70,6 +82,7 @@ static enum kap_status check_script(const void *options, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Calls check_options(), with other error messages for a handler that is defined in a TICKscript. */
 static enum kap_status check_handler(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
@@ -89,7 +102,8 @@ static enum kap_status read_file(struct kap_str path, struct kap_arena *arena, s
     return KAP_OK;
 }
 
-/* The body by the endpoint's template; *ret stays empty when it has none. */
+/* Renders the endpoint's alert template into `ret`. A template file is read anew for each event. Leaves `ret` unchanged
+ * if there is no template. */
 static enum kap_status render_endpoint_body(const struct kap_httppost_endpoint *e, const struct kap_event *ev,
                                             const struct kap_handler_env *env, struct kap_arena *arena,
                                             struct kap_str *ret, struct kap_error *err)
@@ -100,7 +114,8 @@ static enum kap_status render_endpoint_body(const struct kap_httppost_endpoint *
     return text.n ? kap_event_render("body", text, ev, env, arena, ret, err) : KAP_OK;
 }
 
-/* An event without series is the second attempt, after the endpoint has refused the size of the first. */
+/* Returns the payload of Alertmanager's webhook. An event without series is taken to be the dispatcher's smaller
+ * fallback, for an endpoint that rejects the size of the full request. That payload has at most FEW_ALERTS alerts. */
 static struct kap_str make_webhook_body(const struct options *o, const struct kap_event *ev,
                                         const struct kap_handler_env *env, struct kap_arena *arena)
 {
@@ -110,17 +125,19 @@ static struct kap_str make_webhook_body(const struct options *o, const struct ka
                                         is_fallback ? FEW_ALERTS : (size_t)o->max_alerts, arena);
 }
 
-/* As the reference sends them: the endpoint's first, the handler's over them, the content type of JSON over all. */
+/* Returns the request's headers, with the precedence of Kapacitor 1.5.7: those of the handler replace those of the
+ * endpoint, and for a JSON body the Content-Type replaces both. */
 static const char **make_headers(const struct options *o, const struct kap_httppost_endpoint *e,
                                  const struct kap_event *ev, const struct kap_handler_env *env, bool is_json,
                                  struct kap_arena *arena)
 {
     struct kap_headers all = { 0 };
-    kap_headers_set(&all, arena, KAP_STR("X-Kapacitor-Member"), env->hostname); /* who delivers */
+    /* Names the cluster member that sends. */
+    kap_headers_set(&all, arena, KAP_STR("X-Kapacitor-Member"), env->hostname);
     for (size_t i = 0; e && i < e->nheaders; i++)
         kap_headers_set(&all, arena, e->headers[i].name, e->headers[i].value);
     for (size_t i = 0; i < o->headers.n; i++) {
-        struct kap_str value = o->headers.v[i].value.s; /* a text that is no template goes out as it is */
+        struct kap_str value = o->headers.v[i].value.s; /* A value that is not a valid template is sent unchanged. */
         (void)kap_event_render("header", value, ev, env, arena, &value, NULL);
         kap_headers_set(&all, arena, o->headers.v[i].key, value);
     }
@@ -180,6 +197,8 @@ static const struct kap_prop props[] = {
     { .kind = KAP_PROP_END },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "endpoint", NULL, "\"example\"" },
     { "url", NULL, "\"http://localhost:3000/\"" },
@@ -188,6 +207,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "endpoint", "must specify endpoint name" },
     { "url", "must specify url" },

@@ -1,11 +1,17 @@
+/* The `publish` handler, which passes each event of its topic on to other topics. It is internal: it runs on the
+ * control loop of every cluster member, and does no I/O. The descriptor at the end of the file
+ * (lang/pipeline/handler.h) registers it. */
 #include "base/log.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
 
+/* The options of one handler. The table `props` describes them. */
 struct options {
     struct kap_strings topics;
 };
 
+/* Publishes a copy of the event on each target topic. An event that has already passed through KAP_PUBLISHED_MAX topics
+ * is dropped, which ends loops. Returns 0, because the handler needs no timer. */
 static int64_t publish_event(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
                              int64_t now_ns)
 {

@@ -1,3 +1,9 @@
+/* The `pushover` handler, which sends each event as a push notification through Pushover (https://pushover.net/api).
+ * The request's body is a URL-encoded form.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "base/duration.h"
 #include "base/percent.h"
 #include "base/text.h"
@@ -6,15 +12,17 @@
 #include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
-/* Limits and rules: https://pushover.net/api */
+/* Pushover's length limits, in characters. */
 enum { TEXT_CHARS = 1024, TITLE_CHARS = 250, URL_CHARS = 512, URL_TITLE_CHARS = 100 };
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str user_key, device, title, url, url_title, sound;
     bool emergency;
     int64_t retry_ns, expire_ns;
 };
 
+/* The [pushover] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled;
     struct kap_str token, user_key, url;
@@ -54,13 +62,15 @@ static void init_config(void *config)
     ((struct config *)config)->url = KAP_STR("https://api.pushover.net/1/messages.json");
 }
 
-/* Of -2 (no notification) to 2 (until it is confirmed). */
+/* Returns Pushover's priority for a level. The scale goes from -2 (no notification) to 2 (repeated until confirmed),
+ * which only add_emergency() uses. */
 static const char *get_priority(enum kap_level l)
 {
     static const char *const priorities[] = { "-2", "-1", "0", "1" };
     return priorities[l];
 }
 
+/* Appends a field to the form, unless its value is empty. Invalid UTF-8 is replaced. */
 static void add_form_field(struct kap_buf *b, const char *key, struct kap_str value)
 {
     if (value.n == 0)
@@ -71,7 +81,8 @@ static void add_form_field(struct kap_buf *b, const char *key, struct kap_str va
     kap_url_escape(b, kap_buf_str(&valid));
 }
 
-/* https://pushover.net/api#priority */
+/* Appends the emergency priority, with its repeat interval and duration in seconds, both within Pushover's limits:
+ * https://pushover.net/api#priority */
 static void add_emergency(struct kap_buf *b, const struct options *o)
 {
     const int64_t retry = KAP_MAX(o->retry_ns / KAP_S, 30), expire = KAP_MIN(o->expire_ns / KAP_S, 10800);
@@ -97,7 +108,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     add_form_field(&b, "sound", o->sound);
     add_form_field(&b, "title", kap_cut(o->title, TITLE_CHARS, arena));
     add_form_field(&b, "token", c->token);
-    if (url.n <= URL_CHARS) /* half of one leads nowhere */
+    if (url.n <= URL_CHARS) /* A longer URL is omitted, because a cut one would not work. */
         add_form_field(&b, "url", url);
     add_form_field(&b, "url_title", kap_cut(url_title, URL_TITLE_CHARS, arena));
     add_form_field(&b, "user", kap_or(o->user_key, c->user_key));
@@ -109,13 +120,18 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
+/* How to treat Pushover's responses. Each rule is { HTTP status, JSON field of the response, its value, verdict,
+ * seconds to pause }, and the first match applies. The status 5 stands for all of 5xx. */
 static const struct kap_http_rule response_rules[] = {
     { 200, "status", "0", KAP_GIVE_UP },
-    { 429, .verdict = KAP_GIVE_UP }, /* the month's messages are used up: later, all the old ones would come at once */
+    /* The monthly quota is used up. With retries, all old messages would arrive at once when it is renewed. */
+    { 429, .verdict = KAP_GIVE_UP },
     { 5, .verdict = KAP_RETRY, .pause_s = 5 },
     { 0 },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "user-key", NULL, NULL },
     { "message", ".message", "\"test pushover message\"" },
@@ -128,6 +144,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "token", "must specify token" },
     { "user-key", "must specify user key" },

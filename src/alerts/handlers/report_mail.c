@@ -1,15 +1,17 @@
-/* The HTML has one column and inline styles, as mail programs remove style sheets. It loads nothing. */
+/* Formats a report, the generated description of an event, as plain text and as HTML for a mail (report_mail.h). The
+ * HTML has one column and inline styles, because mail programs remove style sheets. It loads no external resources. */
 #include "alerts/handlers/report_mail.h"
 
 #include "alerts/handlers/links.h"
 #include "base/html.h"
 #include "base/mem.h"
 
+/* Pieces of CSS: for breaking long words, for a table cell, and for secondary text. */
 #define CSS_WRAP "overflow-wrap:anywhere;word-break:break-word"
 #define CSS_CELL "padding:6px 8px 6px 0;border-top:1px solid #e1e4e8;vertical-align:top;"
 #define CSS_GREY "color:#565d68"
 
-/* --- text --- */
+/* --- Plain text --- */
 
 static void add_plain_rows(struct kap_buf *out, struct kap_report_rows rows, const char *indent)
 {
@@ -45,6 +47,7 @@ struct kap_str kap_report_write_plain(const struct kap_report *r, const struct k
 
 /* --- HTML --- */
 
+/* Appends an element with an inline style. The text is escaped, and its line breaks become <br>. */
 static void add_element(struct kap_buf *out, const char *tag, const char *style, struct kap_str text)
 {
     kap_buf_addf(out, "<%s style=\"%s\">", tag, style);
@@ -56,6 +59,7 @@ static void add_element(struct kap_buf *out, const char *tag, const char *style,
     kap_buf_addf(out, "</%s>\n", tag);
 }
 
+/* Appends a table with two columns, for the names and the values. */
 static void add_table(struct kap_buf *out, struct kap_report_rows rows)
 {
     kap_buf_adds(out, "<table style=\"width:100%;table-layout:fixed;border-collapse:collapse;margin:0 0 12px\">\n");
@@ -68,6 +72,7 @@ static void add_table(struct kap_buf *out, struct kap_report_rows rows)
     kap_buf_adds(out, "</table>\n");
 }
 
+/* Appends a link that looks like a button. The main button is dark. */
 static void add_button(struct kap_buf *out, const struct kap_link *link, bool is_main)
 {
     kap_buf_adds(out, "<a href=\"");
@@ -80,7 +85,9 @@ static void add_button(struct kap_buf *out, const struct kap_link *link, bool is
     kap_buf_adds(out, "</a>\n");
 }
 
-/* The answers come first. Links to further members are needed only when one is down. */
+/* Appends the buttons: first the action links (acknowledge, silence), then the alert's page, then the report's own
+ * links. Links to the consoles of other cluster members follow as small text, since they are needed only when a member
+ * is down. */
 static void add_buttons(struct kap_buf *out, const struct kap_report *r, const struct kap_links *links)
 {
     kap_buf_adds(out, "<div>\n");

@@ -1,4 +1,6 @@
-/* Writes a report as lines. All of its strings may come from data, so all are escaped. */
+/* Makes the text of an event for chats and push services (report_text.h). Most of the file writes a report, the
+ * generated description of an event, as lines in a service's markup. Any string of a report may come from tags or
+ * fields, so all are escaped. */
 #include "alerts/handlers/report_text.h"
 
 #include "alerts/handlers/limits.h"
@@ -12,20 +14,23 @@
 static const struct {
     const char *line_break;
     enum kap_link_markup links;
+    /* How each enum kap_text_style writes line breaks and links. */
 } styles[] = {
     [KAP_STYLE_PLAIN] = { "\n", KAP_LINKS_PLAIN },     [KAP_STYLE_SLACK] = { "\n", KAP_LINKS_ANGLES },
     [KAP_STYLE_GOOGLE] = { "\n", KAP_LINKS_ANGLES },   [KAP_STYLE_MARKDOWN] = { "\n", KAP_LINKS_MARKDOWN },
     [KAP_STYLE_CARD] = { "\n\n", KAP_LINKS_MARKDOWN }, [KAP_STYLE_HTML] = { "<br>\n", KAP_LINKS_HTML },
 };
 
-/* The characters of "used_percent" and "ann@example.org" are no markup in any service. */
+/* Returns whether the character at `i` is a '_' or '@' within a word, as in "used_percent" or "ann@example.org". No
+ * service treats that as markup, so it needs no escape. */
 static bool is_inside_word(struct kap_str text, size_t i)
 {
     return (text.p[i] == '_' || text.p[i] == '@') && i > 0 && i + 1 < text.n && isalnum((unsigned char)text.p[i - 1]) &&
            isalnum((unsigned char)text.p[i + 1]);
 }
 
-/* The services agree on a backslash only before marks of emphasis. A space of no width breaks up links, mentions and spoilers. */
+/* Appends a character so that it does not act as Markdown. A backslash works in all services only before the marks of
+ * emphasis and code. So links, mentions and spoilers ("||") are broken up with a zero-width space instead. */
 static void add_markdown_character(struct kap_buf *out, char c, char next)
 {
     if (strchr("\\*_~`", c))
@@ -35,6 +40,7 @@ static void add_markdown_character(struct kap_buf *out, char c, char next)
         kap_buf_adds(out, ZERO_WIDTH_SPACE);
 }
 
+/* Appends text with the style's line breaks, and escapes all that the style would treat as markup. */
 static void add_escaped(struct kap_buf *out, struct kap_str text, enum kap_text_style style)
 {
     const bool has_entities = style == KAP_STYLE_SLACK || style == KAP_STYLE_HTML;
@@ -48,7 +54,8 @@ static void add_escaped(struct kap_buf *out, struct kap_str text, enum kap_text_
             kap_buf_adds(out, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
         else if (has_entities || style == KAP_STYLE_PLAIN || is_inside_word(text, i))
             kap_buf_addc(out, c);
-        else if (c == '<' && next != ' ' && next != '=') /* These services take <url|text> too, and have no escape. */
+        /* These services also accept <url|text> and have no escape for it, so use a similar quotation mark. */
+        else if (c == '<' && next != ' ' && next != '=')
             kap_buf_adds(out, "\xe2\x80\xb9");
         else if (style == KAP_STYLE_GOOGLE)
             kap_buf_addf(out, "%s%c", strchr("*_~`", c) ? ZERO_WIDTH_SPACE : "", c);
@@ -57,6 +64,7 @@ static void add_escaped(struct kap_buf *out, struct kap_str text, enum kap_text_
     }
 }
 
+/* Appends a line break, unless the output is still empty. */
 static void begin_line(struct kap_buf *out, enum kap_text_style style)
 {
     if (out->n)
@@ -71,7 +79,9 @@ static void add_row(struct kap_buf *out, const struct kap_report_row *row, const
     add_escaped(out, row->text, style);
 }
 
-/* The tags are last, as a service with short messages cuts the end. The URL of a source is too long to be shown as text. */
+/* Writes everything below the report's title: the description, facts, links and tags. The tags are last, because a
+ * service with short messages cuts off the end. Plain text omits the link to the source, whose URL is too long to
+ * show. */
 static void write_body(struct kap_buf *out, const struct kap_report *r, enum kap_text_style style)
 {
     add_escaped(out, r->description, style);

@@ -1,8 +1,11 @@
+/* The `rocketchat` handler, which posts each event to an incoming webhook of Rocket.Chat. The options and the request
+ * are shared with Mattermost, and implemented in chat.c. This file has only what is specific to Rocket.Chat, and the
+ * handler's descriptor (lang/pipeline/handler.h). */
 #include "alerts/handlers/chat.h"
 #include "alerts/handlers/handlers.h"
 
-/* Members as the clients of https://github.com/symfony/rocket-chat-notifier send them; the maximum length is the
- * server's default. */
+/* The handler's name, Rocket.Chat's JSON keys for the sender's name and icon, and the server's default length limit.
+ * The keys are those that https://github.com/symfony/rocket-chat-notifier sends. */
 static const struct kap_chat chat = { "rocketChat", "alias", "emoji", "avatar", .max_text_chars = 5000 };
 
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
@@ -11,11 +14,14 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return kap_chat_build(&chat, options, env, ev, arena, ret, err);
 }
 
+/* A response with HTTP 200 and {"success": false} is a permanent failure. */
 static const struct kap_http_rule response_rules[] = {
     { 200, "success", "false", KAP_GIVE_UP },
     { 0 },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "channel", NULL, NULL },
     { "message", ".message", "\"test Rocket.Chat message\"" },

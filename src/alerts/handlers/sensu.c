@@ -1,18 +1,27 @@
+/* The `sensu` handler, which sends each event as a check result in JSON to the TCP socket of a Sensu client. Each event
+ * has its own connection.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event a thread of the dispatcher calls send_event(), which may block. Its result is a verdict: sent, retry
+ * later, or give up. */
 #include "base/duration.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/net.h"
 #include "alerts/handlers/util.h"
 
-#define RESPONSE_WAIT_NS \
-    (250 * KAP_MS) /* a Sensu client answers "ok" or "invalid" at once; a replacement may not answer */
+/* How long to wait for a response. A Sensu client responds "ok" or "invalid" at once, but a compatible server may not
+ * respond at all. */
+#define RESPONSE_WAIT_NS (250 * KAP_MS)
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str source;
     struct kap_strings handlers;
     struct kap_pairs metadata;
 };
 
+/* The [sensu] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled;
     struct kap_str addr, source;
@@ -34,6 +43,7 @@ static const struct kap_prop config_props[] = {
     KAP_PROPS_END,
 };
 
+/* Reads the map `metadata` of a handler definition. Returns KAP_ENOTFOUND for all else. */
 static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
                                    struct kap_error *err)
 {
@@ -58,7 +68,8 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_templates_check(options, props, err);
 }
 
-/* Names of checks and sources have letters, digits, and "_.-" only; the usual event ID, "cpu:host=a", has others. */
+/* Returns a copy of the text that is valid as the name of a check or source. Sensu allows only letters, digits and
+ * "_.-", so other characters become '_'. The usual event ID, like "cpu:host=a", has such characters. */
 static struct kap_str sanitize_name(struct kap_str s, struct kap_arena *arena)
 {
     char *name = kap_arena_strdup(arena, kap_arena_str(arena, s).p);
@@ -68,6 +79,7 @@ static struct kap_str sanitize_name(struct kap_str s, struct kap_arena *arena)
     return kap_str(name);
 }
 
+/* Returns whether write_result() writes this key itself, so that metadata must not use it. */
 static bool is_reserved_key(const char *key)
 {
     static const char *const reserved[] = { "name", "source", "output", "status", "handlers" };
@@ -77,6 +89,7 @@ static bool is_reserved_key(const char *key)
     return false;
 }
 
+/* Writes the check result. The event ID is the check's name, and the level selects its status. */
 static enum kap_status write_result(const struct kap_rendering *r, const struct options *o, const struct config *c,
                                     struct kap_str source)
 {
@@ -135,6 +148,8 @@ static enum kap_verdict send_event(const void *options, const struct kap_handler
     }
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "name", ".id", "\"testName\"" },
     { "source", NULL, "\"Kapacitor\"" },
@@ -145,6 +160,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "addr", "must specify client address" },
     { 0 },

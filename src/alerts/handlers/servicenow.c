@@ -1,12 +1,20 @@
+/* The `servicenow` handler, which posts each event to ServiceNow Event Management. The form of the request depends on
+ * which of ServiceNow's APIs the URL points to.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str url, username, password, source, node, type, resource, metric_name, message_key;
     struct kap_pairs additional_info;
 };
 
+/* The [servicenow] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global, state_changes_only;
     struct kap_str url, source, username, password;
@@ -55,7 +63,8 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_templates_check(options, props, err);
 }
 
-/* An object in a text, whose values are texts. */
+/* Writes the field `additional_info`, with the user's pairs and the link to the alert. Its value is a string that
+ * contains a JSON object, whose values are all strings. */
 static enum kap_status write_additional_info(const struct kap_rendering *r, const struct kap_pairs *info)
 {
     const struct kap_links links = kap_alert_links(r->env, r->ev, r->arena);
@@ -80,19 +89,22 @@ static enum kap_status write_additional_info(const struct kap_rendering *r, cons
     return KAP_OK;
 }
 
-/* The web service for events, which takes several: the "em/jsonv2" of the default URL, "em_event.do?JSONv2". */
+/* Returns whether the URL is that of the JSONv2 web service, which expects events in an array called "records".
+ * Examples are "em/jsonv2" in the default URL, and "em_event.do?JSONv2". */
 static bool expects_records(struct kap_str url)
 {
     return strcasestr(url.p, "jsonv2") != NULL;
 }
 
-/* Severity 0 closes an alert, 5 keeps it open as OK. Where the URL is none of ServiceNow's own, as with a relay, it gets what
- * the reference sends. */
+/* Returns whether the URL is one of ServiceNow's own APIs. There a recovery needs severity 0 (clear), which closes the
+ * alert, while 5 keeps it open as OK. Other URLs, such as a relay, get 5 as from Kapacitor 1.5.7. */
 static bool supports_clear(struct kap_str url)
 {
     return expects_records(url) || strcasestr(url.p, "/table/em_") != NULL;
 }
 
+/* Writes the fields of the event, cut to ServiceNow's length limits. With `use_clear`, a recovery has severity 0
+ * instead of 5. */
 static enum kap_status write_event(const struct kap_rendering *r, const struct options *o, const struct config *c,
                                    bool use_clear)
 {
@@ -130,13 +142,15 @@ static enum kap_status build_request(const void *options, const struct kap_handl
         kap_json_array_end(r.j);
     }
     KAP_TRY(kap_body_make_request(&body, arena, url, ret));
-    ret->body.n--; /* the stock server sends no line feed here */
+    ret->body.n--; /* Drop the final newline, which the original Kapacitor does not send here. */
     ret->headers = kap_json_headers(arena, "Accept: application/json");
     ret->username = kap_or(o->username, c->username).p;
     ret->password = kap_or(o->password, c->password).p;
     return KAP_OK;
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "alert_id", ".id", "\"id\"" },
     { "source", NULL, "\"Kapacitor\"" },
@@ -145,6 +159,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "url", "must specify Alerts URL" },
     { 0 },

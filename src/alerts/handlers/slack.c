@@ -1,3 +1,10 @@
+/* The `slack` handler, which posts each event to a Slack channel. It uses an incoming webhook or, if the section has a
+ * token, the API method chat.postMessage. The message is one "attachment", Slack's block of text with a coloured bar.
+ * slack_layout.c adds its optional parts.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
@@ -7,13 +14,16 @@
 #include "alerts/handlers/util.h"
 #include "alerts/notify/group_data.h"
 
+/* Maximum length of a message, in characters. */
 #define TEXT_CHARS 40000
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str workspace, channel, username, icon_emoji, icon_url, color, preview;
     struct kap_slack_layout layout;
 };
 
+/* One [[slack]] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, is_default, global, state_changes_only, insecure_skip_verify;
     struct kap_str workspace, url, token, channel, username, icon_emoji, ssl_ca, ssl_cert, ssl_key;
@@ -71,11 +81,13 @@ static const char *get_level_color(enum kap_level l)
     return l == KAP_LEVEL_WARNING ? "warning" : l == KAP_LEVEL_CRITICAL ? "danger" : "good";
 }
 
-/* "<!channel>", "<@U123>", "<https://example.com|text>" */
+/* Escapes a "<" that comes from tags or fields. It could begin a mention or a link: "<!channel>", "<@U123>",
+ * "<https://example.com|text>". */
 static const struct kap_markup_escape escapes[] = { { "<", "&lt;" }, { 0 } };
 
-/* Notifications of a phone show the fallback, in which links are no links. Slack has no escape for `*` and `_`, so a report is
- * sent without mrkdwn. */
+/* Writes the attachment with the event's text. Its `fallback` is what a phone's notification shows. Links do not work
+ * there, so it has none. A report (the generated default text) is sent without Slack's formatting, mrkdwn, because that
+ * has no escape for `*` and `_`. */
 static enum kap_status write_attachment(struct kap_json *j, const struct options *o, const struct kap_handler_env *env,
                                         const struct kap_event *ev, struct kap_arena *arena, struct kap_error *err)
 {
@@ -109,7 +121,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     const struct config *c = env->config;
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    if (!c->token.n) { /* the API refuses a bot that names it, whatever it says */
+    if (!c->token.n) { /* The API rejects a bot's request that has `as_user`, whatever its value. */
         kap_json_member_bool(j, "as_user", false);
     }
     kap_json_key(j, "attachments");
@@ -118,9 +130,11 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_array_end(j);
     kap_json_member_str(j, "channel", kap_or(o->channel, c->channel));
     const struct kap_str icon = kap_or(o->icon_emoji, c->icon_emoji), username = kap_or(o->username, c->username);
-    if (o->icon_url.n && !o->icon_emoji.n) /* Slack prefers an emoji, also that of the configuration. */
+    /* Send no emoji then, as Slack would prefer even the configuration's one to the URL. */
+    if (o->icon_url.n && !o->icon_emoji.n)
         kap_json_member_str(j, "icon_url", o->icon_url);
-    else if (!c->token.n || icon.n) /* a bot may lack the right to name them */
+    /* A bot may lack the permission to set its icon and name, so empty ones are omitted. */
+    else if (!c->token.n || icon.n)
         kap_json_member_str(j, "icon_emoji", icon);
     kap_json_member_str(j, "text", KAP_STR(""));
     if (!c->token.n || username.n)
@@ -135,8 +149,11 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
-/* The API reports errors with status 200: https://api.slack.com/methods/chat.postMessage. Temporary ones are tried
- * again. Webhooks answer "ok", or a status with a word. */
+/* How to treat Slack's responses. Each rule is { HTTP status, JSON field of the response, its value, verdict, seconds
+ * to pause }, and the first match applies.
+ *
+ * The API reports errors with status 200 (https://api.slack.com/methods/chat.postMessage), and the temporary ones are
+ * retried. Webhooks need no rule, since they respond with "ok", or with an error status and a word. */
 static const struct kap_http_rule response_rules[] = {
     { 200, "ok", "true", KAP_SENT },
     { 200, "error", "ratelimited", KAP_RETRY },
@@ -152,6 +169,8 @@ static const struct kap_http_rule response_rules[] = {
     { 0 },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "workspace", NULL, NULL },
     { "channel", NULL, NULL },
@@ -162,6 +181,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },

@@ -1,21 +1,32 @@
-/* Reads and writes the fields, buttons and further texts of a Slack attachment. */
+/* Reads the fields and buttons of a Slack message from a handler's options, and writes them and the other optional
+ * parts into the request (slack_layout.h). Fields and buttons share their code as "items". A parameter `keys` is
+ * `field_keys` or `button_keys`, and so also tells which kind an item is. */
 #include "alerts/handlers/slack_layout.h"
 
 #include "alerts/notify/escape_data.h"
 #include "alerts/notify/spec.h"
 
+/* Indexes into an item's `texts`: a field's title or a button's text, a field's value or a button's URL, and a button's
+ * style. */
 enum { LABEL, VALUE, STYLE, TEXT_COUNT };
+
+/* Maximum length of each text, in characters. */
 enum { PART_CHARS = 2000 };
 
+/* One field or button. */
 struct kap_slack_item {
-    struct kap_str texts[TEXT_COUNT]; /* templates; a field has no style */
+    /* The templates. A field has no style. */
+    struct kap_str texts[TEXT_COUNT];
+    /* The field is narrow enough to be shown beside another one. */
     bool is_short;
 };
 
+/* The JSON keys of an item's `texts`, in the options and in the request. */
 static const char *const field_keys[] = { "title", "value", NULL }, *const button_keys[] = { "text", "url", "style",
                                                                                              NULL };
 
-/* Removes "short" from the fields of the list. */
+/* Reads and validates the items of a JSON list. `key` is the option's name, for error messages. Modifies `list`: the
+ * boolean "short" is removed from each field, so that only strings remain for kap_option_item(). */
 static enum kap_status read_items(const char *key, json_t *list, const char *const *keys, struct kap_slack_items *ret,
                                   struct kap_arena *arena, struct kap_error *err)
 {
@@ -53,6 +64,7 @@ enum kap_status kap_slack_layout_read(struct kap_slack_layout *layout, struct ka
     return st;
 }
 
+/* Writes a JSON field with the text escaped and cut, unless the text is empty. */
 static void write_text(const struct kap_rendering *r, const char *key, struct kap_str text,
                        const struct kap_markup_escape *escapes)
 {
@@ -61,7 +73,7 @@ static void write_text(const struct kap_rendering *r, const char *key, struct ka
                             kap_cut(kap_event_escape_text(r->ev, text, escapes, r->arena), PART_CHARS, r->arena));
 }
 
-/* A button whose URL is empty for this alert is left out. */
+/* Renders and writes one field or button. A button whose URL is empty for this event is omitted. */
 static enum kap_status write_item(const struct kap_slack_item *item, const char *const *keys,
                                   const struct kap_rendering *r, const struct kap_markup_escape *escapes)
 {

@@ -1,3 +1,10 @@
+/* The `smtp` handler (`email` in TICKscript), which sends each event as a mail. This file has the options, and chooses
+ * the recipients and the content. mail.c composes the mail, smtp_session.c transmits it, and smtp_deferred.c retries
+ * recipients that the mail server rejects temporarily.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event a thread of the dispatcher calls send_mail(), which may block. Its result is a verdict: sent, retry later,
+ * or give up. */
 #include "alerts/notify/event_fixups.h"
 #include "base/address.h"
 #include "base/clock.h"
@@ -13,12 +20,15 @@
 
 #include <arpa/inet.h>
 
+/* The default OAuth scope for Microsoft 365. */
 #define EXCHANGE_SCOPE "https://outlook.office365.com/.default"
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_strings to, to_templates;
 };
 
+/* The [smtp] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, no_verify, requires_tls, global, state_changes_only;
     struct kap_str host, username, password, from;
@@ -84,6 +94,7 @@ static void init_config(void *config)
     c->idle_timeout_ns = 30 * KAP_S;
 }
 
+/* Checks that the OAuth settings are either all absent or complete. */
 static enum kap_status check_oauth(const struct kap_oauth_client *o, struct kap_error *err)
 {
     const bool has_endpoint = o->tenant_id.n || o->token_url.n;
@@ -110,6 +121,7 @@ static enum kap_status check_config(const void *config, struct kap_error *err)
     return check_oauth(&c->oauth, err);
 }
 
+/* Returns a warning if the section logs in to Microsoft 365 with a password, and otherwise NULL. */
 static const char *precheck(const void *options, const void *config)
 {
     const struct config *c = config;
@@ -124,8 +136,10 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_templates_check(options, props, err);
 }
 
-/* --- sending --- */
+/* --- Sending --- */
 
+/* Renders each template of `texts`, and appends the resulting recipients to `to`. Skips a template whose placeholders
+ * were all empty. */
 static enum kap_status add_rendered_recipients(struct kap_strings *to, struct kap_strings texts,
                                                const struct kap_event *ev, const struct kap_handler_env *env,
                                                struct kap_arena *arena, struct kap_error *err)
@@ -139,12 +153,14 @@ static enum kap_status add_rendered_recipients(struct kap_strings *to, struct ka
     return KAP_OK;
 }
 
+/* Sets `ret` to the recipients from the options or, if these yield none, from the configuration. Fails if there are
+ * none, or if one contains a line break, which could inject headers. */
 static enum kap_status find_recipients(const struct options *o, const struct config *c, const struct kap_event *ev,
                                        const struct kap_handler_env *env, struct kap_arena *arena,
                                        struct kap_strings *ret, struct kap_error *err)
 {
     struct kap_strings to = { 0 };
-    for (size_t i = 0; i < o->to.n; i++) /* they are rendered */
+    for (size_t i = 0; i < o->to.n; i++) /* The dispatcher has already rendered the templates in this option. */
         kap_mail_add_list(&to, o->to.v[i], arena);
     KAP_TRY(add_rendered_recipients(&to, o->to_templates, ev, env, arena, err));
     if (to.n == 0) {
@@ -161,7 +177,8 @@ static enum kap_status find_recipients(const struct options *o, const struct con
     return KAP_OK;
 }
 
-/* What EHLO says: a full host name, or an address in brackets (RFC 5321, 4.1.3 and 4.1.4). */
+/* Returns the name with which this machine introduces itself in EHLO: a fully qualified host name, or an address in
+ * brackets (RFC 5321, 4.1.3 and 4.1.4). If the configured `hostname` is neither, the machine's name is looked up. */
 static const char *make_ehlo_name(struct kap_str hostname, struct kap_arena *arena)
 {
     unsigned char address[sizeof(struct in6_addr)];
@@ -177,6 +194,7 @@ static const char *make_ehlo_name(struct kap_str hostname, struct kap_arena *are
     return name;
 }
 
+/* Returns the request for an OAuth token, or a zeroed one if OAuth is not configured. */
 static struct kap_oauth_request make_token_request(struct kap_oauth_client client, struct kap_arena *arena)
 {
     struct kap_str exchange = KAP_STR(EXCHANGE_SCOPE);
@@ -185,10 +203,11 @@ static struct kap_oauth_request make_token_request(struct kap_oauth_client clien
     return client.id.n ? kap_oauth_make_request(&client, arena) : (struct kap_oauth_request){ 0 };
 }
 
+/* Returns the settings for connecting and logging in to the configured mail server. */
 static struct kap_smtp_server make_server_settings(const struct config *c, const struct kap_handler_env *env,
                                                    struct kap_arena *arena)
 {
-    KAP_AUTO_BUF struct kap_buf name = { 0 }; /* libcurl takes it from the URL's path */
+    KAP_AUTO_BUF struct kap_buf name = { 0 }; /* libcurl takes the EHLO name from the URL's path. */
     kap_url_escape(&name, kap_str(make_ehlo_name(env->hostname, arena)));
     return (struct kap_smtp_server){
         .url = kap_str(kap_arena_printf(arena, "%s://" KAP_HOST_FORMAT ":%d/%.*s", c->port == 465 ? "smtps" : "smtp",
@@ -202,7 +221,9 @@ static struct kap_smtp_server make_server_settings(const struct config *c, const
     };
 }
 
-/* Returns the event with the mail's subject as its message and the HTML as its details, and sets the other texts of the mail. */
+/* Returns a shallow copy of the event whose message is the mail's subject, and whose details are its HTML. Sets the
+ * text part and the links in `mail`. Where the user has written no message or details, the generated report
+ * (alerts/notify/report.h) takes their place. */
 static struct kap_event make_content(const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_mail *mail, struct kap_arena *arena)
 {
@@ -223,7 +244,8 @@ static struct kap_event make_content(const struct kap_handler_env *env, const st
     return content;
 }
 
-/* As people read it: without its parts and their encoding. */
+/* Records the mail for the alert history as people read it: recipients, subject and text, without MIME parts and
+ * encoding. */
 static void record_sent_text(const struct kap_handler_env *env, const struct kap_mail *mail, const struct kap_event *ev,
                              struct kap_arena *arena)
 {
@@ -238,6 +260,8 @@ static void record_sent_text(const struct kap_handler_env *env, const struct kap
     kap_record_content(env, kap_buf_str(&text));
 }
 
+/* Sends one event as a mail. If the server rejects it as too large, a shorter version is sent. Recipients that were
+ * rejected only temporarily, while others got the mail, are retried in the background. */
 static enum kap_verdict send_mail(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                   struct kap_error *err)
 {
@@ -281,6 +305,8 @@ void kap_mail_open_spool(const char *folder, const struct kap_handler_env *env)
     kap_smtp_open_spool(folder, server.url.n ? &server : NULL);
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "to", NULL, NULL },
     { "subject", ".message", "\"test subject\"" },
@@ -288,6 +314,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "from", "must provide a 'from' address" },
     { 0 },

@@ -1,5 +1,12 @@
-/* Recipients whose server says "not now" (450, 451, 452: greylisted, a full mailbox) while the others got the mail. The event
- * counts as sent: later ones of its ID do not wait for them. */
+/* Retries mails to "deferred" recipients, and so implements kap_smtp_send_later() and kap_smtp_open_spool() of
+ * smtp_session.h.
+ *
+ * A recipient is deferred if the mail server rejects it temporarily (450, 451 or 452, as for greylisting or a full
+ * mailbox) while other recipients got the mail. The event then counts as sent, so that later events of its ID do not
+ * have to wait.
+ *
+ * The mails wait in a queue, which one thread ("mail later") processes with growing pauses. Each also has a file in the
+ * spool folder (smtp_spool.h), so that it survives a restart. */
 #include "alerts/handlers/smtp_spool.h"
 
 #include "base/duration.h"
@@ -13,29 +20,38 @@
 
 #include <time.h>
 
+/* A mail that waits for its next attempt. */
 struct deferred_mail {
-    struct kap_arena *arena; /* holds all of it */
+    struct kap_arena *arena; /* Owns this struct and all that it points to. */
     struct kap_smtp_server server;
     struct kap_spooled_mail spooled;
     struct deferred_mail *next;
 };
 
+/* Maximum number of deferred mails. Further ones are dropped. */
 enum { DEFERRED_MAX = 1000 };
 
-#define TOO_OLD_NS (24 * KAP_HOUR) /* what waited for a server that was down for so long is no alert any more */
+/* A spooled mail that is overdue by this much when the server starts is deleted, because its alert is out of date. */
+#define TOO_OLD_NS (24 * KAP_HOUR)
 
+/* The pause before each retry. A mail is dropped after the last one. */
 static const int64_t retry_pauses_ns[] = { KAP_S, KAP_MINUTE, 5 * KAP_MINUTE, 20 * KAP_MINUTE, KAP_HOUR };
 
+/* Protects the variables below. */
 static kap_mutex lock = KAP_MUTEX("handlers/smtp_later");
+/* Is signalled when a mail is added to the queue. */
 static pthread_cond_t queue_changed = PTHREAD_COND_INITIALIZER;
-static struct deferred_mail *queue; /* by the time when they are due */
+static struct deferred_mail *queue; /* The waiting mails, sorted by the time at which they are due. */
+/* Number of deferred mails, including the one that is being sent. */
 static size_t deferred_count;
+/* The retry thread has been started. */
 static bool has_thread;
-static char *spool_folder; /* NULL: they wait in memory alone */
-static struct kap_steady
-    steady_clock; /* by which they are due: a clock that is set delays none, and makes none too old */
+static char *spool_folder; /* The spool folder. If it is NULL, mails wait only in memory. */
+/* The clock for due times. It survives restarts and never jumps, so setting the system clock neither delays nor expires
+ * a mail. */
+static struct kap_steady steady_clock;
 
-/* With the lock. */
+/* Returns the time of the steady clock, and opens that on first use. The caller holds `lock`. */
 static int64_t read_clock(void)
 {
     if (!steady_clock.system)
@@ -43,7 +59,7 @@ static int64_t read_clock(void)
     return kap_steady_now(&steady_clock);
 }
 
-/* With the lock. */
+/* Inserts a mail into the queue by its due time, and wakes the thread. The caller holds `lock`. */
 static void enqueue(struct deferred_mail *l)
 {
     struct deferred_mail **at = &queue;
@@ -54,6 +70,8 @@ static void enqueue(struct deferred_mail *l)
     pthread_cond_signal(&queue_changed);
 }
 
+/* Sets the time of the mail's next attempt, writes its spool file, and queues it. A failure to write is only logged.
+ * The caller holds `lock`. */
 static void schedule_retry(struct deferred_mail *l)
 {
     struct kap_spooled_mail *m = &l->spooled;
@@ -69,7 +87,7 @@ static void schedule_retry(struct deferred_mail *l)
     enqueue(l);
 }
 
-/* The next one that is due; waits for it. */
+/* Waits until a mail is due, removes it from the queue, and returns it. */
 static struct deferred_mail *await_due_mail(void)
 {
     kap_lock(&lock);
@@ -85,7 +103,8 @@ static struct deferred_mail *await_due_mail(void)
     return l;
 }
 
-/* False: a recipient has not got it yet, and may still get it. */
+/* Makes one attempt, and removes the recipients that are no longer deferred. Returns true if the mail is finished,
+ * because it was delivered or given up, and false if it needs another attempt. */
 static bool attempt_delivery(struct deferred_mail *l)
 {
     static const struct kap_handler_env env;
@@ -98,6 +117,7 @@ static bool attempt_delivery(struct deferred_mail *l)
     return m->tried >= KAP_COUNT(retry_pauses_ns) || (verdict == KAP_SENT ? m->mail.to.n == 0 : verdict != KAP_RETRY);
 }
 
+/* The main function of the retry thread, which never ends. */
 static void *run_retry_thread(void *arg)
 {
     for (;;) {
@@ -117,6 +137,7 @@ static void *run_retry_thread(void *arg)
     return NULL;
 }
 
+/* Copies the server's settings into the mail's arena. */
 static void copy_server(struct deferred_mail *l, const struct kap_smtp_server *server)
 {
     l->server = (struct kap_smtp_server){ .url = kap_arena_str(l->arena, server->url),
@@ -129,7 +150,8 @@ static void copy_server(struct deferred_mail *l, const struct kap_smtp_server *s
         l->server.oauth = kap_oauth_copy_request(&server->oauth, l->arena);
 }
 
-/* With the lock; false: there is no room. */
+/* Counts one more deferred mail, and starts the retry thread if it is not running. Returns false if the limit is
+ * reached or the thread cannot be started. The caller holds `lock`. */
 static bool reserve_slot(void)
 {
     pthread_t thread;
@@ -161,8 +183,9 @@ void kap_smtp_send_later(const struct kap_smtp_server *server, const struct kap_
         kap_arena_free(arena);
 }
 
-/* --- those of the last start --- */
+/* --- Mails that were spooled before the restart --- */
 
+/* Queues a mail that was read from the spool folder, or deletes it if it is too old. Takes ownership of `arena`. */
 static void resume_spooled_mail(void *server, const struct kap_spooled_mail *m, struct kap_arena *arena)
 {
     kap_lock(&lock);

@@ -1,3 +1,6 @@
+/* Implements kap_smtp_send() of smtp_session.h with libcurl. libcurl reports only the last reply code, so this file
+ * also reads each line that the mail server sends. From these it learns which recipients were rejected temporarily
+ * ("deferred"), which logins the server offers, and whether it refused STARTTLS. */
 #include "alerts/handlers/smtp_session.h"
 
 #include "alerts/handlers/smtp_token.h"
@@ -8,30 +11,45 @@
 #include <ctype.h>
 #include <strings.h>
 
+/* The progress of STARTTLS. The state returns to TLS_NOT_OFFERED once the server has agreed to it. */
 enum starttls_state { TLS_NOT_OFFERED, TLS_OFFERED, TLS_REQUESTED, TLS_REFUSED };
 
-/* Ways to log in, as CURLOPT_LOGIN_OPTIONS. libcurl alone would take the strongest one that it knows, which fails where passwords are
- * stored as hashes (DIGEST-MD5, CRAM-MD5) or logins need a domain (GSSAPI, NTLM). */
+/* Sets of login mechanisms, for CURLOPT_LOGIN_OPTIONS. By itself, libcurl would choose the strongest one that it knows.
+ * That fails where passwords are stored as hashes (DIGEST-MD5, CRAM-MD5), or where logins need a domain (GSSAPI, NTLM).
+ * So OTHER_MECHANISMS are tried only if the server offers neither PLAIN nor LOGIN. */
 #define PASSWORD_MECHANISMS "AUTH=PLAIN;AUTH=LOGIN"
 #define TOKEN_MECHANISMS "AUTH=XOAUTH2"
 #define OTHER_MECHANISMS "AUTH=CRAM-MD5;AUTH=DIGEST-MD5;AUTH=NTLM"
 
+/* The state of one connection, which libcurl's callbacks share. */
 struct session {
     const struct kap_handler_env *env;
     enum starttls_state tls;
-    bool has_credentials;               /* or a token */
-    const char *token;                  /* NULL: the login is not by XOAUTH2 */
-    bool offers_xoauth2;                /* the latest EHLO offers XOAUTH2 */
-    bool offers_login, offers_password; /* the latest EHLO: some way to log in; PLAIN or LOGIN */
+    /* The login would send a password or a token. */
+    bool has_credentials;
+    /* The access token, or NULL if the login is not by XOAUTH2. */
+    const char *token;
+    /* The latest reply to EHLO offers XOAUTH2. */
+    bool offers_xoauth2;
+    /* The latest reply to EHLO offers any login, and it offers PLAIN or LOGIN. */
+    bool offers_login, offers_password;
     const struct kap_smtp_mail *mail;
+    /* Number of bytes of the mail's text that were passed to libcurl. */
     size_t sent_bytes;
-    int *replies; /* the latest: of all recipients, and one more */
+    /* A ring buffer of the latest reply codes, with a slot for each recipient and one more. */
+    int *replies;
+    /* Number of reply codes recorded so far, and the number of slots in `replies`. */
     size_t nreplies, nslots;
-    bool has_data_begun;        /* all recipients have their reply */
-    struct kap_buf error_reply; /* the latest refusal, of all its lines */
+    /* The server has accepted DATA, so every recipient has a reply. */
+    bool has_data_begun;
+    /* The latest error reply, with all its lines joined. */
+    struct kap_buf error_reply;
+    /* The last line of `error_reply` announced another line. */
     bool error_continues;
 };
 
+/* The read callback of libcurl, which supplies the mail's text. Aborts before the first byte if another cluster member
+ * may have taken over the delivery. */
 static size_t on_read_text(char *to, size_t size, size_t n, void *ctx)
 {
     struct session *s = ctx;
@@ -43,15 +61,17 @@ static size_t on_read_text(char *to, size_t size, size_t n, void *ctx)
     return count;
 }
 
-/* A stop of the server ends a session whose text has not begun to leave. Later the mail would be sent twice, so
- * the session continues until the stop is overdue. */
+/* The progress callback of libcurl, whose nonzero result aborts the session. A shutdown aborts it at once only if none
+ * of the mail's text has been sent. After that, an abort could lead to a duplicate mail, so the session continues as
+ * long as the shutdown can wait. */
 static int on_progress(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
 {
     const struct session *s = ctx;
     return (s->sent_bytes == 0 && kap_server_is_stopping(s->env)) || kap_stop_is_overdue();
 }
 
-/* STARTTLS follows an EHLO that offers it. If the server offers it and then refuses it, the connection may be
+/* Updates the STARTTLS state from one line of a reply. libcurl sends STARTTLS right after an EHLO reply that offers it,
+ * so the next reply is the server's decision. If the server offers STARTTLS and then refuses it, the connection may be
  * intercepted. */
 static void track_starttls(struct session *s, const char *line, size_t n, int64_t reply, bool has_more_lines)
 {
@@ -65,7 +85,8 @@ static void track_starttls(struct session *s, const char *line, size_t n, int64_
         s->tls = TLS_REQUESTED;
 }
 
-/* The reply to EHLO has a line like "AUTH GSSAPI LOGIN". */
+/* Records the offered login mechanisms, if `offer` is the line of the EHLO reply that lists them, such as "AUTH GSSAPI
+ * LOGIN". */
 static void record_login_offer(struct session *s, struct kap_str offer)
 {
     if (offer.n < 5 || strncasecmp(offer.p, "AUTH ", 5) != 0)
@@ -81,17 +102,21 @@ static void record_login_offer(struct session *s, struct kap_str offer)
     }
 }
 
+/* Stores one line of an error reply in `error_reply`. The first line of a reply replaces the previous reply. */
 static void record_error_line(struct session *s, struct kap_str line, bool has_more_lines)
 {
     if (!s->error_continues)
         kap_buf_reset(&s->error_reply);
-    const size_t from = s->error_continues ? KAP_MIN(line.n, (size_t)4) : 0; /* the number once */
+    /* Keep the reply code only on the first line. */
+    const size_t from = s->error_continues ? KAP_MIN(line.n, (size_t)4) : 0;
     kap_buf_adds(&s->error_reply, s->error_continues ? " " : "");
     kap_buf_add(&s->error_reply, kap_str_trim(kap_strn(line.p + from, line.n - from)));
     s->error_continues = has_more_lines;
 }
 
-/* Right before 354, "go ahead", come the replies to the recipients, in their order. */
+/* The header callback of libcurl, which receives each line from the server. It records the reply codes up to 354, the
+ * server's permission to send the text. The last codes before that are the replies to the recipients, in their
+ * order. */
 static size_t on_reply_line(char *line, size_t size, size_t n, void *ctx)
 {
     struct session *s = ctx;
@@ -102,10 +127,10 @@ static size_t on_reply_line(char *line, size_t size, size_t n, void *ctx)
     track_starttls(s, line, size * n, reply, has_more_lines);
     if (reply == 250 && size * n > 4)
         record_login_offer(s, kap_strn(line + 4, size * n - 4));
-    if (reply >= 400) /* behind it may come the answer to QUIT */
+    if (reply >= 400) /* Keep only errors, because the reply to QUIT may follow them. */
         record_error_line(s, kap_strn(line, size * n), has_more_lines);
     if (s->tls == TLS_REFUSED && s->has_credentials)
-        return 0; /* ends the session */
+        return 0; /* Abort, so that the credentials are not sent without TLS. */
     if (s->has_data_begun || has_more_lines)
         return size * n;
     if (reply == 354)
@@ -115,6 +140,7 @@ static size_t on_reply_line(char *line, size_t size, size_t n, void *ctx)
     return size * n;
 }
 
+/* Sets `ret` to the recipients whose reply was a temporary rejection (4xx). */
 static void find_deferred(const struct session *s, struct kap_arena *arena, struct kap_strings *ret)
 {
     const struct kap_strings to = s->mail->to;
@@ -125,7 +151,8 @@ static void find_deferred(const struct session *s, struct kap_arena *arena, stru
             ret->v[ret->n++] = to.v[i];
 }
 
-/* No recipient got it, and one of them was refused only temporarily. */
+/* Returns whether the session ended before the text was sent, and a recipient was rejected only temporarily (45x). A
+ * retry may then succeed, even if the last reply was a permanent error. */
 static bool has_temporary_rejection(const struct session *s)
 {
     for (size_t i = 0; !s->has_data_begun && i < KAP_MIN(s->nreplies, s->nslots); i++)
@@ -134,6 +161,7 @@ static bool has_temporary_rejection(const struct session *s)
     return false;
 }
 
+/* Converts libcurl's result and the last reply code to a verdict. Sets `err` for all but KAP_SENT. */
 static enum kap_verdict evaluate_session(const struct session *s, CURLcode code, long reply, const char *error,
                                          struct kap_error *err)
 {
@@ -157,10 +185,11 @@ static enum kap_verdict evaluate_session(const struct session *s, CURLcode code,
         kap_fail(err, KAP_EIO, "smtp: the server answered %.*s", KAP_STR_ARG(kap_buf_str(&s->error_reply)));
     else
         kap_fail(err, KAP_EIO, "smtp: %s", *error ? error : curl_easy_strerror(code));
-    if (code == CURLE_OPERATION_TIMEDOUT && s->sent_bytes == s->mail->text.n) /* the server has it, and said nothing */
+    /* The server has the whole mail, but has not confirmed it. */
+    if (code == CURLE_OPERATION_TIMEDOUT && s->sent_bytes == s->mail->text.n)
         return KAP_UNSURE;
-    return reply / 100 == 5 && !has_temporary_rejection(s) ? KAP_GIVE_UP
-                                                           : KAP_RETRY; /* 4yz is temporary, 5yz permanent */
+    /* Replies of 4xx are temporary, and those of 5xx permanent. */
+    return reply / 100 == 5 && !has_temporary_rejection(s) ? KAP_GIVE_UP : KAP_RETRY;
 }
 
 static void set_curl_options(CURL *e, const struct kap_smtp_server *server, struct session *s, struct curl_slist *to,
@@ -171,8 +200,8 @@ static void set_curl_options(CURL *e, const struct kap_smtp_server *server, stru
     curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
     curl_easy_setopt(e, CURLOPT_TIMEOUT, 30L);
     kap_http_limit_silence(e);
-    curl_easy_setopt(e, CURLOPT_CONNECTTIMEOUT_MS,
-                     0L); /* It would include the greeting, which servers delay on purpose. */
+    /* No separate limit for connecting. It would include the greeting, which servers delay on purpose. */
+    curl_easy_setopt(e, CURLOPT_CONNECTTIMEOUT_MS, 0L);
     curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(e, CURLOPT_XFERINFODATA, s);
@@ -184,7 +213,7 @@ static void set_curl_options(CURL *e, const struct kap_smtp_server *server, stru
     }
     curl_easy_setopt(e, CURLOPT_MAIL_FROM, kap_arena_printf(arena, "<%.*s>", KAP_STR_ARG(server->from)));
     curl_easy_setopt(e, CURLOPT_MAIL_RCPT, to);
-    curl_easy_setopt(e, CURLOPT_MAIL_RCPT_ALLLOWFAILS, 1L); /* the others get it though one is refused */
+    curl_easy_setopt(e, CURLOPT_MAIL_RCPT_ALLLOWFAILS, 1L); /* Send to the other recipients even if one is rejected. */
     curl_easy_setopt(e, CURLOPT_UPLOAD, 1L);
     curl_easy_setopt(e, CURLOPT_READFUNCTION, on_read_text);
     curl_easy_setopt(e, CURLOPT_READDATA, s);
@@ -192,13 +221,15 @@ static void set_curl_options(CURL *e, const struct kap_smtp_server *server, stru
     curl_easy_setopt(e, CURLOPT_HEADERDATA, s);
 }
 
+/* The outcome of one connection: libcurl's result, the last SMTP reply code, and libcurl's error message. */
 struct attempt {
     CURLcode code;
     long reply;
     char error[CURL_ERROR_SIZE];
 };
 
-/* `ways`: of logging in, as CURLOPT_LOGIN_OPTIONS. */
+/* Runs one SMTP session from connecting to QUIT. `mechanisms` are the allowed logins, in the syntax of
+ * CURLOPT_LOGIN_OPTIONS. */
 static void run_session(const struct kap_smtp_server *server, struct session *s, const char *mechanisms,
                         struct curl_slist *to, struct kap_arena *arena, struct attempt *ret)
 {
@@ -258,5 +289,6 @@ enum kap_verdict kap_smtp_send(const struct kap_smtp_server *server, const struc
     if (!s.token || !s.offers_xoauth2 || attempt.code != CURLE_LOGIN_DENIED)
         return verdict;
     kap_smtp_forget_token();
-    return is_new_token ? verdict : KAP_RETRY; /* A token may be revoked before it expires. */
+    /* A cached token may have been revoked before its expiry, so retry with a new one. */
+    return is_new_token ? verdict : KAP_RETRY;
 }

@@ -1,3 +1,5 @@
+/* Writes, reads and deletes the files of mails that wait for a retry. smtp_spool.h describes their format: the lines
+ * "due", "tried" and "to", an empty line, and the mail. */
 #include "alerts/handlers/smtp_spool.h"
 
 #include "base/files.h"
@@ -12,6 +14,7 @@
 
 #define SUFFIX ".mail"
 
+/* The size in bytes of the largest file that is read. */
 enum { MAIL_MAX = 64 << 20 };
 
 enum kap_status kap_smtp_spool_put(const char *folder, struct kap_spooled_mail *m, struct kap_arena *arena,
@@ -37,9 +40,10 @@ void kap_smtp_spool_drop(const struct kap_spooled_mail *m)
         unlink(m->path);
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
-/* What stands behind the word, if the line begins with it. */
+/* Sets `ret` to the rest of the line after the prefix `word`. Returns false if the line lacks the prefix, or has
+ * nothing after it. */
 static bool read_after_prefix(struct kap_str line, const char *word, struct kap_str *ret)
 {
     const struct kap_str w = kap_str(word);
@@ -47,7 +51,8 @@ static bool read_after_prefix(struct kap_str line, const char *word, struct kap_
     return ret->n > 0;
 }
 
-/* False: it is none of ours. */
+/* Parses the content of a file into `m`, whose strings then point into `text`. Returns false if it is not a valid spool
+ * file. */
 static bool parse_spool_file(struct kap_str text, struct kap_spooled_mail *m, struct kap_arena *arena)
 {
     const char *end, *last = text.p + text.n;

@@ -1,16 +1,19 @@
+/* Implements the cache of smtp_token.h, which keeps one OAuth access token for logins to the mail server. The token is
+ * reused until shortly before it expires, or until the OAuth settings change. */
 #include "alerts/handlers/smtp_token.h"
 
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/lock.h"
 
-#define MARGIN_NS KAP_MINUTE /* A token must outlast the session. */
+/* A token is replaced this long before it expires, so that it outlasts the SMTP session. */
+#define MARGIN_NS KAP_MINUTE
 
 static struct {
-    kap_mutex lock;   /* Protects the other members. It is not held during a request. */
-    uint64_t request; /* Its hash: a change of the configuration needs another token. */
+    kap_mutex lock;   /* Protects the other fields. It is not held while a token is fetched. */
+    uint64_t request; /* A hash of the request that yielded the token. Changed settings need another token. */
     struct kap_buf token;
-    int64_t until_ns; /* monotonic */
+    int64_t until_ns; /* When the token has to be replaced, on the monotonic clock. */
 } cache = { .lock = KAP_MUTEX("handlers/smtp_token") };
 
 static uint64_t hash_request(const struct kap_oauth_request *r)

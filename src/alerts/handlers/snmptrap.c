@@ -1,4 +1,10 @@
-/* Traps (RFC 3416 section 4.2.6) of version 2c and 3 with net-snmp's single-session functions, which threads may share. */
+/* The `snmptrap` handler, which sends an SNMP trap (RFC 3416, section 4.2.6) of version 2c or 3 over UDP for each
+ * event. It uses the single-session functions of net-snmp, under a lock because the library has global state. snmpv3.c
+ * sets up the security of version 3.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event a thread of the dispatcher calls send_trap(), which may block. Its result is a verdict: sent, retry later,
+ * or give up. */
 #include "alerts/handlers/snmpv3.h"
 
 #include "alerts/notify/spec.h"
@@ -12,20 +18,25 @@
 
 #include <math.h>
 
+/* One variable that the user adds to the trap. */
 struct trap_variable {
-    struct kap_str oid, type, value; /* type: c i n s t; value: a template */
+    /* `type` is c (counter), i (integer), n (null), s (string) or t (time ticks). `value` is a template. */
+    struct kap_str oid, type, value;
 };
 
-#define DATAGRAM_BYTES 60000 /* of texts; all of a trap goes into 65507 */
+/* The limit for all rendered values together. The whole trap must fit into a UDP datagram of 65,507 bytes. */
+#define DATAGRAM_BYTES 60000
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str trap_oid;
     struct trap_variable *data;
     size_t ndata;
-    struct kap_str version; /* this and v3: "", what the configuration says */
+    struct kap_str version; /* If this or a string of `v3` is empty, the configuration's value applies. */
     struct kap_snmpv3 v3;
 };
 
+/* The [snmptrap] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled;
     struct kap_str addr, community, version;
@@ -45,6 +56,7 @@ static enum kap_status read_args(void *options, struct kap_arena *arena, const s
     return kap_arg_text(&((struct options *)options)->trap_oid, arena, args, nargs, 0, "snmpTrap", err);
 }
 
+/* Reads the arguments of the TICKscript property .data(oid, type, value). */
 static enum kap_status set_data(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                 struct kap_error *err)
 {
@@ -56,6 +68,8 @@ static enum kap_status set_data(void *options, struct kap_arena *arena, const st
     return KAP_OK;
 }
 
+/* Reads the option `data-list` of a handler definition, which is a list of variables. Returns KAP_ENOTFOUND for other
+ * keys. */
 static enum kap_status read_option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
                                    struct kap_error *err)
 {
@@ -127,7 +141,8 @@ static void init_config(void *config)
     c->retries = 1;
 }
 
-/* How to send: the options' word, then the configuration's (NULL: there is none). False: version 2c. */
+/* Determines the SNMP version and, in `v3`, the settings for version 3. Each comes from the options, or else from the
+ * configuration `c`, which may be NULL. Sets `is_v3` to false for version 2c. Fails if the result is invalid. */
 static enum kap_status choose_version(const struct options *o, const struct config *c, struct kap_snmpv3 *v3,
                                       bool *is_v3, struct kap_error *err)
 {
@@ -146,11 +161,12 @@ static enum kap_status choose_version(const struct options *o, const struct conf
         .context_name = kap_or(from_options->context_name, from_config->context_name),
         .engine_id = kap_or(from_options->engine_id, from_config->engine_id),
     };
-    /* In a validation without the configuration, the section may have what the handler lacks. */
+    /* A validation without the configuration cannot check this, as the section may supply what the options lack. */
     return *is_v3 && c ? kap_snmpv3_check(v3, err) : KAP_OK;
 }
 
-/* "1.3.6.1.4.1": false when it is not such a list of numbers. */
+/* Parses a numeric OID such as "1.3.6.1.4.1" into `ret`, and sets `n` to its length. Returns false unless the text is a
+ * list of at least two such numbers. */
 static bool parse_oid(struct kap_str s, oid *ret, size_t *n)
 {
     *n = 0;
@@ -170,6 +186,7 @@ static bool parse_oid(struct kap_str s, oid *ret, size_t *n)
     return *n >= 2;
 }
 
+/* Checks that there is a trap OID, and that each variable has a known type. */
 static enum kap_status check_data(const struct options *o, struct kap_error *err)
 {
     if (o->trap_oid.n == 0)
@@ -210,20 +227,23 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
+/* Initializes net-snmp. It runs once, before the first trap. */
 static void start_library(void)
 {
-    /* Without init_snmp(), which would read the MIBs and the files of the machine's SNMP tools: OIDs are numbers here. */
+    /* init_snmp() is not called, because it would read the MIBs and the files of the machine's SNMP tools. All OIDs
+     * here are numeric. */
     netsnmp_ds_set_boolean(NETSNMP_DS_LIBRARY_ID, NETSNMP_DS_LIB_DONT_READ_CONFIGS, 1);
     netsnmp_ds_set_boolean(NETSNMP_DS_LIBRARY_ID, NETSNMP_DS_LIB_DONT_PERSIST_STATE, 1);
     snmp_disable_log();
     kap_snmpv3_start();
 }
 
-/* The whole number that is next, in the range of the type. False: the text is none, as of a missing field. */
+/* Parses a number, rounds it to an integer, and clamps it to the range of the types 'i' and 't'. Returns false if the
+ * text is not a number, as when the template refers to a missing field. */
 static bool read_number(struct kap_str text, char type, int64_t *ret)
 {
     double value;
-    text = kap_str_trim(text); /* YAML may add a newline */
+    text = kap_str_trim(text); /* YAML may add a newline. */
     if (!kap_str_to_i64(text, ret)) {
         if (!kap_str_to_f64(text, &value) || !(fabs(value) < 9e18))
             return false;
@@ -236,6 +256,7 @@ static bool read_number(struct kap_str text, char type, int64_t *ret)
     return true;
 }
 
+/* Adds a variable to the trap, with the rendered `value` converted to the variable's type. */
 static enum kap_status add_variable(netsnmp_pdu *pdu, const struct trap_variable *d, struct kap_str value,
                                     struct kap_error *err)
 {
@@ -246,7 +267,7 @@ static enum kap_status add_variable(netsnmp_pdu *pdu, const struct trap_variable
         return kap_fail(err, KAP_EINVAL, "invalid data Oid \"%.*s\"", KAP_STR_ARG(d->oid));
     char type = d->type.p[0];
     if (type != 's' && type != 'n' && !read_number(value, type, &number))
-        type = 's'; /* the trap still contains the alert */
+        type = 's'; /* Send the value as a string, so that the alert is not lost. */
     const int32_t integer = (int32_t)number;
     const u_int ticks = (u_int)number;
     long wide = integer;
@@ -263,6 +284,8 @@ static enum kap_status add_variable(netsnmp_pdu *pdu, const struct trap_variable
     return KAP_OK;
 }
 
+/* Adds all variables to the trap: the mandatory sysUpTime and snmpTrapOID, and then the user's. Also records them for
+ * the alert history. */
 static enum kap_status fill_trap(netsnmp_pdu *pdu, const struct options *o, const struct kap_handler_env *env,
                                  const struct kap_event *ev, struct kap_arena *arena, struct kap_error *err)
 {
@@ -291,6 +314,7 @@ static enum kap_status fill_trap(netsnmp_pdu *pdu, const struct options *o, cons
     return KAP_OK;
 }
 
+/* Initializes a session with the receiver's address, and with the community (version 2c) or the user (version 3). */
 static enum kap_status fill_session(netsnmp_session *session, const struct options *o, const struct config *c,
                                     const struct kap_handler_env *env, struct kap_arena *arena, struct kap_error *err)
 {
@@ -308,6 +332,8 @@ static enum kap_status fill_session(netsnmp_session *session, const struct optio
     return KAP_OK;
 }
 
+/* Opens a session and sends the trap, unless another cluster member may have taken over the delivery. Takes ownership
+ * of `pdu`. */
 static enum kap_verdict transmit(const struct options *o, const struct config *c, const struct kap_handler_env *env,
                                  netsnmp_pdu *pdu, struct kap_arena *arena, struct kap_error *err)
 {
@@ -331,13 +357,14 @@ static enum kap_verdict transmit(const struct options *o, const struct config *c
     return sent ? KAP_SENT : KAP_RETRY;
 }
 
-/* Replaces a host name by its address, as the library would wait for the resolver without a limit, and under the lock. */
+/* Replaces the host name in `addr` by its numeric address. Otherwise the library would resolve it, without a time limit
+ * and while the lock is held. */
 static enum kap_status resolve_receiver(struct kap_str *addr, const struct kap_handler_env *env,
                                         struct kap_arena *arena, struct kap_error *err)
 {
     const struct kap_address to = kap_address_split(*addr);
     const char *host = kap_cstr(arena, to.name);
-    if (!host[strspn(host, "0123456789")]) /* only a port */
+    if (!host[strspn(host, "0123456789")]) /* The address is only a port. */
         return KAP_OK;
     const struct kap_lookup lookup = { host, NULL, *addr->p == '[' ? AF_INET6 : AF_INET, 10 * KAP_S, env->is_stopping };
     struct addrinfo *found;
@@ -361,7 +388,7 @@ static enum kap_verdict send_trap(const void *options, const struct kap_handler_
         kap_wrap(err, "snmptrap");
         return KAP_RETRY;
     }
-    kap_lock(&lock); /* request IDs and the like are the library's globals */
+    kap_lock(&lock); /* Request IDs and other state are global in the library. */
     netsnmp_pdu *pdu = snmp_pdu_create(SNMP_MSG_TRAP2);
     enum kap_verdict verdict = KAP_GIVE_UP;
     if (fill_trap(pdu, options, env, ev, arena, err) == KAP_OK)
@@ -372,12 +399,15 @@ static enum kap_verdict send_trap(const void *options, const struct kap_handler_
     return verdict;
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "trap-oid", NULL, "\"1.1.1.1\"" },
     { "data-list", NULL, "[{\"oid\":\"1.1.1.1.2\",\"type\":\"s\",\"value\":\"test snmptrap message\"}]" },
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "addr", "must specify addr" },
     { 0 },

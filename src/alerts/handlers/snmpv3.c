@@ -1,26 +1,30 @@
+/* Implements snmpv3.h: validates the settings of SNMP version 3, and derives the engine ID, the keys and the engine's
+ * clock for a session of net-snmp. */
 #include "alerts/handlers/snmpv3.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 
 enum {
-    PASSPHRASE_MIN = 8, /* RFC 3414, section 11.2 */
-    ENGINE_ID_MIN = 5,  /* RFC 3411, SnmpEngineID */
+    PASSPHRASE_MIN = 8, /* In bytes (RFC 3414, section 11.2). */
+    ENGINE_ID_MIN = 5,  /* In bytes (RFC 3411, SnmpEngineID). */
     ENGINE_ID_MAX = 32,
-    EPOCH_SECONDS = 1 << 20, /* of the engine's time before its count of boots increases */
+    EPOCH_SECONDS = 1 << 20, /* After this many seconds, the engine's time wraps and its boot count increases. */
 };
 
-/* What init_snmp() does for version 3: algorithms, the user-based model, a random first salt. */
+/* Does the part of init_snmp() that version 3 needs: the algorithms, the user-based security model, and a random first
+ * salt. */
 void kap_snmpv3_start(void)
 {
     netsnmp_session any;
-    snmp_sess_init(&any); /* the library itself */
+    snmp_sess_init(&any); /* This initializes the library as a side effect. */
     netsnmp_ds_set_string(NETSNMP_DS_LIBRARY_ID, NETSNMP_DS_LIB_APPTYPE, "kapacitor");
     init_snmpv3("kapacitor");
     snmp_call_callbacks(SNMP_CALLBACK_LIBRARY, SNMP_CALLBACK_POST_READ_CONFIG, NULL);
 }
 
-/* Reads pairs of digits, dashes between them are passed over. False: something else is there, or more than `max`. */
+/* Decodes pairs of hexadecimal digits, appends the bytes at `ret[*n]`, and advances `*n`. Skips dashes between pairs.
+ * Returns false for any other character, or if the total would exceed `max` bytes. */
 static bool decode_hex(struct kap_str s, u_char *ret, size_t *n, size_t max)
 {
     for (size_t i = 0; i < s.n; i += 2) {
@@ -34,7 +38,9 @@ static bool decode_hex(struct kap_str s, u_char *ret, size_t *n, size_t max)
     return true;
 }
 
-/* Of the server's ID, a UUID: enterprise of net-snmp, format 5 (octets), its 16 bytes. */
+/* Writes the engine ID to `ret` and its length to `n`, and returns false if it is invalid. The ID is the configured one
+ * if there is any. Otherwise it has net-snmp's enterprise number, the format 5 (octets), and the 16 bytes of the
+ * server's UUID. */
 static bool make_engine_id(const struct kap_snmpv3 *v, struct kap_str server_id, u_char *ret, size_t *n)
 {
     static const u_char prefix[] = { 0x80, 0x00, 0x1f, 0x88, 0x05 };
@@ -50,6 +56,7 @@ static bool make_engine_id(const struct kap_snmpv3 *v, struct kap_str server_id,
     return decode_hex(server_id, ret, n, ENGINE_ID_MAX) && *n > sizeof prefix;
 }
 
+/* Returns `s` in upper case, in the buffer `text`. Returns `fallback` if `s` is empty. */
 static const char *to_upper_case(struct kap_str s, const char *fallback, char *text, size_t size)
 {
     if (s.n == 0)
@@ -61,12 +68,14 @@ static const char *to_upper_case(struct kap_str s, const char *fallback, char *t
     return text;
 }
 
+/* Returns net-snmp's code for the authentication protocol, or a negative number if it is unknown. */
 static int find_auth_type(const struct kap_snmpv3 *v)
 {
     char text[16];
     return usm_lookup_auth_type(to_upper_case(v->auth_protocol, "SHA", text, sizeof text));
 }
 
+/* Returns net-snmp's code for the encryption (privacy) protocol, or a negative number if it is unknown. */
 static int find_priv_type(const struct kap_snmpv3 *v)
 {
     char text[16];
@@ -105,6 +114,7 @@ enum kap_status kap_snmpv3_check(const struct kap_snmpv3 *v, struct kap_error *e
     return KAP_OK;
 }
 
+/* Sets the session's security level according to the passphrases that are given, and derives the keys from them. */
 static enum kap_status set_keys(netsnmp_session *s, const struct kap_snmpv3 *v, struct kap_arena *arena,
                                 struct kap_error *err)
 {
@@ -131,7 +141,8 @@ static enum kap_status set_keys(netsnmp_session *s, const struct kap_snmpv3 *v, 
     return KAP_OK;
 }
 
-/* The library remembers users by engine and name; what it knows may be of another passphrase. */
+/* Removes the session's user from the library's cache. The library remembers users by engine and name, and its keys may
+ * be those of another passphrase. */
 static void forget_user(netsnmp_session *s)
 {
     struct usmUser *user = usm_get_user(s->securityEngineID, s->securityEngineIDLen, s->securityName);
@@ -159,7 +170,8 @@ enum kap_status kap_snmpv3_fill_session(netsnmp_session *s, const struct kap_snm
     s->contextNameLen = v->context_name.n;
     KAP_TRY(set_keys(s, v, arena, err));
     forget_user(s);
-    /* Boots and time only ever grow, over restarts as well, without a file to keep them in. */
+    /* Derive the boot count and the engine's time from the wall clock. Together they then always increase, also across
+     * restarts, without a file to store them. */
     const int64_t seconds = wall_ns / KAP_S;
     s->engineBoots = (u_int)(seconds / EPOCH_SECONDS);
     s->engineTime = (u_int)(seconds % EPOCH_SECONDS);

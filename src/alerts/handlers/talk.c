@@ -1,12 +1,19 @@
+/* The `talk` handler, which posts each event to a webhook of the chat service Talk. That service has been shut down,
+ * and the handler remains for other servers that offer its API.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
 struct options {
-    char none; /* the method takes nothing, all is in the configuration */
+    char none; /* A placeholder. The handler has no options, as all settings are in the configuration. */
 };
 
+/* The [talk] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled;
     struct kap_str url, author_name;
@@ -41,12 +48,15 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return kap_body_make_request(&body, arena, c->url, ret);
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "title", ".id", "\"testTitle\"" },
     { "text", ".message", "\"test talk text\"" },
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { 0 },

@@ -1,8 +1,15 @@
+/* The `tcp` handler, which sends each event as JSON to a TCP address. Each event has its own connection (net.h), and no
+ * response is expected.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event a thread of the dispatcher calls send_event(), which may block. Its result is a verdict: sent, retry
+ * later, or give up. */
 #include "base/duration.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/net.h"
 #include "alerts/handlers/util.h"
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str address;
 };
@@ -22,7 +29,8 @@ static enum kap_verdict send_event(const void *options, const struct kap_handler
                                    struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    /* The reference ends each document with two line feeds; readers of lines may count on it. */
+    /* Kapacitor 1.5.7 ends each event with two newlines, and receivers may rely on that. kap_event_body() supplies the
+     * first. */
     const struct kap_str body = kap_str(kap_arena_printf(arena, "%s\n", kap_event_body(ev, arena).p));
     const struct kap_tcp_call call = { env, ((const struct options *)options)->address, body, 10 * KAP_S, 0 };
     switch (kap_tcp_exchange(&call, NULL, err)) {

@@ -1,18 +1,26 @@
+/* The `teams` handler, which posts each event as a "card" to a webhook of Microsoft Teams. There are two formats: the
+ * Adaptive Card, which the webhooks of workflows need, and the older MessageCard of Office 365 connectors.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
 #include "alerts/handlers/util.h"
 
-#define SUMMARY_BYTES 70 /* of the summary are shown */
+#define SUMMARY_BYTES 70 /* Length of a MessageCard's summary. */
 
-#define CARD_BYTES 28000 /* of a whole request */
-#define BUTTONS 4        /* more are in a menu, or refused */
+#define CARD_BYTES 28000 /* Maximum size of a whole request. */
+#define BUTTONS 4        /* Maximum number of buttons. Teams hides further ones in a menu, or rejects them. */
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str channel_url;
 };
 
+/* The [teams] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, adaptive_card, global, state_changes_only;
     struct kap_str channel_url;
@@ -43,13 +51,15 @@ static void init_config(void *config)
     kap_props_init_strings(config, config_props);
 }
 
-/* Webhooks of workflows, which take the place of the connectors' ones (*.webhook.office.com). */
+/* Returns whether the URL is the webhook of a workflow. Workflows replace the connectors, whose hosts end with
+ * ".webhook.office.com". */
 static bool is_workflow(struct kap_str url)
 {
     return memmem(url.p, url.n, ".logic.azure.", 13) || memmem(url.p, url.n, ".powerplatform.", 15);
 }
 
-/* Of Office 365 connectors. */
+/* Returns a warning if the URL belongs to an Office 365 connector, which Microsoft has discontinued, and otherwise
+ * NULL. Checks the options, or the configuration if `options` is NULL. */
 static const char *precheck(const void *options, const void *config)
 {
     static const char *const connector_urls[] = { ".webhook.office.com/", "//outlook.office.com/webhook",
@@ -74,6 +84,7 @@ static void write_text_block(struct kap_json *j, struct kap_str text, const char
     kap_json_object_end(j);
 }
 
+/* Writes the links to the alert as buttons of an Adaptive Card. */
 static void write_adaptive_buttons(struct kap_json *j, const struct kap_links *links)
 {
     if (links->n == 0)
@@ -90,7 +101,8 @@ static void write_adaptive_buttons(struct kap_json *j, const struct kap_links *l
     kap_json_array_end(j);
 }
 
-/* Format: https://learn.microsoft.com/microsoftteams/platform/webhooks-and-connectors/how-to/connectors-using */
+/* Writes a message with one Adaptive Card:
+ * https://learn.microsoft.com/microsoftteams/platform/webhooks-and-connectors/how-to/connectors-using */
 static void write_adaptive_card(struct kap_json *j, struct kap_str title, struct kap_str text,
                                 const struct kap_links *links)
 {
@@ -115,6 +127,7 @@ static void write_adaptive_card(struct kap_json *j, struct kap_str title, struct
     kap_json_array_end(j);
 }
 
+/* Writes the links to the alert as buttons of a MessageCard. */
 static void write_message_card_buttons(struct kap_json *j, const struct kap_links *links)
 {
     if (links->n == 0)
@@ -150,11 +163,14 @@ static void write_message_card(struct kap_json *j, struct kap_str title, struct 
     write_message_card_buttons(j, links);
 }
 
-/* Cards have Markdown, older ones HTML as well. */
+/* Markup to disable where it comes from tags or fields. All cards support Markdown, and MessageCards also HTML, whose
+ * links and images are broken up with a zero-width space. */
 static const struct kap_markup_escape escapes[] = {
     KAP_MARKDOWN_MARKS, { "<a", "<\xe2\x80\x8b" }, { "<img", "<\xe2\x80\x8b" }, { 0 }
 };
 
+/* Builds the request for a card with the given title and text, in the format that the URL and the configuration call
+ * for. */
 static enum kap_status build_card(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                   struct kap_str title, struct kap_str text, struct kap_arena *arena,
                                   struct kap_http_out *ret)
@@ -170,10 +186,11 @@ static enum kap_status build_card(const void *options, const struct kap_handler_
     else
         write_message_card(j, title, text, &links, arena);
     KAP_TRY(kap_body_make_request(&body, arena, url, ret));
-    ret->body.n--; /* the stock server sends no line feed here */
+    ret->body.n--; /* Drop the final newline, which the original Kapacitor does not send here. */
     return KAP_OK;
 }
 
+/* Builds the request. The title is the first line of the generated default text, or else the level and the event ID. */
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -184,14 +201,16 @@ static enum kap_status build_request(const void *options, const struct kap_handl
                          whole = kap_or(chat_text.body, chat_text.whole);
     struct kap_str text = whole;
     KAP_TRY(build_card(options, env, ev, title, text, arena, ret));
-    while (ret->body.n > CARD_BYTES && text.n > 100) { /* quotes and the like take more bytes in the request */
+    /* Halve the text until the request fits. Escapes in JSON make the request larger than the text. */
+    while (ret->body.n > CARD_BYTES && text.n > 100) {
         text = kap_cut_bytes(whole, KAP_MIN(text.n / 2, (size_t)CARD_BYTES), arena);
         KAP_TRY(build_card(options, env, ev, title, text, arena, ret));
     }
     return KAP_OK;
 }
 
-/* Connectors say in a 200 what went wrong behind them. */
+/* Connectors report failures of the service behind them with HTTP 200 and a text. These rules search the response for
+ * that text. A rate limit is retried after 5 s. */
 static const struct kap_http_rule response_rules[] = {
     { 200, NULL, "HTTP error 429", KAP_RETRY, 5 },
     { 200, NULL, "HTTP error 5", KAP_RETRY },
@@ -199,12 +218,15 @@ static const struct kap_http_rule response_rules[] = {
     { 0 },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "channel_url", "channel-url", NULL },   { "alert_topic", ".topic", "\"test kapacitor alert topic\"" },
     { "alert_id", ".id", "\"foo/bar/bat\"" }, { "message", ".message", "\"test teams message\"" },
     { "level", ".level", "\"CRITICAL\"" },    { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "channel-url", "must specify Teams channel webhook URL" },
     { 0 },

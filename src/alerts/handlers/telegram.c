@@ -1,3 +1,9 @@
+/* The `telegram` handler, which sends each event to a Telegram chat through the method sendMessage of the bot API. The
+ * links to the alert become buttons. If Telegram rejects a part of a request, amend_request() corrects or removes it.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
@@ -8,13 +14,16 @@
 
 #include <stdio.h>
 
+/* Maximum length of a message, in characters. */
 #define TEXT_CHARS 4096
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str chat_id, thread_id, parse_mode;
     bool disable_preview, disable_notification;
 };
 
+/* The [telegram] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, disable_preview, disable_notification, global, state_changes_only;
     struct kap_str url, token, chat_id, thread_id, parse_mode;
@@ -69,10 +78,12 @@ static enum kap_markup get_markup(struct kap_str mode)
     return kap_str_is_nocase(mode, "html") ? KAP_HTML : KAP_MARKDOWN;
 }
 
+/* For each parse mode, the markup to disable where it comes from tags or fields. */
 static const struct kap_markup_escape markdown_escapes[] = { KAP_MARKDOWN_MARKS, { 0 } };
 static const struct kap_markup_escape html_escapes[] = { { "<", "&lt;" }, { 0 } };
 
-/* The alert and its answers in one row, other members below. */
+/* Writes the links as buttons. The first row has the alert's page and the action links (acknowledge, silence). A second
+ * row has the links to the consoles of other cluster members. */
 static void write_buttons(struct kap_json *j, const struct kap_links *links)
 {
     if (links->n == 0)
@@ -97,6 +108,8 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
     kap_json_object_end(j);
 }
 
+/* Builds the request. A report, which is the generated default text, is always sent as plain text, without the parse
+ * mode. */
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -135,7 +148,8 @@ static struct kap_str get_button_url(const json_t *row, size_t i)
     return kap_str(json_string_value(json_object_get(json_array_get(row, i), "url")));
 }
 
-/* The page that answers the alert is the link of the first answer without its action. Without answers it is the alert's page. */
+/* Returns the one URL that can replace all buttons of a request. That is the page with the alert's actions, whose URL
+ * is the first action link without its query. If there are no action links, it is the alert's page. */
 static struct kap_str find_main_link(const json_t *body)
 {
     const json_t *row = json_array_get(json_object_get(json_object_get(body, "reply_markup"), "inline_keyboard"), 0);
@@ -144,8 +158,8 @@ static struct kap_str find_main_link(const json_t *body)
     return query ? kap_strn(action_link.p, (size_t)(query - action_link.p)) : get_button_url(row, 0);
 }
 
-/* The URL itself is shown, so that it can be copied. In Markdown it is code, which needs no escapes, and so is also right when the
- * message is sent again without its mode. */
+/* Appends a line with the URL itself, so that it can be copied. In Markdown it is written as code, which needs no
+ * escapes. It therefore stays correct if the message is later sent without its parse mode. */
 static void add_link(struct kap_buf *out, struct kap_str url, struct kap_str mode)
 {
     const bool is_html = kap_str_is_nocase(mode, "html");
@@ -162,8 +176,9 @@ static void add_link(struct kap_buf *out, struct kap_str url, struct kap_str mod
     kap_buf_adds(out, quote);
 }
 
-/* Telegram refuses buttons with hosts like "kapacitor" or "localhost": https://github.com/rubenlagus/TelegramBots/issues/302. In the
- * text the address can be copied at least. */
+/* Replaces the buttons of a request by a URL at the end of its text, where it can at least be copied. Telegram rejects
+ * buttons with hosts like "kapacitor" or "localhost" (https://github.com/rubenlagus/TelegramBots/issues/302). Returns
+ * false if there are no buttons. */
 static bool move_link_into_text(json_t *body, struct kap_arena *arena)
 {
     const struct kap_str url = find_main_link(body),
@@ -180,8 +195,12 @@ static bool move_link_into_text(json_t *body, struct kap_arena *arena)
     return json_object_del(body, "reply_markup") == 0;
 }
 
-/* https://docs.aiogram.dev/en/v3.29.0/api/types/response_parameters.html: a group that became a supergroup has another ID. A host called
- * web_1 is no Markdown: the text goes out as it is. What was meant for a topic that is gone or closed goes to the group. */
+/* Corrects a request according to Telegram's error response. Returns true if it was changed and should be sent again.
+ * - A group that has become a supergroup has a new chat ID, which the response names
+ *   (https://docs.aiogram.dev/en/v3.29.0/api/types/response_parameters.html).
+ * - A text with invalid markup, such as the host name web_1 in Markdown, is sent as plain text.
+ * - Rejected buttons are replaced by a link in the text.
+ * - A message for a deleted or closed topic of a group goes to the group itself. */
 static bool amend_request(struct kap_http_out *out, long status, struct kap_str response, struct kap_arena *arena)
 {
     json_t *parsed = json_loadb(response.p, response.n, 0, NULL), *body = json_loadb(out->body.p, out->body.n, 0, NULL);
@@ -206,6 +225,8 @@ static bool amend_request(struct kap_http_out *out, long status, struct kap_str 
     return changed;
 }
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "chat-id", NULL, NULL },
     { "parse-mode", NULL, NULL },
@@ -215,6 +236,7 @@ static const struct kap_handler_test test_params[] = {
     { 0 },
 };
 
+/* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "url", "must specify url" },
     { "token", "must specify token" },

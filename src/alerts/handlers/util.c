@@ -1,10 +1,12 @@
+/* Implements the helpers that the alert handlers share, which util.h describes: rendering templates into JSON, building
+ * the bodies of requests, and reading arguments and key/value options. */
 #include "alerts/handlers/util.h"
 
 #include "alerts/notify/spec.h"
 #include "base/number.h"
 #include "base/percent.h"
 
-/* --- templates --- */
+/* --- Templates --- */
 
 enum kap_status kap_render_member(const struct kap_rendering *r, const char *key, struct kap_str text, size_t max)
 {
@@ -47,7 +49,7 @@ enum kap_status kap_templates_check(const void *options, const struct kap_prop *
     return KAP_OK;
 }
 
-/* --- bodies --- */
+/* --- Request bodies --- */
 
 struct kap_str kap_event_body(const struct kap_event *ev, struct kap_arena *arena)
 {
@@ -135,7 +137,7 @@ struct kap_str kap_url_join(struct kap_arena *arena, struct kap_str url, struct 
     return kap_arena_str(arena, kap_buf_str(&b));
 }
 
-/* --- arguments --- */
+/* --- Method arguments and key/value pairs --- */
 
 enum kap_status kap_arg_text(struct kap_str *ret, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                              size_t i, const char *method, struct kap_error *err)
@@ -173,6 +175,8 @@ struct kap_pair *kap_pairs_set(struct kap_pairs *p, struct kap_arena *arena, str
     return &p->v[at];
 }
 
+/* Adds a pair from the two arguments (key, value) of a property. The value must be a string or, unless `is_text_only`
+ * is set, a number or boolean. */
 static enum kap_status add_pair(struct kap_pairs *p, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                 bool is_text_only, struct kap_error *err)
 {
@@ -200,6 +204,8 @@ enum kap_status kap_pairs_add_text(void *pairs, struct kap_arena *arena, const s
     return add_pair(pairs, arena, args, nargs, true, err);
 }
 
+/* Converts a JSON value to the value of a pair. An array, an object or null becomes a string with its JSON text, and
+ * sets `is_json`. */
 static struct kap_value convert_json_value(const json_t *v, struct kap_arena *arena, bool *is_json)
 {
     *is_json = false;

@@ -1,11 +1,19 @@
+/* The `victorops` handler, which opens and resolves incidents of VictorOps (Splunk On-Call) through its REST endpoint.
+ * The event ID identifies the incident, and the API key and routing key are parts of the URL.
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str routing_key;
 };
 
+/* The [victorops] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global, json_data;
     struct kap_str api_key, routing_key, url;
@@ -58,17 +66,20 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_member_str(j, "monitoring_tool", KAP_STR("kapacitor"));
     kap_json_member_str(j, "state_message", ev->message);
     kap_json_member_i64(j, "timestamp", second);
-    if (links.n) /* an annotation of the incident */
+    if (links.n) /* VictorOps shows this link as an annotation of the incident. */
         kap_json_member_str(j, "vo_annotate.u.Kapacitor", links.page);
     const struct kap_str url = kap_url_join(arena, c->url, c->api_key);
     return kap_body_make_request(&body, arena, kap_url_join(arena, url, kap_or(o->routing_key, c->routing_key)), ret);
 }
 
+/* A response with HTTP 200 and {"result": "failure"} is a permanent failure. */
 static const struct kap_http_rule response_rules[] = {
     { 200, "result", "failure", KAP_GIVE_UP },
     { 0 },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "routingKey", "routing-key", NULL },
     { "messageType", ".level", "\"CRITICAL\"" },

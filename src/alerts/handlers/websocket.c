@@ -1,3 +1,4 @@
+/* Implements the WebSocket client of websocket.h: the frames of RFC 6455, and the opening handshake over HTTP. */
 #include "alerts/handlers/websocket.h"
 
 #include "base/base64.h"
@@ -9,15 +10,16 @@
 #include <openssl/evp.h>
 #include <strings.h>
 
-enum {
-    HEADER_MAX_BYTES = 16384,
-    MASK_BYTES = 4,
-    SHORT_PAYLOAD_MAX = 125 /* of control frames, and of the shortest form */
-};
+/* Sizes in bytes: the largest HTTP header that is accepted, a frame's masking key, and the largest payload of a control
+ * frame or of a frame without an extended length. */
+enum { HEADER_MAX_BYTES = 16384, MASK_BYTES = 4, SHORT_PAYLOAD_MAX = 125 };
+
+/* The opcodes of frames (PING + 1 is a pong), and the flags in a frame's first and second byte. */
 enum { CONTINUATION = 0, BINARY = 2, CLOSE = 8, PING = 9, FINAL = 0x80, MASKED = 0x80 };
 
-/* --- frames --- */
+/* --- Frames --- */
 
+/* Sends `data` as one final frame, masked with a random key as the protocol requires of clients. */
 static enum kap_status send_frame(struct kap_websocket *ws, int opcode, struct kap_str data, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf frame = { 0 };
@@ -39,6 +41,8 @@ enum kap_status kap_websocket_send(struct kap_websocket *ws, struct kap_str data
     return send_frame(ws, BINARY, data, err);
 }
 
+/* Determines a frame's payload length from its 7-bit field `first`. The values 126 and 127 mean that the length follows
+ * in 2 or 8 bytes. */
 static enum kap_status read_length(struct kap_websocket *ws, unsigned char first, uint64_t *ret, struct kap_error *err)
 {
     unsigned char more[8];
@@ -50,7 +54,8 @@ static enum kap_status read_length(struct kap_websocket *ws, unsigned char first
     return KAP_OK;
 }
 
-/* Up to the next one with data. */
+/* Reads frame headers until the current frame has unread data. Responds to a ping, skips a pong, and fails at a close
+ * frame. */
 static enum kap_status await_data_frame(struct kap_websocket *ws, struct kap_error *err)
 {
     unsigned char head[2];
@@ -88,8 +93,9 @@ enum kap_status kap_websocket_read(struct kap_websocket *ws, void *to, size_t n,
     return KAP_OK;
 }
 
-/* --- the beginning: an HTTP request that becomes one --- */
+/* --- Opening handshake --- */
 
+/* Reads the header of the HTTP response. It reads byte by byte, so that no frame after the header is consumed. */
 static enum kap_status read_http_header(struct kap_websocket *ws, struct kap_buf *head, struct kap_error *err)
 {
     while (!kap_str_has_suffix(kap_buf_str(head), KAP_STR("\r\n\r\n"))) {
@@ -102,7 +108,8 @@ static enum kap_status read_http_header(struct kap_websocket *ws, struct kap_buf
     return KAP_OK;
 }
 
-/* The server has understood what was asked: it answers with a hash of the key. */
+/* Returns whether the response has the header Sec-WebSocket-Accept with the hash of our `key`. That proves that the
+ * server has understood the upgrade request. */
 static bool is_upgrade_accepted(struct kap_str head, struct kap_str key)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 }, expected = { 0 };
@@ -114,7 +121,8 @@ static bool is_upgrade_accepted(struct kap_str head, struct kap_str key)
     kap_buf_adds(&expected, "\r\nSec-WebSocket-Accept: ");
     kap_base64(&expected, kap_strn((char *)hash, n));
     kap_buf_adds(&expected, "\r\n");
-    const char *at = strcasestr(head.p, "\r\nSec-WebSocket-Accept:"); /* its value counts in the right case */
+    /* The header's name is case-insensitive, but its value is not. */
+    const char *at = strcasestr(head.p, "\r\nSec-WebSocket-Accept:");
     return at && strstr(at, strchr(expected.p, ' ') + 1);
 }
 

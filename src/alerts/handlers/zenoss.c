@@ -1,10 +1,15 @@
+/* The `zenoss` handler, which adds each event to Zenoss by a call of the EventsRouter in its JSON API
+ * (https://help.zenoss.com/zsd/RM/administering-resource-manager/event-management).
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
+ * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
+ * retries it if needed. */
 #include "alerts/notify/spec.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 
-/* Format: https://help.zenoss.com/zsd/RM/administering-resource-manager/event-management (JSON API, EventsRouter). */
-
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str url, username, password;
     struct kap_str action, method, type, summary, device, component, event_class_key, event_class, message, collector;
@@ -12,13 +17,16 @@ struct options {
     struct kap_pairs custom_fields;
 };
 
+/* The [zenoss] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, global, state_changes_only;
     struct kap_str url, username, password, action, method, type, collector;
     int64_t tid;
+    /* The Zenoss severity for each level, as a string or an integer. */
     struct kap_value severities[KAP_LEVEL_CRITICAL + 1];
 };
 
+/* Stores one entry of the table `severity-map`. The arguments are the name of a level and its severity. */
 static enum kap_status set_severity(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                     struct kap_error *err)
 {
@@ -101,6 +109,7 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     return kap_templates_check(options, props, err);
 }
 
+/* Writes the event as the JSON object that is the argument of the router's method. */
 static enum kap_status write_event(const struct kap_rendering *r, const struct options *o, const struct config *c)
 {
     const struct kap_pair severity = { KAP_STR("severity"), c->severities[r->ev->level] };
@@ -151,13 +160,16 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     return KAP_OK;
 }
 
-/* The router answers 200 to what it refuses. */
+/* The router reports failures with HTTP 200, and these rules treat them as permanent. Each names a JSON field of the
+ * response and its value. */
 static const struct kap_http_rule response_rules[] = {
     { 200, "result.success", "false", KAP_GIVE_UP },
     { 200, "type", "exception", KAP_GIVE_UP },
     { 0 },
 };
 
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value). */
 static const struct kap_handler_test test_params[] = {
     { "alert_id", ".id", "\"1001\"" },
     { "level", ".level", "\"CRITICAL\"" },

@@ -1,13 +1,20 @@
-/* Which problems are one incident. They are looked at in the order in which they began. Each one costs a few steps for
- * each of its places, however many others there are: traits know the recent incidents that have them. */
+/* Groups the episodes of alerts into incidents, by the rules in incidents.h. An episode is one period in which an alert
+ * is open. Its traits are what it may have in common with others: its host, its task and its locations, such as
+ * site=ams (see incidents_impl.h).
+ *
+ * A pass visits the episodes in the order in which they began, with a sliding window of five minutes. Each episode
+ * joins the recent incidents that share a suitable trait, which merges them as in a union-find structure. Traits list
+ * these incidents, so an episode costs only a few steps for each of its locations, however many other episodes there
+ * are. */
 #include "alerts/incidents/incidents_impl.h"
 
 #include "base/mem.h"
 
 #include <stdio.h>
 
-/* --- traits --- */
+/* --- Traits --- */
 
+/* Returns a new reference to the trait with this kind and these names, and creates it if necessary. */
 static struct trait *intern_trait(struct kap_incidents *x, char kind, struct kap_str a, struct kap_str b,
                                   struct kap_str c)
 {
@@ -45,6 +52,8 @@ static void trait_unref(struct kap_incidents *x, struct trait *t)
     kap_free(t);
 }
 
+/* Gives an episode its traits, unless it has them. The kinds are 'h' for a host, 'p' for a task on a host, 't' for a
+ * task, 'T' for a task at a location, and 'a' for a location with any task. */
 static void set_traits(struct kap_incidents *x, struct episode *p)
 {
     if (p->host)
@@ -74,6 +83,7 @@ void incidents_drop_traits(struct kap_incidents *x, struct episode *p)
     p->host = p->task_host = p->task = NULL;
 }
 
+/* Clears what an earlier pass has left in the trait, and returns the trait. */
 static struct trait *refresh_trait(const struct kap_incidents *x, struct trait *t)
 {
     if (t->pass != x->pass) {
@@ -84,8 +94,9 @@ static struct trait *refresh_trait(const struct kap_incidents *x, struct trait *
     return t;
 }
 
-/* --- how many hosts have had a problem of late --- */
+/* --- Counting the alerting hosts in the window --- */
 
+/* Adds `delta` to the hosts of the episode's task, overall and at each location. UINT32_MAX subtracts 1. */
 static void count_host(const struct kap_incidents *x, const struct episode *p, uint32_t delta)
 {
     refresh_trait(x, p->task)->recent_hosts += delta;
@@ -93,15 +104,17 @@ static void count_host(const struct kap_incidents *x, const struct episode *p, u
         refresh_trait(x, p->locations[i].task)->recent_hosts += delta;
 }
 
+/* Counts the host of an episode that enters the sliding window. */
 static void enter_window(const struct kap_incidents *x, const struct episode *p)
 {
     struct trait *task_host = refresh_trait(x, p->task_host);
     if (task_host->latest)
-        count_host(x, task_host->latest, UINT32_MAX); /* a host counts once */
+        count_host(x, task_host->latest, UINT32_MAX); /* A host counts only once. */
     task_host->latest = p;
     count_host(x, p, 1);
 }
 
+/* Stops counting the host of an episode that leaves the window, unless the task has a later episode on that host. */
 static void leave_window(const struct kap_incidents *x, const struct episode *p)
 {
     struct trait *task_host = refresh_trait(x, p->task_host);
@@ -111,8 +124,9 @@ static void leave_window(const struct kap_incidents *x, const struct episode *p)
     task_host->latest = NULL;
 }
 
-/* --- incidents --- */
+/* --- Assigning an episode to an incident --- */
 
+/* Returns the incident that `i` was finally merged into, or `i` itself. Shortens the path on the way. */
 static struct incident *find_root(struct incident *i)
 {
     while (i->merged_into) {
@@ -123,6 +137,7 @@ static struct incident *find_root(struct incident *i)
     return i;
 }
 
+/* Records in the trait that the incident has an episode with it, which began at `at_ns`. */
 static void add_trait_use(const struct kap_incidents *x, struct trait *t, struct incident *i, int64_t at_ns)
 {
     refresh_trait(x, t);
@@ -134,10 +149,14 @@ static void add_trait_use(const struct kap_incidents *x, struct trait *t, struct
     t->uses[t->nuses++] = (struct trait_use){ i, at_ns };
 }
 
-/* The incidents that a problem belongs to become one: the oldest. It keeps the place of the oldest one that has any. */
+/* Collects the incidents that one episode belongs to. They are merged into the oldest one, which gets the location of
+ * the oldest one that has any. */
 struct merge {
+    /* When the episode began. */
     int64_t at_ns;
+    /* The merged incident so far, or NULL. */
     struct incident *incident;
+    /* The location so far, and the order of the incident that it comes from. */
     const struct trait *location;
     size_t location_order;
 };
@@ -159,7 +178,8 @@ static void merge_incident(struct merge *m, struct incident *i)
     m->incident = older;
 }
 
-/* Joins all incidents with the trait that had a problem of late; `place`: only those at that place. */
+/* Merges all incidents with the trait that had an episode within the window. If `location` is not NULL, only those at
+ * that location are merged. */
 static void merge_by_trait(const struct kap_incidents *x, struct merge *m, struct trait *t,
                            const struct trait *location)
 {
@@ -170,10 +190,12 @@ static void merge_by_trait(const struct kap_incidents *x, struct merge *m, struc
             (!location || incident->location == location))
             merge_incident(m, incident);
     }
-    t->nuses = 0; /* what was not joined is never joined by this trait, and the caller adds the rest */
+    /* The incidents that were not merged never will be by this trait, and the caller adds the merged one again. */
+    t->nuses = 0;
 }
 
-/* The places of the problem, the smallest one first; the number nplaces stands for all hosts of the task. */
+/* Fills `ret` with the indexes of the episode's locations, those with the fewest hosts first, and returns their number.
+ * The last one is `nlocations`, which stands for all hosts of the task. */
 static size_t sort_locations(const struct kap_incident_alert *p, size_t ret[KAP_LOCATIONS_MAX + 1])
 {
     size_t n = 0;
@@ -192,9 +214,13 @@ static bool is_half(uint32_t part, uint32_t hosts)
     return 2 * (uint64_t)part >= hosts;
 }
 
-/* The place that is affected: at least half of its hosts have had the problem of late, and at least three. A larger place
- * is taken instead if at least half of its other hosts have it as well. False: there is none. That a place is affected
- * says nothing about a host in a part of it where hardly any other has the problem. */
+/* Finds the affected location of an episode, as an index like those of sort_locations(). Returns false if there is
+ * none.
+ *
+ * A location is affected if at least half of its hosts, and at least three, have a recent episode of this task. A
+ * larger location is chosen instead if at least half of its other hosts have one too. If fewer than a quarter of the
+ * hosts at a smaller location are alerting, the episode is not attributed to a larger one: an outage of a site does not
+ * explain a host in a rack that is otherwise fine. */
 static bool find_affected_location(const struct kap_incidents *x, const struct episode *p, size_t *ret)
 {
     size_t order[KAP_LOCATIONS_MAX + 1];
@@ -218,7 +244,8 @@ static bool find_affected_location(const struct kap_incidents *x, const struct e
     return best > 0;
 }
 
-/* The incident that the alert continues, as it has come back. */
+/* Returns the incident that the episode continues, because its alert has returned within an hour. Returns NULL if there
+ * is none, or if that incident is about a location. */
 static struct incident *find_continued_incident(const struct episode *p)
 {
     const struct episode *before = p->earlier;
@@ -237,6 +264,8 @@ static struct incident *add_incident(struct kap_incidents *x, size_t order)
     return i;
 }
 
+/* Assigns the episode with this order to an incident. It merges the recent incidents of its host, those of its affected
+ * location, and the one that it continues. If there are none, it begins a new one. */
 static void assign_episode(struct kap_incidents *x, size_t order)
 {
     struct episode *p = x->episodes[order];
@@ -271,7 +300,7 @@ static void assign_episode(struct kap_incidents *x, size_t order)
         add_trait_use(x, (struct trait *)(uintptr_t)i->location, i, m.at_ns);
 }
 
-/* --- all of them --- */
+/* --- The grouping pass --- */
 
 void incidents_forget_from(struct kap_incidents *x, size_t order)
 {
@@ -279,6 +308,8 @@ void incidents_forget_from(struct kap_incidents *x, size_t order)
         kap_free(x->incidents[--x->nincidents]);
 }
 
+/* Completes a pass: links the episodes from index `from` on into the lists of their incidents, frees the incidents that
+ * were merged into others, and gives the remaining ones their IDs. */
 static void link_episodes(struct kap_incidents *x, size_t from, size_t first_incident)
 {
     for (size_t i = from; i < x->n; i++) {
@@ -305,7 +336,8 @@ static void link_episodes(struct kap_incidents *x, size_t from, size_t first_inc
     x->nincidents = n;
 }
 
-/* After an hour without a new problem no later one belongs to an earlier incident. So grouping can begin there. */
+/* The pass begins after the latest gap of over an hour between two episodes, because no episode after such a gap
+ * belongs to an earlier incident. */
 void incidents_group(struct kap_incidents *x)
 {
     size_t from = x->ngrouped;

@@ -1,3 +1,7 @@
+/* Stores the episodes from which incidents are formed, and looks up incidents. An episode is one period in which an
+ * alert is open. incidents.h describes the functions, and incidents_impl.h the structures. Reports about an episode may
+ * arrive in any order and repeatedly, from this member's history and from other members, and are merged. Sorting and
+ * grouping (group.c) are put off until a reader takes the lock. */
 #include "alerts/incidents/incidents_impl.h"
 
 #include "base/data/binary.h"
@@ -6,7 +10,8 @@
 
 #include <stdlib.h>
 
-/* LOOK_BACK: problems of one alert that are searched. */
+/* ENDED_MAX is the number of ended episodes that are kept, and LOOK_BACK the number of one alert's episodes that a
+ * search by time visits. The others are the version and the flags of the binary form. */
 enum {
     ENDED_MAX = 20000,
     LOOK_BACK = 1000,
@@ -16,14 +21,15 @@ enum {
     IS_ACKNOWLEDGED = 1 << 3
 };
 
-/* --- the place of a problem in the list --- */
+/* --- The order of episodes --- */
 
 static bool is_before(const struct episode *a, const struct episode *b)
 {
     return a->info.begun_ns != b->info.begun_ns ? a->info.begun_ns < b->info.begun_ns : a->number < b->number;
 }
 
-/* The number of sorted problems that are before it. Most are among the latest ones, so the search starts at the end. */
+/* Returns the number of sorted episodes that come before `p`. It is usually among the latest ones, so the search starts
+ * at the end. */
 static size_t find_order(const struct kap_incidents *x, const struct episode *p)
 {
     const size_t n = x->nsorted;
@@ -41,7 +47,8 @@ static size_t find_order(const struct kap_incidents *x, const struct episode *p)
     return low;
 }
 
-struct sort_item { /* has the key of its problem, so that sorting does not wait for memory */
+/* An episode with a copy of its sort key, so that sorting causes fewer cache misses. */
+struct sort_item {
     int64_t begun_ns;
     uint64_t number;
     struct episode *p;
@@ -55,7 +62,8 @@ static int compare_beginnings(const void *a, const void *b)
     return (x->number > y->number) - (x->number < y->number);
 }
 
-/* New problems are sorted in when the order is needed. In a storm that is once for thousands of them. */
+/* Sorts the new episodes, and merges them into the sorted ones. This is done only when the order is needed, so during a
+ * storm of alerts once for thousands of them. */
 static void sort_episodes(struct kap_incidents *x)
 {
     size_t left = x->n - x->nsorted, from = x->nsorted;
@@ -81,20 +89,23 @@ static void sort_episodes(struct kap_incidents *x)
     x->ngrouped = KAP_MIN(x->ngrouped, from);
 }
 
+/* Makes the next grouping pass include this episode, because it has changed. */
 static void invalidate_grouping(struct kap_incidents *x, const struct episode *p)
 {
     if (x->ngrouped && !is_before(x->episodes[x->ngrouped - 1], p))
         x->ngrouped = find_order(x, p);
 }
 
-/* --- alerts --- */
+/* --- Finding episodes --- */
 
-struct alert_key { /* what identifies one */
+/* The identity of an alert: its task, node and event ID, or its topic and event ID if it has no task. */
+struct alert_key {
     const struct kap_sym *topic, *task, *node;
     struct kap_str id;
 };
 
-/* Without a task the node does not count: the `aggregate` handlers of several topics may report one alert in turn. */
+/* Returns whether the episode is one of this alert. Without a task the node is ignored, because the `aggregate`
+ * handlers of several topics may report one alert in turn. */
 static bool is_episode_of(const struct episode *p, const struct alert_key *a)
 {
     return p->info.task == a->task && (a->task->n ? p->info.node == a->node : p->info.topic == a->topic) &&
@@ -106,7 +117,7 @@ static uint64_t hash_alert(const struct kap_sym *task, struct kap_str id)
     return task->hash << 1 ^ kap_str_hash(id);
 }
 
-/* Its latest problem. */
+/* Returns the alert's latest episode, or NULL. */
 static struct episode *find_latest(const struct kap_incidents *x, const struct alert_key *a, uint64_t hash)
 {
     struct episode *p;
@@ -116,6 +127,7 @@ static struct episode *find_latest(const struct kap_incidents *x, const struct a
     return NULL;
 }
 
+/* Returns the alert's episode that began at this time, or NULL. */
 static struct episode *find_episode(const struct kap_incidents *x, const struct alert_key *a, int64_t begun_ns)
 {
     struct episode *p = find_latest(x, a, hash_alert(a->task, a->id));
@@ -140,7 +152,8 @@ static struct episode *find_in_topic(const struct kap_incidents *x, const struct
     return NULL;
 }
 
-/* The problem began under another task or node, in a topic that the alert has or had. */
+/* Finds the episode by the topics that the alert has or had, in case it began under another task or node. Returns NULL
+ * if there is none. */
 static struct episode *find_in_topics(const struct kap_incidents *x, const struct kap_listed_alert *a)
 {
     struct episode *p = a->former_topic ? find_in_topic(x, a->former_topic, a->id, a->open_ns) : NULL;
@@ -149,7 +162,7 @@ static struct episode *find_in_topics(const struct kap_incidents *x, const struc
     return p;
 }
 
-/* Equal on all members. */
+/* Returns the number that identifies an episode, which is equal on all members. */
 static uint64_t make_episode_number(const struct alert_key *a, int64_t begun_ns)
 {
     const uint64_t parts[] = { (a->task->n ? a->task : a->topic)->hash, (a->task->n ? a->node : kap_sym_empty)->hash,
@@ -157,8 +170,9 @@ static uint64_t make_episode_number(const struct alert_key *a, int64_t begun_ns)
     return kap_str_hash(kap_strn((const char *)parts, sizeof parts));
 }
 
-/* --- removing old ones --- */
+/* --- Removing old episodes --- */
 
+/* Removes an episode from the list of its alert's episodes. */
 static void unlink_episode(struct kap_incidents *x, struct episode *p)
 {
     const uint64_t hash = hash_alert(p->info.task, p->info.id);
@@ -181,7 +195,7 @@ static void free_episode(struct kap_incidents *x, struct episode *p)
     kap_small_free(p);
 }
 
-/* Removes the oldest ended ones, an eighth at a time. */
+/* If there are too many ended episodes, removes the oldest eighth of them. All incidents are then computed again. */
 static void trim_episodes(struct kap_incidents *x)
 {
     size_t kept = 0, i = 0;
@@ -206,8 +220,9 @@ static void trim_episodes(struct kap_incidents *x)
     x->nsorted = x->n -= i - kept;
 }
 
-/* --- adding --- */
+/* --- Adding episodes --- */
 
+/* Ends an episode. An existing end is replaced only if it was assumed and the new one is not. */
 static void end_episode(struct kap_incidents *x, struct episode *p, int64_t ended_ns, bool is_assumed)
 {
     if (p->info.ended_ns && !(p->is_end_assumed && !is_assumed))
@@ -218,7 +233,8 @@ static void end_episode(struct kap_incidents *x, struct episode *p, int64_t ende
     x->is_counted = false;
 }
 
-/* Its end was a guess, and it is still open: the alert was known here before its event arrived. */
+/* Opens the alert's latest episode again if its end was only assumed. That happens if the episode was known here before
+ * the alert's event arrived. */
 static void reopen_episode(struct kap_incidents *x, struct episode *p)
 {
     if (!p->is_end_assumed || p->later)
@@ -228,7 +244,8 @@ static void reopen_episode(struct kap_incidents *x, struct episode *p)
     x->nended--;
 }
 
-/* Makes it a problem of that alert. */
+/* Inserts an episode into the list of this alert's episodes, by its beginning. An episode that has a later one is
+ * assumed to end when that begins. */
 static void link_episode(struct kap_incidents *x, struct episode *p, const struct alert_key *a)
 {
     const uint64_t hash = hash_alert(a->task, a->id);
@@ -278,8 +295,10 @@ static struct episode *add_episode(struct kap_incidents *x, const struct alert_k
     return p;
 }
 
-/* An alert may get another task or node while it is open, as by an edit of its script. Its problem keeps those with which it
- * began, so that all members give it the same number. NULL: the problem is not known. */
+/* Returns the alert's episode that began at this time, or NULL if it is unknown. An alert may get another task or node
+ * while it is open, as by an edit of its script, so the episode is also searched by topic. It keeps the task and node
+ * with which it began, so that all members give it the same number. If the opening event (`is_opening`) is reported
+ * after a later one, the episode is therefore moved to that event's task and node. */
 static struct episode *find_continued(struct kap_incidents *x, const struct alert_key *a, int64_t begun_ns,
                                       bool is_opening)
 {
@@ -295,6 +314,7 @@ static struct episode *find_continued(struct kap_incidents *x, const struct aler
     return p;
 }
 
+/* Stores who had acknowledged the alert, unless `by_ns` is 0 or an acknowledgement is stored already. */
 static void set_acknowledgement(struct episode *p, struct kap_str by, struct kap_str note, int64_t by_ns)
 {
     if (by_ns == 0 || p->info.by_ns)
@@ -308,7 +328,8 @@ static void set_acknowledgement(struct episode *p, struct kap_str by, struct kap
     p->info.by_ns = by_ns;
 }
 
-/* See struct kap_incident_alert. */
+/* Finds what an alert is about: the tag "host", or else the first tag whose value occurs in the event ID. Returns the
+ * tag, and sets `ret` to its value. Without such a tag, returns the empty symbol and sets `ret` to the event ID. */
 static const struct kap_sym *find_host(const struct kap_listed_alert *a, struct kap_str *ret)
 {
     static const struct kap_sym *host;
@@ -332,7 +353,7 @@ static struct alert_key make_alert_key(const struct kap_listed_alert *a)
     return (struct alert_key){ a->ntopics ? a->topics[0] : kap_sym_empty, kap_sym(a->task), kap_sym(a->node), a->id };
 }
 
-/* This problem of its alert is the open one, even if the data of others have later times. */
+/* Makes this the open episode of its alert, and ends any that have later data times. */
 static void make_open(struct kap_incidents *x, struct episode *p)
 {
     for (struct episode *later = p->later; later; later = later->later)
@@ -342,6 +363,8 @@ static void make_open(struct kap_incidents *x, struct episode *p)
     p->is_end_assumed = false;
 }
 
+/* Records a change of an alert, or its present state if `is_present` is set. Takes the lock. Returns true if the
+ * episode is new. */
 static bool note_alert(struct kap_incidents *x, const struct kap_listed_alert *a, bool is_present)
 {
     const struct alert_key alert = make_alert_key(a);
@@ -392,7 +415,7 @@ void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, cons
     kap_unlock(&x->lock);
 }
 
-/* --- places --- */
+/* --- Locations --- */
 
 static void set_located(struct kap_incidents *x, struct episode *p)
 {
@@ -415,7 +438,8 @@ void kap_incidents_each_unlocated(struct kap_incidents *x, void (*fn)(void *ctx,
     kap_unlock(&x->lock);
 }
 
-/* Members may count differently for a moment. All of them take the same result: the highest numbers. */
+/* Returns whether the locations in `a` should replace those in `than`. Members may count hosts differently for a
+ * moment. They all end up with the same result by preferring the higher numbers. */
 static bool has_better_locations(const struct kap_incident_alert *a, const struct kap_incident_alert *than)
 {
     if (a->hosts != than->hosts || a->nlocations != than->nlocations)
@@ -429,6 +453,7 @@ static bool has_better_locations(const struct kap_incident_alert *a, const struc
     return c > 0;
 }
 
+/* Copies the locations and the number of hosts from `from` into the episode. */
 static void set_locations(struct kap_incidents *x, struct episode *p, const struct kap_incident_alert *from)
 {
     size_t size = from->nlocations * sizeof *from->locations;
@@ -452,7 +477,7 @@ static void set_locations(struct kap_incidents *x, struct episode *p, const stru
     invalidate_grouping(x, p);
 }
 
-/* --- binary form --- */
+/* --- The binary form --- */
 
 void kap_incident_alert_pack(const struct kap_incident_alert *p, struct kap_buf *out)
 {
@@ -489,6 +514,7 @@ static uint32_t get_hosts(struct kap_reader *r)
     return (uint32_t)KAP_MIN(n, (uint64_t)UINT32_MAX / 4);
 }
 
+/* Decodes one episode, and merges it into the stored one or adds it. Returns false if the data is invalid. */
 static bool unpack_episode(struct kap_incidents *x, struct kap_str packed)
 {
     struct kap_reader r = { .in = packed };
@@ -548,8 +574,9 @@ size_t kap_incidents_unpack(struct kap_incidents *x, const struct kap_str *packe
     return good;
 }
 
-/* --- reading --- */
+/* --- Reading incidents --- */
 
+/* Computes the times, the level and the counts of an incident from its episodes. */
 static void summarize_incident(struct incident *i)
 {
     struct kap_incident *in = &i->info;
@@ -641,7 +668,7 @@ const struct kap_incident *kap_incidents_find(const struct kap_incidents *x, str
     return NULL;
 }
 
-/* --- life --- */
+/* --- Creation and destruction --- */
 
 struct kap_incidents *kap_incidents_new(void)
 {

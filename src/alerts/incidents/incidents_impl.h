@@ -1,5 +1,9 @@
-/* What the files of this module share: incidents.c stores problems, group.c groups them, name.c describes incidents. All
- * functions are called with the lock held. */
+/* Internal structures of the module that groups related alerts into incidents. incidents.h explains the rules.
+ * incidents.c stores the episodes, group.c groups them into incidents, and name.c describes the incidents.
+ *
+ * An episode is one period in which an alert is open. A location is a tag value that several hosts share, such as
+ * site=ams. The order of an episode is its index in kap_incidents.episodes. All functions here are called with
+ * kap_incidents.lock held. */
 #ifndef KAP_ALERTS_INCIDENTS_INCIDENTS_IMPL_H
 #define KAP_ALERTS_INCIDENTS_INCIDENTS_IMPL_H
 
@@ -9,78 +13,126 @@
 #include "base/lock.h"
 #include "base/table.h"
 
+/* Episodes that begin within this time of each other may be one incident. */
 #define INCIDENT_WINDOW_NS (5 * KAP_MINUTE)
+/* An alert of a single host that opens again within this time continues its incident. */
 #define INCIDENT_RETURN_NS KAP_HOUR
-enum { INCIDENT_MIN_HOSTS = 3 }; /* the least for a place */
+enum { INCIDENT_MIN_HOSTS = 3 }; /* A location counts as affected only with at least this many alerting hosts. */
 
 struct incident;
 
-/* Something that problems have in common: a host, a task, a place. */
+/* Something that episodes have in common: a host, a task, a location, or a task with a host or a location. Equal traits
+ * are one object. A trait lists the recent incidents that have it, so that grouping finds them without a search. */
 struct trait {
+    /* Number of episodes that have the trait. */
     uint32_t refs;
-    uint32_t pass;         /* of grouping, in which the members below were set; in another one they count as zero */
-    uint32_t recent_hosts; /* hosts with a problem that began within the window */
+    /* The grouping pass that set `recent_hosts`, `latest` and `nuses`. In any other pass they count as zero. */
+    uint32_t pass;
+    /* For a task, or a task at a location: the number of hosts with an episode that began within the window. */
+    uint32_t recent_hosts;
+    /* For a task on a host: its latest episode within the window, or NULL. */
     const struct episode *latest;
+    /* The incidents that a new episode with this trait may join. */
     struct trait_use {
         struct incident *incident;
-        int64_t at_ns; /* when its latest problem with the trait began */
+        /* When the incident's latest episode with this trait began. */
+        int64_t at_ns;
     } * uses;
     uint32_t nuses, cap_uses;
-    uint32_t visit_stamp; /* for name.c */
+    /* Equals kap_incidents.visit_stamp once name.c has counted the trait for the incident that it is describing. */
+    uint32_t visit_stamp;
     uint64_t hash;
     size_t nkey;
+    /* A letter for the kind of trait (see set_traits() in group.c), followed by its names. */
     char key[];
 };
 
+/* One period in which an alert is open. */
 struct episode {
+    /* The part that callers see. It comes first, so that a pointer to it can be cast to the episode. */
     struct kap_incident_alert info;
-    uint64_t number;                 /* the ID of an incident that begins with it */
-    struct episode *earlier, *later; /* of the same alert */
-    bool is_located;                 /* its place is known, or was looked for */
-    bool is_end_assumed;             /* the end is: another problem of the alert began then */
-    bool has_opening;                /* its task and node are those of the event with which it began */
-    uint32_t nth;                    /* its number among those of its alert in the incident, from 1 */
+    /* A hash that is equal on all members. It is the ID of an incident that begins with this episode. */
+    uint64_t number;
+    /* The previous and the next episode of the same alert. */
+    struct episode *earlier, *later;
+    /* The host's locations are known, or have been looked for. */
+    bool is_located;
+    /* No recovery was reported. The end is assumed, for example because the alert's next episode began then. */
+    bool is_end_assumed;
+    /* The event that opened the episode was reported, so the task and the node are those of that event. */
+    bool has_opening;
+    /* Counts the episodes of this alert within the incident, from 1. */
+    uint32_t nth;
     struct incident *incident;
-    char *ack_memory, *location_memory;    /* memory of the strings about its end and its places */
-    struct trait *host, *task_host, *task; /* NULL until it is grouped; pair: task and host */
-    struct {                               /* for each place */
-        struct trait *task, *any;          /* of the same task, and of any */
+    /* The allocations that hold the acknowledgement's strings and the locations in `info`. */
+    char *ack_memory, *location_memory;
+    /* The traits of the host, of the task on that host, and of the task. NULL until the episode is grouped. */
+    struct trait *host, *task_host, *task;
+    /* The traits of each location in `info`. */
+    struct {
+        /* The location together with this task, and the location regardless of the task. */
+        struct trait *task, *any;
     } * locations;
+    /* Holds the event ID and the host in `info`. */
     char text[];
 };
 
 struct incident {
+    /* The part that callers see. It comes first, so that a pointer to it can be cast to the incident. */
     struct kap_incident info;
-    size_t order;                 /* of its first problem */
-    struct incident *merged_into; /* it is part of that one; NULL: of none */
-    int64_t last_ns;              /* when its latest problem began */
-    int64_t reopened_ns;          /* when it came back last: problems from before do not add others to it */
-    const struct trait *location; /* a task: everywhere; NULL: it is about one host */
+    /* The order of its first episode. */
+    size_t order;
+    /* The incident that this one was merged into during grouping, or NULL. */
+    struct incident *merged_into;
+    /* When its latest episode began. */
+    int64_t last_ns;
+    /* When an alert last reopened the incident after a pause. Episodes from before then attract no further ones. */
+    int64_t reopened_ns;
+    /* The trait of the affected location, or of a task if all its hosts count as the location. NULL if the incident is
+     * about one host. */
+    const struct trait *location;
+    /* The end of the list that begins at `info.first`. */
     struct episode *last;
 };
 
 struct kap_incidents {
     kap_mutex lock;
-    struct episode **episodes; /* the first `nsorted` are in the order in which they began */
+    /* All episodes. The first `nsorted` are in the order in which they began. */
+    struct episode **episodes;
+    /* The numbers of all episodes and of the sorted ones, the capacity, and the numbers of ended episodes and of those
+     * without `is_located`. */
     size_t n, nsorted, cap, nended, nunlocated;
-    struct kap_table alerts; /* the latest problem of each alert */
-    struct kap_table by_row; /* all problems, by topic, event ID and beginning */
-    struct kap_table by_id;  /* as `alerts`, by event ID, which many tasks may share; valid while is_counted */
+    /* The latest episode of each alert. */
+    struct kap_table alerts;
+    /* All episodes, by topic, event ID and beginning. */
+    struct kap_table by_row;
+    /* The same episodes as in `alerts`, by event ID alone, which many tasks may share. Valid while `is_counted` is
+     * set. */
+    struct kap_table by_id;
+    /* All traits, by their key. */
     struct kap_table traits;
+    /* Scratch buffer for the key of a trait. */
     struct kap_buf key;
-    size_t ngrouped; /* problems from this one on are not */
-    bool is_counted; /* the numbers of the incidents are right */
+    /* The episodes from this index on have to be grouped again. */
+    size_t ngrouped;
+    /* The times, levels and counts in each incident's `info` are up to date. */
+    bool is_counted;
+    /* Counters that grow with each grouping pass, and with each incident that name.c describes. */
     uint32_t pass, visit_stamp;
+    /* All incidents, in the order in which they began. */
     struct incident **incidents;
     size_t nincidents, cap_incidents;
 };
 
-/* group.c */
+/* --- Grouping (group.c) --- */
+/* Releases the traits of an episode. The next grouping sets them again. */
 void incidents_drop_traits(struct kap_incidents *x, struct episode *p);
+/* Assigns the episodes from `ngrouped` on to incidents. The episodes must be sorted. */
 void incidents_group(struct kap_incidents *x);
-void incidents_forget_from(struct kap_incidents *x, size_t order); /* incidents whose first problem is not before it */
+/* Frees the incidents whose first episode has this order or a later one. */
+void incidents_forget_from(struct kap_incidents *x, size_t order);
 
-/* The task, or the topic of an alert without one. */
+/* Returns the name of the rule that raised an episode: its task, or its topic if it has no task. */
 static inline const struct kap_sym *get_episode_rule(const struct kap_incident_alert *p)
 {
     return p->task->n ? p->task : p->topic;

@@ -1,29 +1,46 @@
+/* Finds the locations of hosts, which are tag values such as site=ams (see inventory.h). During a survey of all series
+ * it counts the tags of each host's series. At the end it keeps those that are consistent for the host, and that enough
+ * hosts share. */
 #include "alerts/incidents/inventory.h"
 
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/mem.h"
 
+/* The most tags that name hosts, the most candidate tags of one host, the most hosts, and the fewest hosts that make a
+ * location. */
 enum { HOST_TAGS_MAX = 4, CANDIDATES_MAX = 16, HOSTS_MAX = 50000, MIN_HOSTS = 3 };
+
+/* How long a host without series is remembered. */
 #define KEPT_NS (7 * 24 * KAP_HOUR)
 
-struct candidate { /* a tag of the host's series */
+/* A tag of a host's series that may be a location. */
+struct candidate {
     struct kap_tag tag;
+    /* Number of the host's series that have the tag. */
     uint32_t series;
-    bool differs; /* between them */
+    /* The value is not the same in all of them. */
+    bool differs;
 };
 
 struct host {
-    const struct kap_tags *tags; /* the result of the latest survey that found it; NULL: none is over */
+    /* The locations from the latest survey that found the host. NULL until the first one ends. */
+    const struct kap_tags *tags;
+    /* When that survey ended. */
     int64_t seen_ns;
-    struct candidate *candidates; /* of the present survey */
+    /* The candidates of the running survey. */
+    struct candidate *candidates;
+    /* Number of the host's series in the running survey, and the length and capacity of `candidates`. */
     uint32_t series, n, cap;
 };
 
 struct kap_inventory {
+    /* The tags whose values name hosts. */
     const struct kap_sym *tags[HOST_TAGS_MAX];
     size_t ntags;
-    struct kap_map *hosts; /* by tag and value */
+    /* Maps such a tag and its value to the struct host. */
+    struct kap_map *hosts;
+    /* Scratch buffer for make_key(). */
     struct kap_buf key;
 };
 
@@ -74,7 +91,7 @@ bool kap_inventory_add_tag(struct kap_inventory *v, const struct kap_sym *tag)
     return true;
 }
 
-/* --- a survey --- */
+/* --- Surveys --- */
 
 void kap_inventory_begin(struct kap_inventory *v)
 {
@@ -121,19 +138,22 @@ void kap_inventory_add(struct kap_inventory *v, const struct kap_tags *series)
     }
 }
 
-/* Some series may lack the tag, as they come from another program, but none has another value. */
+/* Returns whether a tag is a location of the host: most of its series have it, and none has another value. Some may
+ * lack it, because they come from another program. */
 static bool is_location(const struct host *h, const struct candidate *c)
 {
     return !c->differs && 2 * (uint64_t)c->series > h->series && c->tag.val.n;
 }
 
+/* Counts one more host with this tag value. */
 static void count_value(struct kap_inventory *v, struct kap_map *values, const struct kap_tag *t)
 {
     const struct kap_str key = make_key(&v->key, t->key, t->val);
     (void)kap_map_put(values, key, (void *)((uintptr_t)kap_map_get(values, key) + 1));
 }
 
-/* Hosts of one rack share their tags. */
+/* Returns an equal set of tags from `sets` if there is one, and otherwise adds this one. That saves memory, because the
+ * hosts of a rack have equal locations. Takes over the reference `tags`, and the caller owns the result. */
 static const struct kap_tags *intern_tags(struct kap_map *sets, const struct kap_tags *tags)
 {
     const struct kap_str key = kap_strn((const char *)&tags->hash, sizeof tags->hash);
@@ -146,6 +166,7 @@ static const struct kap_tags *intern_tags(struct kap_map *sets, const struct kap
     return kap_tags_ref(existing);
 }
 
+/* Replaces the host's locations by those of its candidates that enough hosts share. */
 static void update_locations(struct kap_inventory *v, struct host *h, const struct kap_map *values,
                              struct kap_map *sets)
 {
@@ -163,8 +184,8 @@ static void update_locations(struct kap_inventory *v, struct host *h, const stru
 
 void kap_inventory_end(struct kap_inventory *v, int64_t now_ns)
 {
-    struct kap_map *values = kap_map_new(); /* number of hosts, as a pointer */
-    struct kap_map *sets = kap_map_new();   /* tags of hosts, which have the references */
+    struct kap_map *values = kap_map_new(); /* Maps a tag value to its number of hosts, cast to a pointer. */
+    struct kap_map *sets = kap_map_new();   /* The distinct sets of locations. The hosts hold the references. */
     size_t i = 0;
     struct kap_str key;
     void *value;

@@ -1,8 +1,11 @@
-/* Where the hosts are: the tags that the series of a host have in common, such as site=ams. An alert of a deadman node
- * has no tag but that of its groups, so its place is looked up here.
+/* Knows the locations of hosts. A location is a tag value that the series of a host have in common, such as site=ams.
+ * Alerts are grouped into incidents by location, but an alert may lack these tags: that of a deadman node has only the
+ * tags that it groups by. So history/locator.c looks them up here.
  *
- * The inventory is filled by surveys of all series. A host that has no series any more keeps its tags for a week.
- * Ownership: the caller's. Threads: one at a time. */
+ * The inventory is filled by surveys, each of which visits all series. A host that no longer has series keeps its
+ * locations for a week.
+ *
+ * Ownership: the creator frees it. Threads: one thread at a time may use it. */
 #ifndef KAP_ALERTS_INCIDENTS_INVENTORY_H
 #define KAP_ALERTS_INCIDENTS_INVENTORY_H
 
@@ -11,17 +14,20 @@
 struct kap_inventory;
 
 struct kap_inventory *kap_inventory_new(void);
-void kap_inventory_free(struct kap_inventory *v); /* NULL is fine */
+void kap_inventory_free(struct kap_inventory *v); /* Accepts NULL. */
 
-/* Hosts are named by this tag, too. True: its hosts are not known before the next survey. */
+/* Adds a tag whose values name hosts, in addition to "host". Returns true if it was added; its hosts are then unknown
+ * until the next survey. Returns false if the inventory has the tag already, or has four tags. */
 bool kap_inventory_add_tag(struct kap_inventory *v, const struct kap_sym *tag);
 
-/* A survey. The tags of the series must stay valid until its end. */
+/* A survey consists of a call of kap_inventory_begin(), one of kap_inventory_add() with the tags of each series, and
+ * one of kap_inventory_end(). The tags must stay valid until the end. */
 void kap_inventory_begin(struct kap_inventory *v);
 void kap_inventory_add(struct kap_inventory *v, const struct kap_tags *series);
 void kap_inventory_end(struct kap_inventory *v, int64_t now_ns);
 
-/* The values that at least three hosts share. NULL: the host is not known. Borrowed until the next survey ends. */
+/* Returns the locations of the host that has this value of `tag`, or NULL if it is unknown. Only locations with at
+ * least three hosts are included. The result is borrowed until the next survey ends. */
 const struct kap_tags *kap_inventory_find(const struct kap_inventory *v, const struct kap_sym *tag,
                                           struct kap_str host);
 

@@ -1,28 +1,39 @@
-/* The name of an incident, and the reason why its problems belong together. */
+/* Describes an incident, which is a group of related alerts: it writes its name, such as "ping, silent: 22 of 24 hosts
+ * in ams", and the reason why its alerts belong together. incidents.h describes the functions. An episode is one period
+ * in which an alert is open, and its rule is the task that raised it, or its topic if it has no task. */
 #include "alerts/incidents/incidents_impl.h"
 
 #include "base/mem.h"
 
+/* The most rules that are counted, and the most rules or incidents that a text names. */
 enum { RULES_MAX = 64, NAMED_MAX = 4 };
 
-struct rules { /* tasks and the hosts on which they have alerted */
+/* The rules of an incident, and the hosts on which they have alerted. */
+struct rules {
     struct rule {
         const struct kap_sym *name;
+        /* Number of hosts on which the rule has alerted. */
         size_t hosts;
-        uint32_t watched; /* hosts at the place of the incident */
+        /* Number of hosts that the rule watches at the incident's location, or 0 if it is unknown. */
+        uint32_t watched;
     } v[RULES_MAX];
+    /* The numbers of rules and of distinct hosts. */
     size_t n, hosts;
+    /* The tag that names the host of the first episode. */
     const struct kap_sym *host_tag;
-    struct kap_str host, tag, value; /* the first host; the place, "": everywhere */
+    /* That host, and the tag and value of the incident's location. The last two are empty if it has no particular
+     * location. */
+    struct kap_str host, tag, value;
 };
 
-/* Most hosts first, then by name. */
+/* Orders rules by their number of hosts, with the most first, and then by name. */
 static int compare_rules(const void *x, const void *y)
 {
     const struct rule *a = x, *b = y;
     return a->hosts != b->hosts ? (a->hosts > b->hosts ? -1 : 1) : kap_sym_cmp(a->name, b->name);
 }
 
+/* Returns the rule with this name, and adds it if necessary. Returns NULL if the list is full. */
 static struct rule *ensure_rule(struct rules *r, const struct kap_sym *name)
 {
     size_t i = 0;
@@ -35,6 +46,8 @@ static struct rule *ensure_rule(struct rules *r, const struct kap_sym *name)
     return &r->v[i];
 }
 
+/* Takes the incident's location, and the number of hosts that the rule watches there, from one episode. A location
+ * whose trait is not of the kind 'a' is a task, and stands for all its hosts. */
 static void note_location(const struct incident *i, const struct episode *p, struct rules *r, struct rule *rule)
 {
     if (i->location && i->location->key[0] != 'a')
@@ -48,6 +61,7 @@ static void note_location(const struct incident *i, const struct episode *p, str
     }
 }
 
+/* Collects the rules of an incident, sorted, and counts their distinct hosts. */
 static void collect_rules(struct kap_incidents *x, const struct incident *i, struct rules *r)
 {
     *r = (struct rules){
@@ -76,7 +90,8 @@ static void add_rules(const struct rules *r, struct kap_buf *out)
         kap_buf_addf(out, " and %zu more", r->n - NAMED_MAX);
 }
 
-/* "22 of 24 hosts in ams". A host may have fallen silent before it was counted. */
+/* Appends "22 of 24 hosts" for the first rule. The total is raised if necessary, because a host may have stopped
+ * reporting before it was counted. */
 static void add_hosts(const struct rules *r, struct kap_buf *out)
 {
     const struct rule *first = &r->v[0];

@@ -1,3 +1,5 @@
+/* Encodes, signs and checks the tokens of action links, by which people acknowledge or silence an alert without a
+ * login. action_link.h describes the format. */
 #include "alerts/notify/action_link.h"
 
 #include "base/base64.h"
@@ -11,13 +13,15 @@
 
 enum {
     VERSION = 1,
+    /* The version byte of a link that covers an incident. */
     INCIDENT_VERSION = 2,
+    /* Size of the version and the fields, which precede the signature. */
     SIGNED_BYTES = 20,
     SIGNATURE_BYTES = 16,
     TOKEN_BYTES = SIGNED_BYTES + SIGNATURE_BYTES
 };
 
-/* --- numbers, the highest byte first --- */
+/* --- Big-endian numbers --- */
 
 static unsigned char *put_number(unsigned char *to, uint64_t v, size_t bytes)
 {
@@ -34,7 +38,8 @@ static uint64_t get_number(const unsigned char **from, size_t bytes)
     return v;
 }
 
-/* Not a fast hash: nobody can choose an event ID that has the number of another alert. */
+/* Returns the first `bytes` bytes of the text's SHA-256 as a number. A cryptographic hash is used so that nobody can
+ * choose an event ID that has the number of another alert. */
 static uint64_t hash_text(struct kap_str text, size_t bytes)
 {
     unsigned char digest[SHA256_DIGEST_LENGTH];
@@ -57,7 +62,7 @@ uint16_t kap_action_link_receiver(struct kap_str handler)
     return (uint16_t)hash_text(handler, sizeof(uint16_t));
 }
 
-/* --- tokens --- */
+/* --- Tokens --- */
 
 static void sign(const unsigned char *data, struct kap_str key, unsigned char ret[SHA256_DIGEST_LENGTH])
 {
@@ -87,6 +92,7 @@ static bool is_token_char(char c)
     return isalnum((unsigned char)c) || c == '-' || c == '_';
 }
 
+/* Converts a token from base64url to its bytes. Returns false if it has the wrong length or characters. */
 static bool decode_token(struct kap_str token, unsigned char ret[TOKEN_BYTES])
 {
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
@@ -122,9 +128,10 @@ bool kap_action_link_is_signed(struct kap_str token, struct kap_str key)
     return CRYPTO_memcmp(bytes + SIGNED_BYTES, signature, SIGNATURE_BYTES) == 0;
 }
 
-/* --- texts that are kept --- */
+/* --- Hiding tokens in stored texts --- */
 
-/* The slashes are escaped in the body of a form. */
+/* Returns the position after the next "/a/", or NULL if there is none. Also finds the percent-encoded path, as in the
+ * body of a form. */
 static const char *find_token_start(const char *from, const char *end)
 {
     static const char *const paths[] = { KAP_ACTION_LINK_PATH, "%2Fa%2F" };
@@ -148,7 +155,8 @@ void kap_action_link_hide(struct kap_buf *text)
             n++;
         kap_buf_addn(&out, from, (size_t)(token - from));
         from = token;
-        if (n == KAP_ACTION_LINK_TOKEN_LEN || (n && token + n == end)) { /* the text may be cut */
+        /* A shorter token at the end of the text may have been truncated. */
+        if (n == KAP_ACTION_LINK_TOKEN_LEN || (n && token + n == end)) {
             kap_buf_adds(&out, "***");
             from += n;
         }

@@ -1,42 +1,56 @@
-/* The tokens of links by which people answer a notification without a login: /a/TOKEN. Whoever has the link may
- * acknowledge or silence this one alert, nothing else. The link in a message about an incident acknowledges its alerts.
+/* Creates and checks the tokens of action links. An action link (/a/TOKEN) is a signed link in a notification, by which
+ * its receiver acknowledges or silences the alert without a login. Whoever has the link may do that for this one alert,
+ * and nothing else. The link in a message about an incident (a group of related alerts) acknowledges all alerts of the
+ * incident.
  *
- * A token consists of 36 bytes in base64url: version, number of the key, expiry, the alert, the receiver, the state that the
- * notification was about, and the first 16 bytes of an HMAC-SHA256 of all that.
- * Ownership: plain values. Threads: none of its own. */
+ * A token is 36 bytes in base64url: a version, the fields of struct kap_action_link in their order, and the first 16
+ * bytes of an HMAC-SHA256 of all that.
+ *
+ * Ownership: plain values. Threads: thread-safe. */
 #ifndef KAP_ALERTS_NOTIFY_ACTION_LINK_H
 #define KAP_ALERTS_NOTIFY_ACTION_LINK_H
 
 #include "base/buf.h"
 
 #define KAP_ACTION_LINK_PATH "/a/"
-enum { KAP_ACTION_LINK_TOKEN_LEN = 48 }; /* characters */
+enum { KAP_ACTION_LINK_TOKEN_LEN = 48 }; /* Length of a token in characters. */
 
-/* Changes with each answer, so that a repeated request can be recognised. */
+/* The state of the alert that the notification was about. It changes with each action, so that a repeated request can
+ * be recognised. */
 struct kap_action_link_state {
-    uint16_t ack_hash;     /* who has acknowledged the alert */
-    uint8_t silence_count; /* how often it was silenced by a link */
+    uint16_t ack_hash;     /* A hash of the alert's acknowledgement. */
+    uint8_t silence_count; /* How often the alert was silenced by a link. */
 };
 
+/* The contents of a token. */
 struct kap_action_link {
-    uint16_t key; /* number of the key */
+    /* Number of the signing key. */
+    uint16_t key;
+    /* When the link expires, in seconds since 1970. */
     uint32_t expires_s;
-    uint64_t alert;    /* kap_action_link_alert() */
-    uint16_t receiver; /* kap_action_link_receiver() */
+    /* Identifies the alert: the result of kap_action_link_alert(). */
+    uint64_t alert;
+    /* Identifies the handler that sent the link: the result of kap_action_link_receiver(). */
+    uint16_t receiver;
     struct kap_action_link_state state;
-    bool covers_incident; /* the token then has version 2 */
+    /* The link acts on the alert's whole incident. This is encoded as version 2. */
+    bool covers_incident;
 };
 
+/* Returns the hash of a topic and an event ID that identifies the alert in a token. */
 uint64_t kap_action_link_alert(struct kap_str topic, struct kap_str event);
-uint16_t kap_action_link_receiver(struct kap_str handler); /* its ID in the topic of the alert */
+/* Returns the hash of a handler's ID that identifies the receiver in a token. */
+uint16_t kap_action_link_receiver(struct kap_str handler);
 
+/* Signs the link with the secret `key`, and writes its token with a terminating NUL. */
 void kap_action_link_write(const struct kap_action_link *a, struct kap_str key,
                            char ret[KAP_ACTION_LINK_TOKEN_LEN + 1]);
-/* False: it is no token. Its signature is not checked yet. */
+/* Decodes a token without checking its signature or expiry. Returns false if the text is not a token. */
 bool kap_action_link_read(struct kap_str token, struct kap_action_link *ret);
+/* Returns whether the token has a valid signature by the secret `key`. */
 bool kap_action_link_is_signed(struct kap_str token, struct kap_str key);
 
-/* Replaces the tokens of links in a text by "***". */
+/* Replaces the token of each action link in the text by "***", so that stored texts give nobody access. */
 void kap_action_link_hide(struct kap_buf *text);
 
 #endif

@@ -1,3 +1,5 @@
+/* The ordered set of positions of announced alert events that awaited_events.h describes. It is a sorted array.
+ * Removing a position only marks its entry, and marked entries are dropped when they reach the front. */
 #include "alerts/notify/awaited_events.h"
 
 #include "base/mem.h"
@@ -6,6 +8,7 @@
 
 enum { ENTRIES_MAX = 65536 };
 
+/* Returns the index of the first entry whose position is not below `order`. */
 static size_t find_index(const struct kap_awaited *a, uint64_t order)
 {
     size_t low = a->first, high = a->n;
@@ -19,6 +22,7 @@ static size_t find_index(const struct kap_awaited *a, uint64_t order)
     return low;
 }
 
+/* Advances `first` past the entries that are marked as removed. */
 static void drop_removed(struct kap_awaited *a, int64_t now_ns)
 {
     const size_t before = a->first;
@@ -36,7 +40,7 @@ void kap_awaited_add(struct kap_awaited *a, uint64_t order, int64_t now_ns)
         a->v[a->first].is_removed = true;
         drop_removed(a, now_ns);
     }
-    if (a->n == a->cap && a->first > a->cap / 2) { /* free entries at the front */
+    if (a->n == a->cap && a->first > a->cap / 2) { /* Reuse the free entries at the front instead of growing. */
         memmove(a->v, a->v + a->first, (a->n - a->first) * sizeof *a->v);
         a->n -= a->first;
         a->first = 0;

@@ -1,13 +1,16 @@
+/* Decides when a burst of alerts is combined into one message for people, and builds the summary event. burst.h
+ * explains the rules. */
 #include "alerts/notify/burst.h"
 
 #include "base/duration.h"
 #include "base/html.h"
 #include "base/mem.h"
 
-#define GATHER_NS KAP_S         /* how long a new alert waits for further ones */
-#define SINGLES_NS (10 * KAP_S) /* the period of the limit for single messages */
-#define PAUSE_NS (10 * KAP_S)   /* the first pause; each further one is twice as long */
+#define GATHER_NS KAP_S         /* How long a new alert waits for further ones. */
+#define SINGLES_NS (10 * KAP_S) /* The period to which the limit of single messages applies. */
+#define PAUSE_NS (10 * KAP_S)   /* The first pause. Each further one is twice as long. */
 #define PAUSE_MAX_NS (5 * KAP_MINUTE)
+/* How many alerts a summary names in its message, and how many it describes in its details. */
 enum { NAMED_MAX = 10, DESCRIBED_MAX = 100 };
 
 static unsigned count_singles_since(const struct kap_burst *b, int64_t since_ns)
@@ -18,7 +21,7 @@ static unsigned count_singles_since(const struct kap_burst *b, int64_t since_ns)
     return n;
 }
 
-/* Whether alerts arrived during the pause. */
+/* Returns whether an alert that arrived at `oldest_ns` arrived before the end of the latest pause. */
 static bool arrived_in_pause(const struct kap_burst *b, int64_t oldest_ns)
 {
     return b->pause_ns && oldest_ns <= b->until_ns;
@@ -61,7 +64,8 @@ void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, 
     }
 }
 
-/* "ping: 200 of 210 hosts in ams. 200 alerts (198 CRITICAL, 2 OK): web-001, web-002 .. and 190 more" */
+/* Appends the message of a summary, such as "ping: 200 of 210 hosts in ams. 200 alerts (198 CRITICAL, 2 OK): web-001,
+ * web-002 .. and 190 more". */
 static void add_message(struct kap_event *const *events, size_t n, struct kap_str title, struct kap_buf *out)
 {
     size_t levels[KAP_LEVEL_CRITICAL + 1] = { 0 };
@@ -82,13 +86,14 @@ static void add_message(struct kap_event *const *events, size_t n, struct kap_st
         kap_buf_addf(out, " and %zu more", n - NAMED_MAX);
 }
 
+/* Appends the details of a summary as HTML, with one paragraph for each alert. */
 static void add_details(struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
     for (size_t i = 0; i < KAP_MIN(n, (size_t)DESCRIBED_MAX); i++) {
         kap_buf_addf(out, "<p>%s: ", kap_level_name(events[i]->level));
         kap_html_text(out, events[i]->message);
         if (kap_event_has_labels(events[i]) && !kap_str_eq(events[i]->message, events[i]->id)) {
-            kap_buf_adds(out, "<br>"); /* A summary is often the same for all instances. */
+            kap_buf_adds(out, "<br>"); /* Prometheus-style alerts often have the same message for all instances. */
             kap_html_text(out, events[i]->id);
         }
         kap_buf_adds(out, "</p>\n");
@@ -108,7 +113,8 @@ struct kap_event *kap_burst_summary(struct kap_event *const *events, size_t n, s
     add_message(events, n, title, &message);
     add_details(events, n, &details);
     ev->topic = kap_arena_str(ev->arena, first->topic);
-    ev->id = kap_arena_str(ev->arena, first->id); /* so that links lead to an open alert */
+    /* This is the ID of an open alert if there is one, so that links lead to it. */
+    ev->id = kap_arena_str(ev->arena, first->id);
     ev->task = kap_arena_str(ev->arena, first->task);
     ev->node = kap_arena_str(ev->arena, first->node);
     ev->run = kap_arena_str(ev->arena, first->run);

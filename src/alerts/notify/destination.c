@@ -1,3 +1,6 @@
+/* Determines where an alert handler sends to, so that a recovery can go where its alert went (see destination.h). A
+ * destination has two parts. Its address is a hash of the options that name the receiver. Its definition is the JSON
+ * text {"kind": .., "options": {..}}, from which a handler can be created again. */
 #include "alerts/notify/destination.h"
 
 #include "alerts/notify/event_template.h"
@@ -5,9 +8,9 @@
 
 #include <strings.h>
 
-/* Options that say who gets a notification, in all kinds of handlers. The first ones are keys of services with incidents,
- * and count with their value for the event. The others count as they are written, because a template in a URL or in a
- * name may contain the level or the message. */
+/* The options that say who gets a notification, in all kinds of handlers. The first NKEYS are the keys of incident
+ * services, and are hashed as rendered for the event. The others are hashed as written, because a template in a URL or
+ * a name may contain the level or the message. */
 static const char *const address_options[] = {
     "routing-key", "service-key",  "app-key",     "url",   "endpoint", "address",    "path",
     "workspace",   "channel",      "channel-url", "room",  "chat-id",  "token",      "user-key",
@@ -15,6 +18,7 @@ static const char *const address_options[] = {
 };
 enum { NKEYS = 3 };
 
+/* Returns whether the property is one of the first `n` in `address_options`. */
 static bool is_address_option(const struct kap_prop *p, size_t n)
 {
     for (size_t i = 0; i < n && p->option; i++)
@@ -29,6 +33,7 @@ bool kap_destination_has_option(const struct kap_prop *p)
     return passes_on || is_address_option(p, KAP_COUNT(address_options));
 }
 
+/* Returns the address of a property's value in a handler's options struct. */
 static const void *get_field(const void *options, const struct kap_prop *p)
 {
     return (const char *)options + p->offset;
@@ -39,7 +44,8 @@ static uint64_t add_hash(uint64_t hash, struct kap_str s)
     return hash * UINT64_C(0x9e3779b97f4a7c15) + kap_str_hash(s);
 }
 
-/* `keys`: the same options with their templates rendered. */
+/* Returns the hash of the kind and the address options. `keys` is the same options struct with its templates
+ * rendered. */
 static uint64_t hash_address(const struct kap_handler_type *type, const void *options, const void *keys)
 {
     uint64_t hash = kap_str_hash(kap_str(type->kind));
@@ -69,7 +75,7 @@ static json_t *list_to_json(const struct kap_strings *list)
     return ret;
 }
 
-/* NULL: the option is not set, or has no member of its own. */
+/* Returns the value of an option as JSON, or NULL if it is not set or has no plain field in the options struct. */
 static json_t *value_to_json(const struct kap_prop *p, const void *member)
 {
     switch (p->kind) {
@@ -85,7 +91,7 @@ static json_t *value_to_json(const struct kap_prop *p, const void *member)
     }
 }
 
-/* The options of a handler in a script, as a definition has them. */
+/* Returns the options of a handler in a script as the JSON object that a definition would have. */
 static json_t *options_to_json(const struct kap_handler *h)
 {
     json_t *ret = json_object();
@@ -97,7 +103,7 @@ static json_t *options_to_json(const struct kap_handler *h)
     return ret;
 }
 
-/* Takes the options. The caller frees the result with free(). */
+/* Returns the JSON text of a definition, which the caller frees with free(). Takes over the reference `options`. */
 static char *write_definition(const struct kap_handler *h, json_t *options)
 {
     json_t *definition = json_pack("{s:s, s:o}", "kind", h->type->kind, "options", options);
@@ -118,7 +124,8 @@ void kap_destination_set(struct kap_handler *h, const json_t *given)
     free(text);
 }
 
-/* A rendered key is stored among options that are rendered again. It may come from a tag, and has to stay text. */
+/* Returns a rendered key as a JSON string in which "{{" is escaped. The key is stored among options that are rendered
+ * again. It may come from a tag, so it must not act as a template. */
 static json_t *make_literal_json(struct kap_str s)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -130,6 +137,7 @@ static json_t *make_literal_json(struct kap_str s)
     return text_to_json(kap_buf_str(&text));
 }
 
+/* Sets an option, and removes its other spellings, since names of options ignore case. */
 static void replace_option(json_t *options, const char *name, json_t *value)
 {
     const char *key;
@@ -148,6 +156,7 @@ static json_t *parse_definition(const struct kap_sym *options)
     return json_loadb(options->s, options->n, JSON_ALLOW_NUL, NULL);
 }
 
+/* Returns the handler's definition with the keys replaced by their values in the options struct `rendered`. */
 static const struct kap_sym *pin_rendered_keys(const struct kap_handler *h, const void *rendered)
 {
     json_t *definition = parse_definition(h->destination.options);
@@ -171,13 +180,13 @@ struct kap_destination kap_destination_of(const struct kap_handler *h, const str
     const void *rendered;
     struct kap_error err;
     if (kap_options_render(h->type, h->options, ev, env, arena, &rendered, &err) != KAP_OK)
-        return h->destination; /* the delivery fails in the same way, and reports it */
+        return h->destination; /* The delivery will fail in the same way, and report it. */
     const uint64_t address = hash_address(h->type, h->options, rendered);
     return address == h->destination.address ? h->destination
                                              : (struct kap_destination){ address, pin_rendered_keys(h, rendered) };
 }
 
-/* The keys are sorted. */
+/* The keys of the JSON text are sorted, so "group" comes first if it is there. */
 bool kap_destination_has_groups(const struct kap_sym *options)
 {
     return kap_str_has_prefix(kap_sym_str(options), KAP_STR("{\"group\":"));

@@ -1,27 +1,36 @@
-/* Where a handler sends to. An incident has to be closed where it was opened, also after its handler was changed or
- * removed, so the alert table keeps the destination with the alert.
- * Ownership: texts are interned. Threads: all. */
+/* The destination of an alert handler: where, or to whom, it sends.
+ *
+ * An incident at a service such as PagerDuty has to be closed where it was opened, even if the handler was changed or
+ * removed meanwhile. So the alert table stores the destination with the alert, and the recovery is sent there. Such a
+ * destination is called pinned. struct kap_destination is in handler_instance.h. The `options` parameters below are its
+ * JSON text.
+ *
+ * Ownership: the texts are interned, and never freed. Threads: thread-safe. */
 #ifndef KAP_ALERTS_NOTIFY_DESTINATION_H
 #define KAP_ALERTS_NOTIFY_DESTINATION_H
 
 #include "alerts/notify/handler_instance.h"
 
-/* Sets the handler's `destination` and `version`. `given`: its options as they were defined; NULL: it is of a script. */
+/* Sets the handler's `destination` and `version`. `given` is the object "options" of its definition, or NULL for a
+ * handler in a script. */
 void kap_destination_set(struct kap_handler *h, const json_t *given);
-/* The destination for an event. It differs from that of the handler if a routing key is a template. */
+/* Returns the destination of one event. It differs from the handler's if a routing key is a template. */
 struct kap_destination kap_destination_of(const struct kap_handler *h, const struct kap_event *ev,
                                           const struct kap_handler_env *env);
-/* Whether the option says who is notified, or where the event is passed on to. */
+/* Returns whether the option says who is notified, or where the event is passed on to. */
 bool kap_destination_has_option(const struct kap_prop *p);
 
-bool kap_destination_has_groups(const struct kap_sym *options); /* its incidents are those of groups */
-const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena *arena); /* "": it is damaged */
-/* A handler that sends there. */
+/* Returns whether the destination is that of a handler with `group`, whose incidents are about groups of alerts. */
+bool kap_destination_has_groups(const struct kap_sym *options);
+/* Returns the kind of handler, such as "pagerduty2", in the arena. Returns "" if the JSON is damaged. */
+const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena *arena);
+/* Creates a handler that sends to a pinned destination. The caller owns the reference. */
 enum kap_status kap_destination_open(const struct kap_sym *options, const struct kap_handler_type *type,
                                      struct kap_str id, const struct kap_handler_env *env, struct kap_handler **ret,
                                      struct kap_error *err);
 
-/* Contacts of people are handlers in every topic, with the ID "PERSON/KIND". No other ID has a slash. */
+/* Returns whether a handler ID is that of a person's contact. Contacts act as handlers in every topic, and have the ID
+ * "PERSON/KIND". No other ID has a slash. */
 static inline bool kap_is_contact(struct kap_str handler)
 {
     return handler.n && memchr(handler.p, '/', handler.n);

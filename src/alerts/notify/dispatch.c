@@ -1,3 +1,11 @@
+/* The dispatcher's queues and scheduling: decides when the next attempt to send an alert event to a handler may start,
+ * and hands it as a job to the HTTP thread or the pool. dispatch.h explains the rules, and dispatch_impl.h the
+ * structures.
+ *
+ * Each handler has a handler queue, which has an ID queue for each event ID. ID queues that are ready wait in one of
+ * two tracks, for first attempts or for retries. dispatch_start_jobs() takes them from there, as far as concurrency,
+ * rate limit, backoff and the lease (the time until which this member may send) allow. Static functions that change
+ * queues are called with the dispatcher's lock held. */
 #include "alerts/notify/dispatch_impl.h"
 
 #include "base/duration.h"
@@ -7,15 +15,18 @@
 
 #include <stdatomic.h>
 
-#define RECENT_SUCCESS_NS (100 * KAP_MS) /* after an answer the endpoint counts as reachable for this time */
-#define LEASE_POLL_NS (50 * KAP_MS)      /* interval of checks for a new lease */
-#define BACKLOG 16                   /* with more waiting deliveries than this a handler starts attempts in parallel */
-#define HEAD_START_NS (250 * KAP_MS) /* otherwise: delay before the next attempt of a handler starts in parallel */
-#define AWAIT_NS (250 * KAP_MS)      /* how long a handler that gets events in order waits for an announced one */
-#define ANNOUNCEMENT_TTL_NS \
-    (10 * KAP_S)         /* announced events that do not arrive by then are delivered by other members */
-#define KEPT_QUEUES 1024 /* up to this number empty queues are kept for the next event of their ID */
-#define BATCH_MAX 256    /* deliveries in one attempt, if the handler supports several */
+/* After a successful delivery, the endpoint counts as reachable for this long. */
+#define RECENT_SUCCESS_NS (100 * KAP_MS)
+#define LEASE_POLL_NS (50 * KAP_MS) /* Interval of the checks for a new lease, once the lease has ended. */
+#define BACKLOG 16 /* With more waiting deliveries than this, a handler starts attempts in parallel at once. */
+/* With fewer waiting deliveries, a first attempt gets this head start before the next one begins. So a fast endpoint
+ * receives events in order. */
+#define HEAD_START_NS (250 * KAP_MS)
+#define AWAIT_NS (250 * KAP_MS) /* How long a handler that gets events in order waits for an announced one. */
+/* An announced event that is not queued within this time is assumed to be delivered by another member. */
+#define ANNOUNCEMENT_TTL_NS (10 * KAP_S)
+#define KEPT_QUEUES 1024 /* Up to this number of ID queues, empty ones are kept for the next event of their ID. */
+#define BATCH_MAX 256    /* Most deliveries in one job, for handlers with `send_many`. */
 
 int64_t dispatch_now(const struct kap_dispatch *d)
 {
@@ -27,7 +38,7 @@ int64_t dispatch_to_wall(const struct kap_dispatch *d, int64_t mono_ns)
     return mono_ns + kap_clock_wall(d->opts.clock) - dispatch_now(d);
 }
 
-/* --- times --- */
+/* --- Wakeups --- */
 
 static int compare_wakeups(const void *a, const void *b)
 {
@@ -59,8 +70,9 @@ void dispatch_set_wakeup(struct kap_dispatch *d, struct wakeup *w, int64_t at_ns
         curl_multi_wakeup(d->multi);
 }
 
-/* --- lanes and queues, with the lock held --- */
+/* --- Handler queues and ID queues --- */
 
+/* Orders the ID queues of first attempts by their first deliveries. Alerts that are sent alone come first. */
 static int compare_by_order(const void *a, const void *b)
 {
     const struct delivery *x = ((const struct id_queue *)a)->first, *y = ((const struct id_queue *)b)->first;
@@ -71,7 +83,7 @@ static int compare_by_order(const void *a, const void *b)
     return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
-/* In order of readiness, so that each of them gets an attempt. */
+/* Orders the ID queues of retries by when they became ready, so that each of them gets its turn. */
 static int compare_by_readiness(const void *a, const void *b)
 {
     const uint64_t x = ((const struct id_queue *)a)->ready_seq, y = ((const struct id_queue *)b)->ready_seq;
@@ -100,6 +112,7 @@ static struct handler_queue *find_handler_queue(struct kap_dispatch *d, struct k
     return d->last_found = kap_map_get(d->handler_queues, kap_buf_str(&key));
 }
 
+/* Returns the queue of a handler, and creates it if there is none. */
 static struct handler_queue *ensure_handler_queue(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
 {
     struct handler_queue *hq = find_handler_queue(d, topic, handler);
@@ -118,6 +131,7 @@ static struct handler_queue *ensure_handler_queue(struct kap_dispatch *d, struct
     return hq;
 }
 
+/* Returns the queue of an event ID, and creates it if there is none. */
 static struct id_queue *ensure_id_queue(struct kap_dispatch *d, struct handler_queue *hq, struct kap_str event_id)
 {
     struct id_queue *q = kap_map_get(hq->queues, event_id);
@@ -149,7 +163,6 @@ static void append_delivery(struct kap_dispatch *d, struct id_queue *q, const st
         q->handler_queue->stuck_since_ns = dispatch_now(d);
 }
 
-/* Removes a delivery from the queue; returns its event, owned. */
 struct kap_event *dispatch_remove_delivery(struct id_queue *q, struct delivery **at)
 {
     struct delivery *del = *at;
@@ -208,8 +221,9 @@ static void free_id_queue(struct kap_dispatch *d, struct id_queue *q, struct kap
     d->nqueues--;
 }
 
-/* Frees an empty queue if there are many, as most event IDs have events only rarely. That goes on until the burst is over: its
- * last queues are spread over the heap, and each would keep a page in memory. */
+/* Empty queues are freed if there are many, because most event IDs have events only rarely. Freeing then continues
+ * until the handler has no pending deliveries: the last queues of a burst are spread over the heap, and each would keep
+ * a page in memory. */
 void dispatch_release_queue(struct kap_dispatch *d, struct id_queue *q, struct kap_str event_id)
 {
     const bool has_many = d->nqueues > KEPT_QUEUES || q->handler_queue->had_many_queues;
@@ -239,7 +253,7 @@ static void free_handler_queue(struct kap_dispatch *d, struct handler_queue *hq)
     kap_free(hq);
 }
 
-/* --- starting attempts --- */
+/* --- Starting jobs --- */
 
 void dispatch_add_job(struct job_list *js, struct job *j)
 {
@@ -259,6 +273,8 @@ struct job *dispatch_take_job(struct job_list *js)
     return j;
 }
 
+/* Queues a job for the pool, unless its server's quota is used up. Starts another thread if more jobs wait than there
+ * are threads about to take one. */
 static void submit_to_pool(struct kap_dispatch *d, struct job *j)
 {
     if (!dispatch_acquire_quota(d, j))
@@ -269,7 +285,7 @@ static void submit_to_pool(struct kap_dispatch *d, struct job *j)
     for (const struct job *w = d->pool_jobs.first; w && waiting <= available_threads; w = w->next)
         waiting++;
     if (waiting <= d->finishing_threads)
-        return; /* an idle thread will take the job without a signal */
+        return; /* A thread that is finishing its job will take this one without a signal. */
     pthread_t thread;
     if (waiting > available_threads && d->threads < d->opts.threads &&
         kap_thread_start(&thread, "handlers", dispatch_run_pool_thread, d) == 0) {
@@ -279,14 +295,16 @@ static void submit_to_pool(struct kap_dispatch *d, struct job *j)
     pthread_cond_signal(&d->job_queued);
 }
 
-/* Whether an earlier announced event has not arrived yet. */
+/* Returns whether the next delivery of the track should wait for an earlier event that was announced and is not queued
+ * yet. */
 static bool awaits_earlier_event(const struct handler_queue *hq, const struct track *t)
 {
     const struct id_queue *q = kap_heap_peek(&t->ready);
     return hq->sends_in_order && t == &hq->first_attempts && q && q->first->order > kap_awaited_first(&hq->awaited);
 }
 
-/* Starts up to `most` ready deliveries of a track as one job. Takes the reference h, which may be NULL. */
+/* Starts up to `max` ready deliveries of a track as one job. Takes over the reference `h`, which is NULL if the handler
+ * does not exist. */
 static void start_job(struct kap_dispatch *d, struct handler_queue *hq, struct track *t, struct kap_handler *h,
                       size_t max)
 {
@@ -298,7 +316,7 @@ static void start_job(struct kap_dispatch *d, struct handler_queue *hq, struct t
                        .began_ns = dispatch_now(d),
                        .needs_new_connection = d->reachability_rule.for_ns > 0 &&
                                                dispatch_now(d) - hq->last_success_ns > RECENT_SUCCESS_NS };
-    if (awaits_earlier_event(hq, t)) { /* the wait for it has timed out */
+    if (awaits_earlier_event(hq, t)) { /* The wait for the announced events has timed out. */
         const struct id_queue *q = kap_heap_peek(&t->ready);
         kap_awaited_skip(&hq->awaited, q->first->order, dispatch_now(d));
     }
@@ -308,12 +326,13 @@ static void start_job(struct kap_dispatch *d, struct handler_queue *hq, struct t
             break;
         }
         struct id_queue *q = take_ready_queue(t);
-        if (q->failure && !dispatch_is_failure_of(q->failure, q->first)) { /* it is of an earlier event */
+        /* The failure is that of an earlier event. */
+        if (q->failure && !dispatch_is_failure_of(q->failure, q->first)) {
             dispatch_forget_failure(q);
             q->unsure_attempts = 0;
         }
         q->is_running = true;
-        q->is_committed = n > 1; /* a single delivery of a combined attempt cannot be cancelled */
+        q->is_committed = n > 1; /* A delivery that shares its job cannot be cancelled. */
         q->attempts++;
         j->attempts[i] = (struct attempt){ q, kap_event_ref(q->first->ev), q->attempts + q->first->earlier_failures,
                                            q->first->arrived_ns };
@@ -326,7 +345,7 @@ static void start_job(struct kap_dispatch *d, struct handler_queue *hq, struct t
     hq->running += n;
     t->running += n;
     hq->latest_track = t;
-    /* This is also used without a handler: the HTTP thread reports that it does not exist. */
+    /* A job without a handler goes to the HTTP thread too, which reports that the handler does not exist. */
     if (h && !h->type->build) {
         submit_to_pool(d, j);
     } else {
@@ -335,13 +354,13 @@ static void start_job(struct kap_dispatch *d, struct handler_queue *hq, struct t
     }
 }
 
-/* The maximum number of deliveries in one attempt. */
+/* Returns the maximum number of deliveries in one job. */
 static size_t max_deliveries(const struct track *t, const struct kap_handler *h)
 {
     return h && h->type->send_many && h->rate_limit <= 0 && t->failures < THROTTLE_AFTER_FAILURES ? BATCH_MAX : 1;
 }
 
-/* The maximum number of deliveries in progress. */
+/* Returns the maximum number of deliveries that the handler may have in progress when it starts a job. */
 static size_t get_concurrency(const struct kap_dispatch *d, const struct kap_handler *h)
 {
     if (h && h->concurrency)
@@ -351,8 +370,8 @@ static size_t get_concurrency(const struct kap_dispatch *d, const struct kap_han
     return h && !h->type->build ? d->opts.blocking_per_handler : d->opts.http_per_handler;
 }
 
-/* When the rate limit allows the next attempt of the lane: a token bucket with the tokens of one second, at least
- * one. */
+/* Refills the token bucket of the rate limit, and returns when it allows the next attempt. The bucket holds the tokens
+ * of one second, and at least one. */
 static int64_t check_rate_limit(const struct kap_dispatch *d, struct handler_queue *hq, const struct kap_handler *h)
 {
     const int64_t now = dispatch_now(d);
@@ -367,7 +386,8 @@ static int64_t check_rate_limit(const struct kap_dispatch *d, struct handler_que
     return now + (int64_t)KAP_MIN((1 - hq->tokens) / h->rate_limit * (double)KAP_S + 1, (double)KAP_HOUR);
 }
 
-/* The earliest time at which a track may start an attempt. INT64_MAX: it has to wait for something other than time. */
+/* Returns the earliest time at which a track may start a job, or INT64_MAX if it has no ready queue or too many
+ * attempts in progress. `limit` is the handler's concurrency, of which retries get half. */
 static int64_t get_earliest_start(const struct handler_queue *hq, const struct track *t, size_t limit, int64_t now_ns)
 {
     const size_t track_limit = t == &hq->retries ? KAP_MAX(limit / 2, (size_t)1) : limit;
@@ -382,15 +402,16 @@ static int64_t get_earliest_start(const struct handler_queue *hq, const struct t
     return KAP_MAX(at, now_ns);
 }
 
-/* Whether alerts that arrive together are combined into one message. Not if options contain tags of the alert, as
- * recipients may differ then. */
+/* Returns whether alerts that arrive together are combined into one message for this handler. They are not if its
+ * options are templates, because the recipients may then differ between alerts. */
 static bool combines_alerts(const struct kap_dispatch *d, const struct kap_handler *h)
 {
     return d->opts.single_messages && h && h->rules.deliver == KAP_DELIVER_NEWEST && !h->type->send_many &&
            !h->has_option_templates && !kap_handler_has_groups(h);
 }
 
-/* The track that may start earlier. If both may start at the same time, they alternate. */
+/* Returns the track that may start a job earlier, and sets `at_ns` to that time. If both times are equal, the tracks
+ * alternate. */
 static struct track *choose_track(struct handler_queue *hq, size_t limit, int64_t now_ns, int64_t *at_ns)
 {
     const int64_t first = get_earliest_start(hq, &hq->first_attempts, limit, now_ns),
@@ -401,7 +422,8 @@ static struct track *choose_track(struct handler_queue *hq, size_t limit, int64_
     return first < retry ? &hq->first_attempts : &hq->retries;
 }
 
-/* Starts one attempt, if one may start now. */
+/* Starts one job and returns true, if all limits allow that now. If the job only has to wait for a certain time, sets
+ * the wakeup of the handler queue. */
 static bool try_start_job(struct kap_dispatch *d, struct handler_queue *hq, struct kap_handler *h)
 {
     int64_t at;
@@ -436,7 +458,6 @@ static bool try_start_job(struct kap_dispatch *d, struct handler_queue *hq, stru
     return true;
 }
 
-/* Starts all attempts that the lane may start now. */
 void dispatch_start_jobs(struct kap_dispatch *d, struct handler_queue *hq)
 {
     if (d->is_stopping || hq->first_attempts.ready.n + hq->retries.ready.n == 0)
@@ -448,7 +469,7 @@ void dispatch_start_jobs(struct kap_dispatch *d, struct handler_queue *hq)
     kap_handler_unref(h);
 }
 
-/* --- events that must not be sent --- */
+/* --- Jobs that must not be sent --- */
 
 bool dispatch_is_obsolete(const struct kap_dispatch *d, const struct job *j)
 {
@@ -502,7 +523,7 @@ void dispatch_abort_job(struct kap_dispatch *d, struct job *j)
     dispatch_start_jobs(d, hq);
 }
 
-/* --- timers, for the HTTP thread --- */
+/* --- Wakeups on the HTTP thread --- */
 
 int dispatch_run_wakeups(struct kap_dispatch *d)
 {
@@ -523,7 +544,7 @@ int dispatch_run_wakeups(struct kap_dispatch *d)
     return pause_ms;
 }
 
-/* --- public --- */
+/* --- Public functions --- */
 
 static void set_defaults(struct kap_dispatch_options *o)
 {
@@ -628,11 +649,13 @@ void kap_dispatch_forget(struct kap_dispatch *d, struct kap_str topic, struct ka
     kap_unlock(&d->lock);
 }
 
-struct touched_queues { /* the lanes that a call has changed, each once */
+/* The handler queues that one call has changed, each listed once. */
+struct touched_queues {
     struct handler_queue **v;
     size_t n, cap;
 };
 
+/* Returns the queue of a handler, creating it if necessary, and adds it to `touched`. */
 static struct handler_queue *touch_handler_queue(struct kap_dispatch *d, struct touched_queues *touched,
                                                  struct kap_str topic, struct kap_str handler)
 {
@@ -645,6 +668,7 @@ static struct handler_queue *touch_handler_queue(struct kap_dispatch *d, struct 
     return hq;
 }
 
+/* Returns whether two events are the same object, or have the same key in the replicated log. */
 static bool is_same_event(const struct kap_event *a, const struct kap_event *b)
 {
     return a == b || ((a->key[0] || a->key[1]) && a->key[0] == b->key[0] && a->key[1] == b->key[1]);
@@ -659,14 +683,14 @@ void kap_dispatch_send_all(struct kap_dispatch *d, const struct kap_dispatch_del
     for (size_t i = 0; i < n; i++) {
         struct handler_queue *hq = touch_handler_queue(d, &touched, v[i].ev->topic, v[i].handler);
         struct id_queue *q = ensure_id_queue(d, hq, v[i].ev->id);
-        /* The event is queued again while its earlier delivery makes an attempt, or waits for the next one. That delivery
-         * is enough. */
+        /* If the event is queued again while its earlier delivery is being attempted or waits for a retry, that
+         * delivery is enough. */
         if (q->first && is_same_event(q->first->ev, v[i].ev))
             q->is_cancelled = false;
         else
             append_delivery(d, q, &v[i], now_ns);
         kap_awaited_remove(&hq->awaited, v[i].order, now_ns);
-        if (!q->wakeup.heap_pos) /* otherwise its first delivery waits for a retry */
+        if (!q->wakeup.heap_pos) /* A queue with a wakeup waits for a retry. */
             dispatch_make_ready(d, q);
     }
     for (size_t i = 0; i < nconfirmed; i++) {
@@ -716,7 +740,7 @@ bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, str
         curl_multi_wakeup(d->multi);
     } else if (can_cancel) {
         if (at == &q->first) {
-            q->attempts = 0; /* the failure is kept, as the event may be queued again */
+            q->attempts = 0; /* The failure is kept, as the event may be queued again. */
             dispatch_clear_wakeup(d, &q->wakeup);
         }
         remove_from_track(q);
@@ -749,7 +773,8 @@ void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struc
 void kap_dispatch_set_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_reachability_rule *rule)
 {
     atomic_store(&d->lease_ns, until_ns);
-    if (memcmp(&d->reachability_rule, rule, sizeof *rule) == 0) /* only this thread changes it */
+    /* Only the calling thread changes the rule, so it can be read without the lock. */
+    if (memcmp(&d->reachability_rule, rule, sizeof *rule) == 0)
         return;
     kap_lock(&d->lock);
     d->reachability_rule = *rule;

@@ -1,18 +1,27 @@
-/* Divides the pool of the dispatcher among servers. Hundreds of handlers may use one mail server, and while it hangs they must
- * not take the threads of the others. All functions are called with the lock held. */
+/* Divides the dispatcher's thread pool, which runs the handlers that block, among destination servers. Hundreds of
+ * handlers may use one mail server, and while that hangs they must not occupy the threads that other servers need. So
+ * each server has a quota of jobs in the pool, and its further jobs wait here. dispatch_impl.h describes the functions,
+ * which are called with the dispatcher's lock held. */
 #include "alerts/notify/dispatch_impl.h"
 
 #include "base/mem.h"
 
-enum { QUOTA_DIVISOR = 8 }; /* So many servers must hang, each with a full share, until the pool is used up. */
+/* A quota is the pool's size divided by this number, so this many servers must hang before the pool is used up. A
+ * handler with a higher `concurrency` may exceed the quota. */
+enum { QUOTA_DIVISOR = 8 };
 
+/* One server's use of the pool. It exists only while the server has jobs. */
 struct quota {
+    /* The result of identify_server(), and the key in kap_dispatch.quotas. */
     uint64_t server;
+    /* Number of jobs that run in the pool or are queued for it. */
     unsigned admitted;
+    /* Jobs beyond the quota. */
     struct job_list waiting;
 };
 
-/* Kinds without one of these options have one server. */
+/* Returns a hash of the handler's kind and of the option that names its server, file or program. All handlers of a kind
+ * without such an option count as one server. */
 static uint64_t identify_server(const struct kap_handler *h)
 {
     static const char *const options[] = { "address", "broker-name", "cluster", "path", "prog" };

@@ -1,4 +1,7 @@
-/* Handles the results of attempts: a failed notification is retried later or given up. */
+/* Processes the results of the dispatcher's attempts to send alert events. A delivery that has succeeded or is given up
+ * is removed from its queue, and any other is scheduled for a retry. This file also decides when a handler is presumed
+ * down, and reports the outcomes to the callbacks. dispatch_impl.h explains the structures. The dispatcher's lock is
+ * held unless a comment says otherwise. */
 #include "alerts/notify/dispatch_impl.h"
 
 #include "base/duration.h"
@@ -8,12 +11,13 @@
 #include "base/shadow.h"
 #include "base/timeouts.h"
 
-/* The longest pause if the endpoint does answer, as it may accept the next event. */
+/* The longest pause of a throttled track if the endpoint does respond, since it may accept the next event. */
 #define RESPONDING_PAUSE_NS KAP_S
-#define UNSURE_ATTEMPTS 5           /* of an event that may have arrived */
-#define UNSURE_PAUSE_NS (4 * KAP_S) /* after the first of these attempts; four times as long after each further one */
+#define UNSURE_ATTEMPTS 5 /* An event is given up after this many attempts that may have arrived (KAP_UNSURE). */
+#define UNSURE_PAUSE_NS (4 * KAP_S) /* Pause after the first such attempt. Each further pause is four times as long. */
 
-/* Exponential backoff: half of the pause is fixed, the other half is random. */
+/* Returns the pause after that many failures. It grows exponentially; half of it is fixed, and the other half is
+ * random. */
 static int64_t compute_backoff(struct kap_dispatch *d, unsigned failures)
 {
     int64_t pause = d->opts.backoff_min_ns;
@@ -23,7 +27,7 @@ static int64_t compute_backoff(struct kap_dispatch *d, unsigned failures)
     return pause / 2 + (int64_t)kap_random_below(&d->random, (uint64_t)pause / 2 + 1);
 }
 
-/* Stores the error of the latest attempt. */
+/* Records the failed attempt at the queue's first delivery, for the list of pending deliveries. */
 static void note_failure(const struct kap_dispatch *d, struct id_queue *q, const char *error)
 {
     const size_t size = strlen(error) + 1;
@@ -41,17 +45,18 @@ static void note_failure(const struct kap_dispatch *d, struct id_queue *q, const
 static void log_failure(const struct handler_queue *hq, const struct kap_event *ev, unsigned attempts,
                         enum kap_verdict verdict, const char *error)
 {
-    /* Logs attempts 1, 2, 4, 8 and so on. */
+    /* Of the attempts that are retried, only numbers 1, 2, 4, 8 and so on are logged. */
     if (verdict == KAP_RETRY && (attempts & (attempts - 1)) != 0)
         return;
-    static struct kap_log_limit limits[2]; /* retries must not suppress messages about lost events */
+    /* Messages about retries have their own rate limit, so that they cannot suppress those about lost events. */
+    static struct kap_log_limit limits[2];
     kap_log_limited(&limits[verdict == KAP_RETRY], KAP_LOG_ERROR, "alert",
                     verdict == KAP_RETRY ? "failed to deliver alert, will retry" : "failed to deliver alert, gave up",
                     kap_kv_s("topic", hq->topic), kap_kv_s("handler", hq->handler), kap_kv_n("event", ev->id),
                     kap_kv_i("attempt", attempts), kap_kv_s("err", error));
 }
 
-/* Ends the pauses of all deliveries in the lane. */
+/* Makes all deliveries that wait for a retry ready at once, except those whose event may have arrived already. */
 static void end_backoffs(struct kap_dispatch *d, struct handler_queue *hq)
 {
     size_t i = 0;
@@ -65,6 +70,7 @@ static void end_backoffs(struct kap_dispatch *d, struct handler_queue *hq)
     }
 }
 
+/* Counts a successful delivery, and ends the throttling of the handler. */
 static void note_success(struct kap_dispatch *d, struct handler_queue *hq)
 {
     hq->sent++;
@@ -79,8 +85,9 @@ static void note_success(struct kap_dispatch *d, struct handler_queue *hq)
     hq->first_attempts.failures = hq->retries.failures = 0;
 }
 
-/* Repeated rejections of one event do not mean that the handler is down. Rejections of several events do, and so do
- * attempts without an answer. */
+/* Counts a failed attempt, throttles the track after many of them, and decides whether the handler is presumed down.
+ * Rejected retries do not mean that, because one bad event can cause them. Rejected first attempts do, and so do
+ * attempts without a response. */
 static void note_track_failure(struct kap_dispatch *d, struct handler_queue *hq, struct track *t, const char *error,
                                bool has_response)
 {
@@ -99,7 +106,8 @@ static void note_track_failure(struct kap_dispatch *d, struct handler_queue *hq,
             kap_kv_s("handler", hq->handler), kap_kv_i("pending", (int64_t)hq->pending), kap_kv_s("err", error));
 }
 
-/* `asked_ns`: how long the endpoint wants no further attempt; 0: not specified. */
+/* Ends one attempt of a job: schedules the retry, or removes the delivery. `retry_after_ns` is the pause that the
+ * endpoint has asked for, or 0. */
 static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, const struct attempt *a,
                            enum kap_verdict verdict, int64_t retry_after_ns, const char *error, bool has_response)
 {
@@ -117,7 +125,7 @@ static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, con
         hq->failed++;
         snprintf(hq->error, sizeof hq->error, "%s", error);
         log_failure(hq, a->ev, q->attempts + q->first->earlier_failures, verdict, error);
-        if (verdict == KAP_RETRY) /* otherwise the endpoint is not the cause */
+        if (verdict == KAP_RETRY) /* KAP_GIVE_UP says nothing about the endpoint's health. */
             note_track_failure(d, hq, q->track, error, has_response);
     }
     if (verdict == KAP_RETRY) {
@@ -128,14 +136,15 @@ static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, con
     hq->given_up += verdict == KAP_GIVE_UP;
     q->attempts = q->unsure_attempts = 0;
     dispatch_forget_failure(q);
-    kap_event_unref(dispatch_remove_delivery(q, &q->first)); /* the attempt has another reference */
+    kap_event_unref(dispatch_remove_delivery(q, &q->first)); /* The attempt has another reference. */
     if (q->first)
         dispatch_make_ready(d, q);
     else
         dispatch_release_queue(d, q, a->ev->id);
 }
 
-/* Limits the retries of an event that may have arrived. */
+/* Turns KAP_UNSURE into KAP_RETRY, or into KAP_GIVE_UP after UNSURE_ATTEMPTS of them. Returns other verdicts
+ * unchanged. */
 static enum kap_verdict resolve_unsure(struct id_queue *q, enum kap_verdict verdict)
 {
     if (verdict != KAP_UNSURE)
@@ -143,6 +152,7 @@ static enum kap_verdict resolve_unsure(struct id_queue *q, enum kap_verdict verd
     return ++q->unsure_attempts < UNSURE_ATTEMPTS ? KAP_RETRY : KAP_GIVE_UP;
 }
 
+/* Returns whether the handler has been undefined for longer than the grace period. */
 static bool is_handler_gone(const struct kap_dispatch *d, const struct handler_queue *hq)
 {
     return hq->missing_since_ns && dispatch_now(d) - hq->missing_since_ns >= d->opts.grace_ns;
@@ -153,7 +163,8 @@ static bool is_too_old(const struct kap_dispatch *d, const struct delivery *del)
     return d->opts.give_up_after_ns > 0 && dispatch_now(d) - del->arrived_ns >= d->opts.give_up_after_ns;
 }
 
-/* The strings of the result are in the buffers. */
+/* Returns what the job has sent and where to, without secrets. The strings of the result are in `to`, `text` or the
+ * job. */
 static struct kap_sent get_sent_content(const struct job *j, struct kap_buf *to, struct kap_buf *text)
 {
     const struct kap_http_send *http = j->http;
@@ -168,7 +179,7 @@ static struct kap_sent get_sent_content(const struct job *j, struct kap_buf *to,
     return (struct kap_sent){ .is_event = j->handler && j->handler->type->sends_event };
 }
 
-/* Without the lock. */
+/* Passes the details of the job to the callback `on_attempt`. Called without the lock. */
 static void report_attempt(struct kap_dispatch *d, const struct job *j, const struct kap_dispatch_outcome *outcomes)
 {
     KAP_AUTO_BUF struct kap_buf to = { 0 }, text = { 0 };
@@ -186,7 +197,8 @@ static void report_attempt(struct kap_dispatch *d, const struct job *j, const st
     d->opts.on_attempt(d->opts.ctx, &t);
 }
 
-/* Only for an HTTP request is it known when it has left. Any other attempt may have left at any time until its end. */
+/* Returns whether the event may have been sent so late that it arrived after newer events from another member. Only for
+ * an HTTP request is the time of sending known. Any other attempt may have sent at any time until its end. */
 static bool may_be_late(const struct kap_dispatch *d, const struct job *j)
 {
     if (j->http)

@@ -1,3 +1,8 @@
+/* The dispatcher's threads, which send alert events. A job is one request or message to an endpoint. One thread runs
+ * the jobs of all HTTP handlers with libcurl's multi interface, and never blocks on an endpoint. A pool of threads runs
+ * the jobs of handlers that block, such as smtp and exec. dispatch.c creates the jobs, dispatch_retry.c processes their
+ * results, and dispatch_impl.h explains the structures. Static functions are called without the dispatcher's lock
+ * unless their comment says otherwise. */
 #include "alerts/notify/dispatch_impl.h"
 
 #include "alerts/notify/group_texts.h"
@@ -10,11 +15,13 @@
 #include <errno.h>
 #include <stdatomic.h>
 
-enum { IDLE_S = 30 };           /* an idle thread of the pool ends after this time */
-enum { FATAL_S = 30 };          /* without progress of the thread of HTTP requests, after which the process ends */
-#define UNACKNOWLEDGED_NS KAP_S /* after this time a request that TCP has not acknowledged may be cancelled */
+enum { IDLE_S = 30 };  /* An idle thread of the pool ends after this many seconds. */
+enum { FATAL_S = 30 }; /* The watchdog ends the process if the HTTP thread makes no progress for this many seconds. */
+/* An obsolete request that TCP has not acknowledged for this long after it was sent may be aborted. */
+#define UNACKNOWLEDGED_NS KAP_S
 #define CUT_OFF_ERROR "this member has lost contact with its cluster, another member may deliver the event"
 
+/* Returns an array with the verdict `all` for each attempt of the job. The caller frees it. */
 static enum kap_verdict *make_verdicts(const struct job *j, enum kap_verdict all)
 {
     enum kap_verdict *v = kap_alloc(j->n * sizeof *v);
@@ -23,6 +30,7 @@ static enum kap_verdict *make_verdicts(const struct job *j, enum kap_verdict all
     return v;
 }
 
+/* Stores the text that a handler reports to have sent, for the history. */
 static void keep_content(void *attempt, struct kap_str text)
 {
     struct job *j = attempt;
@@ -31,6 +39,7 @@ static void keep_content(void *attempt, struct kap_str text)
     j->sent_bytes = text.n;
 }
 
+/* Fills the environment that the handler gets for this job. */
 static void set_env(const struct kap_dispatch *d, struct job *j, struct kap_handler_env *env)
 {
     kap_topics_get_env(d->opts.topics, j->handler->type, env);
@@ -43,7 +52,7 @@ static void set_env(const struct kap_dispatch *d, struct job *j, struct kap_hand
     env->is_stopping = &d->stop_flag;
 }
 
-/* Without the lock. */
+/* Finishes the job with the same verdict for all its attempts, and frees it. */
 static void finish_all(struct kap_dispatch *d, struct job *j, enum kap_verdict verdict, const char *error,
                        bool has_response)
 {
@@ -53,6 +62,7 @@ static void finish_all(struct kap_dispatch *d, struct job *j, enum kap_verdict v
     kap_unlock(&d->lock);
 }
 
+/* Fails a job whose handler does not exist. It is retried, because the handler may still be defined. */
 static void fail_missing_handler(struct kap_dispatch *d, struct job *j)
 {
     kap_lock(&d->lock);
@@ -62,13 +72,14 @@ static void fail_missing_handler(struct kap_dispatch *d, struct job *j)
     finish_all(d, j, KAP_RETRY, text, false);
 }
 
-/* Owned. */
+/* Returns the event of attempt `i` with the handler's `title` and `text` applied. The caller owns the reference. */
 static struct kap_event *prepare_event(const struct job *j, size_t i, struct kap_handler_env *env)
 {
     return kap_handler_apply_texts(j->handler, kap_event_ref(j->attempts[i].ev), &j->attempts[i].ev, 1, env);
 }
 
-/* The event to send: that of the attempt, or a summary of several, which env->links then describes. Owned. */
+/* Returns the one event that the job sends: that of its only attempt, or a summary of all its events. For a summary it
+ * also updates `env->links`. The caller owns the reference. */
 static struct kap_event *make_event_to_send(const struct job *j, struct kap_handler_env *env)
 {
     struct kap_link_env *links = &env->links;
@@ -88,11 +99,13 @@ static struct kap_event *make_event_to_send(const struct job *j, struct kap_hand
     return summary;
 }
 
-/* --- what a crash is blamed on --- */
+/* --- Attribution of crashes --- */
 
+/* Records what a thread is working on, so that a crash can be attributed to the handler or the delivery. Work that has
+ * crashed twice is quarantined, which means that it is not tried again (base/quarantine.h). */
 struct crash_context {
     struct kap_work handler, delivery;
-    bool has_delivery; /* an attempt with several events is blamed on the handler alone */
+    bool has_delivery; /* False for a job with several events, whose crash is attributed to the handler alone. */
 };
 
 static void begin_crash_context(struct crash_context *c, const struct job *j)
@@ -111,8 +124,9 @@ static void end_crash_context(const struct crash_context *c)
     kap_work_end(&c->handler);
 }
 
-/* The events of a quarantined handler wait in the outbox. A quarantined delivery becomes a dead letter, so that later events
- * of its ID are not held up. */
+/* Returns whether the delivery or its handler is quarantined, and sets the verdict for that case. The events of a
+ * quarantined handler are retried, so they stay pending. A quarantined delivery is given up, so that it does not block
+ * later events of its ID. */
 static bool is_quarantined(const struct crash_context *c, enum kap_verdict *ret, struct kap_error *err)
 {
     if (c->has_delivery && kap_quarantine_check(&c->delivery, err) != KAP_OK) {
@@ -123,9 +137,10 @@ static bool is_quarantined(const struct crash_context *c, enum kap_verdict *ret,
     return kap_quarantine_check(&c->handler, err) != KAP_OK;
 }
 
-/* --- the pool --- */
+/* --- The pool --- */
 
-/* In shadow mode. */
+/* Reports all events as sent without sending them. This replaces the attempt in shadow mode, in which the server must
+ * have no effects. */
 static void simulate_send(const struct job *j, const struct kap_handler_env *env, enum kap_verdict *verdicts)
 {
     for (size_t i = 0; i < j->n; i++)
@@ -134,7 +149,8 @@ static void simulate_send(const struct job *j, const struct kap_handler_env *env
         kap_record_content(env, j->attempts[0].ev->message);
 }
 
-/* Called with the lock held, which is released during the attempt. */
+/* Runs a job on a thread of the pool, and finishes it. Called with the lock held, which is released during the
+ * attempt. */
 static void run_blocking(struct kap_dispatch *d, struct job *j)
 {
     kap_unlock(&d->lock);
@@ -197,14 +213,16 @@ void *dispatch_run_pool_thread(void *arg)
     return NULL;
 }
 
-/* --- HTTP requests --- */
+/* --- The HTTP thread --- */
 
+/* Keeps the job's libcurl handle for the next request, unless one is kept already. */
 static void keep_handle(struct kap_dispatch *d, struct job *j)
 {
     if (!d->idle_easy)
         d->idle_easy = KAP_STEAL(j->http->easy);
 }
 
+/* Builds the job's request and starts its transfer. Finishes the job at once if nothing can or needs to be sent. */
 static void start_http_job(struct kap_dispatch *d, struct job *j)
 {
     if (!j->handler) {
@@ -244,6 +262,7 @@ static void start_http_job(struct kap_dispatch *d, struct job *j)
     curl_multi_add_handle(d->multi, j->http->easy);
 }
 
+/* Removes the job from libcurl and from the list of transfers, which aborts an unfinished request. */
 static void end_transfer(struct kap_dispatch *d, struct job *j)
 {
     curl_multi_remove_handle(d->multi, j->http->easy);
@@ -255,7 +274,7 @@ static void end_transfer(struct kap_dispatch *d, struct job *j)
         j->next_transfer->prev_transfer = j->prev_transfer;
 }
 
-/* Without the lock. */
+/* Takes the lock, and ends a job that has sent nothing without counting a failure. */
 static void abort_job(struct kap_dispatch *d, struct job *j)
 {
     kap_lock(&d->lock);
@@ -263,8 +282,9 @@ static void abort_job(struct kap_dispatch *d, struct job *j)
     kap_unlock(&d->lock);
 }
 
-/* Ends requests that must not arrive any more. Otherwise TCP would deliver them when the network works again, however
- * late. */
+/* Aborts the requests that must not arrive any more, because they were cancelled or this member's lease for sending has
+ * ended. Otherwise TCP would deliver them when the network works again, however late. A request that the endpoint's
+ * host has received continues. */
 static void abort_obsolete_requests(struct kap_dispatch *d)
 {
     for (struct job *j = d->transfers, *next; j; j = next) {
@@ -276,7 +296,9 @@ static void abort_obsolete_requests(struct kap_dispatch *d)
         if (!is_obsolete || (was_sent && dispatch_now(d) - j->cleared_ns < UNACKNOWLEDGED_NS))
             continue;
         if (was_sent && !kap_http_send_cancel(j->http)) {
-            kap_http_send_check_late(j->http); /* After a long suspension it times out before its response is read. */
+            /* This is checked now, because after a long suspension of the process the request times out before its
+             * response is read. */
+            kap_http_send_check_late(j->http);
             continue;
         }
         end_transfer(d, j);
@@ -287,6 +309,8 @@ static void abort_obsolete_requests(struct kap_dispatch *d)
     }
 }
 
+/* Processes the transfers that libcurl has completed: sends a redirected or amended request again, and finishes the
+ * other jobs. */
 static void finish_http_jobs(struct kap_dispatch *d)
 {
     int nmessages;
@@ -352,7 +376,7 @@ void *dispatch_run_http_thread(void *arg)
         if (has_obsolete)
             abort_obsolete_requests(d);
         if (j)
-            start_http_job(d, j); /* before transfers are processed, which takes time */
+            start_http_job(d, j); /* The new job starts first, because driving the transfers takes time. */
         if (j || waited)
             drive_transfers(d);
         else

@@ -1,26 +1,36 @@
-/* Lists and statistics of the dispatcher. */
+/* Lists the dispatcher's pending deliveries of alert events, and its statistics for each handler, for the API and the
+ * metrics. dispatch.h describes the two functions, and dispatch_impl.h the queues that they read under the dispatcher's
+ * lock. */
 #include "alerts/notify/dispatch_impl.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 
-/* --- pending deliveries --- */
+/* --- Pending deliveries --- */
 
-#define TAKEN_OVER_NS (2 * KAP_MINUTE) /* much longer than any pause: by then another member delivers the event */
+/* How long the failure of a cancelled delivery is listed. This is much longer than any pause between retries, so by
+ * then another member must have taken over the event. */
+#define TAKEN_OVER_NS (2 * KAP_MINUTE)
 
+/* State of a call of kap_dispatch_each(). */
 struct listing {
+    /* The most deliveries to pass to `fn`, and the number of all deliveries found so far. */
     size_t max, n;
-    struct kap_str kind; /* of the handler whose queues are being listed */
+    /* Kind of the handler whose queues are being listed. */
+    struct kap_str kind;
     void (*fn)(void *ctx, const struct kap_delivery_info *i);
     void *ctx;
 };
 
+/* Counts a delivery, and passes it to the callback unless the limit is reached. */
 static void list_delivery(struct listing *ls, const struct kap_delivery_info *i)
 {
     if (ls->n++ < ls->max)
         ls->fn(ls->ctx, i);
 }
 
+/* Lists the deliveries of one event ID. A recent failure whose delivery is not in the queue is listed too, because the
+ * caller may cancel a failed delivery and queue it again for the retry. */
 static void list_queue(const struct kap_dispatch *d, const struct handler_queue *hq, const struct id_queue *q,
                        struct kap_str event, struct listing *ls)
 {

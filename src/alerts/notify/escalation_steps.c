@@ -1,3 +1,5 @@
+/* Allocates and frees the steps of an on-call schedule, which list whom to notify about an alert and when.
+ * escalation_steps.h explains them. */
 #include "alerts/notify/escalation_steps.h"
 
 #include "base/mem.h"

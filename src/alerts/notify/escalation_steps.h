@@ -1,16 +1,21 @@
-/* The steps of an on-call schedule with the people whom they name at one time. A handler whose type `escalates` notifies
- * them one after the other, until somebody has acknowledged the alert: see alerts/state/escalation.c.
- * Ownership: the caller owns the steps that it is given. Threads: all. */
+/* The interface between the alert table and on-call schedules. It gives the steps of a schedule, with the people whom
+ * each step names at a given time. A handler whose type `escalates` notifies the steps one after the other, until
+ * somebody acknowledges the alert (alerts/state/escalation.c). One pass through all steps is a round. The module
+ * `oncall` implements struct kap_schedules.
+ *
+ * Ownership: the caller owns the steps that it gets. Threads: any thread may call the functions. */
 #ifndef KAP_ALERTS_NOTIFY_ESCALATION_STEPS_H
 #define KAP_ALERTS_NOTIFY_ESCALATION_STEPS_H
 
 #include "alerts/notify/handler_instance.h"
 
+/* Maximum number of steps in a schedule. */
 enum { KAP_SCHEDULE_STEPS = 16 };
 
+/* One way to reach a person, such as mail or a chat. It holds a reference to its handler. */
 struct kap_step_contact {
     struct kap_handler *handler;
-    int64_t after_ns; /* the beginning of the step */
+    int64_t after_ns; /* Delay from the beginning of the step until this contact is notified. */
 };
 
 struct kap_step_person {
@@ -19,34 +24,46 @@ struct kap_step_person {
     size_t n;
 };
 
+/* One step, with the people whom it notifies. */
 struct kap_step_people {
-    int64_t after_ns;                                                         /* the beginning of the round */
-    enum { KAP_PEOPLE_FIXED, KAP_PEOPLE_ON_CALL, KAP_PEOPLE_NEXT } selection; /* the latter two change with the shift */
-    bool repeats; /* an earlier step has the same `notify`, so its people are notified once more */
+    /* Delay from the beginning of the round until this step. */
+    int64_t after_ns;
+    /* Whether the step names fixed people, those on call now, or those on call next. The last two change with the
+     * shift. */
+    enum { KAP_PEOPLE_FIXED, KAP_PEOPLE_ON_CALL, KAP_PEOPLE_NEXT } selection;
+    /* An earlier step has the same `notify` setting, so its people are notified again. */
+    bool repeats;
     struct kap_step_person *v;
     size_t n;
 };
 
+/* The steps of one schedule. The arena holds all their memory. */
 struct kap_steps {
     struct kap_arena *arena;
     struct kap_step_people v[KAP_SCHEDULE_STEPS];
     size_t n;
-    int64_t repeat_ns; /* after the last step, until the next round; 0: there is none */
-    int64_t until_ns;  /* wall clock: then other people may be on call */
+    int64_t repeat_ns; /* Delay from the last step until the next round. 0 if there is no further round. */
+    int64_t until_ns;  /* Other people may be on call from this time on, by the wall clock. */
 };
 
+/* Returns an empty list of steps that never expires. */
 struct kap_steps *kap_steps_new(void);
-void kap_steps_free(struct kap_steps *s); /* with the references of its handlers; NULL is fine */
+/* Frees the steps, and releases the handlers of their contacts. Accepts NULL. */
+void kap_steps_free(struct kap_steps *s);
 
-/* What the alert table asks of people and schedules. The functions take only a lock that stands below that of the topics. */
+/* The callbacks by which the alert table reads people and schedules. They may be called with the lock of the topics
+ * held, because they take only a lock that comes later in the lock order. */
 struct kap_schedules {
     void *ctx;
-    uint64_t (*revision)(void *ctx); /* changes with each definition and calendar */
-    struct kap_steps *(*steps)(void *ctx, struct kap_str schedule,
-                               int64_t now_ns);                   /* NULL: there is no such schedule */
-    struct kap_steps *(*person)(void *ctx, struct kap_str id);    /* one step with this person, or with nobody */
-    struct kap_handler *(*contact)(void *ctx, struct kap_str id); /* a reference; NULL: there is none */
-    /* Calls fn with each contact of all people who belong to the schedule. */
+    /* Returns a number that changes with each definition and calendar. */
+    uint64_t (*revision)(void *ctx);
+    /* Returns the steps of a schedule at that time, or NULL if there is no such schedule. */
+    struct kap_steps *(*steps)(void *ctx, struct kap_str schedule, int64_t now_ns);
+    /* Returns a single step with this person. The step is empty if there is no such person. */
+    struct kap_steps *(*person)(void *ctx, struct kap_str id);
+    /* Returns a new reference to the handler of a contact, or NULL if there is none. */
+    struct kap_handler *(*contact)(void *ctx, struct kap_str id);
+    /* Calls `fn` with the ID of each contact of all people who belong to the schedule. */
     void (*contacts)(void *ctx, struct kap_str schedule, void (*fn)(void *fn_ctx, struct kap_str contact),
                      void *fn_ctx);
 };

@@ -1,7 +1,11 @@
+/* Escapes the data of an alert event in rendered texts and URLs, so that it cannot act as markup (see escape_data.h).
+ * This file collects the event's values, and base/escape_data.h does the escaping. */
 #include "alerts/notify/escape_data.h"
 
 #include "alerts/notify/group_data.h"
 
+/* Returns all `n` strings of the event that come from data: the labels and annotations of its group, tag values, string
+ * fields and the measurement's name. */
 static const struct kap_str *collect_values(const struct kap_event *ev, struct kap_arena *arena, size_t *n)
 {
     const size_t ntags = ev->tags ? ev->tags->n : 0, grouped = ev->group_data ? ev->group_data->values.n : 0;

@@ -1,3 +1,5 @@
+/* Makes shallow copies of an alert event with a default message or without its bulky data, for services that would
+ * reject the original. event_fixups.h describes the functions. */
 #include "alerts/notify/event_fixups.h"
 
 #include "base/mem.h"

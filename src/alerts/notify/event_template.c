@@ -1,3 +1,6 @@
+/* Converts an alert event into the data of a template, and renders the templates in the options of handlers.
+ * event_template.h describes the functions. The data has the field order, JSON names and Go type names of Kapacitor
+ * 1.5.7, because users' templates depend on them. */
 #include "alerts/notify/event_template.h"
 
 #include "alerts/notify/escape_data.h"
@@ -5,7 +8,7 @@
 #include "alerts/notify/link.h"
 #include "base/mem.h"
 
-/* Fields have the order and the JSON names of the reference's structs, as templates of users depend on them. */
+/* Returns one series as an element of .Data.Series. */
 
 static struct kap_tvalue make_row_value(const struct kap_row *row, struct kap_arena *arena)
 {
@@ -104,7 +107,9 @@ struct kap_tvalue kap_event_tvalue(const struct kap_event *ev, const struct kap_
     return kap_t_struct(st);
 }
 
-/* Alertmanager's dialect treats missing keys and numbers differently. Without its data, only a template that needs its functions gets it. */
+/* Parses a template in Kapacitor's dialect or in Alertmanager's, which treats missing keys and numbers differently.
+ * Alertmanager's is tried first only if the event has its data (`has_group_data`). Otherwise only a template that needs
+ * its functions gets it. */
 static enum kap_status parse_template(const char *name, struct kap_str text, bool has_group_data,
                                       struct kap_template **ret, struct kap_error *err)
 {
@@ -142,14 +147,14 @@ enum kap_status kap_event_render_check(const char *name, struct kap_str text, st
     return KAP_OK;
 }
 
-/* --- options --- */
+/* --- Templates in options --- */
 
 static bool is_template(struct kap_str s)
 {
     return s.n > 3 && memmem(s.p, s.n, "{{", 2) != NULL;
 }
 
-/* The strings of a property that kap_options_render() renders; NULL: none. */
+/* Returns the `n` strings of a property that kap_options_render() may render, or NULL if it renders none. */
 static const struct kap_str *get_option_texts(const struct kap_handler_type *type, const struct kap_prop *p,
                                               const void *options, size_t *n)
 {
@@ -191,7 +196,8 @@ enum kap_status kap_options_check(const struct kap_handler_type *type, const voi
     return KAP_OK;
 }
 
-/* The next "{{ .. }}" of a template as *action. Returns the text before it; the rest remains in *text. */
+/* Removes the next "{{ .. }}" and the text before it from `text`. Returns the text before it, and sets `action` to what
+ * is between the braces, or to "" if there is no further action. */
 static struct kap_str take_action(struct kap_str *text, struct kap_str *action)
 {
     const char *open = memmem(text->p, text->n, "{{", 2);
@@ -204,14 +210,14 @@ static struct kap_str take_action(struct kap_str *text, struct kap_str *action)
 
 bool kap_event_render_is_empty(struct kap_str text, struct kap_str rendered)
 {
-    static const char missing[] = "<no value>"; /* the output of templates for a missing value */
+    static const char missing[] = "<no value>"; /* Templates print this for a missing value. */
     KAP_AUTO_BUF struct kap_buf around = { 0 }, without_missing = { 0 };
     size_t actions = 0;
     while (text.n) {
         struct kap_str action;
         kap_buf_add(&around, take_action(&text, &action));
         if (kap_str_is(action, "end") || kap_str_has_prefix(action, KAP_STR("/*")))
-            return false; /* the text between such actions may be omitted */
+            return false; /* The text between such actions may be omitted. */
         actions += action.n > 0;
     }
     while (rendered.n) {
@@ -220,13 +226,14 @@ bool kap_event_render_is_empty(struct kap_str text, struct kap_str rendered)
         kap_buf_addn(&without_missing, rendered.p, n);
         rendered = kap_strn(rendered.p + past, rendered.n - past);
     }
-    /* Names and addresses contain no spaces. An option with spaces is a text, which is useful without the tag as
-     * well. */
+    /* Names and addresses contain no spaces. An option with spaces is a text for people, which is useful without the
+     * tag as well. */
     return actions > 0 && !(around.n && memchr(around.p, ' ', around.n)) &&
            kap_str_eq(kap_buf_str(&without_missing), kap_buf_str(&around));
 }
 
-/* Renders an option. It becomes empty if all its actions are empty, so that the configuration's value applies. */
+/* Renders one option, and escapes the event's data if it is a URL. The option becomes empty if all its actions give
+ * nothing, so that the value in the configuration applies. */
 static enum kap_status render_option(const char *name, struct kap_str text, const struct kap_event *ev,
                                      const struct kap_handler_env *env, struct kap_arena *arena, struct kap_str *ret,
                                      struct kap_error *err)
@@ -235,7 +242,8 @@ static enum kap_status render_option(const char *name, struct kap_str text, cons
     if (!is_template(text))
         return KAP_OK;
     if (kap_event_render(name, text, ev, env, arena, ret, err) != KAP_OK)
-        return kap_event_render_check(name, text, NULL) == KAP_OK ? KAP_EINVAL : KAP_OK; /* else it is no template */
+        /* A text that does not parse is not a template, and is sent as written. */
+        return kap_event_render_check(name, text, NULL) == KAP_OK ? KAP_EINVAL : KAP_OK;
     *ret = kap_event_render_is_empty(text, *ret) ? KAP_STR("") : kap_event_escape_url(ev, *ret, text, arena);
     return KAP_OK;
 }

@@ -1,3 +1,5 @@
+/* Tracks the alert events whose delivery has failed and is not over yet, in a map by the event's key. failing_events.h
+ * explains why. */
 #include "alerts/notify/failing_events.h"
 
 #include "base/duration.h"
@@ -5,18 +7,25 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-enum { KEPT_MAX = 10000 };        /* older ones are not needed if there are so many */
-#define STALE_NS (3 * KAP_MINUTE) /* much longer than any pause: no result is expected after this time */
+enum { KEPT_MAX = 10000 }; /* Maximum number of entries. Further failing deliveries are not tracked. */
+/* An entry without a new failure for this long is no longer counted. This is much longer than any pause between
+ * retries. */
+#define STALE_NS (3 * KAP_MINUTE)
 
+/* The failing delivery of one event to one handler. */
 struct entry {
     char *topic, *handler;
+    /* When its first and its latest attempt failed. */
     int64_t since_ns, latest_ns;
-    struct entry *next; /* the same event, another handler */
+    /* The entry of the same event for another handler. */
+    struct entry *next;
 };
 
 struct kap_failing {
     kap_mutex lock;
-    struct kap_map *events; /* key -> struct entry */
+    /* Maps the key of an event to its first struct entry. */
+    struct kap_map *events;
+    /* Number of all entries. */
     size_t n;
 };
 

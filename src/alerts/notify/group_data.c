@@ -1,4 +1,5 @@
-/* Builds the template data and the webhook payload of Alertmanager. Fields have its names and its order. */
+/* Builds the template data and the webhook body of Prometheus Alertmanager for a group of alerts (see group_data.h).
+ * The fields have Alertmanager's names and order. Each has a name for templates and a key for JSON. */
 #include "alerts/notify/group_data.h"
 
 #include "alerts/state/group_event.h"
@@ -7,6 +8,7 @@
 #include "base/mem.h"
 #include "lang/template/alertmanager.h"
 
+/* Two indexes into the fields of an alert, and the number of these fields. */
 enum { LABELS = 1, ANNOTATIONS, ALERT_FIELDS = 7 };
 static const char *const alert_names[ALERT_FIELDS] = { "Status", "Labels",       "Annotations", "StartsAt",
                                                        "EndsAt", "GeneratorURL", "Fingerprint" };
@@ -14,6 +16,7 @@ static const char *const alert_keys[ALERT_FIELDS] = { "status", "labels",       
                                                       "endsAt", "generatorURL", "fingerprint" };
 
 enum {
+    /* Indexes into the fields of the whole notification. */
     RECEIVER,
     STATUS,
     ALERTS,
@@ -26,6 +29,8 @@ enum {
     TRUNCATED,
     FIELDS
 };
+
+/* Templates get only this many fields. The rest is for the webhook. */
 enum { TEMPLATE_FIELDS = VERSION };
 static const char *const data_names[FIELDS] = { "Receiver",       "Status",       "Alerts",
                                                 "GroupLabels",    "CommonLabels", "CommonAnnotations",
@@ -38,11 +43,12 @@ static const char *const data_keys[FIELDS] = { "receiver",       "status",      
 
 struct builder {
     struct kap_arena *arena;
-    struct kap_map *values;  /* the copy of each text in the arena */
-    struct kap_tpair *pairs; /* scratch */
+    struct kap_map *values;  /* Maps each text to its one copy in the arena. */
+    struct kap_tpair *pairs; /* Scratch array with the capacity `cap`. */
     size_t cap;
 };
 
+/* Returns a template struct with these fields. `like` gives its type, its JSON keys and the number of fields. */
 static struct kap_tvalue make_struct(struct kap_tstruct like, const char *const *names, const struct kap_tvalue *values,
                                      struct kap_arena *arena)
 {
@@ -55,8 +61,9 @@ static struct kap_tvalue make_struct(struct kap_tstruct like, const char *const 
     return kap_t_struct(st);
 }
 
-/* --- one alert --- */
+/* --- One alert --- */
 
+/* Returns a copy of the text in the arena. Equal texts share one copy, and all are listed in kap_group_data.values. */
 static struct kap_tvalue intern_value(struct builder *b, struct kap_str text)
 {
     struct kap_str *copy = kap_map_get(b->values, text);
@@ -105,9 +112,10 @@ static struct kap_tvalue make_alert(struct builder *b, const struct kap_grouped_
     return make_struct(like, alert_names, values, b->arena);
 }
 
-/* --- all alerts --- */
+/* --- All alerts --- */
 
-/* Keeps the pairs that the map has too, and returns their number. Both are in the order of their keys. */
+/* Removes the pairs that `map` does not have too, and returns how many are left. A missing key counts as an empty
+ * value. Both are sorted by key. */
 static size_t keep_common(struct kap_tpair *pairs, size_t n, const struct kap_tmap *map)
 {
     size_t kept = 0, at = 0;
@@ -121,6 +129,7 @@ static size_t keep_common(struct kap_tpair *pairs, size_t n, const struct kap_tm
     return kept;
 }
 
+/* Returns the pairs that all alerts have in their `field`, which is LABELS or ANNOTATIONS. */
 static struct kap_tvalue find_common(const struct kap_tvalue *alerts, size_t n, size_t field, struct kap_arena *arena)
 {
     size_t left = n ? alerts[0].st->v[field].v.map->n : 0;
@@ -132,6 +141,7 @@ static struct kap_tvalue find_common(const struct kap_tvalue *alerts, size_t n, 
     return kap_t_kv(arena, pairs, left);
 }
 
+/* Sets the fields of the notification that depend on the list of alerts. */
 static void set_alerts(struct kap_tvalue *values, const struct kap_tvalue *alerts, size_t n, struct kap_arena *arena)
 {
     values[ALERTS] = kap_t_alerts(arena, alerts, n);
@@ -139,6 +149,7 @@ static void set_alerts(struct kap_tvalue *values, const struct kap_tvalue *alert
     values[COMMON_ANNOTATIONS] = find_common(alerts, n, ANNOTATIONS, arena);
 }
 
+/* Returns the root object of templates for the event of a group. */
 static const struct kap_tstruct *make_dot(struct builder *b, const struct kap_event *group,
                                           const struct kap_handler_env *env)
 {
@@ -158,7 +169,8 @@ static const struct kap_tstruct *make_dot(struct builder *b, const struct kap_ev
     return make_struct(like, data_names, values, b->arena).st;
 }
 
-/* A single alert is a group by all its labels. Owned. */
+/* Returns the event of a group that consists of these alerts. The group of a single alert has all its labels, and any
+ * other has none. The caller owns the reference. */
 static struct kap_event *make_group(const struct kap_event *const *events, size_t n)
 {
     const struct kap_row_name name = { events[0]->topic, events[0]->id };

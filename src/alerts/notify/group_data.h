@@ -1,5 +1,8 @@
-/* Alertmanager's view of a notification: the data of its templates, which is also the body of its webhook.
- * Ownership: all is copied into the arena. Threads: none of its own. */
+/* Presents alerts in the form of Prometheus Alertmanager's notifications. This is the data for the `title` and `text`
+ * templates of a handler, and the body of an Alertmanager-compatible webhook. It describes a group of one or more
+ * alerts that are sent in one message.
+ *
+ * Ownership: everything is copied into the arena. Threads: thread-safe. */
 #ifndef KAP_ALERTS_NOTIFY_GROUP_DATA_H
 #define KAP_ALERTS_NOTIFY_GROUP_DATA_H
 
@@ -8,19 +11,26 @@
 #include "lang/template/template.h"
 
 struct kap_group_data {
-    const struct kap_tstruct *dot; /* .Receiver, .Status, .Alerts and so on */
+    /* The root object of templates, with .Receiver, .Status, .Alerts and so on. */
+    const struct kap_tstruct *dot;
+    /* The labels and the annotations that all alerts have in common. */
     const struct kap_tmap *common_labels, *common_annotations;
+    /* Identifies the group. It is the webhook's "groupKey". */
     struct kap_str key;
-    size_t nomitted;           /* alerts that did not fit into the message */
-    struct kap_strings values; /* the different values of labels and annotations, which must not act as markup */
-    /* Set by alerts/notify/group_texts.h, for services that show them apart. The message of a chat has both. */
+    /* Number of alerts that did not fit into the message. */
+    size_t nomitted;
+    /* The distinct values of all labels and annotations. Handlers escape them, so that they cannot act as markup. */
+    struct kap_strings values;
+    /* The rendered texts, for services that show them separately. kap_handler_apply_texts() sets them. For a chat, the
+     * event's message contains both. */
     struct kap_str title, text;
 };
 
-/* `events`: the message of a group (alerts/state/group_event.h), or one or more alerts. */
+/* Builds the data. `events` is either the one event that stands for a group (alerts/state/group_event.h), or one or
+ * more ordinary alerts. */
 struct kap_group_data *kap_group_data_new(const struct kap_event *const *events, size_t n,
                                           const struct kap_handler_env *env, struct kap_arena *arena);
-/* The payload of version 4 with at most `most` alerts; 0: all. */
+/* Returns the JSON body of a webhook, in Alertmanager's version 4, with at most `max` alerts. 0 means all. */
 struct kap_str kap_group_data_write_webhook(const struct kap_group_data *data, size_t max, struct kap_arena *arena);
 
 #endif

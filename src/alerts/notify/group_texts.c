@@ -1,4 +1,6 @@
-/* Turns the message of a group, or an event for a handler with own texts, into an event that any kind of handler can send. */
+/* Turns a group of alerts, or an event for a handler with `title` or `text` templates, into an ordinary event that any
+ * kind of handler can send. It renders the templates or writes a default text, and cuts the result to size.
+ * group_texts.h describes the functions. */
 #include "alerts/notify/group_texts.h"
 
 #include "alerts/notify/group_data.h"
@@ -8,18 +10,25 @@
 
 enum {
     TITLE_BYTES = 4096,
-    LINES_MAX = 20,    /* alerts in the default text */
-    LINE_BYTES = 300,  /* of the message in such a line */
-    DESCRIBED_MAX = 3, /* A larger group has descriptions only in mail. */
+    /* Most alerts in the default text, one to a line. */
+    LINES_MAX = 20,
+    /* Longest message in such a line. A longer one is replaced by the alert's ID. */
+    LINE_BYTES = 300,
+    /* A group with more alerts has descriptions only in mail. */
+    DESCRIBED_MAX = 3,
+    /* Longer descriptions appear only in mail. */
     DESCRIPTION_BYTES = 1000,
 };
 
 /* How a kind of handler shows the texts. Each handler cuts them further to the limits of its service. */
 struct layout {
     bool is_html;
-    bool has_text_in_message; /* It does not show details, so the message has the text too. */
+    /* The handler does not show an event's details, so the message contains the text after the title. */
+    bool has_text_in_message;
+    /* Maximum length of the text. */
     size_t text_bytes;
-    size_t max_series; /* alerts that stay in the data of the event */
+    /* Most alerts that stay in the event's series data. */
+    size_t max_series;
 };
 
 static struct layout find_layout(const struct kap_handler_type *type)
@@ -37,7 +46,7 @@ static struct layout find_layout(const struct kap_handler_type *type)
                             .max_series = LINES_MAX };
 }
 
-/* --- definitions --- */
+/* --- Parsing and checking the templates --- */
 
 static enum kap_status parse_text(const char *name, const char *text, bool is_html, struct kap_template **ret,
                                   struct kap_error *err)
@@ -78,7 +87,7 @@ enum kap_status kap_handler_try_texts(const struct kap_handler *h, struct kap_er
     const struct kap_tvalue dot = kap_t_struct(kap_group_data_new(alerts, 1, &env, arena)->dot);
     const struct kap_template *const templates[] = { h->title, h->text };
     struct kap_error why;
-    for (size_t i = 0; i < KAP_COUNT(templates); i++) /* Other errors may be due to the imagined alert. */
+    for (size_t i = 0; i < KAP_COUNT(templates); i++) /* Other errors may be due to the sample alert. */
         if (templates[i] && kap_template_render(templates[i], dot, arena, &out, &why) != KAP_OK &&
             strstr(why.msg, "can't evaluate field"))
             return kap_fail(err, KAP_EINVAL,
@@ -86,19 +95,21 @@ enum kap_status kap_handler_try_texts(const struct kap_handler *h, struct kap_er
     return KAP_OK;
 }
 
-/* --- the default text --- */
+/* --- The default text --- */
 
 static bool is_in_text(struct kap_str text, struct kap_str part)
 {
     return text.n && memmem(text.p, text.n, part.p, part.n);
 }
 
+/* Returns whether the alert comes from a TICKscript, which adds the labels "topic" and "id". */
 static bool has_task_labels(const struct kap_grouped_alert *a)
 {
     return kap_tags_get(a->labels, kap_sym_c("topic")) && kap_tags_get(a->labels, kap_sym_c("id"));
 }
 
-/* "CRITICAL: Disk is full (instance=db1)", with the labels that neither the message nor the title has. */
+/* Appends the line of one alert, such as "CRITICAL: Disk is full (instance=db1)". It has only the labels that neither
+ * the message nor the group has. */
 static void add_line(const struct kap_event *group, const struct kap_grouped_alert *a, struct kap_buf *out)
 {
     const struct kap_str message = kap_utf8_cut(a->message, LINE_BYTES);
@@ -107,7 +118,8 @@ static void add_line(const struct kap_event *group, const struct kap_grouped_ale
     size_t n = 0;
     if (!is_in_text(message, kap_str(level)))
         kap_buf_addf(out, "%s: ", level);
-    /* A value that was cut would not be recognised as data, and could act as markup. */
+    /* A long message is replaced by the ID, because a value that was cut would not be recognised as data, and could act
+     * as markup. */
     kap_buf_add(out, message.n == a->message.n ? message : a->id);
     for (const struct kap_tag *l = a->labels->v; l < a->labels->v + a->labels->n && message.n == a->message.n; l++) {
         const struct kap_str name = kap_sym_str(l->key);
@@ -120,7 +132,8 @@ static void add_line(const struct kap_event *group, const struct kap_grouped_ale
         kap_buf_addc(out, ')');
 }
 
-/* Values are whole or left out, as in add_line(). */
+/* Appends the annotations "description" and "runbook_url". A long value is left out instead of being cut, as in
+ * add_line(). */
 static void add_description(const struct kap_grouped_alert *a, bool is_mail, struct kap_buf *out)
 {
     static const char *const names[] = { "description", "runbook_url" };
@@ -133,7 +146,7 @@ static void add_description(const struct kap_grouped_alert *a, bool is_mail, str
         }
 }
 
-/* The worst alerts come first. */
+/* Appends the default text of a group: one line for each alert, with the worst first. */
 static void add_default_text(const struct kap_event *group, bool is_mail, struct kap_buf *out)
 {
     size_t n = 0;
@@ -145,7 +158,7 @@ static void add_default_text(const struct kap_event *group, bool is_mail, struct
             if (n++)
                 kap_buf_addc(out, '\n');
             add_line(group, &a, out);
-            /* The description of a TICKscript's alert is HTML. */
+            /* The description of a TICKscript's alert is HTML, and is left out. */
             if (level != KAP_LEVEL_OK && !has_task_labels(&a) && (is_mail || group->nrows <= DESCRIBED_MAX))
                 add_description(&a, is_mail, out);
         }
@@ -154,6 +167,7 @@ static void add_default_text(const struct kap_event *group, bool is_mail, struct
         kap_buf_addf(out, "\nand %zu more", left);
 }
 
+/* Appends plain text, and converts it to HTML if `is_html` is set. */
 static void add_plain_text(struct kap_str text, bool is_html, struct kap_buf *out)
 {
     for (size_t i = 0; i < text.n; i++) {
@@ -165,9 +179,10 @@ static void add_plain_text(struct kap_str text, bool is_html, struct kap_buf *ou
     }
 }
 
-/* --- rendering --- */
+/* --- Rendering --- */
 
-/* Cuts after a line if one ends near the limit. */
+/* Returns a copy of the text with at most `max` bytes. If it is too long or `is_cut` already, it ends with an ellipsis,
+ * after a whole line if one ends in its second half. */
 static struct kap_str cut_text(struct kap_str text, size_t max, bool is_cut, struct kap_arena *arena)
 {
     static const char ellipsis[] = "\xe2\x80\xa6";
@@ -180,7 +195,8 @@ static struct kap_str cut_text(struct kap_str text, size_t max, bool is_cut, str
     return kap_str(kap_arena_printf(arena, "%.*s%s", KAP_STR_ARG(text), ellipsis));
 }
 
-/* A large group may exceed the limits of templates. The text then ends there. False: there is no template, or it has failed. */
+/* Renders a template into at most `max` bytes. Returns false if `t` is NULL, or if it fails, which sets `err`. A large
+ * group may exceed the limits of the template engine. That is no failure: the text ends there. */
 static bool render_text(const struct kap_template *t, const struct kap_event *ev, size_t max, struct kap_str *ret,
                         struct kap_error *err)
 {
@@ -198,6 +214,7 @@ static bool render_text(const struct kap_template *t, const struct kap_event *ev
     return true;
 }
 
+/* Raises the server's problem about the handler's templates if `err` has a message, and ends that problem otherwise. */
 static void update_problem(const struct kap_handler *h, struct kap_str topic, const struct kap_error *err)
 {
     KAP_AUTO_FREE char *subject = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(h->id));
@@ -208,7 +225,8 @@ static void update_problem(const struct kap_handler *h, struct kap_str topic, co
         kap_problem_end(KAP_PROBLEM_TEXT_FAILS, kap_str(subject));
 }
 
-/* A chat that has only a `text` shows no title. */
+/* Sets the title and the text in `data`, and from them the event's message and details. A chat that has only a `text`
+ * template shows no title. */
 static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct kap_group_data *data,
                       struct kap_error *err)
 {
@@ -219,7 +237,8 @@ static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct 
         data->title = ev->message;
     if (!has_text && kap_event_is_group(ev))
         add_default_text(ev, layout.is_html, &plain);
-    else if (!has_text && kap_event_has_labels(ev)) /* Its description is no HTML. */
+    /* The details of a Prometheus-style alert are plain text, not HTML. */
+    else if (!has_text && kap_event_has_labels(ev))
         kap_buf_add(&plain, ev->details);
     if (err->msg[0] && !has_text && !kap_event_is_group(ev))
         kap_buf_addf(&plain, "%s%.*s is %s", plain.n ? "\n" : "", KAP_STR_ARG(ev->id), kap_level_name(ev->level));
@@ -239,15 +258,16 @@ static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct 
         ev->message = data->title;
 }
 
-/* --- the event --- */
+/* --- The event to send --- */
 
+/* Gives the event of a group a name, and the common labels and annotations of its alerts as tags and fields. */
 static void set_common_data(struct kap_event *ev)
 {
     const struct kap_tmap *labels = ev->group_data->common_labels, *annotations = ev->group_data->common_annotations;
     struct kap_tag *tags = KAP_ARENA_ARRAY(ev->arena, struct kap_tag, labels->n + 1);
     const struct kap_str *name = kap_tags_get(ev->tags, kap_sym_c("alertname"));
     ev->name = ev->task = name ? kap_arena_str(ev->arena, *name)
-                               : ev->topic; /* Some services identify incidents by it. */
+                               : ev->topic; /* Some services identify incidents by the name. */
     for (size_t i = 0; i < labels->n; i++)
         tags[i] = (struct kap_tag){ kap_sym(labels->v[i].key), labels->v[i].v.s };
     kap_tags_unref(ev->tags);
@@ -258,7 +278,8 @@ static void set_common_data(struct kap_event *ev)
         ev->fields[i] = (struct kap_field){ kap_sym(annotations->v[i].key), kap_value_s(annotations->v[i].v.s) };
 }
 
-/* A message to people about one alert has the links of that alert. */
+/* Makes the event of a group look like an ordinary one to the handler. A message to people about only one alert gets
+ * that alert's ID, and so its links. */
 static void adapt_group(const struct kap_handler *h, struct kap_event *ev, struct kap_link_env *links)
 {
     const size_t max_series = find_layout(h->type).max_series;
@@ -271,6 +292,7 @@ static void adapt_group(const struct kap_handler *h, struct kap_event *ev, struc
         kap_row_free(ev->rows[--ev->nrows]);
 }
 
+/* Returns a deep copy that may be modified, or NULL if that fails. */
 static struct kap_event *copy_event(const struct kap_event *ev)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
@@ -291,7 +313,7 @@ struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct ka
     copy->group_data = data;
     env->links.title = kap_event_is_group(ev) ? copy->message : kap_arena_str(copy->arena, env->links.title);
     set_texts(h, copy, data, &err);
-    if (env->attempt) /* A test message shows the error to its sender. */
+    if (env->attempt) /* A test message raises no problem, since its sender sees the error in the text. */
         update_problem(h, ev->topic, &err);
     if (kap_event_is_group(ev))
         adapt_group(h, copy, &env->links);

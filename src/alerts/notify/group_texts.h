@@ -1,17 +1,20 @@
-/* The `title` and `text` of a handler, and the default texts of a group. They are rendered for each attempt, and become the message
- * and the details of the event that the handler gets. Threads: all. */
+/* Applies the `title` and `text` templates of an alert handler, and the default texts for a group of alerts that is
+ * sent as one message. The dispatcher renders them for each attempt. They become the message and the details of the
+ * event that the handler gets, so every kind of handler can send them. The templates get Alertmanager's data
+ * (group_data.h). Threads: thread-safe. */
 #ifndef KAP_ALERTS_NOTIFY_GROUP_TEXTS_H
 #define KAP_ALERTS_NOTIFY_GROUP_TEXTS_H
 
 #include "alerts/notify/handler_instance.h"
 
-/* Sets the templates of the handler, and refuses settings that its kind cannot have. */
+/* Parses the spec's templates into the handler. Fails if its kind cannot have templates or a group. */
 enum kap_status kap_handler_parse_texts(struct kap_handler *h, const struct kap_handler_spec *spec,
                                         struct kap_error *err);
-/* Renders the templates for an imagined alert. KAP_EINVAL: one names a field that the data lack. */
+/* Renders the templates for a sample alert. Returns KAP_EINVAL if one uses a field that the data does not have. */
 enum kap_status kap_handler_try_texts(const struct kap_handler *h, struct kap_error *err);
-/* Returns the event to send instead of `ev`, which it takes, and adapts env->links. `alerts`: those that `ev` summarises, or
- * itself. A template that fails is a problem, and gives the default text with the error. */
+/* Returns the event to send instead of `ev`, and adapts `env->links`. Takes over the reference `ev`, and the caller
+ * owns the result, which is `ev` itself if no text applies. `alerts` are the `n` events that `ev` summarises, or just
+ * that event. If a template fails, the default text is sent with the error, and the server reports a problem. */
 struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct kap_event *ev,
                                           struct kap_event *const *alerts, size_t n, struct kap_handler_env *env);
 

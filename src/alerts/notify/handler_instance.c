@@ -1,3 +1,5 @@
+/* Creates alert handlers from definitions and from scripts, and counts their references. handler_instance.h describes
+ * the result. */
 #include "alerts/notify/handler_instance.h"
 #include "alerts/notify/destination.h"
 #include "alerts/notify/event_template.h"
@@ -8,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 
+/* Allocates a handler with one reference and the defaults of its type. */
 static struct kap_handler *allocate_handler(const struct kap_handler_type *type, struct kap_str id,
                                             const struct kap_handler_env *env)
 {
@@ -57,6 +60,7 @@ void kap_handler_unref(struct kap_handler *h)
     kap_free(h);
 }
 
+/* Reads and validates the options, templates and match expression of a definition into the handler. */
 static enum kap_status apply_spec(struct kap_handler *h, const struct kap_handler_spec *spec,
                                   const struct kap_handler_env *env, struct kap_error *err)
 {
@@ -80,7 +84,8 @@ static enum kap_status apply_spec(struct kap_handler *h, const struct kap_handle
     KAP_TRY(kap_handler_parse_texts(h, spec, err));
     h->has_option_templates = kap_options_have_templates(h->type, options);
     kap_destination_set(h, spec->options);
-    /* A fallback selects events, so it always has a match. It gets the ends of the alerts that it was sent. */
+    /* A fallback handler gets only the alerts that no other handler matches. That is a selection, so it always has a
+     * match expression. It also always gets the recoveries of the alerts that it was sent. */
     const char *match = h->rules.is_fallback && !*spec->match ? "TRUE" : spec->match;
     if (h->rules.is_fallback)
         h->rules.end = KAP_END_ALWAYS;

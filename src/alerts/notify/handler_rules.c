@@ -1,3 +1,5 @@
+/* Reads and writes the JSON of an alert handler's rules, such as its hours, repetition and grouping. handler_rules.h
+ * describes them. */
 #include "alerts/notify/handler_rules.h"
 
 #include "base/duration.h"
@@ -42,7 +44,8 @@ static enum kap_status read_zone(struct kap_handler_rules *r, const json_t *v, s
     return KAP_OK;
 }
 
-/* "4h", or nanoseconds like other durations of the API. */
+/* Reads "repeat": a text such as "4h", or nanoseconds like other durations of the API. kap_handler_spec_read() enforces
+ * the minimum of a minute, because that does not apply to handlers with a group. */
 static enum kap_status read_repeat(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
 {
     r->repeat_ns = json_integer_value(v);
@@ -99,7 +102,8 @@ static enum kap_status read_group_labels(struct kap_grouping *g, const json_t *v
     return KAP_OK;
 }
 
-/* A small number is refused, as its writer means seconds. */
+/* Reads a duration of at least `min_ns`, as a text or in nanoseconds. A value below a millisecond is refused, because
+ * its author probably meant seconds. */
 static enum kap_status read_group_time(const json_t *v, int64_t min_ns, int64_t *ret_ns, struct kap_error *err)
 {
     *ret_ns = json_is_integer(v) ? json_integer_value(v) : -1;

@@ -1,3 +1,6 @@
+/* Sends the HTTP request of an alert handler with libcurl, and evaluates the response. It follows redirects itself, and
+ * repeats a request at once if the response says how to correct it. Later retries are up to the dispatcher. http_send.h
+ * describes the functions. */
 #include "alerts/notify/http_send.h"
 
 #include "alerts/notify/event_template.h"
@@ -22,6 +25,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+/* libcurl's write callback. Keeps the beginning of the response's body, and discards the rest. */
 static size_t on_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *b = ctx;
@@ -30,12 +34,14 @@ static size_t on_body(char *p, size_t size, size_t n, void *ctx)
     return size * n;
 }
 
-/* --- immediate TCP acknowledgements ---
- * Some servers send headers and body separately, and the second part only after the first one was acknowledged. On a
- * reused connection the kernel delays that acknowledgement by 40 ms. libcurl does not report the socket of a request,
- * only its local port. So the opened sockets are stored here. */
+/* The list `sockets` has the sockets that libcurl has open. libcurl does not report the socket of a request, only its
+ * local port, so the socket is looked up there.
+ *
+ * The socket is needed to cancel a request, and to send TCP acknowledgements immediately. Some servers send headers and
+ * body separately, and the body only after the headers were acknowledged. On a reused connection the kernel would delay
+ * that acknowledgement by 40 ms. */
 
-enum { SOCKETS_MAX = 256 }; /* beyond this number some sockets use delayed acknowledgements */
+enum { SOCKETS_MAX = 256 }; /* Further sockets are not tracked, and use delayed acknowledgements. */
 
 static struct {
     kap_mutex lock;
@@ -43,6 +49,7 @@ static struct {
     size_t n;
 } sockets = { .lock = KAP_MUTEX("notify/http_send") };
 
+/* libcurl's callback for opening a socket. Refuses blocked addresses, and adds the socket to `sockets`. */
 static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *a)
 {
     struct kap_http_send *s = ctx;
@@ -82,7 +89,8 @@ static int get_local_port(int fd)
     return ntohs(a.any.sa_family == AF_INET6 ? a.v6.sin6_port : a.v4.sin_port);
 }
 
-/* Called right before the request is sent. */
+/* libcurl's callback right before the request is sent. Finds the request's socket, and aborts the transfer if the event
+ * must not be sent now. */
 static int on_before_request(void *ctx, char *remote, char *local, int remote_port, int local_port)
 {
     struct kap_http_send *s = ctx;
@@ -99,14 +107,15 @@ static int on_before_request(void *ctx, char *remote, char *local, int remote_po
 
 bool kap_http_send_cancel(const struct kap_http_send *s)
 {
-    const struct linger none = { .l_onoff = 1 }; /* closing the connection drops data that were not acknowledged */
+    /* With this, closing the connection drops the data that was not acknowledged. */
+    const struct linger none = { .l_onoff = 1 };
     int unsent = 0;
     return s->fd >= 0 && ioctl(s->fd, SIOCOUTQ, &unsent) == 0 && unsent > 0 &&
            setsockopt(s->fd, SOL_SOCKET, SO_LINGER, &none, sizeof none) == 0;
 }
 
-/* The process may be suspended between the check of its lease and the write, and the kernel goes on sending meanwhile. Only the
- * kernel knows when the request has left. */
+/* The process may be suspended between the permission to send and the write, and the kernel goes on sending while it is
+ * suspended. So only the kernel knows when the request was really sent. */
 void kap_http_send_check_late(struct kap_http_send *s)
 {
     struct tcp_info info;
@@ -117,6 +126,7 @@ void kap_http_send_check_late(struct kap_http_send *s)
                   waited_ns - info.tcpi_last_data_sent * KAP_MS > KAP_LATE_NS;
 }
 
+/* libcurl's header callback. At the end of the headers, records the status and acknowledges them at once. */
 static size_t on_header(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_http_send *s = ctx;
@@ -124,9 +134,9 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
     long status = 0;
     if (size * n > 2)
         return size * n;
-    /* the empty line after the headers */
+    /* This is the empty line after the headers. */
     curl_easy_getinfo(s->easy, CURLINFO_RESPONSE_CODE, &status);
-    if (status >= 200) /* lower ones precede the final response */
+    if (status >= 200) /* Lower statuses precede the final response. */
         s->status = status;
     kap_http_send_check_late(s);
     if (s->fd >= 0)
@@ -134,7 +144,8 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
     return size * n;
 }
 
-/* Identifies the event, so that an endpoint can detect a repetition (draft-ietf-httpapi-idempotency-key-header). */
+/* Adds a header that identifies the event, so that an endpoint can detect a repetition
+ * (draft-ietf-httpapi-idempotency-key-header). */
 static void add_idempotency_key(struct kap_http_send *s, const struct kap_event *ev)
 {
     char key[KAP_EVENT_KEY_LEN + 1];
@@ -142,6 +153,7 @@ static void add_idempotency_key(struct kap_http_send *s, const struct kap_event 
     s->headers = curl_slist_append(s->headers, kap_arena_printf(s->arena, "Idempotency-Key: %s", key));
 }
 
+/* Sets the URL and the body, which may change when the request is repeated. */
 static void set_url_and_body(struct kap_http_send *s)
 {
     const struct kap_http_out *o = &s->out;
@@ -165,7 +177,8 @@ static void set_request(struct kap_http_send *s)
     for (size_t i = 0; o->headers && o->headers[i]; i++)
         s->headers = kap_http_header(s->headers, o->headers[i]);
     s->headers = curl_slist_append(s->headers, "Expect:");
-    s->headers = curl_slist_append(s->headers, "Content-Type:"); /* not curl's default, a form */
+    /* Suppresses libcurl's default type, which is that of a form. */
+    s->headers = curl_slist_append(s->headers, "Content-Type:");
     curl_easy_setopt(e, CURLOPT_HTTPHEADER, s->headers);
     if (o->username && *o->username) {
         curl_easy_setopt(e, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
@@ -180,6 +193,7 @@ static void set_request(struct kap_http_send *s)
                                               .skip_verify = o->skip_verify });
 }
 
+/* Sets the callbacks and the connection options, which do not depend on the request's contents. */
 static void set_transport(struct kap_http_send *s)
 {
     CURL *e = s->easy;
@@ -193,14 +207,18 @@ static void set_transport(struct kap_http_send *s)
     curl_easy_setopt(e, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
     curl_easy_setopt(e, CURLOPT_PREREQFUNCTION, on_before_request);
     curl_easy_setopt(e, CURLOPT_PREREQDATA, s);
-    curl_easy_setopt(e, CURLOPT_FRESH_CONNECT,
-                     s->env.must_verify_connection ? 1L : 0L); /* an old connection may not work any more */
-    curl_easy_setopt(e, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L); /* headers of a proxy are not part of the response */
+    /* An old connection may not work any more. */
+    curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, s->env.must_verify_connection ? 1L : 0L);
+    /* The headers of a proxy are not part of the response. */
+    curl_easy_setopt(e, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
 }
 
-/* A proxy in front of a service may reject large requests with 413, even if the service itself has no limit. */
+/* A body above this size gets a shorter alternative. A proxy in front of a service may reject large requests with 413,
+ * even if the service itself has no limit. */
 #define LARGE_BYTES ((size_t)100 << 10)
 
+/* Lets the handler build the request. If its body is large, also builds one without the event's series data, and uses
+ * that at once if the service would refuse the full one. */
 static enum kap_status build_request(const struct kap_handler_type *type, const void *options,
                                      const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_http_send *s, struct kap_error *err)
@@ -269,10 +287,10 @@ void kap_http_send_free(struct kap_http_send *s)
     kap_free(s);
 }
 
-/* --- evaluating the response --- */
+/* --- Evaluating the response --- */
 
-/* 303 means that the event was accepted and names a page with more information. A response with the time of a retry is
- * a temporary rejection. 407 is from a proxy, not from the endpoint. */
+/* Returns the usual verdict for a status. 303 means that the event was accepted, and names a page with more
+ * information. A 4xx with Retry-After is a temporary rejection. 407 comes from a proxy, not from the endpoint. */
 static enum kap_verdict evaluate_status(long status, bool has_retry_after)
 {
     if (status / 100 == 2 || status == 303)
@@ -281,7 +299,7 @@ static enum kap_verdict evaluate_status(long status, bool has_retry_after)
     return is_temporary || (status / 100 == 4 && has_retry_after) ? KAP_RETRY : KAP_GIVE_UP;
 }
 
-/* "a.b" of a JSON tree; NULL: there is none. */
+/* Returns the member of a JSON tree at a path such as "a.b", or NULL if there is none. */
 static const json_t *find_member(const json_t *tree, const char *path)
 {
     while (tree && *path) {
@@ -293,7 +311,7 @@ static const json_t *find_member(const json_t *tree, const char *path)
     return tree;
 }
 
-/* Appends strings unchanged, the items of lists separated by commas, and other values as JSON. */
+/* Appends a JSON value as text: strings unchanged, the items of lists separated by commas, and other values as JSON. */
 static void add_values(const json_t *v, struct kap_buf *b)
 {
     for (size_t i = 0; i < json_array_size(v); i++) {
@@ -309,6 +327,8 @@ static void add_values(const json_t *v, struct kap_buf *b)
     }
 }
 
+/* Returns whether one of a handler type's rules for responses applies. A rule's status below 10 stands for a class,
+ * such as 4 for 4xx. */
 static bool rule_matches(const struct kap_http_rule *r, long status, const json_t *tree, struct kap_str body)
 {
     if (r->status && r->status != (r->status < 10 ? status / 100 : status))
@@ -321,7 +341,8 @@ static bool rule_matches(const struct kap_http_rule *r, long status, const json_
     return v && (!r->value || kap_str_is(kap_buf_str(&text), r->value));
 }
 
-/* The rule that applies. If no rule of the type matches, the status decides. */
+/* Returns the first rule of the handler's type that matches the response. Without one the status decides, except that a
+ * web page from a service that responds with JSON is a failure. */
 static struct kap_http_rule choose_rule(const struct kap_http_send *s, const struct kap_handler_type *type,
                                         const json_t *tree, struct kap_str body)
 {
@@ -335,7 +356,8 @@ static struct kap_http_rule choose_rule(const struct kap_http_send *s, const str
     return (struct kap_http_rule){ .verdict = evaluate_status(s->status, after_s > 0) };
 }
 
-/* The pause may be in the header, as seconds or as a date, or in the body of the response. */
+/* Returns the pause before the next request: at least `min_s` seconds, and at most a day. The endpoint may ask for it
+ * in the header Retry-After, as seconds or as a date, or in the body. */
 static int64_t get_requested_pause(const struct kap_http_send *s, const struct kap_handler_type *type,
                                    const json_t *tree, int min_s)
 {
@@ -346,7 +368,7 @@ static int64_t get_requested_pause(const struct kap_http_send *s, const struct k
     return (int64_t)(KAP_MIN(longest, 24 * 3600.0) * (double)KAP_S);
 }
 
-/* Appends the error message of the service, if possible only that. */
+/* Appends the service's error message from its JSON response, or else the beginning of the body. */
 static void add_error_message(const struct kap_handler_type *type, const json_t *tree, struct kap_str body,
                               struct kap_buf *why)
 {
@@ -365,7 +387,7 @@ static void add_error_message(const struct kap_handler_type *type, const json_t 
     }
 }
 
-/* Whether the whole request was sent, and there was no response. */
+/* Returns whether the whole request was sent, and then timed out without a response. */
 static bool may_have_arrived(const struct kap_http_send *s, CURLcode code)
 {
     curl_off_t sent = 0;
@@ -385,7 +407,7 @@ enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct ka
         kap_fail(err, KAP_EIO, "%.*s: %s", KAP_STR_ARG(host), s->blocked);
         return KAP_GIVE_UP;
     }
-    if (s->status == 0) { /* once there is a status, a later error of the transfer does not matter */
+    if (s->status == 0) { /* Once there is a status, a later error of the transfer does not matter. */
         kap_fail(err, KAP_EIO, "%.*s: %s", KAP_STR_ARG(host), s->error[0] ? s->error : curl_easy_strerror(code));
         if (code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL)
             return KAP_GIVE_UP;
@@ -405,9 +427,10 @@ enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct ka
     return rule.verdict;
 }
 
-/* --- immediate retries --- */
+/* --- Immediate retries --- */
 
-/* Credentials are sent only to the configured host, and never from HTTPS to plain HTTP. */
+/* Returns whether a redirect to `url` may keep the credentials. They are sent only to the same host, and never from
+ * HTTPS to plain HTTP. */
 static bool is_trusted(const struct kap_http_send *s, struct kap_str url)
 {
     const struct kap_url before = kap_url_split(kap_str_trim(s->out.url)), after = kap_url_split(url);
@@ -429,7 +452,7 @@ static void drop_credentials(struct kap_http_send *s)
     s->headers = kept;
 }
 
-/* Follows a redirect: the event was not accepted yet. */
+/* Changes the URL and returns true if the response is a redirect, which means that the event was not accepted yet. */
 static bool follow_redirect(struct kap_http_send *s)
 {
     enum { MOST = 10 };
@@ -447,10 +470,10 @@ static bool follow_redirect(struct kap_http_send *s)
     return true;
 }
 
-/* Changes the request as the response requires. */
+/* Changes the request as the response requires, and returns whether it should be sent again. */
 static bool amend_request(struct kap_http_send *s, const struct kap_handler_type *type)
 {
-    enum { MOST = 3 }; /* such as without markup, with the new ID of a chat, and once more */
+    enum { MOST = 3 }; /* Enough to remove markup, then use a chat's new ID, and make one more change. */
     if (s->amendments == MOST)
         return false;
     s->amendments++;
@@ -458,7 +481,7 @@ static bool amend_request(struct kap_http_send *s, const struct kap_handler_type
         s->out.body = s->short_body;
         return true;
     }
-    if (s->status == 421 && !s->has_reconnected) { /* the connection is to another server */
+    if (s->status == 421 && !s->has_reconnected) { /* The connection leads to another server. */
         curl_easy_setopt(s->easy, CURLOPT_FRESH_CONNECT, 1L);
         s->has_reconnected = true;
         return true;
@@ -476,7 +499,7 @@ bool kap_http_send_again(struct kap_http_send *s, const struct kap_handler_type 
     return true;
 }
 
-/* Handlers that do not use HTTP. */
+/* Sends the event with a handler that does not use HTTP. */
 static enum kap_verdict attempt_without_http(const struct kap_handler_type *type, const void *options,
                                              const struct kap_handler_env *env, const struct kap_event *ev,
                                              struct kap_error *err)
@@ -494,11 +517,11 @@ enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const 
                                      const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_error *err)
 {
-    if (!type->build && !type->send) { /* the event was pending when the kind of its handler was changed */
+    if (!type->build && !type->send) { /* The event was pending when the kind of its handler was changed. */
         kap_fail(err, KAP_ESTATE, "the handler was changed to the kind %s, which sends nothing itself", type->kind);
         return KAP_GIVE_UP;
     }
-    if (env->disabled) { /* another member may have another setting */
+    if (env->disabled) { /* This is retried, because another member may have another setting. */
         kap_fail(err, KAP_ESTATE, "handler '%s' is disabled here by disable-handlers", type->kind);
         return KAP_RETRY;
     }

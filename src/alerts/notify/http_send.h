@@ -1,5 +1,8 @@
-/* HTTP requests of handlers. Converts a struct kap_http_out into a libcurl transfer, and the result of that into a
- * verdict. Threads: curl handles belong to one thread at a time. */
+/* The HTTP requests of alert handlers. A handler's type builds a struct kap_http_out from an event. This module turns
+ * that into a libcurl transfer, and the transfer's result into a verdict: sent, retry, give up or unsure.
+ *
+ * The dispatcher calls kap_http_send_new(), runs the handle `easy` until kap_http_send_again() returns false, and then
+ * calls kap_http_send_evaluate(). Threads: one thread at a time may use a request. */
 #ifndef KAP_ALERTS_NOTIFY_HTTP_SEND_H
 #define KAP_ALERTS_NOTIFY_HTTP_SEND_H
 
@@ -7,51 +10,72 @@
 
 #include <curl/curl.h>
 
-#define KAP_HTTP_TIMEOUT_NS INT64_C(30000000000) /* default timeout of a request */
-#define KAP_HTTP_RESPONSE_BYTES 65536            /* of a response that are kept */
+#define KAP_HTTP_TIMEOUT_NS INT64_C(30000000000) /* Default timeout of a request. */
+#define KAP_HTTP_RESPONSE_BYTES 65536            /* Only this many bytes of a response are kept. */
 
+/* One request with its response. */
 struct kap_http_send {
     CURL *easy;
+    /* The request as the handler has built it. */
     struct kap_http_out out;
-    struct kap_arena *arena; /* holds what `out` points to */
+    /* Holds what `out` points to. */
+    struct kap_arena *arena;
     struct curl_slist *headers;
-    struct kap_buf body; /* of the response */
+    /* Body of the response. */
+    struct kap_buf body;
+    /* libcurl's error message. */
     char error[CURL_ERROR_SIZE];
-    char blocked[96];          /* the address that was blocked (base/blocked_addresses.h); "": none */
-    bool has_tried_to_connect; /* it tried to connect to an address that is not blocked */
-    int fd;                    /* of the connection; -1: unknown */
+    /* Describes an address that the configuration forbids to connect to (base/blocked_addresses.h). Empty if none was
+     * met. */
+    char blocked[96];
+    /* A connection to an address that is not blocked was attempted. */
+    bool has_tried_to_connect;
+    /* Socket of the connection, or -1 if it is unknown. */
+    int fd;
     struct kap_handler_env env;
-    struct kap_strings secrets; /* that the request may contain: see alerts/notify/sent_content.h */
-    struct kap_str
-        short_body; /* a shorter body, for endpoints that reject the request as too large; empty: it is not large */
-    unsigned amendments, redirects; /* how often a response changed the request, or redirected it */
-    bool has_reconnected;           /* a connection to the wrong server was closed */
-    /* After kap_http_send_evaluate(): how long the endpoint wants no further request; 0: not specified. */
+    /* Secrets that the request may contain, and that must not appear in the history (alerts/notify/sent_content.h). */
+    struct kap_strings secrets;
+    /* A shorter body without the event's series data, in case the endpoint rejects the request as too large. Empty for
+     * small requests. */
+    struct kap_str short_body;
+    /* How often a response was checked for a required change of the request, and how many redirects were followed. */
+    unsigned amendments, redirects;
+    /* The request was repeated on a new connection after the status 421 (Misdirected Request). */
+    bool has_reconnected;
+    /* The pause that the endpoint asks for before the next request, or 0. Set by kap_http_send_evaluate(). */
     int64_t pause_ns;
-    int64_t cleared_ns; /* monotonic: when the request was allowed to leave */
-    bool is_connecting; /* libcurl also opens a new connection when a reused one has failed */
-    bool is_late; /* its last bytes left long after that, so it may have arrived after requests of other members */
-    long status;  /* of the response, once its headers have arrived; 0: none */
+    /* When the request was allowed to be sent, by the monotonic clock. */
+    int64_t cleared_ns;
+    /* A connection is being opened. libcurl also opens a new one when a reused one has failed. */
+    bool is_connecting;
+    /* The last bytes were sent long after `cleared_ns`, so the request may have arrived after newer ones from other
+     * members of the cluster. */
+    bool is_late;
+    /* Status of the response once its headers have arrived, and 0 until then. */
+    long status;
 };
 
-/* Builds the request of an event. KAP_ENOTFOUND: the service has no such events, and nothing has to be sent. Owned;
- * free with kap_http_send_free(). `spare` (may be NULL): an unused handle, which is taken if there is one. */
+/* Builds the request for an event, without sending it. The caller frees it with kap_http_send_free(). Returns
+ * KAP_ENOTFOUND if the service takes no events of this sort, so that nothing has to be sent. If `spare` points to an
+ * unused libcurl handle, the request takes that over. `spare` may be NULL. */
 enum kap_status kap_http_send_new(const struct kap_handler_type *type, const void *options,
                                   const struct kap_handler_env *env, const struct kap_event *ev, CURL **spare,
                                   struct kap_http_send **ret, struct kap_error *err);
-/* After the transfer. True: the response tells how the request has to be changed to be accepted. The request was
- * changed, and the handle is ready to be sent again. */
+/* Checks whether a completed transfer must be repeated at once, because the response is a redirect or says how the
+ * request has to change. If so, changes the request and returns true. The caller then runs the handle again. */
 bool kap_http_send_again(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code);
-/* Tries to cancel a request. False: the endpoint's host has received it. True: it will not arrive once its transfer was
- * ended. */
+/* Tries to cancel a request that was written to its socket. Returns true if it will not arrive once the caller has
+ * ended the transfer, and false if the endpoint's host may have received it. */
 bool kap_http_send_cancel(const struct kap_http_send *s);
-void kap_http_send_check_late(struct kap_http_send *s); /* sets `is_late`, while its connection is open */
-void kap_http_send_free(struct kap_http_send *s);       /* NULL is fine; not while it is in a multi handle */
-/* The verdict on an ended transfer. For all but KAP_SENT, err has the reason. Messages name the host, never the path or
- * query, which may hold a token. */
+/* Updates `is_late`. This works only while the connection is open. */
+void kap_http_send_check_late(struct kap_http_send *s);
+void kap_http_send_free(struct kap_http_send *s); /* Accepts NULL. Remove the handle from any multi handle first. */
+/* Returns the verdict on a completed transfer. For all but KAP_SENT, `err` has the reason. Messages name the host but
+ * never the path or query, which may contain a token. */
 enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,
                                         struct kap_error *err);
-/* One attempt of any external handler, on the calling thread: for service tests. */
+/* Makes one attempt to send an event with any external handler, whether it uses HTTP or not, and blocks until that
+ * ends. The dispatcher's pool and test messages use it. */
 enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const void *options,
                                      const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_error *err);

@@ -1,3 +1,5 @@
+/* Builds the links in alert notifications: to the alert's page on the web console, and the action links that
+ * acknowledge or silence it. link.h describes the functions. */
 #include "alerts/notify/link.h"
 
 #include "alerts/notify/action_link.h"
@@ -11,6 +13,7 @@ static void add_path_segment(struct kap_buf *out, struct kap_str s)
     kap_url_escape_part(out, s);
 }
 
+/* Appends the console's URL without trailing slashes. */
 static void add_base(struct kap_buf *out, struct kap_str console_url)
 {
     while (console_url.n && console_url.p[console_url.n - 1] == '/')
@@ -53,9 +56,9 @@ struct kap_strings kap_console_urls(struct kap_str console_url, struct kap_arena
     return ret;
 }
 
-/* --- all links of a notification --- */
+/* --- All links of a notification --- */
 
-/* The URLs of members that run, then the others. */
+/* Fills `ret` with the console URLs, those of running members first, and returns their number. */
 static size_t sort_consoles(const struct kap_link_env *env, struct kap_str ret[KAP_CONSOLES_MAX])
 {
     size_t n = 0;
@@ -66,7 +69,8 @@ static size_t sort_consoles(const struct kap_link_env *env, struct kap_str ret[K
     return n;
 }
 
-/* A message about several alerts leads to the list. */
+/* Returns the URL of the alert's page on this console. A message about several alerts leads to the list of alerts
+ * instead. */
 static struct kap_str make_page_url(struct kap_str console, const struct kap_link_env *env, const struct kap_event *ev,
                                     struct kap_arena *arena)
 {

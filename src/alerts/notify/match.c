@@ -1,3 +1,6 @@
+/* Compiles and evaluates the match expression of a topic handler, which selects its alert events (see match.h). The
+ * expression is rewritten into an ordinary lambda. Before each evaluation, every name in it that is not a tag of the
+ * event gets a substitute value, so that a missing tag causes no error. */
 #include "alerts/notify/match.h"
 
 #include "base/mem.h"
@@ -6,23 +9,31 @@
 
 #include <math.h>
 
-/* A name in the expression, with its replacement for events without a tag of that name. */
+/* A name of a tag or field that the expression reads. */
 struct name {
     const struct kap_sym *key;
-    const struct kap_sym *tested; /* `key` stands for isPresent("asked"); NULL: for a value */
-    bool is_number;               /* it is compared with a number */
+    /* If `key` stands for the call isPresent("x"), this is x. NULL if it stands for a value. */
+    const struct kap_sym *tested;
+    /* The expression compares the name with a number. */
+    bool is_number;
 };
 
 struct kap_match {
     struct kap_lambda *lambda;
+    /* The state of functions such as count(). */
     struct kap_lambda_state *state;
+    /* Memory for one evaluation. */
     struct kap_arena *scratch;
+    /* The `n` distinct names in the expression. */
     struct name *names;
-    struct kap_field *substitutes; /* one for each name */
+    /* The substitute value of each name, for the present evaluation. */
+    struct kap_field *substitutes;
     size_t n, cap;
-    char *type_error; /* NULL: it has none */
+    /* The first type error in the expression, or NULL. */
+    char *type_error;
 };
 
+/* The next five functions implement the additional functions of match expressions. `ctx` is the event. */
 static struct kap_value changed(const void *ctx)
 {
     const struct kap_event *ev = ctx;
@@ -58,7 +69,7 @@ static const struct kap_lambda_extra functions[] = {
     { NULL, KAP_MISSING, NULL },
 };
 
-/* Replaces names of levels by their numbers. */
+/* Replaces the name of a level by its number. Fails for any other identifier. */
 static enum kap_status replace_constant(struct kap_expr *e, struct kap_error *err)
 {
     for (int l = KAP_LEVEL_OK; l <= KAP_LEVEL_CRITICAL; l++) {
@@ -83,7 +94,7 @@ static void add_name(struct kap_match *m, const struct name *name)
     m->names[m->n++] = *name;
 }
 
-/* Replaces isPresent("x") by a separate name, as "x" itself always has a value. */
+/* Replaces the call isPresent("x") by a separate name, because "x" itself always has a value. */
 static void replace_is_present(struct kap_match *m, struct kap_expr *e, struct kap_arena *arena)
 {
     const struct kap_str tested = e->args[0]->name,
@@ -99,7 +110,8 @@ static bool is_number(const struct kap_expr *e)
     return e && e->kind == KAP_EXPR_LITERAL && (e->value.type == KAP_FLOAT || e->value.type == KAP_INT);
 }
 
-/* Collects the names, and replaces what lambdas do not support. `beside`: the other side of a comparison, or NULL. */
+/* Collects the names in an expression, and replaces what lambdas do not support. `other_operand` is the other side of
+ * the operator that `e` belongs to, or NULL. */
 static enum kap_status rewrite_expr(struct kap_match *m, struct kap_expr *e, const struct kap_expr *other_operand,
                                     struct kap_arena *arena, struct kap_error *err)
 {
@@ -192,7 +204,8 @@ static const struct kap_value *find_field(const struct kap_event *ev, const stru
     return NULL;
 }
 
-/* The labels that an event has as its task and its topic, and not as tags. NULL: the name is none of them. */
+/* Returns the value of the labels "alertname" and "topic", which an event stores in fields of its own and not as tags.
+ * Returns NULL for any other name, or if the event does not have that label. */
 static const struct kap_str *find_label(const struct kap_event *ev, const struct kap_sym *key)
 {
     if (ev->task.n && kap_str_is(kap_sym_str(key), "alertname"))
@@ -201,8 +214,8 @@ static const struct kap_str *find_label(const struct kap_event *ev, const struct
     return has_topic && kap_str_is(kap_sym_str(key), "topic") ? &ev->topic : NULL;
 }
 
-/* The value of a name that is not a tag of the event: its field or label, else a missing value, which is an empty string and not
- * a number. */
+/* Returns the substitute value of a name for this event: its field, else its label, else an empty string, or NaN if it
+ * is compared with a number. The result has no key if the event has such a tag. */
 static struct kap_field make_substitute(const struct kap_event *ev, const struct name *name)
 {
     if (name->tested)
@@ -223,7 +236,7 @@ static int64_t get_fixed_time(void *ctx)
     return *(const int64_t *)ctx;
 }
 
-/* now() is the event's time, so that all replicas have the same result. */
+/* Evaluates the expression with the given state. now() is the event's time, so that all members get the same result. */
 static enum kap_status evaluate(struct kap_match *m, struct kap_lambda_state *state, const struct kap_event *ev,
                                 bool *ret, struct kap_error *err)
 {

@@ -1,7 +1,11 @@
-/* Match expressions of topic handlers: a lambda over the event's tags and fields, with changed(), level(), name(),
- * taskName() and alertDuration(), and the constants OK INFO WARNING CRITICAL. If a tag and a field have the same name,
- * the tag is used. A missing value is an empty string; of its comparisons with a number only `!=` is true. Ownership:
- * owned by whoever made it. Threads: one at a time. */
+/* The match expression of a topic handler, which selects the alert events that the handler gets. An example is
+ *     level() >= WARNING AND "team" == 'db'
+ * It is a TICKscript lambda over the event's tags and fields. It also has the functions changed(), level(), name(),
+ * taskName() and alertDuration(), and the constants OK, INFO, WARNING and CRITICAL. If a tag and a field have the same
+ * name, the tag is used. A missing value counts as an empty string, and of its comparisons with a number only != is
+ * true.
+ *
+ * Ownership: the creator frees it. Threads: one thread at a time may use an expression. */
 #ifndef KAP_ALERTS_NOTIFY_MATCH_H
 #define KAP_ALERTS_NOTIFY_MATCH_H
 
@@ -9,18 +13,20 @@
 
 struct kap_match;
 
-/* Fails with "invalid match expression: ..". */
+/* Compiles an expression. A syntax error has the message "invalid match expression: ..". */
 enum kap_status kap_match_new(struct kap_str text, struct kap_match **ret, struct kap_error *err);
-void kap_match_free(struct kap_match *m); /* NULL is fine */
-/* The i-th name of a tag or field that it reads; NULL: there are no more. */
+void kap_match_free(struct kap_match *m); /* Accepts NULL. */
+/* Returns name number `i` of the tags and fields that the expression reads, or NULL if there are no more. */
 const struct kap_sym *kap_match_name(const struct kap_match *m, size_t i);
-/* *ret is false if it fails. */
+/* Evaluates the expression for an event. If that fails, `ret` is false. */
 enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, bool *ret, struct kap_error *err);
-/* The same without reading or changing the state of functions such as count(). */
+/* Returns whether the event matches, without reading or changing the state of functions such as count(). An error
+ * counts as false. */
 bool kap_match_try_event(struct kap_match *m, const struct kap_event *ev);
-/* Appends what it reads of the event: "; team is 'web'; the alert has no tag site". */
+/* Appends the values that the expression reads from the event, to explain its result: "; team is 'web'; the alert has
+ * no tag site". */
 void kap_match_write_values(const struct kap_match *m, const struct kap_event *ev, struct kap_buf *out);
-/* Why a part of it fails for every event; NULL: none does. */
+/* Returns the type error that makes a part of the expression fail for every event, or NULL if there is none. */
 const char *kap_match_get_type_error(const struct kap_match *m);
 
 #endif

@@ -1,30 +1,36 @@
-/* Decides whether an event may be sent to an endpoint while other members are unreachable, as these may have delivered
- * it.
+/* Delays sending while other members of the cluster are unreachable, to avoid duplicate notifications. The dispatcher
+ * uses it for alert events, and cluster/side_effects for the writes of tasks.
  *
- * After a complete loss of the network a member reaches endpoints again shortly before it has contact with the other
- * members. So its events wait until their endpoint has been reachable for as long as that contact takes. Connections
- * from before the others became unreachable do not count. Nor do those so long ago that this member may have lost the
- * network since.
- * Ownership: plain data. Threads: one at a time. */
+ * A member that has lost its whole network reaches endpoints again shortly before it regains contact with the other
+ * members, which may have delivered its events meanwhile. So an event waits until its endpoint has been reachable for
+ * as long as regaining that contact takes. Connections from before the others became unreachable do not count. Neither
+ * do connections so long ago that this member may have lost the network since.
+ *
+ * Ownership: plain values. Threads: the caller serialises access. */
 #ifndef KAP_ALERTS_NOTIFY_REACHABILITY_H
 #define KAP_ALERTS_NOTIFY_REACHABILITY_H
 
 #include "base/duration.h"
 #include "base/mem.h"
 
+/* The condition for sending, which is the same for all endpoints. */
 struct kap_reachability_rule {
-    int64_t for_ns;   /* how long an endpoint must have been reachable; 0: no member is unreachable */
-    int64_t since_ns; /* when the first member became unreachable */
+    int64_t for_ns;   /* How long an endpoint must have been reachable. 0 if no member is unreachable. */
+    int64_t since_ns; /* When the first member became unreachable. */
 };
 
-struct kap_reachability { /* of an endpoint; zeros: never */
+/* The successful connections to one endpoint. All zeros mean that there was none. */
+struct kap_reachability {
+    /* The first and the latest connection of the present unbroken series. */
     int64_t since_ns, latest_ns;
 };
 
-/* Shorter than the time after which the others regard a member as unreachable. */
+/* A longer gap between two connections begins a new series. It is shorter than the time after which the others regard a
+ * member as unreachable. */
 #define KAP_REACHABILITY_GAP_NS (3500 * KAP_MS)
 
-/* The endpoint is reachable now. Returns how long to wait before the next check; 0: an event may be sent. */
+/* Records that the endpoint is reachable now. Returns 0 if an event may be sent, and otherwise how long to wait before
+ * the next connection. That is at most a sixth of the required time, so that the series has no long gap. */
 static inline int64_t kap_reachability_wait(struct kap_reachability *r, const struct kap_reachability_rule *rule,
                                             int64_t now_ns)
 {

@@ -1,4 +1,7 @@
-/* Decides which texts of an event no user has written, and collects the facts that replace them. */
+/* Builds the report of an alert event, which is the default content of a notification for people (see report.h). It
+ * decides which texts of the event no user has written, and collects the facts that replace them. There are two kinds
+ * of alerts: scripted ones from an ordinary alert node, and labelled ones, which have labels and annotations as in
+ * Prometheus. */
 #include "alerts/notify/report.h"
 
 #include "alerts/notify/group_data.h"
@@ -15,7 +18,7 @@ struct builder {
     struct kap_report report;
 };
 
-/* --- texts that are replaced --- */
+/* --- Which texts are replaced --- */
 
 static bool skip_prefix(struct kap_str *text, struct kap_str prefix)
 {
@@ -25,6 +28,7 @@ static bool skip_prefix(struct kap_str *text, struct kap_str prefix)
     return has;
 }
 
+/* Returns whether the message is "ID is LEVEL". */
 static bool has_default_message(const struct kap_event *ev)
 {
     struct kap_str rest = ev->message;
@@ -32,7 +36,8 @@ static bool has_default_message(const struct kap_event *ev)
            kap_str_is(rest, kap_level_name(ev->level));
 }
 
-/* An end that the alert table has made has the message "ID: REASON", and the fields of the problem. */
+/* Returns whether the event is a recovery that the server has made without data, for example because the task was
+ * deleted. It has the message "ID: REASON", and still the fields of the open alert. */
 static bool is_closed(const struct kap_event *ev)
 {
     struct kap_str rest = ev->message;
@@ -40,7 +45,8 @@ static bool is_closed(const struct kap_event *ev)
            skip_prefix(&rest, KAP_STR(": "));
 }
 
-/* With details('') a script asks for nothing but the message. */
+/* Returns the kap_report_part bits of the texts that look like defaults. A script with details('') asks for nothing but
+ * its message, so none is replaced. */
 static unsigned find_default_parts(const struct kap_handler_env *env, const struct kap_event *ev)
 {
     if (env->links.is_summary)
@@ -53,8 +59,9 @@ static unsigned find_default_parts(const struct kap_handler_env *env, const stru
            (ev->has_default_details ? KAP_REPORT_DETAILS : 0);
 }
 
-/* --- rows and links --- */
+/* --- Rows and links --- */
 
+/* Returns the text as one line: trimmed, cut to LINE_BYTES, and with spaces for control characters. */
 static struct kap_str make_line(struct kap_str text, struct kap_arena *arena)
 {
     text = kap_str_trim(text);
@@ -85,7 +92,7 @@ static bool is_web_address(struct kap_str text)
            (text.n > 8 && strncasecmp(text.p, "https://", 8) == 0);
 }
 
-/* Adds a tag or a field, as a link if it is one of the known ones. */
+/* Adds a tag or a field as a row, or as a link if it is the URL of a runbook or of the alert's source. */
 static void add_row_or_link(struct builder *m, struct kap_report_rows *rows, struct kap_str name, struct kap_str text)
 {
     struct kap_report *r = &m->report;
@@ -101,6 +108,7 @@ static void add_row_or_link(struct builder *m, struct kap_report_rows *rows, str
     }
 }
 
+/* Adds the row "Since" for an open alert, or "Ended" and "Lasted" for a recovery. */
 static void add_times(struct builder *m)
 {
     const struct kap_str layout = KAP_STR("Mon 2 Jan 15:04 MST");
@@ -119,14 +127,15 @@ static void add_times(struct builder *m)
     }
 }
 
-/* --- the two kinds of alerts --- */
+/* --- The two kinds of alerts --- */
 
 static bool contains_text(struct kap_str text, struct kap_str part)
 {
     return part.n == 0 || (text.n && memmem(text.p, text.n, part.p, part.n));
 }
 
-/* A summary is often the same for all instances. */
+/* Returns the headline of a labelled alert: its message, with the instance or host added, because the message is often
+ * the same for all of them. */
 static struct kap_str make_labelled_headline(const struct kap_event *ev, struct kap_arena *arena)
 {
     const struct kap_str *name = kap_event_get_alertname(ev), *where = kap_tags_get(ev->tags, kap_sym_c("instance"));
@@ -148,7 +157,7 @@ static void describe_labelled(struct builder *m)
     if (!kap_str_eq(ev->details, ev->message))
         r->description = kap_str_trim(ev->details);
     else if (ev->details.n > LINE_BYTES)
-        r->description = ev->details; /* The title has only its beginning. */
+        r->description = ev->details; /* The title has only the beginning of such a long message. */
     add_times(m);
     add_row(m, &r->tags, KAP_STR("alertname"), *kap_event_get_alertname(ev));
     for (size_t i = 0; i < ev->nfields; i++) {
@@ -188,7 +197,8 @@ struct kap_report kap_report_make(const struct kap_handler_env *env, const struc
 {
     struct kap_rule_facts rule = { 0 };
     parts &= find_default_parts(env, ev);
-    if (ev->group_data) /* A handler with only a `title` has no body for its mail. */
+    /* The handler's own templates take precedence. But one with only a `title` would have no body for its mail. */
+    if (ev->group_data)
         parts &= ev->group_data->text.n ? 0 : KAP_REPORT_DETAILS;
     if (parts && !kap_event_has_labels(ev))
         env->find_rule_facts(env->ctx, ev, arena, &rule);

@@ -1,21 +1,27 @@
-/* The *report* of an event is what people are sent where the user has written no text: the state in words, the value and its
- * limit, the times, the tags and the runbook. It is made for each message. The event, which programs get, stays as it is.
- * Ownership: strings are in the arena or the event. They are plain text. Threads: those that send. */
+/* Collects the default content of a notification for people. The report of an alert event has its state in words, the
+ * value and its limit, the times, the tags and the runbook. Handlers for chats and mail format it where the user has
+ * written no message or details. It is made anew for each message, and the event, which programs get, stays as it is.
+ *
+ * Ownership: the strings are plain text, in the arena or in the event. Threads: called on the threads that send
+ * notifications. */
 #ifndef KAP_ALERTS_NOTIFY_REPORT_H
 #define KAP_ALERTS_NOTIFY_REPORT_H
 
 #include "alerts/notify/link.h"
 
-struct kap_rule_facts {            /* All members are zero if the task is gone. */
-    bool has_message, has_details; /* The script sets them. */
-    struct kap_str value;          /* "used is 97" */
-    struct kap_str rule;           /* "alerts if used is more than 90 for 5m" */
+/* What the script of the event's task says about the alert. All fields are zero if the task no longer exists. */
+struct kap_rule_facts {
+    bool has_message, has_details; /* The script sets its own message, or its own details. */
+    struct kap_str value;          /* The value that caused the alert, such as "used is 97". */
+    struct kap_str rule;           /* The condition in words, such as "alerts if used is more than 90 for 5m". */
 };
 
+/* Bits for the texts of an event that a report can replace. */
 enum kap_report_part { KAP_REPORT_MESSAGE = 1, KAP_REPORT_DETAILS = 2 };
 
+/* A row of a table, such as "Since" and a time. */
 struct kap_report_row {
-    struct kap_str name, text; /* of one line each */
+    struct kap_str name, text; /* Each is a single line. */
 };
 
 struct kap_report_rows {
@@ -24,21 +30,30 @@ struct kap_report_rows {
 };
 
 struct kap_report {
-    unsigned replaces; /* enum kap_report_part; 0: nothing, and the other members are not set */
+    /* The kap_report_part bits of the texts that the report replaces. If it is 0, the other fields are not set. */
+    unsigned replaces;
     enum kap_level level;
-    const char *state;       /* "CRITICAL", "Resolved" */
-    struct kap_str headline; /* what is wrong */
-    struct kap_str value;    /* completes a headline that is only the ID; else empty */
-    struct kap_str title;    /* these three, in one line */
+    /* The state as a word, such as "CRITICAL" or "Resolved". */
+    const char *state;
+    /* Says what is wrong. */
+    struct kap_str headline;
+    /* Completes a headline that is only the alert's ID. Otherwise empty. */
+    struct kap_str value;
+    /* `state`, `headline` and `value` in one line. */
+    struct kap_str title;
+    /* The longer text of a Prometheus-style alert. May be empty. */
     struct kap_str description;
+    /* Two tables: the value, rule, times and annotations, and the event's tags. */
     struct kap_report_rows facts, tags;
-    const char *tags_name; /* "Tags" or "Labels" */
-    struct kap_link
-        links[2]; /* The runbook and the source. Their URLs have no character that ends a link in any markup. */
+    /* Heading for `tags`: "Tags" or "Labels". */
+    const char *tags_name;
+    /* Links to the runbook and the alert's source. Their URLs have no character that would end a link in any markup. */
+    struct kap_link links[2];
     size_t nlinks;
 };
 
-/* `parts`: the texts of the event that the handler sends. */
+/* Makes the report of an event. `parts` has the kap_report_part bits of the texts that the handler sends. The report
+ * replaces those of them that no user has written. */
 struct kap_report kap_report_make(const struct kap_handler_env *env, const struct kap_event *ev, unsigned parts,
                                   struct kap_arena *arena);
 

@@ -1,3 +1,5 @@
+/* Keeps alert handlers that are no longer defined until their pending events are delivered (see retired_handlers.h). A
+ * periodic check counts how long each has been unused. */
 #include "alerts/notify/retired_handlers.h"
 
 #include "base/duration.h"
@@ -6,11 +8,11 @@
 #include <stdatomic.h>
 
 #define CHECK_INTERVAL_NS (5 * KAP_S)
-enum { UNUSED_CHECKS_MAX = 120 }; /* all checks together take longer than any pause between two attempts */
+enum { UNUSED_CHECKS_MAX = 120 }; /* This many checks take longer than any pause between two attempts. */
 
 struct entry {
     struct kap_handler *handler;
-    unsigned unused_checks; /* number of checks since it was last used */
+    unsigned unused_checks; /* Number of checks since the handler was last used. */
 };
 
 static void make_key(struct kap_buf *key, struct kap_str topic, struct kap_str id)

@@ -1,3 +1,6 @@
+/* Hides secrets in the texts and URLs of sent notifications before the history stores them (see sent_content.h). Known
+ * secrets are searched for literally. Others are recognised by the name before them, or by their look in the path of a
+ * URL. */
 #include "alerts/notify/sent_content.h"
 
 #include "alerts/notify/action_link.h"
@@ -10,14 +13,15 @@
 
 #define HIDDEN "***"
 enum {
-    LONGEST_SECRET = 1024, /* a secret that is cut at the end of the text is still found */
-    SHORT_SECRET = 6,      /* shorter ones may be part of any word */
-    WORD_MAX = 20,         /* longer parts of a path count as keys */
+    LONGEST_SECRET = 1024, /* This many bytes beyond the cut are searched too, to find a secret that spans it. */
+    SHORT_SECRET = 6,      /* A shorter secret may be part of any word, so it is hidden only where it stands alone. */
+    WORD_MAX = 20,         /* Path segments of this length or more count as keys. */
 };
 
-/* --- detection of secrets --- */
+/* --- Finding secrets --- */
 
-/* For text that no descriptor describes, such as messages and comments. */
+/* Returns whether a name suggests a secret, by its ending and ignoring case, '-' and '_'. This is for free text such as
+ * messages and comments, where no table of options says what is secret. */
 static bool is_secret_name(struct kap_str name)
 {
     static const char *const suffixes[] = { "token",      "password",    "passwd",       "passphrase", "secret",
@@ -37,6 +41,7 @@ static bool is_secret_name(struct kap_str name)
     return false;
 }
 
+/* Adds the values of the string properties of `object` that are marked as secret, until `all` has `cap` of them. */
 static void add_secrets(struct kap_strings *all, size_t cap, const struct kap_prop *props, const void *object)
 {
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
@@ -59,17 +64,18 @@ struct kap_strings kap_sent_secrets(const struct kap_handler_type *type, const v
         add_secrets(&all, SECRETS_MAX, type->config_props, (const char *)env->config + i * type->config_size);
     struct kap_strings ret = { all.n ? KAP_ARENA_ARRAY(arena, struct kap_str, all.n) : NULL, all.n };
     for (size_t i = 0; i < all.n; i++)
-        ret.v[i] = kap_arena_str(arena, all.v[i]); /* a configuration may be freed before the request ends */
+        ret.v[i] = kap_arena_str(arena, all.v[i]); /* The configuration may be freed before the request ends. */
     return ret;
 }
 
-/* --- removal from texts --- */
+/* --- Hiding secrets in texts --- */
 
 static bool is_part_of_word(char c)
 {
     return isalnum((unsigned char)c) || c == '_';
 }
 
+/* Replaces each occurrence of the secret in the text by HIDDEN. */
 static void hide_secret(struct kap_buf *text, struct kap_str secret)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -94,21 +100,21 @@ static void hide_secret(struct kap_buf *text, struct kap_str secret)
     out = old;
 }
 
-/* Removes the secret in plain form, and escaped for JSON and for URLs. */
+/* Hides the secret in plain form, and as escaped for JSON and for URLs. */
 static void hide_all_forms(struct kap_buf *text, struct kap_str secret)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 }, url = { 0 };
     hide_secret(text, secret);
     kap_json_escape(&json, secret, true);
-    if (json.n != secret.n + 2) /* with the quotes */
+    if (json.n != secret.n + 2) /* The JSON includes two quotes. */
         hide_secret(text, kap_strn(json.p + 1, json.n - 2));
     kap_url_escape(&url, secret);
     if (url.n != secret.n)
         hide_secret(text, kap_buf_str(&url));
 }
 
-/* The end of the value that begins at `i`: a quoted string, or text up to the next separator. Within a string the
- * quotes are escaped. */
+/* Returns the end of the value that begins at `i`: a quoted string, or the text up to the next separator. The quotes
+ * themselves are escaped if the value is inside another string. */
 static size_t find_value_end(struct kap_str s, size_t i)
 {
     const char quote = s.p[i];
@@ -126,7 +132,7 @@ static size_t find_value_end(struct kap_str s, size_t i)
     return KAP_MIN(i, s.n);
 }
 
-/* "token": "..", token=.., Token: .. */
+/* This handles forms such as "token": "..", token=.. and Token: .. . */
 void kap_sent_hide_named(struct kap_buf *out, struct kap_str s, const char *separators)
 {
     size_t from = 0;
@@ -174,9 +180,10 @@ void kap_sent_text(struct kap_buf *out, struct kap_str text, struct kap_strings 
     out->n = at + kap_sent_cut(kap_strn(out->p + at, out->n - at)).n;
 }
 
-/* --- URLs --- */
+/* --- Hiding secrets in URLs --- */
 
-/* "enqueue", "v2", "api.php"; not "T024BE7LD", "xoxb-17653672481-19874698323" */
+/* Returns whether a path segment looks harmless, like "enqueue", "v2" or "api.php", and unlike "T024BE7LD" or
+ * "xoxb-17653672481-19874698323". */
 static bool is_word(struct kap_str s)
 {
     size_t digits = 0;
@@ -188,7 +195,7 @@ static bool is_word(struct kap_str s)
     return s.n <= 3 || (s.n < WORD_MAX && (digits == 0 || (digits == s.n && s.n < 8)));
 }
 
-/* Whether the part of a path is also in a secret URL, or contains a secret. */
+/* Returns whether a path segment contains a secret, or occurs in a secret that is a URL of this host. */
 static bool is_secret_part(struct kap_str s, struct kap_str host, struct kap_strings secrets)
 {
     for (size_t i = 0; i < secrets.n; i++) {

@@ -1,31 +1,41 @@
-/* The content of sent notifications, for the history: the beginning of the text, and the destination. Secrets are
- * removed: options that their tables mark as secret, and values after names such as "token" and "password".
- * Ownership: results are written into the caller's buffers or arena. Threads: none of its own. */
+/* Prepares the content of sent notifications for the history, which shows people what was sent and where to. It keeps
+ * only the beginning of the text, and replaces secrets by "***". Secrets are the values of options that are marked as
+ * secret, the tokens of action links, and values after names such as "token" and "password".
+ *
+ * Ownership: results are written to the caller's buffer or arena. Threads: thread-safe. */
 #ifndef KAP_ALERTS_NOTIFY_SENT_CONTENT_H
 #define KAP_ALERTS_NOTIFY_SENT_CONTENT_H
 
 #include "alerts/notify/handler.h"
 #include "base/buf.h"
 
-enum { KAP_SENT_BYTES = 4000 }; /* of a text that are kept */
+enum { KAP_SENT_BYTES = 4000 }; /* Only this many bytes of a text are kept. */
 
+/* What one attempt has sent, without secrets. */
 struct kap_sent {
-    struct kap_str to;   /* "POST https://hooks.slack.com/..."; "" if it is not a URL */
-    struct kap_str text; /* at most KAP_SENT_BYTES */
-    size_t bytes;        /* length of the whole text; 0: unknown */
-    bool is_event;       /* the text was the event's JSON, which is not stored here */
+    /* The method and the URL, such as "POST https://hooks.slack.com/...". Empty if the destination is not a URL. */
+    struct kap_str to;
+    /* The beginning of the text, at most KAP_SENT_BYTES. */
+    struct kap_str text;
+    /* Length of the whole text, or 0 if it is unknown. */
+    size_t bytes;
+    /* The text was the event's JSON, which is not stored here. */
+    bool is_event;
 };
 
-/* The beginning of a text, cut between two characters. */
+/* Returns the first KAP_SENT_BYTES of a text at most, without splitting a UTF-8 character. */
 struct kap_str kap_sent_cut(struct kap_str text);
-/* The secrets that a request may contain: of the handler's options and of its configuration sections. */
+/* Returns copies of the secrets that a handler's request may contain, from its options and its configuration
+ * sections. */
 struct kap_strings kap_sent_secrets(const struct kap_handler_type *type, const void *options,
                                     const struct kap_handler_env *env, struct kap_arena *arena);
+/* Appends the beginning of a text, with `secrets` and all other recognisable secrets hidden. */
 void kap_sent_text(struct kap_buf *out, struct kap_str text, struct kap_strings secrets);
-/* Appends the text without values that follow a name such as "token" or "password" and one of the marks: ":=". */
+/* Appends the text, and hides each value that follows a name such as "token" or "password" and one of the characters in
+ * `separators`, for example ":=". */
 void kap_sent_hide_named(struct kap_buf *out, struct kap_str text, const char *separators);
-/* Appends the URL without user, query and possible keys in its path. Of a URL that is a secret itself only the host is
- * left. */
+/* Appends the URL without its user, and with its query and all parts of its path that may be keys hidden. Of a URL that
+ * is itself a secret, only the scheme and the host remain. */
 void kap_sent_url(struct kap_buf *out, struct kap_str url, struct kap_strings secrets);
 
 #endif

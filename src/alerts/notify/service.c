@@ -1,5 +1,9 @@
+/* Selects the section of the configuration that an alert handler uses, such as one of several [[slack]]. service.h
+ * describes the functions. They access the configuration structs through the offsets in the type's table of
+ * properties. */
 #include "alerts/notify/service.h"
 
+/* Returns the property of the type's configuration section with this key, or NULL. */
 static const struct kap_prop *find_config_prop(const struct kap_handler_type *type, const char *key)
 {
     for (const struct kap_prop *p = type->config_props; p && p->kind != KAP_PROP_END; p++)
@@ -14,6 +18,8 @@ bool kap_service_flag(const struct kap_handler_type *type, const void *config, c
     return p && p->kind == KAP_PROP_BOOL && *(const bool *)((const char *)config + p->offset);
 }
 
+/* Returns whether `config`, one of `n` configurations, has that name. An empty name selects the only configuration, one
+ * with the flag "default", or one named "default". */
 static bool is_selected(const struct kap_handler_type *type, const void *config, struct kap_str name, size_t n)
 {
     if (name.n == 0 && (n == 1 || kap_service_flag(type, config, "default")))
@@ -38,7 +44,7 @@ enum kap_status kap_service_choose(const struct kap_handler_type *type, const vo
             chosen = config;
     }
     if (!chosen && name.n == 0 && env->nconfigs)
-        chosen = env->config; /* no configuration is selected: use the first one */
+        chosen = env->config; /* No configuration is named or the default, so the first one is used. */
     if (!chosen && name.n)
         return kap_fail(err, KAP_ESTATE, "[[%s]] has no %s \"%.*s\"", type->section, type->config_name,
                         KAP_STR_ARG(name));

@@ -1,19 +1,26 @@
-/* Services: selects the configuration section that a handler uses for its endpoint. Ownership: all data are borrowed.
- * Threads: none of its own. */
+/* Selects the configuration that an alert handler uses. A service, such as Slack, is configured in a section of
+ * kapacitor.conf, which has its URL and credentials. Some sections may occur several times ([[slack]]). An option of
+ * the handler, such as its workspace, then names one.
+ *
+ * Ownership: all data is borrowed. Threads: thread-safe. */
 #ifndef KAP_ALERTS_NOTIFY_SERVICE_H
 #define KAP_ALERTS_NOTIFY_SERVICE_H
 
 #include "lang/pipeline/handler.h"
 
-/* A boolean option of a configuration of the type's section; false if the section has no such option. */
+/* Returns the boolean option `key` of one configuration of the type's section, or false if the section has no such
+ * option. */
 bool kap_service_flag(const struct kap_handler_type *type, const void *config, const char *key);
-/* Reduces env to the configuration that the options select: the one they name, else the default one, else the only one.
- * Types whose section has no "enabled" select their own. KAP_ESTATE: there is none, or it is not enabled. */
+/* Narrows `env` to the one configuration that the handler's options select: the one that they name, else the default
+ * one, else the first. Returns KAP_ESTATE if there is none, or if it is not enabled. Does nothing if the section has no
+ * option "enabled", because such types select their configuration themselves. */
 enum kap_status kap_service_choose(const struct kap_handler_type *type, const void *options,
                                    struct kap_handler_env *env, struct kap_error *err);
-/* The workspace, broker, cluster or endpoint that the options name; "": none. */
+/* Returns the workspace, broker, cluster or endpoint that the options name, or "" if they name none. */
 struct kap_str kap_service_get_name(const struct kap_handler_type *type, const void *options);
-/* An environment that has just that configuration, enabled and with its defaults. */
+/* Returns a made-up environment with just the configuration that the options name, enabled and with its defaults. It
+ * serves to validate a handler without the server's configuration. The environment is empty if the section cannot occur
+ * several times. */
 struct kap_handler_env kap_service_assume(const struct kap_handler_type *type, const void *options,
                                           struct kap_arena *arena);
 

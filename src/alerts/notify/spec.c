@@ -1,3 +1,5 @@
+/* Reads and writes the JSON definition of a topic handler, and reads its options (see spec.h). Many error messages name
+ * Go types, because they are those of Kapacitor 1.5.7, which tools may parse. */
 #include "alerts/notify/spec.h"
 
 #include "base/duration.h"
@@ -20,7 +22,7 @@ void kap_handler_spec_done(struct kap_handler_spec *s)
     *s = (struct kap_handler_spec){ 0 };
 }
 
-/* Uses the messages of Go's decoder, as tools may parse them. */
+/* Fails with the message of Go's JSON decoder for a member of the wrong type. */
 static enum kap_status fail_wrong_type(const char *key, const json_t *v, const char *type, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "json: cannot unmarshal %s into Go struct field HandlerSpec.%s of type %s",
@@ -40,6 +42,7 @@ static enum kap_status read_text_member(const char *key, const json_t *v, char *
 
 #define MAX_CONCURRENCY 1000
 
+/* Reads "concurrency" or "rate-limit". */
 static enum kap_status read_limit(struct kap_handler_spec *s, const char *key, const json_t *v, struct kap_error *err)
 {
     if (strcasecmp(key, "concurrency") == 0) {
@@ -76,7 +79,7 @@ static enum kap_status read_member(struct kap_handler_spec *s, const char *key, 
     enum kap_status status;
     if (kap_handler_rule_read(&s->rules, key, v, &status, err))
         return status;
-    if (strcasecmp(key, "link") == 0) /* accepted, so that responses of the API can be sent back to it */
+    if (strcasecmp(key, "link") == 0) /* This is accepted so that responses of the API can be sent back to it. */
         return KAP_OK;
     const int near = kap_closest(key, known, KAP_COUNT(known));
     if (near >= 0)
@@ -120,7 +123,7 @@ enum kap_status kap_handler_spec_read(const json_t *json, const char *topic, str
     return KAP_OK;
 }
 
-/* Letters of any script, digits, '-', '.', '_'. */
+/* Returns whether an ID is not empty, and has only letters of any script, digits, '-', '.' and '_'. */
 static bool is_valid_id(const char *s)
 {
     struct kap_str rest = kap_str(s);
@@ -217,8 +220,9 @@ void kap_handler_spec_json(const struct kap_handler_spec *s, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-/* --- options --- */
+/* --- Options --- */
 
+/* Returns the name of the Go type that a JSON value is decoded into. */
 static const char *get_go_type(const json_t *v)
 {
     switch (json_typeof(v)) {
@@ -240,7 +244,7 @@ enum kap_status kap_option_type_error(struct kap_error *err, const char *key, co
                     get_go_type(got));
 }
 
-/* "map", "slice", or the name of a scalar type. */
+/* Returns "map", "slice", or the Go name of a scalar type. */
 static const char *get_go_kind(const json_t *v)
 {
     return json_is_object(v) ? "map" : json_is_array(v) ? "slice" : get_go_type(v);
@@ -301,7 +305,8 @@ static enum kap_status set_strings(const struct kap_prop *prop, struct kap_strin
     return KAP_OK;
 }
 
-/* Passes the members of an object one by one to the property's own function, like calls in a script. */
+/* Reads an option that is a JSON object. Passes each key and value to the property's own setter, as a call in a script
+ * would. */
 static enum kap_status set_entries(const struct kap_prop *prop, void *at, struct kap_arena *arena, const json_t *v,
                                    struct kap_error *err)
 {
@@ -333,6 +338,7 @@ static enum kap_status set_entries(const struct kap_prop *prop, void *at, struct
     return KAP_OK;
 }
 
+/* Reads a JSON value into the field `at`, by the kind of its property. */
 static enum kap_status set_option(const struct kap_prop *prop, void *at, struct kap_arena *arena, const json_t *v,
                                   struct kap_error *err)
 {
@@ -369,6 +375,7 @@ static enum kap_status set_option(const struct kap_prop *prop, void *at, struct 
     return kap_fail(err, KAP_EINVAL, "'%s' cannot be given in a handler file", prop->option);
 }
 
+/* Reads one option, by the type's own function or else by its table. Returns KAP_ENOTFOUND if the key is unknown. */
 static enum kap_status read_option(const struct kap_handler_type *type, const char *key, const json_t *v, void *options,
                                    struct kap_arena *arena, struct kap_error *err)
 {
@@ -385,7 +392,7 @@ static enum kap_status read_option(const struct kap_handler_type *type, const ch
 }
 
 struct string_list {
-    char **v; /* owned */
+    char **v; /* The list owns the array and the strings. */
     size_t n, cap;
 };
 
@@ -400,7 +407,7 @@ static int compare_strings(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Appends the strings in order, separated by `between`, and frees them. */
+/* Appends the strings sorted and with `separator` between them, and frees the list. */
 static void join_texts(struct string_list *all, const char *separator, struct kap_buf *out)
 {
     if (all->n > 1)
@@ -454,7 +461,7 @@ const char *kap_handler_suggest_option(const struct kap_handler_type *type, cons
     void *it = json_object_iter((json_t *)(uintptr_t)options);
     for (; it; it = json_object_iter_next((json_t *)(uintptr_t)options, it)) {
         const char *key = json_object_iter_key(it);
-        if (strlen(key) <= 4) /* too short to be compared for similarity */
+        if (strlen(key) <= 4) /* Such a key is too short to be compared for similarity. */
             continue;
         const int near = kap_closest(key, names, (size_t)n);
         if (near >= 0 && !kap_bind_key_is(kap_str(key), names[near]))

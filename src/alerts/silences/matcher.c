@@ -1,3 +1,6 @@
+/* Parses and evaluates Alertmanager-style matchers, such as host=~"web.*", and finds the labels of an alert event.
+ * matcher.h explains both. Built-in labels are those that come from the event's task, ID, topic or level, and not from
+ * its tags. */
 #include "alerts/silences/matcher.h"
 
 #include "base/json_member.h"
@@ -7,7 +10,7 @@
 
 #include <ctype.h>
 
-/* --- labels --- */
+/* --- Labels --- */
 
 static const char *const severities[] = { "ok", "info", "warning", "critical" };
 
@@ -16,7 +19,8 @@ struct kap_str kap_level_label(enum kap_level level)
     return kap_str(severities[level]);
 }
 
-/* Labels that alerts of tasks have in lists come first. */
+/* The built-in labels. The first four appear in the label lists of tasks' alerts. NBUILTINS also stands for any other
+ * label. */
 enum builtin { ALERTNAME, ID, TOPIC, SEVERITY, LEVEL, EVENT_ID, EVENT_TOPIC, NBUILTINS };
 static const char *const builtin_names[NBUILTINS] = { "alertname",     "id",         "topic",        "severity",
                                                       KAP_LEVEL_LABEL, KAP_ID_LABEL, KAP_TOPIC_LABEL };
@@ -48,8 +52,9 @@ static const struct kap_str *find_tag(const struct kap_event *ev, struct kap_str
     return ev->tags ? kap_tags_get(ev->tags, kap_sym(name)) : NULL;
 }
 
-/* A posted alert has only the labels of its request. Stored silences also select it by its event ID or by the default topic.
- * Their matchers spell out the name of the alert or of that topic. */
+/* Returns whether the built-in label applies to this event for this matcher. A Prometheus-style alert has only its own
+ * labels, so "id" and the default topic normally do not. But stored silences may select such an alert by them. Those
+ * are recognised by a matcher whose value spells out the name of the alert or of that topic. */
 static bool has_builtin_label(const struct kap_event *ev, enum builtin builtin, const struct kap_matcher *m)
 {
     if (!kap_event_has_labels(ev) || (builtin != ID && !(builtin == TOPIC && kap_str_is(ev->topic, KAP_POSTED_TOPIC))))
@@ -58,6 +63,8 @@ static bool has_builtin_label(const struct kap_event *ev, enum builtin builtin, 
     return spelled.n && m->value.n && memmem(m->value.p, m->value.n, spelled.p, spelled.n);
 }
 
+/* Returns the event's value of the label that the matcher names, or "". A built-in label hides a tag of the same name,
+ * except in a Prometheus-style alert. */
 static struct kap_str get_label_value(const struct kap_event *ev, const struct kap_matcher *m)
 {
     const struct kap_str name = m->name;
@@ -95,7 +102,7 @@ void kap_event_labels(const struct kap_event *ev, void (*fn)(void *ctx, struct k
             fn(ctx, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
 }
 
-/* --- reading --- */
+/* --- Reading and writing --- */
 
 enum kap_status kap_matcher_compile(struct kap_matcher *m, struct kap_error *err)
 {
@@ -133,7 +140,7 @@ enum kap_status kap_matcher_read(const json_t *json, struct kap_arena *arena, st
                             !json_is_false(equal), arena, ret, err);
 }
 
-/* Removes the quotes and resolves \", \\ and \n. */
+/* Removes the quotes around a text, if it has any, and then resolves \", \\ and \n. */
 static struct kap_str unquote(struct kap_str s, struct kap_arena *arena)
 {
     if (s.n < 2 || s.p[0] != '"' || s.p[s.n - 1] != '"')
@@ -194,7 +201,7 @@ void kap_matcher_json(const struct kap_matcher *m, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-/* --- matching --- */
+/* --- Matching --- */
 
 bool kap_wildcard_matches(struct kap_str p, struct kap_str s)
 {

@@ -1,8 +1,9 @@
-/* The syntax is Alertmanager's classic one, with the quoted and UTF-8 names of its newer one. Where the two disagree about a
- * value, Alertmanager takes the classic reading as well. */
+/* Parses and writes lists of label matchers, such as {severity=~"warning|info", team = db} (see matcher_list.h). The
+ * syntax is Alertmanager's classic one, plus the quoted and UTF-8 names of its newer one. Where the two disagree about
+ * a value, the classic reading applies, as it does in Alertmanager. */
 #include "alerts/silences/matcher_list.h"
 
-#define RESERVED " \t\r\n{}!=~,\\\"'`" /* A name with one of these needs quotes. */
+#define RESERVED " \t\r\n{}!=~,\\\"'`" /* A name with one of these characters needs quotes. */
 
 static bool is_reserved(char c)
 {
@@ -14,7 +15,8 @@ static struct kap_str skip_bytes(struct kap_str s, size_t n)
     return kap_strn(s.p + n, s.n - n);
 }
 
-/* Appends the text up to the first quote that is not escaped, and returns the rest. Unknown escapes stay as they are. */
+/* Unescapes and appends the text up to the first quote that is not escaped. Returns the rest, which begins with that
+ * quote. Unknown escapes stay as they are. */
 static struct kap_str unescape_text(struct kap_str s, struct kap_buf *out)
 {
     while (s.n && s.p[0] != '"') {
@@ -32,6 +34,8 @@ static bool cut_prefix(struct kap_str *s, const char *prefix)
     return has_it;
 }
 
+/* Moves a label's name, quoted or not, from the beginning of `s` to `name`. Returns false if there is none, or its
+ * quote is not closed. */
 static bool cut_name(struct kap_str *s, struct kap_buf *name)
 {
     if (cut_prefix(s, "\"")) {
@@ -43,6 +47,7 @@ static bool cut_name(struct kap_str *s, struct kap_buf *name)
     return name->n > 0;
 }
 
+/* Reads all of `s` as a value, quoted or not. Returns false if a quote is missing or stray. */
 static bool read_value(struct kap_str s, struct kap_buf *value)
 {
     const bool is_quoted = cut_prefix(&s, "\"");
@@ -76,7 +81,7 @@ static enum kap_status parse_matcher(struct kap_matcher_list *list, struct kap_s
     return kap_matcher_list_add(list, &m, is_regex, arena, err);
 }
 
-/* The position of the first comma outside quotes, or the length. */
+/* Returns the index of the first comma outside quotes, or the length if there is none. */
 static size_t find_comma(struct kap_str s)
 {
     bool is_quoted = false, is_escaped = false;

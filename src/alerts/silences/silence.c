@@ -1,3 +1,5 @@
+/* Reads and writes the JSON of one silence, which suppresses the notifications of matching alerts, and matches it
+ * against events. silence.h shows the format. */
 #include "alerts/silences/silence.h"
 
 #include "base/duration.h"
@@ -7,12 +9,13 @@
 #include "base/uuid.h"
 #include "base/data/tags.h"
 
-#define LATEST_NS (INT64_C(9214646399) * KAP_S) /* the end of the year 2261 */
+#define LATEST_NS (INT64_C(9214646399) * KAP_S) /* The latest time that can be stored: the end of the year 2261. */
 
-/* --- reading --- */
+/* --- Reading --- */
 
 struct reader {
     struct kap_silence *s;
+    /* The member "duration", or 0. It is converted to `expires_ns` when all members have been read. */
     int64_t duration_ns;
 };
 
@@ -102,6 +105,7 @@ static enum kap_status read_matchers(const json_t *v, struct kap_silence *s, str
     return KAP_OK;
 }
 
+/* Reads "up-to", which selects all levels from INFO up to the given one. */
 static enum kap_status read_up_to(const json_t *v, struct kap_silence *s, struct kap_error *err)
 {
     struct kap_str name;
@@ -135,6 +139,7 @@ static enum kap_status read_zone(const json_t *v, struct kap_silence *s, struct 
     return KAP_OK;
 }
 
+/* Reads a member whose only allowed value is `expected`, and sets the flag `ret`. */
 static enum kap_status read_constant(const char *key, const json_t *v, const char *expected, struct kap_silence *s,
                                      bool *ret, struct kap_error *err)
 {
@@ -178,6 +183,7 @@ static enum kap_status read_alerts(const json_t *v, struct kap_silence *s, struc
     return KAP_OK;
 }
 
+/* The members of the JSON object, in the order of their names in `members`. */
 enum member {
     ID,
     TOPIC,
@@ -228,7 +234,7 @@ static enum kap_status read_member(struct reader *r, const char *key, const json
     case UNTIL: return read_constant(key, v, "ok", s, &s->until_ok, err);
     case KIND: return read_constant(key, v, "on-it", s, &s->is_acknowledgement, err);
     case ALERTS: return read_alerts(v, s, err);
-    case LINK: return KAP_OK; /* accepted, so that responses of the API can be sent back to it */
+    case LINK: return KAP_OK; /* This is accepted so that responses of the API can be sent back to it. */
     default: break;
     }
     const int near = kap_closest(key, members, LINK);
@@ -237,6 +243,7 @@ static enum kap_status read_member(struct reader *r, const char *key, const json
     return kap_fail(err, KAP_EINVAL, "silence: unknown member \"%s\"", key);
 }
 
+/* Reads all members, then determines the expiry and checks the silence as a whole. */
 static enum kap_status read_all(struct reader *r, const json_t *json, struct kap_error *err)
 {
     if (!json_is_object(json))
@@ -248,7 +255,7 @@ static enum kap_status read_all(struct reader *r, const json_t *json, struct kap
     const int64_t from_ns = KAP_MAX(s->created_ns, s->starts_ns);
     if (r->duration_ns)
         s->expires_ns = from_ns > INT64_MAX - r->duration_ns ? INT64_MAX : from_ns + r->duration_ns;
-    /* The stored form can say "never" only for these two kinds, and has no time after LATEST_NS. */
+    /* The stored form can say "never" only for silences with "until" or "windows", and has no time after LATEST_NS. */
     if (s->expires_ns > LATEST_NS)
         s->expires_ns = s->until_ok || s->nwindows ? INT64_MAX : LATEST_NS;
     if (s->expires_ns == 0 && (s->until_ok || s->nwindows))
@@ -296,7 +303,7 @@ void kap_silence_done(struct kap_silence *s)
     *s = (struct kap_silence){ 0 };
 }
 
-/* --- writing --- */
+/* --- Writing --- */
 
 static void write_text_if_set(struct kap_json *j, const char *key, struct kap_str text)
 {
@@ -316,7 +323,7 @@ void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *
 {
     kap_json_object(j);
     write_text_if_set(j, "topic", a->topic);
-    kap_json_key(j, "event"); /* which may be empty */
+    kap_json_key(j, "event"); /* The event ID is written even if it is empty. */
     kap_json_str(j, a->event);
     write_text_if_set(j, "level", kap_str(kap_level_name(a->level)));
     if (a->seen_ns)
@@ -326,7 +333,7 @@ void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *
     kap_json_object_end(j);
 }
 
-/* Writes the windows and the alerts. */
+/* Writes the windows, their zone and the alerts. */
 static void write_lists(const struct kap_silence *s, struct kap_json *j)
 {
     if (s->nwindows) {
@@ -394,8 +401,9 @@ void kap_silence_members_json(const struct kap_silence *s, struct kap_json *j)
     write_lists(s, j);
 }
 
-/* --- matching --- */
+/* --- Matching --- */
 
+/* Returns whether the text matches the glob. An empty glob matches everything. */
 static bool glob_matches(struct kap_str pattern, struct kap_str text)
 {
     return pattern.n == 0 || kap_glob(pattern, text) == 1;

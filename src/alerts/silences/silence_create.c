@@ -1,4 +1,6 @@
-/* Checks new silences. A silence that matches all events without a tag would silence nearly all alerts. */
+/* The additional checks for a silence that a user is creating (see kap_silence_make() in silence.h). A tag that an
+ * event lacks counts as empty, so a condition that accepts the empty string also matches all events without that tag.
+ * Such a silence would suppress nearly all alerts by accident. */
 #include "alerts/silences/silence.h"
 #include "base/mem.h"
 
@@ -28,7 +30,8 @@ static bool has_matcher(const struct kap_silence *s, const struct kap_matcher *m
     return false;
 }
 
-/* host=* is meant to match only alerts with a host, so it gets a matcher that requires the tag. */
+/* Adds the matcher tag!="" for each tag whose glob also matches the empty string. Whoever writes host=* means only the
+ * alerts that have a host. */
 static void require_tags(struct kap_silence *s)
 {
     struct kap_matcher *all = KAP_ARENA_ARRAY(s->arena, struct kap_matcher, s->nmatchers + s->ntags + 1);

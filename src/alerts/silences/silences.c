@@ -1,3 +1,6 @@
+/* The registry of silences and acknowledgements that silences.h describes. The silences are in a reference-counted set
+ * that is copied for each change, so readers use it without the lock. A silence that lists its alerts is found through
+ * a map by topic and event ID. A silence with patterns is found through an index of the set. */
 #include "alerts/silences/silences.h"
 
 #include "base/duration.h"
@@ -7,50 +10,66 @@
 
 #include <stdatomic.h>
 
-enum {
-    CHANGED_MAX = 4096
-}; /* alerts that are noted for kap_silences_take_changes(); with more, all count as changed */
+/* Most alerts that are recorded for kap_silences_take_changes(). With more, all count as changed. */
+enum { CHANGED_MAX = 4096 };
 
+/* A silence, shared by all sets that contain it. */
 struct entry {
     _Atomic uint32_t refs;
     struct kap_silence s;
 };
 
-/* An alert of a silence. An alert has a list of all its silences. */
+/* Says that a silence lists an alert, as `e->s.alerts[i]`. `next` leads to the other silences that list the same
+ * alert. */
 struct alert_ref {
     struct entry *e;
     uint32_t i;
     struct alert_ref *next;
 };
 
+/* A silence with patterns, in one of the lists of the index. */
 struct candidate {
     const struct kap_silence *s;
     const struct candidate *next;
 };
 
-/* The silences by pattern, by a value that an event must have to match them. */
+/* Finds the silences with patterns that may match an event. Each is filed under one value that an event must have to
+ * match it. */
 struct index {
-    struct kap_map *by_value; /* the first struct candidate */
+    /* Maps such a value to its first struct candidate. */
+    struct kap_map *by_value;
+    /* The silences that require no particular value. */
     const struct candidate *others;
+    /* Storage for all candidates. */
     struct candidate v[];
 };
 
-struct set { /* in byte order of the IDs */
+/* A snapshot of all silences, in byte order of their IDs. */
+struct set {
     _Atomic uint32_t refs;
-    struct index *index; /* NULL: not made yet. Set with the lock held */
+    struct index *index; /* NULL until the first search builds it, with the lock held. */
     size_t n;
     struct entry *v[];
 };
 
 struct kap_silences {
-    _Atomic bool has_any; /* read for each event, without the lock */
+    /* The set is not empty. This is read for each event, without the lock. */
+    _Atomic bool has_any;
+    /* Protects the fields below. */
     kap_mutex lock;
-    struct set *set;        /* replaced as a whole */
-    struct kap_map *alerts; /* topic and event -> first struct alert_ref */
+    /* The current set, which each change replaces as a whole. */
+    struct set *set;
+    /* Maps the topic and event ID of an alert to its first struct alert_ref. */
+    struct kap_map *alerts;
+    /* Holds the result of make_alert_key(). */
     struct kap_buf scratch;
-    struct kap_map *changed; /* topic and event, for kap_silences_take_changes(); NULL: none */
+    /* The keys of the alerts that kap_silences_take_changes() will report, or NULL. */
+    struct kap_map *changed;
+    /* Any alert may be affected by the changes that were not taken yet. */
     bool all_changed;
-    int64_t checked_ns, next_transition_ns; /* its previous call; the next time that a silence begins or ends */
+    /* When the changes were last taken, and when a silence may next become active or inactive (INT64_MIN if that has to
+     * be recomputed). */
+    int64_t checked_ns, next_transition_ns;
 };
 
 int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *timestamps)
@@ -61,7 +80,7 @@ int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *timestamp
     return latest_ns;
 }
 
-/* --- reference counts --- */
+/* --- Reference counting --- */
 
 static void entry_unref(struct entry *e)
 {
@@ -97,13 +116,14 @@ static void set_unref(struct set *set)
     kap_free(set);
 }
 
-/* With the lock held. */
+/* Returns a new reference to the current set. Called with the lock held. */
 static struct set *set_ref(struct kap_silences *ss)
 {
     atomic_fetch_add_explicit(&ss->set->refs, 1, memory_order_relaxed);
     return ss->set;
 }
 
+/* Takes the lock, and returns a new reference to the current set. */
 static struct set *get_snapshot(struct kap_silences *ss)
 {
     kap_lock(&ss->lock);
@@ -112,8 +132,9 @@ static struct set *get_snapshot(struct kap_silences *ss)
     return set;
 }
 
-/* --- by alert --- */
+/* --- Silences that list alerts (with the lock held) --- */
 
+/* Returns the map key of an alert, which is valid until the next call. */
 static struct kap_str make_alert_key(struct kap_silences *ss, struct kap_str topic, struct kap_str event)
 {
     kap_buf_reset(&ss->scratch);
@@ -159,12 +180,14 @@ static void remove_alert_refs(struct kap_silences *ss, const struct entry *e)
     }
 }
 
+/* Returns false if the silence lasts until OK, and the alert has recovered and opened again since the author saw it. */
 static bool is_of_active_alert(const struct alert_ref *p, const struct kap_alert_timestamps *timestamps)
 {
     return !timestamps || !p->e->s.until_ok || kap_silence_seen_ns(&p->e->s, p->i) >= timestamps->began_ns;
 }
 
-/* An acknowledgement ends for good when its alert gets worse. */
+/* Returns whether the silence is an acknowledgement whose alert has since exceeded the acknowledged level. That ends it
+ * for good, even if the level falls again. */
 static bool has_alert_worsened(const struct alert_ref *p, const struct kap_alert_timestamps *timestamps)
 {
     for (int l = KAP_LEVEL_CRITICAL; timestamps && p->e->s.is_acknowledgement && l > (int)p->e->s.alerts[p->i].level;
@@ -174,6 +197,7 @@ static bool has_alert_worsened(const struct alert_ref *p, const struct kap_alert
     return false;
 }
 
+/* Returns whether the silence mutes the listed alert at this level and time. */
 static bool mutes_alert(const struct alert_ref *p, enum kap_level level, const struct kap_alert_timestamps *timestamps,
                         int64_t now_ns)
 {
@@ -183,7 +207,7 @@ static bool mutes_alert(const struct alert_ref *p, enum kap_level level, const s
            kap_silence_is_active_at(s, now_ns);
 }
 
-/* --- by pattern --- */
+/* --- Silences with patterns --- */
 
 static bool is_literal(struct kap_str glob)
 {
@@ -193,7 +217,8 @@ static bool is_literal(struct kap_str glob)
     return glob.n > 0;
 }
 
-/* A value that each matching event has; "": there is none. The topic comes last, as it tells the fewest silences apart. */
+/* Returns a value that every event must have to match the silence, or "" if there is none. The topic is the last
+ * choice, because many silences have the same one. */
 static struct kap_str find_required_value(const struct kap_silence *s)
 {
     if (is_literal(s->event))
@@ -223,6 +248,7 @@ static struct index *index_new(const struct set *set)
     return x;
 }
 
+/* The arguments of a search for the silences that match an event. */
 struct search {
     const struct kap_event *ev;
     int64_t now_ns;
@@ -237,8 +263,11 @@ static void search_list(const struct search *q, const struct candidate *c)
             q->fn(q->ctx, c->s);
 }
 
+/* Number of an event's values that are not tags. */
 enum { BUILTIN_VALUES = 4 };
 
+/* Returns value number `i` of those by which the index is searched: the event's ID, topic, task and level, and then its
+ * tag values. */
 static struct kap_str get_event_value(const struct kap_event *ev, size_t i)
 {
     const struct kap_str builtin[BUILTIN_VALUES] = { ev->id, ev->topic, ev->task, kap_level_label(ev->level) };
@@ -252,14 +281,17 @@ static void search_index(const struct search *q, const struct index *x)
     for (size_t i = 0; i < n; i++) {
         const struct kap_str value = get_event_value(q->ev, i);
         const struct candidate *c = value.n ? kap_map_get(x->by_value, value) : NULL;
-        for (size_t k = 0; c && k < i; k++) /* an event may have a value several times */
+        /* An event may have the same value several times, but each list is searched only once. */
+        for (size_t k = 0; c && k < i; k++)
             c = kap_str_eq(value, get_event_value(q->ev, k)) ? NULL : c;
         search_list(q, c);
     }
 }
 
-/* --- changes --- */
+/* --- Changes --- */
 
+/* Records the alerts of a changed silence for kap_silences_take_changes(). A silence with patterns may affect any
+ * alert. */
 static void note_change(struct kap_silences *ss, const struct kap_silence *s)
 {
     if (!ss->changed)
@@ -269,7 +301,7 @@ static void note_change(struct kap_silences *ss, const struct kap_silence *s)
         (void)kap_map_put(ss->changed, make_alert_key(ss, s->alerts[i].topic, s->alerts[i].event), ss);
 }
 
-/* The position of the ID, or the one at which to insert it. */
+/* Returns the index of the silence with this ID, or the index at which to insert it. */
 static size_t find_index(const struct set *set, struct kap_str id, bool *found)
 {
     size_t low = 0, high = set->n;
@@ -289,7 +321,8 @@ static size_t find_index(const struct set *set, struct kap_str id, bool *found)
     return low;
 }
 
-/* With the lock held: replaces the set by one with `e` at this position; NULL: without the entry there. */
+/* Replaces the set by a copy in which `e` is inserted at index `at`, unless it is NULL, and the old entry there is
+ * removed if `replaces` is set. Called with the lock held. */
 static void replace_set(struct kap_silences *ss, size_t at, bool replaces, struct entry *e)
 {
     struct set *old = ss->set, *set = set_new(old->n - replaces + (e != NULL));
@@ -339,7 +372,8 @@ void kap_silences_drop(struct kap_silences *ss, struct kap_str id)
     kap_unlock(&ss->lock);
 }
 
-/* The next time after `now_ns` at which a silence may begin or end. Windows begin and end at full minutes. */
+/* Returns the next time after `now_ns` at which the silence may become active or inactive. Windows begin and end at
+ * full minutes. */
 static int64_t find_next_transition(const struct kap_silence *s, int64_t now_ns)
 {
     int64_t next_ns = s->nwindows ? now_ns - now_ns % KAP_MINUTE + KAP_MINUTE : INT64_MAX;
@@ -348,6 +382,7 @@ static int64_t find_next_transition(const struct kap_silence *s, int64_t now_ns)
     return s->expires_ns > now_ns ? KAP_MIN(next_ns, s->expires_ns) : next_ns;
 }
 
+/* Records the silences that have become active or inactive since the last check, and computes when the next one may. */
 static void note_transitions(struct kap_silences *ss, int64_t now_ns)
 {
     ss->next_transition_ns = INT64_MAX;
@@ -379,9 +414,9 @@ bool kap_silences_take_changes(struct kap_silences *ss, int64_t now_ns,
     return all_changed;
 }
 
-/* --- queries --- */
+/* --- Queries --- */
 
-enum { FOUND_MAX = 16 }; /* maximum number of silences of a single alert that are reported */
+enum { FOUND_MAX = 16 }; /* At most this many silences that list an alert are reported for it. */
 
 void kap_silences_each_matching(struct kap_silences *ss, const struct kap_event *ev,
                                 const struct kap_alert_timestamps *timestamps, int64_t now_ns,
@@ -395,7 +430,7 @@ void kap_silences_each_matching(struct kap_silences *ss, const struct kap_event 
     for (const struct alert_ref *p = find_alert_refs(ss, ev->topic, ev->id); p && n < FOUND_MAX; p = p->next)
         if (mutes_alert(p, ev->level, timestamps, now_ns))
             found[n++] = p->e;
-    struct set *set = set_ref(ss); /* it keeps the entries */
+    struct set *set = set_ref(ss); /* The set keeps the found entries alive after the lock is released. */
     if (!set->index)
         set->index = index_new(set);
     kap_unlock(&ss->lock);
@@ -452,7 +487,7 @@ size_t kap_silences_len(struct kap_silences *ss)
     return n;
 }
 
-/* --- life --- */
+/* --- Creation and destruction --- */
 
 struct kap_silences *kap_silences_new(void)
 {

@@ -1,7 +1,12 @@
-/* The registry of silences and acknowledgements. They are definitions: whether one applies to an alert follows from it, from
- * the alert and from the time, so all members get the same result. An event is compared only with the silences that name
- * one of its values, and with those that name none.
- * Ownership: the registry owns what it is given. Threads: all; event processing does not wait for readers. */
+/* The registry of all silences and acknowledgements (silence.h) in memory. config/definitions fills it from the
+ * catalog. The alert table and the API ask it which silences apply to an alert.
+ *
+ * That depends only on the silence, the alert and the time, so all members of a cluster get the same result. An index
+ * keeps lookups fast: an event is compared only with the silences that require one of its values, and with those that
+ * require no particular value.
+ *
+ * Ownership: the registry owns its silences, and callbacks borrow them. Threads: thread-safe. Callbacks run without the
+ * lock, so slow readers do not delay event processing. */
 #ifndef KAP_ALERTS_SILENCES_SILENCES_H
 #define KAP_ALERTS_SILENCES_SILENCES_H
 
@@ -9,41 +14,45 @@
 
 enum { KAP_SILENCES_MAX = 10000 };
 
-/* When the level of an alert has changed, by the wall clock of the leader. The times of one alert increase, whatever the
- * clocks do. An acknowledgement has the latest one that its author has seen (kap_silence_alert.seen_ns), so it never applies to
- * a later occurrence, or after the alert has got worse. */
+/* When the level of an alert has changed, by the leader's wall clock. The times of one alert increase even if clocks go
+ * back. An acknowledgement stores the latest one that its author has seen (kap_silence_alert.seen_ns). So it stops
+ * applying when the alert gets worse, or recovers and opens again. */
 struct kap_alert_timestamps {
-    int64_t began_ns;                           /* the present occurrence */
-    int64_t reached_ns[KAP_LEVEL_CRITICAL + 1]; /* the latest change to each level; 0: there was none */
+    int64_t began_ns;                           /* When the alert last left OK. */
+    int64_t reached_ns[KAP_LEVEL_CRITICAL + 1]; /* The latest change to each level, or 0 if there was none. */
 };
+
+/* Returns the latest of the times. */
 int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *timestamps);
 
 struct kap_silences;
 
 struct kap_silences *kap_silences_new(void);
-void kap_silences_free(struct kap_silences *ss); /* NULL is fine */
-/* Adds or replaces a silence; takes ownership of the contents of `s`. */
+void kap_silences_free(struct kap_silences *ss); /* Accepts NULL. */
+/* Adds a silence, or replaces the one with its ID. Takes over the contents of `s`, and zeroes it. */
 void kap_silences_put(struct kap_silences *ss, struct kap_silence *s);
+/* Removes the silence with this ID, if there is one. */
 void kap_silences_drop(struct kap_silences *ss, struct kap_str id);
-bool kap_silences_any(const struct kap_silences *ss); /* cheap */
+bool kap_silences_any(const struct kap_silences *ss); /* Returns whether there is any silence. Takes no lock. */
 size_t kap_silences_len(struct kap_silences *ss);
-/* In byte order of the IDs, including expired ones. */
+/* Calls `fn` for each silence, including expired ones, in byte order of the IDs. */
 void kap_silences_each(struct kap_silences *ss, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
 
-/* Calls fn for each silence that is active at that time and matches the event. `marks`: of its alert; NULL: they are not
- * known, and each silence that names the alert counts. */
+/* Calls `fn` for each silence that is active at `now_ns` and applies to the event. `timestamps` are those of the
+ * event's alert. If it is NULL, a silence that lists the alert counts regardless of what its author had seen. */
 void kap_silences_each_matching(struct kap_silences *ss, const struct kap_event *ev,
                                 const struct kap_alert_timestamps *timestamps, int64_t now_ns,
                                 void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
-/* Calls fn with the latest acknowledgement of the present occurrence. False: there is none. `now_ns` 0: includes one that has
- * expired, or whose alert has got worse. */
+/* Calls `fn` with the latest acknowledgement of the alert since it last left OK. Returns false if there is none. If
+ * `now_ns` is 0, an acknowledgement counts even if it has expired or its alert has got worse. */
 bool kap_silences_find_ack(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
                            const struct kap_alert_timestamps *timestamps, int64_t now_ns,
                            void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                            void *ctx);
 
-/* What has changed since the previous call, for the one caller that acts on it. Calls fn for each alert that an added,
- * removed or expired silence names. True: other alerts may be affected too. */
+/* Reports what has changed since the previous call, so there must be only one caller. Calls `fn` for each alert that is
+ * listed by a silence that was added or removed, or became active or inactive. Returns true if any other alert may be
+ * affected too. */
 bool kap_silences_take_changes(struct kap_silences *ss, int64_t now_ns,
                                void (*fn)(void *ctx, struct kap_str topic, struct kap_str event), void *ctx);
 

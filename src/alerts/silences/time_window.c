@@ -1,3 +1,6 @@
+/* Parses, writes and evaluates weekly time windows such as "mon-fri 22:00-06:00" (see time_window.h). The parser
+ * accepts the many ways in which people write them. Each take_ function removes what it has read from the beginning of
+ * the text, with the white space before it. If it finds nothing, the text is unchanged. */
 #include "alerts/silences/time_window.h"
 
 #include "base/duration.h"
@@ -12,17 +15,14 @@ enum { DAY_MINUTES = 1440, WEEK = 7, ALL_DAYS = 127 };
 static const char *const day_names[WEEK] = { "sundays",   "mondays", "tuesdays", "wednesdays",
                                              "thursdays", "fridays", "saturdays" };
 
-/* --- words --- */
-
-/* Each function named take_* removes what it has read from the beginning of the text, with the white space before it.
- * If it returns false, the text is unchanged. */
+/* --- Tokens --- */
 
 static void advance(struct kap_str *s, size_t n)
 {
     *s = kap_strn(s->p + n, s->n - n);
 }
 
-/* Documents and web pages have non-breaking and thin spaces. */
+/* Also accepts non-breaking and thin spaces, which text copied from documents and web pages has. */
 static bool is_space(uint32_t rune)
 {
     return rune == ' ' || (rune >= '\t' && rune <= '\r') || rune == 0xa0 || (rune >= 0x2002 && rune <= 0x200a) ||
@@ -47,6 +47,7 @@ static bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
+/* Returns the ASCII letters at the beginning of the text. */
 static struct kap_str first_word(struct kap_str s)
 {
     size_t n = 0;
@@ -65,6 +66,7 @@ static bool take_word(struct kap_str *s, const char *word)
     return true;
 }
 
+/* Takes one of the characters in `signs`. */
 static bool take_sign(struct kap_str *s, const char *signs)
 {
     struct kap_str rest = skip_spaces(*s);
@@ -75,7 +77,7 @@ static bool take_sign(struct kap_str *s, const char *signs)
     return true;
 }
 
-/* What stands between the ends of a range: a hyphen, a dash, a minus sign or a word. */
+/* Takes the separator of a range: a hyphen, a dash, a minus sign, "to" or "through". */
 static bool take_dash(struct kap_str *s)
 {
     struct kap_str rest = skip_spaces(*s);
@@ -88,14 +90,14 @@ static bool take_dash(struct kap_str *s)
     return true;
 }
 
-/* What stands between the items of a list. */
+/* Takes the separator of a list: punctuation such as a comma, "and", or both. */
 static bool take_comma(struct kap_str *s)
 {
     const bool has_sign = take_sign(s, ",;&/");
     return take_word(s, "and") || has_sign;
 }
 
-/* "mon", "Tues.", "Friday", "sundays": at least three letters of the name, and no others. */
+/* Takes a day, such as "mon", "Tues.", "Friday" or "sundays": at least three letters of its name, and no others. */
 static bool take_day(struct kap_str *s, int *ret)
 {
     struct kap_str rest = skip_spaces(*s);
@@ -111,7 +113,7 @@ static bool take_day(struct kap_str *s, int *ret)
     return false;
 }
 
-/* "22:00", "6:30", "24:00" */
+/* Takes a time of day, such as "22:00", "6:30" or "24:00". */
 static bool take_time(struct kap_str *s, int *ret_minute)
 {
     struct kap_str rest = skip_spaces(*s);
@@ -130,9 +132,10 @@ static bool take_time(struct kap_str *s, int *ret_minute)
     return true;
 }
 
-/* --- days and hours --- */
+/* --- Parsing windows --- */
 
-/* "mon-fri, sun". Returns their bits; 0: the text does not begin with a day. */
+/* Takes a list of days and ranges, such as "mon-fri, sun". Returns their bits, or 0 if the text does not begin with a
+ * day. */
 static unsigned take_days(struct kap_str *s)
 {
     unsigned days = 0;
@@ -148,7 +151,8 @@ static unsigned take_days(struct kap_str *s)
     return days;
 }
 
-/* Without days of its own the window keeps those that it has. */
+/* Takes one window. If the text names no days, `w` keeps those that it has. On failure, `s` is left where parsing
+ * stopped. */
 static bool take_window(struct kap_str *s, enum kap_times form, bool is_first, struct kap_window *w)
 {
     const unsigned days = take_days(s);
@@ -164,6 +168,7 @@ static bool take_window(struct kap_str *s, enum kap_times form, bool is_first, s
     return take_dash(s) && take_time(s, &w->to_minute);
 }
 
+/* Fails with a message that quotes the text, and the `rest` of it that was not understood. */
 static enum kap_status fail_syntax(struct kap_str text, struct kap_str rest, enum kap_times form, struct kap_error *err)
 {
     enum { QUOTED = 80 };
@@ -176,6 +181,7 @@ static enum kap_status fail_syntax(struct kap_str text, struct kap_str rest, enu
                     KAP_STR_ARG(text), KAP_STR_ARG(rest));
 }
 
+/* Parses all windows of one JSON string, and appends them to the `n` windows in `ret`. */
 static enum kap_status read_text(const json_t *v, enum kap_times form, struct kap_window *ret, size_t *n,
                                  struct kap_error *err)
 {
@@ -192,7 +198,7 @@ static enum kap_status read_text(const json_t *v, enum kap_times form, struct ka
         ret[(*n)++] = w;
         if (is_at_end(s))
             return KAP_OK;
-        /* Two times with only a space between them may be a range as well as a list. */
+        /* Two times with only a space between them are refused, because they may be a range as well as a list. */
         if (!take_comma(&s) && first_word(skip_spaces(s)).n == 0)
             return fail_syntax(text, s, form, err);
     }
@@ -250,9 +256,9 @@ enum kap_status kap_window_read(const json_t *json, struct kap_window *ret, stru
     return read_minute("to", json_object_get(json, "to"), DAY_MINUTES, &ret->to_minute, err);
 }
 
-/* --- writing --- */
+/* --- Writing and evaluating --- */
 
-/* Appends the days, beginning with Monday. */
+/* Appends the days as a list with commas, beginning with Monday. */
 static void add_days(const struct kap_window *w, struct kap_buf *out)
 {
     const size_t before = out->n;

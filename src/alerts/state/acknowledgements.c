@@ -1,33 +1,43 @@
-/* Passes the acknowledgement of a row on to services that escalate by themselves, such as PagerDuty.
+/* Passes the acknowledgement of an alert on to services that escalate by themselves, such as PagerDuty, so that they
+ * stop paging. The leader does this whenever it reconciles a row of the alert table (table_internal.h).
  *
- * It is a notification of the row's event with KAP_NTH_ACKNOWLEDGEMENT, so the log delivers it once, with retries, and before the
- * end. The receipt notes only that it was queued: a service that refuses it is still owed the end. */
+ * The acknowledgement is sent as a notification of the row's event, with `nth` set to KAP_NTH_ACKNOWLEDGEMENT. So the
+ * replicated log delivers it once, with retries, and before the recovery. The destination's notification log entry
+ * records only that it was queued, because a service that refuses it must still get the recovery. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
 #include "base/duration.h"
 
-#define POLL_NS (2 * KAP_S) /* Neither a delivery that succeeds nor a change of another row wakes this one. */
+/* How often a delayed acknowledgement is checked again. Polling is needed because neither a successful delivery nor a
+ * change of another row sets this row's timer. */
+#define POLL_NS (2 * KAP_S)
 
-/* With `deliver: newest`, the acknowledgement could be combined with other alerts. The incident of a group has other alerts too. */
+/* Handlers with `deliver: newest` are excluded, because the acknowledgement could be combined with other alerts.
+ * Handlers with `group` are excluded, because a group's incident has other alerts too. */
 bool kap_handler_takes_acknowledgements(const struct kap_handler *h)
 {
     return h->type->acknowledges && !h->disabled && h->rules.deliver != KAP_DELIVER_NEWEST &&
            !kap_handler_has_groups(h);
 }
 
+/* What this file needs to know about a row's acknowledgement. */
 struct ack_info {
+    /* Pages that were queued before this wall-clock time count as acknowledged. */
     int64_t time_ns;
+    /* The acknowledgement applies to all alerts of the incident. */
     bool covers_incident;
 };
 
-/* A hand-over does not answer the page that it causes. */
+/* Copies an acknowledgement into the struct ack_info at `ctx`. A handover to another person gets the time 0, because it
+ * does not acknowledge the page that it causes. */
 static void read_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
     *(struct ack_info *)ctx = (struct ack_info){ a->notifies ? 0 : s->created_ns, a->covers_incident };
 }
 
-/* A person who begins a shift, or to whom the alert is handed over, is paged although it is acknowledged. That page has to ring. */
+/* Returns whether a contact's page was sent before the acknowledgement. A person who begins a shift, or to whom the
+ * alert is handed over, is paged although the alert is acknowledged, and that page must keep ringing. */
 static bool is_page_acknowledged(const struct kap_active_alert *o, const struct kap_nflog_entry *r, int64_t ack_ns)
 {
     for (size_t i = 0; i < o->nescalations; i++)
@@ -36,11 +46,14 @@ static bool is_page_acknowledged(const struct kap_active_alert *o, const struct 
     return r->queued_ns < ack_ns;
 }
 
+/* The combined state of the open rows that share one incident at a service. */
 struct shared_incident {
+    /* Whether one of the rows is not acknowledged, and whether the service was already sent an acknowledgement. */
     bool has_unacknowledged, is_acknowledged;
 };
 
-/* The service has one incident for an event ID, whichever rows and handlers report it. */
+/* Examines all open rows that have sent this event ID to the address. The service has one incident for an event ID,
+ * whichever rows and handlers report it. */
 static struct shared_incident check_shared_incident(const struct kap_reconcile *v, uint64_t address)
 {
     const struct kap_str id = kap_state_id(v->alert->state);
@@ -58,7 +71,8 @@ static struct shared_incident check_shared_incident(const struct kap_reconcile *
     return ret;
 }
 
-/* It waits for the problem to arrive, as it would replace a notification that fails. */
+/* Queues the acknowledgement for the entry's destination, once all rows of its incident are acknowledged. It also waits
+ * until the alert itself is delivered, because it would replace a notification that is still being retried. */
 static void send_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry *r)
 {
     const struct shared_incident others = check_shared_incident(v, r->destination.address);
@@ -79,6 +93,8 @@ static void send_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry
     e->handler = kap_sym_str(r->handler);
 }
 
+/* Sends the acknowledgement for one notification log entry, if its handler takes acknowledgements and still has that
+ * destination. */
 static void reconcile_entry(struct kap_reconcile *v, struct kap_nflog_entry *r, int64_t ack_ns)
 {
     const struct kap_str id = kap_sym_str(r->handler);
@@ -92,7 +108,9 @@ static void reconcile_entry(struct kap_reconcile *v, struct kap_nflog_entry *r, 
         kap_handler_unref(h);
 }
 
-/* The row that holds the page of a storm may have ended, and so cannot be acknowledged. It is reviewed while the storm lasts. */
+/* Marks the storm's page as acknowledged if the row that sent it has ended, and so cannot be acknowledged itself. (A
+ * storm is many related alerts that share one page: see storms.c.) That row is reconciled regularly while the storm
+ * lasts, and then sends the acknowledgement. */
 static void acknowledge_storm(const struct kap_reconcile *v)
 {
     struct kap_active_alert *holder;

@@ -1,3 +1,6 @@
+/* Implements the basic operations on an active alert, which is the extra state of an open or recent row of the alert
+ * table: changes of its level, and its arrays of sources, notification log entries and escalations. active_alert.h
+ * explains these terms. */
 #include "alerts/state/active_alert.h"
 
 #include "alerts/notify/destination.h"
@@ -35,7 +38,9 @@ bool kap_active_alert_has_due(const struct kap_active_alert *alert)
     return alert->is_nflog_assumed && alert->assumed_level != KAP_LEVEL_OK;
 }
 
-/* Nothing of an earlier occurrence counts, except what a destination still has to be sent. */
+/* Resets the active alert when its row leaves OK. Nothing of the previous episode is kept, except the entries of
+ * destinations that still have to be sent something. If a pinned handler's recovery is still pending, its entry keeps
+ * only the levels that may be open there. */
 static void begin_episode(struct kap_active_alert *alert, int64_t began_ns)
 {
     for (size_t i = alert->nflog_count; i-- > 0;) {
@@ -75,7 +80,7 @@ void kap_active_alert_set_level(struct kap_active_alert *alert, enum kap_level l
     alert->ended_ns = KAP_MAX(time_ns, alert->open_ns);
     kap_small_free(KAP_STEAL(alert->escalations));
     alert->nescalations = 0;
-    if (alert->nsources == 0) /* it stays in the list for an hour */
+    if (alert->nsources == 0) /* Frees the empty array, as the ended alert stays listed for an hour. */
         kap_small_free(KAP_STEAL(alert->sources));
 }
 
@@ -89,7 +94,9 @@ void kap_active_alert_set_past_ack(struct kap_active_alert *alert, struct kap_st
     alert->past_ack = a;
 }
 
-/* Most rows have one element in each array. They outlast the events of a burst, so from malloc they would keep its pages in use. */
+/* Returns an array with the `n` elements of `v` and space for one more. The capacity is not stored, so the array is
+ * doubled whenever `n` is a power of two. Most rows have one element in each array. The arrays outlive the events of a
+ * burst, so with malloc() they would keep the burst's pages in use. */
 static void *grow_array(void *v, size_t n, size_t size)
 {
     if (v && (n == 0 || (n & (n - 1)) != 0))

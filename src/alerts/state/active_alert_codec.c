@@ -1,12 +1,15 @@
-/* The binary form of an occurrence. Levels and flags share numbers; the order of the members is that of the functions below.
- * Its version is that of the state (table.c). */
+/* Encodes and decodes an active alert (active_alert.h) for the replicated log, the disk and joining members. The order
+ * of the fields is that of the functions below, and levels and flags are packed together into numbers. The format has
+ * no version of its own, but uses that of the packed row (packed_row.c). */
 #include "alerts/state/active_alert.h"
 
 #include "alerts/state/encoding.h"
 #include "base/mem.h"
 
-struct bits { /* small values in one number, the first one lowest */
+/* Packs small values into one number, the first value in the lowest bits. */
+struct bits {
     uint64_t v;
+    /* Number of bits that are used. */
     unsigned at;
 };
 
@@ -16,6 +19,7 @@ static void add_bits(struct bits *b, unsigned v, unsigned n)
     b->at += n;
 }
 
+/* Removes the lowest `n` bits from `*v`, and returns them. */
 static unsigned take_bits(uint64_t *v, unsigned n)
 {
     const unsigned ret = (unsigned)(*v & ((1U << n) - 1));
@@ -28,19 +32,21 @@ static enum kap_level take_level(uint64_t *v)
     return (enum kap_level)take_bits(v, 2);
 }
 
+/* Takes the result of a delivery from `*v`. An unknown value becomes KAP_RESULT_NONE. */
 static enum kap_send_result take_result(uint64_t *v)
 {
     const unsigned result = take_bits(v, 3);
     return result <= KAP_RESULT_REFUSED ? (enum kap_send_result)result : KAP_RESULT_NONE;
 }
 
+/* Reads an interned name. Unlike get_sym(), it never returns NULL. */
 static const struct kap_sym *get_name(struct kap_reader *r)
 {
     const struct kap_sym *name = get_sym(r);
     return name ? name : kap_sym_empty;
 }
 
-/* --- what the leader decides --- */
+/* --- The fields that the leader decides --- */
 
 static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_buf *out)
 {
@@ -53,7 +59,7 @@ static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_b
                            entry->is_to_former_address };
     for (size_t i = 0; i < KAP_COUNT(flags); i++)
         add_bits(&b, flags[i], 1);
-    add_bits(&b, entry->possible_levels, 4); /* Earlier releases write 0, and ignore these bits. */
+    add_bits(&b, entry->possible_levels, 4); /* Earlier releases write 0 for these bits, and ignore them. */
     add_bits(&b, entry->is_acknowledged, 1);
     add_sym(out, entry->handler);
     kap_add_le64(out, entry->destination.address);
@@ -180,9 +186,9 @@ void kap_decisions_decode(struct kap_active_alert *alert, struct kap_reader *r)
         decode_escalation(alert, r);
 }
 
-/* --- all of it --- */
+/* --- The whole active alert --- */
 
-/* Most sources have the rule of the row, which is not repeated. */
+/* Encodes one source. Most sources have the rule of their row, which is then left out. */
 static void encode_source(const struct kap_active_alert *alert, const struct kap_alert_source *s, struct kap_buf *out)
 {
     add_sym(out, s->rule == alert->rule ? NULL : s->rule);
@@ -238,6 +244,7 @@ void kap_active_alert_encode(const struct kap_active_alert *alert, struct kap_bu
     kap_decisions_encode(alert, out);
 }
 
+/* Returns whether a decoded alert has the highest level of its sources, and not too many of them. */
 static bool is_consistent(const struct kap_active_alert *alert)
 {
     enum kap_level highest = KAP_LEVEL_OK;

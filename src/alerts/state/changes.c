@@ -1,3 +1,5 @@
+/* Implements the queue of alert changes of changes.h. Producers append to one array. The consumer swaps it for an empty
+ * one under the lock, and reports the changes without that lock, so the control loop never waits for a callback. */
 #include "alerts/state/changes.h"
 
 #include "base/clock.h"
@@ -9,13 +11,17 @@
 
 #include <stdatomic.h>
 
-#define BATCH_PAUSE_NS \
-    (50 * KAP_MS) /* the pause of the thread after its work, so that it reports many changes at a time */
+/* How long the thread pauses after reporting, so that it handles many changes at a time. */
+#define BATCH_PAUSE_NS (50 * KAP_MS)
 enum {
+    /* Size of a cache line. */
     LINE_BYTES = 64,
-    BATCH_CHANGES = 512,        /* with so many changes the pause ends */
-    REUSED_CAPACITY_MAX = 2048, /* the largest array that is reused */
-    /* Each change holds an event. So many are reported by the thread that adds them, unless that one reads the store. */
+    /* The pause ends early when this many changes are queued. */
+    BATCH_CHANGES = 512,
+    /* Largest capacity of an array that is kept for reuse. */
+    REUSED_CAPACITY_MAX = 2048,
+    /* With this many queued changes, the thread that adds one reports them itself, unless it is loading stored rows.
+     * This limits the memory, as each change holds an event. */
     CHANGES_MAX = 65536,
 };
 
@@ -26,13 +32,20 @@ struct queue {
 
 struct kap_alert_changes {
     struct kap_alert_changes_options opts;
-    _Atomic bool is_woken; /* settled() has to be called */
-    kap_mutex lock;        /* the loop waits for it: held only to add a change or to take all */
+    /* The thread has work, and has to call drained(). */
+    _Atomic bool is_woken;
+    /* Protects `inbox` and `is_stopping`. The control loop waits for it, so it is held only to add one change or to
+     * take all. */
+    kap_mutex lock;
+    /* Wakes the thread. */
     pthread_cond_t wakeup;
+    /* Changes that are not reported yet. */
     struct queue inbox;
     bool is_stopping;
-    kap_mutex report_lock; /* keeps the order; guards `spare` */
-    struct queue spare;    /* its memory is the next inbox */
+    /* Is held while changes are reported, which keeps their order. It protects `spare`. */
+    kap_mutex report_lock;
+    /* Empty array whose memory becomes the next inbox. */
+    struct queue spare;
     pthread_t thread;
     bool has_thread;
 };
@@ -61,7 +74,7 @@ void kap_alert_changes_flush(struct kap_alert_changes *q)
         kap_free(all.v[i].texts);
     }
     q->spare = (struct queue){ all.v, 0, all.cap };
-    if (all.cap > REUSED_CAPACITY_MAX) { /* it has grown in a burst */
+    if (all.cap > REUSED_CAPACITY_MAX) { /* The array has grown in a burst. */
         kap_free(all.v);
         q->spare = (struct queue){ 0 };
     }
@@ -74,7 +87,8 @@ void kap_alert_changes_add(struct kap_alert_changes *q, const struct kap_alert_c
     KAP_GROW(q->inbox.v, q->inbox.cap, q->inbox.n + 1);
     q->inbox.v[q->inbox.n++] = *c;
     const size_t n = q->inbox.n;
-    for (size_t at = 0; n < q->inbox.cap && at < sizeof *c; at += LINE_BYTES) /* The thread has read it last. */
+    /* Prefetches the next slot, which the reporting thread was the last to touch. */
+    for (size_t at = 0; n < q->inbox.cap && at < sizeof *c; at += LINE_BYTES)
         kap_prefetch_for_write((const char *)&q->inbox.v[n] + at);
     if (!atomic_exchange(&q->is_woken, true) || n == BATCH_CHANGES)
         pthread_cond_signal(&q->wakeup);
@@ -83,7 +97,8 @@ void kap_alert_changes_add(struct kap_alert_changes *q, const struct kap_alert_c
         kap_alert_changes_flush(q);
 }
 
-/* With the lock held. Signals for the first change are left for after the pause. */
+/* Waits until the pause is over, a batch is full or the queue stops. The signal for a first change does not end the
+ * pause. The caller holds the lock. */
 static void pause_after_work(struct kap_alert_changes *q)
 {
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + BATCH_PAUSE_NS;
@@ -92,6 +107,8 @@ static void pause_after_work(struct kap_alert_changes *q)
         (void)kap_cond_wait_for(&q->wakeup, &q->lock, left_ns);
 }
 
+/* The main function of the thread. It reports changes when it is woken, or when drained() has asked for another
+ * call. */
 static void *run_thread(void *arg)
 {
     struct kap_alert_changes *q = arg;
@@ -122,8 +139,8 @@ struct kap_alert_changes *kap_alert_changes_new(const struct kap_alert_changes_o
     kap_mutex_init(&q->lock, "state/changes");
     kap_mutex_init(&q->report_lock, "state/changes:report");
     pthread_cond_init(&q->wakeup, NULL);
-    q->has_thread = kap_thread_start(&q->thread, "alert history", run_thread, q) ==
-                    0; /* else readers report the changes */
+    /* Without the thread, the changes are reported when readers flush the queue. */
+    q->has_thread = kap_thread_start(&q->thread, "alert history", run_thread, q) == 0;
     return q;
 }
 

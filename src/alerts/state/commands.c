@@ -1,5 +1,11 @@
-/* Commands: what nodes, users and other programs ask of the leader. A command is its kind, followed by the texts and numbers of
- * its function below. One that cannot be read, or whose row has changed since, does nothing. */
+/* Encodes and executes the *commands* of the alert table, which table.h declares. A command is a request from an alert
+ * node, a user or another program that only the leader may carry out. It is encoded as its kind, followed by the
+ * strings and numbers that its kap_command_*() function appends. A command does nothing if it cannot be read, or if its
+ * row has changed since.
+ *
+ * Each section has the encoder of a command and its executor, execute_*(). Executors are called with the lock of the
+ * topics held, and add what the driver has to do to `effects`. table_internal.h defines the terms row, source, rule and
+ * notification log. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
@@ -8,10 +14,13 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define SENDER_LAG_NS (15 * KAP_S) /* how much later a second sender may notice the end of an alert */
+/* How much later than the first sender a second one may notice that a posted alert has ended. */
+#define SENDER_LAG_NS (15 * KAP_S)
 
+/* The kind of a command. The numbers are sent between members. */
 enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED, ARRIVED_LATE, DELETE_TOPIC, FORGET_TASK };
 
+/* Appends the start of a command about a group of an alert node. */
 static void add_group(enum command kind, const struct kap_alert_lookup *who, struct kap_buf *out)
 {
     const struct kap_str texts[] = { who->anonymous, who->named, who->group, who->id };
@@ -21,6 +30,7 @@ static void add_group(enum command kind, const struct kap_alert_lookup *who, str
         kap_add_str(out, texts[i]);
 }
 
+/* Reads what add_group() wrote after the kind. The strings point into the command and its rule. */
 static struct kap_alert_lookup get_group(struct kap_reader *r)
 {
     struct kap_alert_lookup who = { .rule = get_sym(r) };
@@ -35,6 +45,7 @@ static struct kap_alert_lookup get_group(struct kap_reader *r)
     return who;
 }
 
+/* Reads a topic and an event ID, and returns the active alert of that row, or NULL. */
 static struct kap_active_alert *get_row(struct kap_topics *ts, struct kap_reader *r)
 {
     const struct kap_str topic = kap_get_bytes(r, "topic");
@@ -46,7 +57,8 @@ struct rows {
     size_t n, cap;
 };
 
-/* The open rows of a group. They are collected first, as each may be changed. */
+/* Returns the open rows that have a source with this key, except published ones. They are collected first, because
+ * changing a row also changes the index. The caller frees the array. */
 static struct rows find_group_rows(struct kap_topics *ts, uint64_t key)
 {
     struct rows rows = { 0 };
@@ -63,13 +75,15 @@ static struct rows find_group_rows(struct kap_topics *ts, uint64_t key)
     return rows;
 }
 
-struct end_filter {             /* of some sources of a row */
-    uint64_t key;               /* 0: all */
-    const struct kap_sym *rule; /* NULL: any */
-    int64_t last_ns;            /* no source whose event is later */
+struct end_filter { /* Selects the sources of a row that are to be ended, and has the reason for the message. */
+    uint64_t key;   /* Only sources with this key end. With 0, any key matches. */
+    const struct kap_sym *rule; /* Only sources with this rule end. With NULL, any rule matches. */
+    int64_t last_ns;            /* Sources with a later event than this do not end. */
     const char *reason;
 };
 
+/* Callback for kap_sources_end(). Returns the reason of the struct end_filter at `ctx` if that selects the source, and
+ * NULL otherwise. */
 static const char *get_end_reason(void *ctx, const struct kap_alert_source *s)
 {
     const struct end_filter *e = ctx;
@@ -77,21 +91,23 @@ static const char *get_end_reason(void *ctx, const struct kap_alert_source *s)
                                                                                                          : NULL;
 }
 
-/* --- a changed task --- */
+/* --- Continuing the alerts of a task that was changed --- */
 
 void kap_command_continue(const struct kap_alert_lookup *who, struct kap_buf *out)
 {
     add_group(CONTINUE, who, out);
 }
 
+/* Returns whether the state exists, and this run of the task raised its latest event. */
 static bool is_of_run(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_str run)
 {
     struct kap_str state_run;
     return st && kap_encoded_event_get_run(kap_state_get_event(ts, t, st), &state_run) && kap_str_eq(state_run, run);
 }
 
-/* Gives the alert to another topic of its node. If the node has raised an event there already, only the receipts and the
- * steps are added. */
+/* Copies an open alert to another topic of its alert node. If the node has raised an event there already, only the
+ * notification log and the escalations are merged. Unless the alert `moves`, the copy starts without them, since the
+ * new topic has other handlers. */
 static void copy_row(struct kap_topics *ts, const struct kap_active_alert *from, struct kap_str topic,
                      const struct kap_alert_lookup *who, bool moves, struct kap_effects *effects)
 {
@@ -102,7 +118,9 @@ static void copy_row(struct kap_topics *ts, const struct kap_active_alert *from,
     struct kap_state *st = kap_state_find(t, who->id);
     if (!moves) {
         copy->nflog_count = copy->nescalations = 0;
-        copy->is_nflog_assumed = !ts->opts.persist; /* then the states of anonymous topics go with each run */
+        /* Without persistence, each run loses the states of its anonymous topics, so their handlers are assumed to know
+         * the alert. */
+        copy->is_nflog_assumed = !ts->opts.persist;
         copy->assumed_level = copy->level;
     }
     if (st && (is_of_run(ts, t, st, who->run) || (st->active_alert && st->active_alert->level != KAP_LEVEL_OK))) {
@@ -124,6 +142,7 @@ static void copy_row(struct kap_topics *ts, const struct kap_active_alert *from,
     kap_row_set_timer(ts, st->active_alert, 0);
 }
 
+/* Moves the row to the topic that its alert node has now, and deletes it in the old one. */
 static void move_row(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_alert_lookup *who,
                      struct kap_effects *effects)
 {
@@ -132,7 +151,8 @@ static void move_row(struct kap_topics *ts, struct kap_active_alert *o, const st
     kap_state_drop(ts, o->topic, o->state);
 }
 
-/* `name` empty: any node. A naming that is not known fits each. */
+/* Returns whether the task has an alert node with this name and this hash of id() and topic(). An empty name or a hash
+ * of 0 matches any node. */
 static bool has_node(const struct kap_task_rules *t, struct kap_str name, uint64_t naming)
 {
     for (size_t i = 0; i < t->nnodes; i++)
@@ -142,7 +162,9 @@ static bool has_node(const struct kap_task_rules *t, struct kap_str name, uint64
     return false;
 }
 
-/* Whether a row in the anonymous topic of a former node is that of this node, which has another number or no handlers now. */
+/* Returns whether the rule `was`, of a row in an anonymous topic, describes the same alert node as `is`. The node may
+ * have another number since the script was edited, or no handlers any more. `t` is NULL if the task's nodes are
+ * unknown. */
 static bool is_renumbered(const struct kap_alert_rule *was, const struct kap_alert_rule *is,
                           const struct kap_task_rules *t)
 {
@@ -151,6 +173,9 @@ static bool is_renumbered(const struct kap_alert_rule *was, const struct kap_ale
     return kap_str_eq(was->node, is->node) || !t || !has_node(t, was->node, was->hashes.naming);
 }
 
+/* Decides about one open row that another node or run raised for the group `who`. The node takes the row over if its
+ * event ID and topic are unchanged, and moves it if only the anonymous topic has changed. The row ends if no node can
+ * raise it any more. */
 static void continue_row(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_alert_lookup *who,
                          const struct kap_task_rules *t, struct kap_effects *effects)
 {
@@ -162,7 +187,7 @@ static void continue_row(struct kap_topics *ts, struct kap_active_alert *o, cons
     const bool has_id = kap_str_eq(row.id, who->id);
     int64_t was_ns, is_ns;
     if (kap_str_to_i64(was.run, &was_ns) && kap_str_to_i64(is.run, &is_ns) && was_ns > is_ns)
-        return; /* the replica runs an earlier definition */
+        return; /* The replica still runs an earlier definition of the task. */
     if (has_id && (kap_str_eq(row.topic, who->anonymous) || kap_str_eq(row.topic, who->named))) {
         kap_alert_source_set_rule(ts, o, s, who->rule);
         kap_effects_add_change(ts, effects, o);
@@ -171,7 +196,7 @@ static void continue_row(struct kap_topics *ts, struct kap_active_alert *o, cons
             copy_row(ts, o, who->named, who, false, effects);
         return;
     }
-    if (row.id.n == 0) { /* of an earlier release: the group continues under the default ID */
+    if (row.id.n == 0) { /* An earlier release stored an empty ID. The group continues under the default ID. */
         kap_sources_end(ts, o, effects, get_end_reason,
                         &(struct end_filter){ s->key, s->rule, INT64_MAX, "its ID was empty" });
         return;
@@ -186,7 +211,8 @@ static void continue_row(struct kap_topics *ts, struct kap_active_alert *o, cons
                         &(struct end_filter){ s->key, s->rule, INT64_MAX, "its rule was changed" });
 }
 
-/* The script has got its first handlers. */
+/* Copies the group's open alert from the named topic to the anonymous one, for a script that has got its first
+ * handlers. */
 static void add_anonymous_row(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_effects *effects)
 {
     const struct kap_active_alert *named = who->anonymous.n ? kap_row_find(ts, who->named, who->id) : NULL;
@@ -198,6 +224,8 @@ static void add_anonymous_row(struct kap_topics *ts, const struct kap_alert_look
         copy_row(ts, named, who->anonymous, who, false, effects);
 }
 
+/* Continues, moves or ends the rows that earlier runs left open for a group. It releases the lock to ask the driver for
+ * the task's nodes. */
 static void execute_continue(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     const struct kap_alert_lookup who = get_group(r);
@@ -215,7 +243,7 @@ static void execute_continue(struct kap_topics *ts, struct kap_reader *r, struct
     add_anonymous_row(ts, &who, effects);
 }
 
-/* --- ends --- */
+/* --- Ending alerts --- */
 
 void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, struct kap_buf *out)
 {
@@ -223,6 +251,7 @@ void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, 
     add_time(out, last_ns);
 }
 
+/* Ends the sources of a group that its node has deleted. */
 static void execute_end_group(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     const struct kap_alert_lookup who = get_group(r);
@@ -251,14 +280,15 @@ void kap_command_end(struct kap_row_name row, int64_t seen_ns, struct kap_str by
     kap_add_str(out, by);
 }
 
-/* Topics that the alert is published to get the end by their publish handler. */
+/* Ends an alert in all topics of its node, for a user. Topics that it is published to get the recovery from their
+ * `publish` handler, so their rows are ended directly only if no row of the node itself is open. */
 static void execute_end(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *other, *o = get_row(ts, r);
     const int64_t seen_ns = get_wall_time(r);
     const struct kap_str by = kap_get_bytes(r, "user");
     KAP_AUTO_FREE char *reason = kap_asprintf("ended by %.*s", KAP_STR_ARG(by.n ? by : KAP_STR("a user")));
-    struct rows rows[2] = { { 0 }, { 0 } }; /* those of the node itself, and published ones */
+    struct rows rows[2] = { { 0 }, { 0 } }; /* Element 0 has the node's own rows, and element 1 the published ones. */
     for (size_t at = 0; o && !r->bad && (other = kap_row_next_of_alert(ts, o, &at));) {
         struct rows *to = &rows[other->is_published];
         if (other->level == KAP_LEVEL_OK || other->timestamps.began_ns > seen_ns)
@@ -274,7 +304,7 @@ static void execute_end(struct kap_topics *ts, struct kap_reader *r, struct kap_
     kap_free((void *)rows[1].v);
 }
 
-/* --- deletions --- */
+/* --- Deleting topics --- */
 
 void kap_command_delete_topic(struct kap_str topic, struct kap_buf *out)
 {
@@ -306,13 +336,13 @@ static void execute_forget_task(struct kap_topics *ts, struct kap_reader *r, str
     if (r->bad)
         return;
     kap_unlock(&ts->lock);
-    /* Rows that are not persisted go with their run, even if a handler is owed a recovery. */
+    /* Rows that are not persisted are deleted with their run, even if a recovery is still due. */
     if (!ts->opts.persist || !kap_topics_has_due_recoveries(ts, task))
         kap_topics_delete_task_topics(ts, task, last_run_ns);
     kap_lock(&ts->lock);
 }
 
-/* --- the next step --- */
+/* --- Advancing an escalation --- */
 
 void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation *from, struct kap_buf *out)
 {
@@ -334,8 +364,9 @@ static void execute_escalate(struct kap_topics *ts, struct kap_reader *r, struct
         kap_effects_add_change(ts, effects, o);
 }
 
-/* --- dead letters --- */
+/* --- Replayed dead letters --- */
 
+/* Appends one alert of the replayed notification. A grouped message has several. */
 static void add_replayed(void *out, const struct kap_notification_result *n)
 {
     kap_add_str(out, n->row.topic);
@@ -351,7 +382,8 @@ void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, st
     kap_event_spread_result(ev, handler, KAP_RESULT_SENT, 0, add_replayed, out);
 }
 
-/* The destination has the refused notification after all. It catches up with what has happened since. */
+/* Records that the destination has accepted a notification that it had refused. If the row has another level by now,
+ * the destination is then sent the present state. */
 static void execute_replayed(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
@@ -376,7 +408,7 @@ static void execute_replayed(struct kap_topics *ts, struct kap_reader *r, struct
     }
 }
 
-/* --- notifications of a former leader --- */
+/* --- Notifications of a former leader --- */
 
 static void add_arrived_late(void *out, const struct kap_notification_result *n)
 {
@@ -392,8 +424,9 @@ void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler
     kap_event_spread_result(ev, handler, KAP_RESULT_SENT, 0, add_arrived_late, out);
 }
 
-/* It may have arrived after a notification with another level, so the destination catches up. One that is pending arrives later
- * in any case. */
+/* Records that a former leader's notification has arrived. It may have arrived after one with another level, so the
+ * destination is sent the present state again. That is not needed if a notification is pending, as this will arrive
+ * later in any case. */
 static void execute_arrived_late(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
@@ -416,10 +449,12 @@ static void execute_arrived_late(struct kap_topics *ts, struct kap_reader *r, st
     }
 }
 
-/* --- posted alerts ---
- * Several servers may post the same alert, each with its own start. It is open while one of these firings is.
- * A firing that its sender has resolved stays as a source with the level OK, as its posts may still wait at another member. */
+/* --- Posted alerts --- */
 
+/* Programs such as Prometheus post their alerts repeatedly. Several of them may post the same alert, each with its own
+ * start time. Each start is a *firing*, which is one source of the row, and the row is open while any firing is. A
+ * resolved firing stays as a source with the level OK, because earlier posts of it may still be waiting at another
+ * member. */
 void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t ends_ns, struct kap_buf *out)
 {
     kap_add_u64(out, POST);
@@ -428,11 +463,13 @@ void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t end
     kap_event_encode(ev, out);
 }
 
+/* A decoded POST command, with the alert's `startsAt` and `endsAt`. `starts_ns` is 0 if the sender gave no start. */
 struct post {
     struct kap_event *ev;
     int64_t starts_ns, ends_ns;
 };
 
+/* Returns the row's firing with this start time, or NULL. */
 static struct kap_alert_source *find_firing(const struct kap_active_alert *o, int64_t starts_ns)
 {
     for (size_t i = 0; i < o->nsources; i++)
@@ -441,8 +478,10 @@ static struct kap_alert_source *find_firing(const struct kap_active_alert *o, in
     return NULL;
 }
 
+/* Key of a firing whose post has no `generatorURL`. */
 enum { UNKNOWN_SENDER = 1 };
 
+/* Identifies the sender of a post by its `generatorURL`. The hash is never 0 or UNKNOWN_SENDER. */
 static uint64_t hash_sender(const struct kap_event *ev)
 {
     for (size_t i = 0; i < ev->nfields; i++)
@@ -451,7 +490,8 @@ static uint64_t hash_sender(const struct kap_event *ev)
     return UNKNOWN_SENDER;
 }
 
-/* A sender that has restarted gives its alerts new starts, and never resolves the former ones. */
+/* Drops the sender's open firings that began before `starts_ns`. A sender that has restarted gives its alerts new start
+ * times, and never resolves the former ones. */
 static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert *o, uint64_t sender, int64_t starts_ns)
 {
     for (size_t i = o->nsources; i-- > 0 && sender != UNKNOWN_SENDER;) {
@@ -461,7 +501,8 @@ static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert
     }
 }
 
-/* `first`: the firing that the event of this post has just opened. */
+/* Adds the post's firing to an open row or extends its expiry, without raising an event. `first` is the firing that
+ * this post's own event has just created, or NULL if the row was open before. */
 static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
                           struct kap_alert_source *first, struct kap_effects *effects)
 {
@@ -474,7 +515,8 @@ static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, con
     *(s ? s : kap_alert_source_add(o)) = (struct kap_alert_source){
         .rule = o->rule, .key = sender, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(p->ends_ns, 1), .level = o->level
     };
-    if (!first && p->ev->time_ns > o->state->time_ns && !kap_row_has_task_source(o)) { /* lists show its newest texts */
+    /* Stores the newer event, so that lists show the newest annotations. */
+    if (!first && p->ev->time_ns > o->state->time_ns && !kap_row_has_task_source(o)) {
         p->ev->previous = o->level;
         if (p->starts_ns == 0 && __builtin_sub_overflow(p->ev->time_ns, o->open_ns, &p->ev->duration_ns))
             p->ev->duration_ns = 0;
@@ -484,8 +526,9 @@ static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, con
     kap_row_set_timer(ts, o, p->ends_ns);
 }
 
-/* An end applies to the firing with its start. If there is none, its sender does not keep starts, and it applies to all that
- * began before it. True: the row ends. */
+/* Ends the firing with the post's start time. If there is none, the sender does not keep start times, so all firings
+ * end that began before the post's end. Returns true, and changes nothing, if that would end all open sources: the
+ * caller then raises the row's recovery. The first pass counts the sources, and the second changes them. */
 static bool end_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
                        struct kap_effects *effects)
 {
@@ -500,7 +543,8 @@ static bool end_firing(struct kap_topics *ts, struct kap_active_alert *o, const 
             open += s->level != KAP_LEVEL_OK && pass == 0;
             if (ends && pass == 1) {
                 s->level = KAP_LEVEL_OK;
-                s->expires_ns = 1; /* It may return, unless mark_resolved() follows. */
+                /* The firing counts as expired and may open again, unless mark_resolved() follows. */
+                s->expires_ns = 1;
             }
         }
         if (ending == 0 || ending == open)
@@ -510,6 +554,7 @@ static bool end_firing(struct kap_topics *ts, struct kap_active_alert *o, const 
     return false;
 }
 
+/* Raises the post's event at once, for which it releases the lock. Pointers to rows are invalid afterwards. */
 static void raise_posted(struct kap_topics *ts, const struct post *p, enum kap_level previous,
                          struct kap_effects *effects)
 {
@@ -522,21 +567,23 @@ static void raise_posted(struct kap_topics *ts, const struct post *p, enum kap_l
     kap_lock(&ts->lock);
 }
 
-/* A second server that is some seconds behind still reports the episode that has just ended. If it continues to, its next
- * repetition opens the alert. */
+/* Returns whether the post comes from a second sender that lags by some seconds, and still reports the episode that has
+ * just ended. Such a post is ignored. If the sender keeps reporting it, a later post opens the alert. */
 static bool is_from_lagging_sender(struct kap_topics *ts, const struct kap_active_alert *o, const struct post *p)
 {
     return o && p->starts_ns && p->starts_ns != o->open_ns && p->starts_ns < o->ended_ns - SENDER_LAG_NS &&
            kap_clock_wall(ts->opts.clock) - o->timestamps.reached_ns[KAP_LEVEL_OK] < SENDER_LAG_NS;
 }
 
+/* Returns whether the post's firing was resolved recently, so that the post must not open it again. */
 static bool is_resolved(struct kap_topics *ts, const struct kap_active_alert *o, const struct post *p)
 {
     const struct kap_alert_source *s = o ? find_firing(o, p->starts_ns) : NULL;
     return s && kap_alert_source_is_resolved(s, kap_clock_wall(ts->opts.clock));
 }
 
-/* The note is not for ever: a post that arrives after its `endsAt` looks like an end, although its sender may continue. */
+/* Remembers that the post's firing is resolved. This expires, because a post that arrives after its `endsAt` looks like
+ * a resolution, although its sender may continue to fire. */
 static void mark_resolved(struct kap_topics *ts, const struct post *p, int64_t expires_ns, struct kap_effects *effects)
 {
     struct kap_active_alert *o = kap_row_find(ts, p->ev->topic, p->ev->id);
@@ -552,6 +599,7 @@ static void mark_resolved(struct kap_topics *ts, const struct post *p, int64_t e
     kap_effects_add_change(ts, effects, o);
 }
 
+/* Handles a post that resolves a firing, and raises the recovery if it was the row's last open source. */
 static void resolve_posted(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
                            struct kap_effects *effects)
 {
@@ -567,6 +615,7 @@ static void resolve_posted(struct kap_topics *ts, struct kap_active_alert *o, co
         mark_resolved(ts, p, expires_ns, effects);
 }
 
+/* Opens, extends or resolves the firing of a posted alert. */
 static void execute_post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct post p = { .starts_ns = (int64_t)kap_get_le64(r, "number") };
@@ -608,7 +657,8 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
     kap_lock(&ts->lock);
     if (kind < KAP_COUNT(functions) && functions[kind])
         functions[kind](ts, &r, &effects);
-    while ((kind == REPLAYED || kind == ARRIVED_LATE) && r.in.n && !r.bad) /* the further alerts of a group's message */
+    /* For a grouped message, these two commands have one item for each further alert. */
+    while ((kind == REPLAYED || kind == ARRIVED_LATE) && r.in.n && !r.bad)
         functions[kind](ts, &r, &effects);
     kap_unlock(&ts->lock);
     kap_effects_run(ts, &effects);

@@ -1,18 +1,29 @@
-/* Compresses the states of event IDs that do not change. Events of a topic are often equal except for their ID and
- * time. So a state is stored as its difference from a pattern of the topic, with the ID and the time inserted. States
- * that have been OK for a long time are deleted, as their hosts or pods may no longer exist. */
+/* Compaction saves the memory of event IDs whose state does not change. topics_internal.h declares its functions, which
+ * run with the lock of the topics held.
+ *
+ * The events of a topic are often equal except for their ID and time. So each topic keeps a few sample events as
+ * *patterns*. An idle state with the level OK is stored as its difference from a *base*, which is a pattern with the
+ * state's ID and time substituted. States that have been OK for a long time are deleted, as their hosts or pods may no
+ * longer exist.
+ *
+ * The work is done in *rounds* through all states, and each round in small batches, so that events are not delayed. */
 #include "base/data/binary.h"
 #include "alerts/state/topics_internal.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 
+/* Pause between two batches. */
 #define BATCH_PAUSE_NS (20 * KAP_MS)
-#define ROUND_NS KAP_S /* from the start of one round to the next: a state that changes more often is not packed */
+/* Minimum time between the starts of two rounds. A state that changes more often is not compressed. */
+#define ROUND_NS KAP_S
 enum {
-    BATCH_CHECKS = 2000,      /* states that are checked at a time */
-    BATCH_COMPRESSIONS = 400, /* states that are packed at a time, which takes less than a millisecond */
-    MIN_SAVED_BYTES = 16      /* minimum number of bytes that packing must save */
+    /* Maximum number of states that are checked in one batch. */
+    BATCH_CHECKS = 2000,
+    /* Maximum number of states that are compressed in one batch, which takes less than a millisecond. */
+    BATCH_COMPRESSIONS = 400,
+    /* Minimum number of bytes that compression must save. */
+    MIN_SAVED_BYTES = 16
 };
 
 void kap_compaction_done(struct kap_compaction *q)
@@ -22,14 +33,15 @@ void kap_compaction_done(struct kap_compaction *q)
     kap_buf_done(&q->base);
 }
 
-enum { SUBSTITUTED_MIN_BYTES = 3 /* length of the shortest ID that is replaced */ };
+enum { SUBSTITUTED_MIN_BYTES = 3 /* A shorter ID or time is not substituted. */ };
 
+/* Returns the bytes that this time has in an encoded event. They are written to `text`. */
 static struct kap_str encode_time(int64_t time_ns, char text[KAP_U64_BYTES])
 {
     return kap_strn(text, (size_t)(kap_put_i64(text, time_ns) - text));
 }
 
-/* Sets q->like to the pattern's event with this ID and time. */
+/* Sets `q->base` to the pattern's event, with each occurrence of the pattern's ID and time replaced by these. */
 static void make_base(struct kap_compaction *q, const struct kap_state *pattern, struct kap_str id, int64_t time_ns)
 {
     char texts[2][KAP_U64_BYTES];
@@ -57,14 +69,14 @@ static void make_base(struct kap_compaction *q, const struct kap_state *pattern,
     kap_buf_add(&q->base, left);
 }
 
-/* ---- differences ---- */
+/* --- Differences --- */
 
-/* An event is stored as a list of: the number of bytes that are equal to the pattern, the number of bytes of the
- * pattern to skip then, and the bytes that replace them. After the last equal bytes nothing follows. */
+/* A difference is a list of triples: the number of bytes to copy from the base, the number of bytes of the base to skip
+ * then, and the bytes that replace those. The last triple may end after its first number. */
 
 enum {
-    MATCH_BYTES = 4,  /* number of equal bytes after which the texts count as equal again */
-    SEARCH_BYTES = 48 /* number of bytes in which such a position is searched for */
+    MATCH_BYTES = 4,  /* After a mismatch, this many equal bytes count as a new match. */
+    SEARCH_BYTES = 48 /* Maximum number of bytes that are skipped to find a new match. */
 };
 
 static size_t count_common_prefix(struct kap_str a, struct kap_str b)
@@ -80,7 +92,8 @@ static struct kap_str skip_bytes(struct kap_str s, size_t at)
     return kap_strn(s.p + at, s.n - at);
 }
 
-/* Finds the nearest position from which both texts are equal again. If there is none, the rest is stored as
+/* Finds the nearest point from which the base and the event match again. Sets `*skipped` and `*added` to the numbers of
+ * bytes before that point in the base and in the event. If there is no such point, the whole rest counts as
  * different. */
 static void find_next_match(struct kap_str base, struct kap_str event, size_t *skipped, size_t *added)
 {
@@ -97,7 +110,8 @@ static void find_next_match(struct kap_str base, struct kap_str event, size_t *s
     *added = event.n;
 }
 
-/* Writes the difference to q->packed. False: it would not be shorter. */
+/* Writes the difference between the state's event and the pattern to `q->difference`. Returns false if it would not be
+ * sufficiently shorter than the event. */
 static bool write_difference(struct kap_compaction *q, const struct kap_state *pattern, const struct kap_state *st)
 {
     struct kap_str event = kap_state_bytes(st);
@@ -141,7 +155,7 @@ struct kap_str kap_state_get_event(struct kap_topics *ts, const struct kap_topic
     return kap_buf_str(&q->event);
 }
 
-/* A copy of the state with another form of its event. */
+/* Returns a copy of the state that stores `other` as its event. The caller owns it. */
 static struct kap_state *copy_with_bytes(const struct kap_state *st, struct kap_str other)
 {
     struct kap_state *copy = kap_state_new(kap_state_id(st), other, 0);
@@ -158,13 +172,13 @@ struct kap_state *kap_state_copy(struct kap_topics *ts, const struct kap_topic *
     return copy_with_bytes(st, kap_state_get_event(ts, t, st));
 }
 
-/* Returns a packed copy. NULL: the state is not packed. */
+/* Returns a compressed copy of the state, or NULL if compression does not save enough. */
 static struct kap_state *compress_state(struct kap_topics *ts, struct kap_topic *t, const struct kap_state *st)
 {
     struct kap_compaction *q = &ts->compaction;
     size_t number = t->npatterns;
-    /* Uses the latest pattern. If the event differs too much, as after a change of the script or the tags, it becomes a
-     * new pattern. */
+    /* Tries the latest pattern. If the event differs too much from it, as after a change of the script or the tags, the
+     * event becomes a new pattern. */
     const bool fits = number && write_difference(q, t->patterns[number - 1], st) && q->difference.n < st->n / 2;
     if (!fits && number < PATTERNS_MAX) {
         t->patterns = t->patterns ? t->patterns : KAP_ARRAY(struct kap_state *, PATTERNS_MAX);
@@ -180,8 +194,9 @@ static struct kap_state *compress_state(struct kap_topics *ts, struct kap_topic 
     return small;
 }
 
-/* Each member forgets these states by its own clock, without an entry of the log. That is harmless: the state is OK and no handler
- * is owed anything, so the next event of its ID is sent in the same way with and without it. */
+/* Returns whether the state has been OK for longer than `[alert] forget-after`. Each member deletes such states by its
+ * own clock, without an entry in the replicated log. That is harmless: the state is OK and no notification is due, so
+ * the next event of its ID is sent in the same way with or without it. */
 static bool should_be_forgotten(const struct kap_topics *ts, const struct kap_state *st)
 {
     return ts->opts.forget_after_ns > 0 && st->level == KAP_LEVEL_OK &&
@@ -189,7 +204,8 @@ static bool should_be_forgotten(const struct kap_topics *ts, const struct kap_st
            ts->compaction.now_ns / KAP_S - st->updated_s > ts->opts.forget_after_ns / KAP_S;
 }
 
-/* False: all states of the topic were checked. */
+/* Deletes or compresses the topic's next states, and counts down the batch's two budgets. Returns true if a budget ran
+ * out, and false if the topic is finished. */
 static bool compact_topic(struct kap_topics *ts, struct kap_topic *t, struct kap_forgotten *gone, int *checks_left,
                           int *compressions_left)
 {
@@ -207,7 +223,7 @@ static bool compact_topic(struct kap_topics *ts, struct kap_topic *t, struct kap
             gone->v[gone->n++].id = kap_strndup(kap_state_id(st).p, st->id_n);
             kap_state_drop(ts, t, st);
         } else if (st->is_fresh) {
-            st->is_fresh = false; /* it is packed in the next round if it does not change */
+            st->is_fresh = false; /* The next round compresses the state, unless it changes again. */
             q->rounds = 2;
         } else if (!st->pattern && st->level == KAP_LEVEL_OK && st->n > 4 * MIN_SAVED_BYTES) {
             --*compressions_left;
@@ -218,6 +234,7 @@ static bool compact_topic(struct kap_topics *ts, struct kap_topic *t, struct kap
     return true;
 }
 
+/* Returns the time of the next batch, which may be the first of a new round. */
 static int64_t get_next_batch_time(const struct kap_compaction *q)
 {
     const bool is_in_round = q->topic || q->state;
@@ -231,7 +248,7 @@ void kap_compaction_schedule(struct kap_topics *ts)
     q->next_ns = KAP_MIN(q->next_ns, get_next_batch_time(q));
 }
 
-/* Checks all states, some at a time, as long as there is something to do. */
+/* Rounds continue while states change. After that, a round is needed only now and then, to delete old states. */
 void kap_compaction_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgotten *gone)
 {
     struct kap_compaction *q = &ts->compaction;

@@ -1,3 +1,6 @@
+/* Writes the default details of an alert event (details.h) without running the template engine. The output is the event
+ * as JSON, which is then escaped for HTML, and optionally once more for a JSON string. For speed, these layers of
+ * escaping are combined into tables, so the text is written in one pass. */
 #include "alerts/state/details.h"
 
 #include "base/escape.h"
@@ -8,16 +11,20 @@
 
 #include <math.h>
 
-/* One of the two output forms: how quotes of the JSON and bytes of its strings are escaped. */
+/* The escapes of one output format: plain HTML, or HTML inside a JSON string. */
 struct format {
     bool in_json;
+    /* What a quotation mark of the event's JSON becomes. */
     struct kap_str quote;
-    struct kap_escapes string, plain; /* within a string of the JSON; outside of strings */
+    /* Escapes for the bytes inside and outside the strings of the event's JSON. */
+    struct kap_escapes string, plain;
 };
 
+/* The classes of bytes, which index the replacements in `formats`. STOP bytes are left to add_rare_bytes(). */
 enum { STOP = KAP_ESCAPE_STOP, QUOTE = 1, BACKSLASH, LINE, RETURN, TAB, LESS, GREATER, AND, APOSTROPHE, PLUS };
 #define STOP8 STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP
 #define STOP64 STOP8, STOP8, STOP8, STOP8, STOP8, STOP8, STOP8, STOP8
+/* Maps each byte inside a string to its class. */
 #define BYTE_CLASSES \
     { \
         STOP8, STOP, TAB, LINE, STOP, STOP, RETURN, STOP, STOP, STOP8, \
@@ -29,6 +36,7 @@ enum { STOP = KAP_ESCAPE_STOP, QUOTE = 1, BACKSLASH, LINE, RETURN, TAB, LESS, GR
         s, sizeof(s) - 1 \
     }
 
+/* The two output formats, indexed by `in_json`. */
 static const struct format formats[] = {
     { false,
       KAP_STR("&#34;"),
@@ -62,7 +70,8 @@ static const struct format formats[] = {
       { { ['+'] = 1 }, { { "", 1 }, TEXT("\\u0026#43;") } } },
 };
 
-/* Appends control characters and bytes that may be invalid UTF-8. Returns the number of bytes read. */
+/* Escapes and appends the control characters and non-ASCII bytes at the start of `s`, which may be invalid UTF-8.
+ * Returns the number of bytes that it consumed. */
 static size_t add_rare_bytes(struct kap_buf *out, const struct format *f, struct kap_str s)
 {
     size_t n = 0;
@@ -78,11 +87,12 @@ static size_t add_rare_bytes(struct kap_buf *out, const struct format *f, struct
     return n;
 }
 
+/* Appends the escaped contents of a string, without quotes. */
 static void add_text(struct kap_buf *out, const struct format *f, struct kap_str s)
 {
     enum { SHORT = 64 };
     char *to = s.n <= SHORT ? kap_buf_reserve(out, s.n) : NULL;
-    if (to && kap_escape_copy(to, s, &f->string)) { /* the usual case */
+    if (to && kap_escape_copy(to, s, &f->string)) { /* The usual case is a short text that needs no escapes. */
         out->n += s.n;
         return;
     }
@@ -101,6 +111,7 @@ static void add_string(struct kap_buf *out, const struct format *f, struct kap_s
     kap_buf_add(out, f->quote);
 }
 
+/* Appends a number, and escapes the '+' of its exponent for HTML. */
 static void add_float(struct kap_buf *out, const struct format *f, double v)
 {
     KAP_AUTO_BUF struct kap_buf number = { 0 };
@@ -113,6 +124,7 @@ static void add_float(struct kap_buf *out, const struct format *f, double v)
     kap_escape(out, kap_buf_str(&number), &f->plain);
 }
 
+/* Appends the value of a field. Values that JSON cannot represent become null. */
 static void add_value(struct kap_buf *out, const struct format *f, const struct kap_value *v)
 {
     switch (v->type) {
@@ -152,6 +164,7 @@ static int compare_field_keys(const void *a, const void *b)
     return kap_sym_cmp(((const struct kap_field *)a)->key, ((const struct kap_field *)b)->key);
 }
 
+/* Appends the fields sorted by key, as Go writes a map. */
 static void add_fields(struct kap_buf *out, const struct format *f, const struct kap_field *fields, size_t n)
 {
     struct kap_field few[16];
@@ -169,8 +182,10 @@ static void add_fields(struct kap_buf *out, const struct format *f, const struct
     }
 }
 
-/* The constant text between the values, in both forms. */
+/* The constant pieces of text around the values. Each is named after the value that follows it. */
 enum { NAME, TASK, GROUP, TAGS, HOST, CLUSTER, SERVER, ID, FIELDS, LEVEL, TIME, DURATION, MESSAGE, END, PIECES };
+
+/* Builds the pieces for one format, with `Q` as the escaped quotation mark. */
 #define PIECES_WITH(Q, NEWLINE) \
     { \
         [NAME] = KAP_STR("{" Q "Name" Q ":" Q), [TASK] = KAP_STR(Q "," Q "TaskName" Q ":" Q), \
@@ -184,11 +199,11 @@ enum { NAME, TASK, GROUP, TAGS, HOST, CLUSTER, SERVER, ID, FIELDS, LEVEL, TIME, 
     }
 static const struct kap_str pieces[][PIECES] = { PIECES_WITH("&#34;", "\n"), PIECES_WITH("\\u0026#34;", "\\n") };
 
-/* Inlined for each form, so that the pieces are constants. */
+/* Writes the details in one format. It is inlined for each format, so that the pieces are compile-time constants. */
 static inline __attribute__((always_inline)) void write_details(const struct kap_event *ev, const struct format *f,
                                                                 const struct kap_str *piece, struct kap_buf *out)
 {
-    kap_buf_reserve(out, 1500); /* enough for most events */
+    kap_buf_reserve(out, 1500); /* This is enough for most events. */
     kap_buf_add(out, piece[NAME]);
     add_text(out, f, ev->name);
     kap_buf_add(out, piece[TASK]);

@@ -1,15 +1,20 @@
-/* What a handler is owed. The rules, of which the first one that applies counts:
+/* Decides which notifications are due to a handler, both for a new event and when the leader reconciles a row of the
+ * alert table. Each decision is recorded in the row's *notification log*, which has an entry (`r`) for each
+ * destination. A destination is *pinned* if it keeps incidents, like PagerDuty, or is a person's contact.
+ * active_alert.h and table_internal.h define the other terms.
  *
- *   1  A pinned destination is sent the end if it was sent the problem, whatever holds the row back and wherever its handler
- *      is now. It waits for other alerts with the same event ID that are open there.
- *   2  While the row is held, or outside its hours, a handler is sent nothing and falls behind.
- *   3  It is sent each new event that it matches, but not the end of a problem that it has missed.
- *   4  After a refusal it is sent nothing else until it is changed.
- *   5  If it is behind and has another level, or may have one, it is sent the present state.
- *   6  With `repeat`, it is sent an open alert again after that time.
+ * The first of these rules that applies decides:
+ * 1. A pinned destination that was sent the alert is sent the recovery, even if the row is muted or the handler was
+ *    changed or removed. The recovery waits for other alerts with the same event ID that are open there.
+ * 2. While the row is muted, or outside the handler's hours, the handler is sent nothing and becomes *out of date*.
+ * 3. A handler is sent each new event that it matches, but not the recovery of an alert that it has missed.
+ * 4. After its endpoint has refused a notification, a handler is sent nothing else until its definition changes.
+ * 5. A handler that is out of date, and has or may have another level, is sent the present state.
+ * 6. A handler with `repeat` is sent an open alert again after that time.
  *
- * Without holds and refusals only rule 3 applies to handlers with `deliver: all`, which is how Kapacitor treats all.
- * For a handler with `group`, groups.c and group_flush.c apply these rules to all alerts of a group together. */
+ * Without muting and refusals, only rule 3 applies to handlers with `deliver: all`, which is how Kapacitor 1.5.7 treats
+ * every handler. For a handler with `group`, groups.c and group_flush.c apply the rules to all alerts of a group
+ * together. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
@@ -18,14 +23,16 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-/* --- holds --- */
+/* --- Muting and hours --- */
 
+/* Adds the mute reason of a matching silence or acknowledgement to the bits at `ctx`. */
 static void add_mute_reason(void *ctx, const struct kap_silence *s)
 {
     *(unsigned *)ctx |= s->is_acknowledgement ? KAP_MUTED_ACKNOWLEDGED : KAP_MUTED_SILENCE;
 }
 
-/* A silence of one topic of an alert node applies in both. */
+/* Stores the topics whose silences apply to the row, and returns their number. They are the row's own topic, the other
+ * topic of its alert node, and the topic that it was moved from. */
 static size_t get_silence_topics(const struct kap_active_alert *o, const struct kap_sym *ret[3])
 {
     const struct kap_sym *const all[] = { o->topic->name, kap_row_get_other_topic(o), o->former_topic };
@@ -71,7 +78,7 @@ bool kap_due_is_muted(const struct kap_handler *h, unsigned mutes)
     return mutes & (h->rules.ignores_silences ? KAP_MUTED_INHIBITED : ~0U);
 }
 
-/* Hours begin and end at full minutes. */
+/* Hours begin and end at full minutes, so one check in each minute is enough. */
 bool kap_due_check_hours(struct kap_reconcile *v, const struct kap_handler *h)
 {
     const bool is_on = kap_handler_is_in_hours(h, v->now_ns);
@@ -80,18 +87,22 @@ bool kap_due_check_hours(struct kap_reconcile *v, const struct kap_handler *h)
     return is_on;
 }
 
-/* --- receipts --- */
+/* --- Notification log entries --- */
 
 static bool is_pinned(const struct kap_handler *h)
 {
     return h->destination.options != NULL;
 }
 
+/* Returns whether the handler gets every event (`deliver: all`, or an internal handler), and not just the latest
+ * state. */
 static bool gets_every_event(const struct kap_handler *h)
 {
     return h->type->internal || h->rules.deliver < KAP_DELIVER_NEWEST;
 }
 
+/* Returns where the handler sends this event. For a pinned handler with templates in its options, that depends on the
+ * event. */
 static struct kap_destination get_destination(struct kap_topics *ts, const struct kap_handler *h,
                                               const struct kap_event *ev)
 {
@@ -102,6 +113,8 @@ static struct kap_destination get_destination(struct kap_topics *ts, const struc
     return kap_destination_of(h, ev, &env);
 }
 
+/* Returns whether the entry's handler was removed or has another address now. Entries of handlers with `group` are left
+ * to groups.c. */
 static bool is_orphan(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
 {
     const struct kap_handler *h = kap_topic_find_handler(o->topic, r->handler);
@@ -110,7 +123,8 @@ static bool is_orphan(const struct kap_active_alert *o, const struct kap_nflog_e
     return !h || (!(h->has_option_templates && is_pinned(h)) && h->destination.address != r->destination.address);
 }
 
-/* The receipt that the destination had under another name: its handler was renamed, or has another position in its script. */
+/* Finds the orphaned entry that this address has under another handler ID, and assigns it to `h`. Such an entry remains
+ * when a handler is renamed or gets another position in its script. Returns NULL if there is none. */
 static struct kap_nflog_entry *adopt_orphan(const struct kap_active_alert *o, const struct kap_handler *h,
                                             uint64_t address)
 {
@@ -118,7 +132,7 @@ static struct kap_nflog_entry *adopt_orphan(const struct kap_active_alert *o, co
         struct kap_nflog_entry *r = &o->nflog[i];
         if (r->destination.address == address && !kap_is_contact(kap_sym_str(r->handler)) && is_orphan(o, r)) {
             r->handler = h->name;
-            /* A notification that waits under the former name is not sent, as that handler does not exist. */
+            /* A notification that is pending under the former ID will not be sent, as that handler no longer exists. */
             r->is_uncertain |= kap_nflog_is_pending(r) && !gets_every_event(h);
             return r;
         }
@@ -126,7 +140,9 @@ static struct kap_nflog_entry *adopt_orphan(const struct kap_active_alert *o, co
     return NULL;
 }
 
-/* A renamed handler has both names for a moment. If the row is held then, the new name gets a receipt without a history. */
+/* Copies what was sent from an orphaned entry with the same address into the unused entry `r`. A renamed handler exists
+ * under both IDs for a moment. If the row is muted then, the new ID gets an empty entry, and would otherwise be sent
+ * the alert again. */
 static void copy_from_orphan(const struct kap_active_alert *o, struct kap_nflog_entry *r)
 {
     for (size_t i = 0; i < o->nflog_count && r->is_out_of_date && !r->queued_ns && !r->destination.options; i++) {
@@ -140,8 +156,9 @@ static void copy_from_orphan(const struct kap_active_alert *o, struct kap_nflog_
     }
 }
 
-/* A handler that gets each event continues with its receipt when its address is changed. So does a contact of release 0.2.0,
- * whose address is not known. */
+/* Finds an entry of the handler that may follow it to a new address, and sets that address. This applies to a handler
+ * that gets every event, and to a contact that release 0.2.0 stored without an address. Returns NULL if there is
+ * none. */
 static struct kap_nflog_entry *readdress_entry(const struct kap_active_alert *o, const struct kap_handler *h,
                                                struct kap_destination to)
 {
@@ -156,6 +173,7 @@ static struct kap_nflog_entry *readdress_entry(const struct kap_active_alert *o,
     return NULL;
 }
 
+/* Returns the existing entry for the handler and destination, even after a rename or a change of address, or NULL. */
 static struct kap_nflog_entry *find_entry(const struct kap_active_alert *o, const struct kap_handler *h,
                                           struct kap_destination to)
 {
@@ -171,7 +189,8 @@ static struct kap_nflog_entry *find_entry(const struct kap_active_alert *o, cons
     return r;
 }
 
-/* A destination that is new to an open row has missed its beginning. That matters unless it gets each event. */
+/* Returns the entry for the handler and destination, and creates it if necessary. A destination that is new to a row
+ * that `was_open` has missed the start of the alert. So it is out of date, unless its handler gets every event. */
 static struct kap_nflog_entry *ensure_entry(struct kap_active_alert *o, const struct kap_handler *h,
                                             struct kap_destination to, bool was_open)
 {
@@ -188,6 +207,7 @@ uint32_t kap_notification_tag(int64_t time_ns, enum kap_level level, uint32_t nt
     return (uint32_t)(mix_hash(mix_hash(mix_hash((uint64_t)time_ns, level), nth), 0) >> 32);
 }
 
+/* Records that the destination is up to date with this level, whether or not it was sent anything. */
 static void mark_up_to_date(struct kap_nflog_entry *r, enum kap_level level, const struct kap_active_alert *o)
 {
     r->is_acknowledged &= r->level == level;
@@ -196,6 +216,7 @@ static void mark_up_to_date(struct kap_nflog_entry *r, enum kap_level level, con
     r->is_open &= o->level != KAP_LEVEL_OK;
 }
 
+/* Records that the event was queued for the destination. `h` is NULL for a former destination. */
 static void record_sent(struct kap_nflog_entry *r, const struct kap_handler *h, const struct kap_active_alert *o,
                         const struct kap_event *ev, int64_t wall_ns)
 {
@@ -214,7 +235,7 @@ bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handle
            (!h || (h->version == r->handler_version && h->replaces_ns <= r->queued_ns));
 }
 
-/* --- the end at pinned destinations --- */
+/* --- Recoveries at pinned destinations --- */
 
 static bool is_of_same_alert(const struct kap_topics *ts, const struct kap_active_alert *o,
                              const struct kap_active_alert *x)
@@ -226,8 +247,9 @@ static bool is_of_same_alert(const struct kap_topics *ts, const struct kap_activ
     return false;
 }
 
-/* Such a service has one incident for an event ID, whichever topics and tasks report it. The last row sends the end. `o` NULL:
- * the row has no occurrence. */
+/* Returns whether another alert with this event ID is open at the address. The service has one incident for an event
+ * ID, whichever topics and tasks report it, so only the last row sends the recovery. `o` is NULL if the row has no
+ * active alert. */
 static bool is_open_elsewhere(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str id,
                               uint64_t address)
 {
@@ -243,20 +265,24 @@ static bool is_open_elsewhere(const struct kap_topics *ts, const struct kap_acti
     return false;
 }
 
+/* Returns whether the entry's service has one incident for each event ID, which other rows may share. `h` is NULL if
+ * the handler no longer exists. */
 static bool has_incidents(const struct kap_topics *ts, const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = h ? NULL : kap_arena_new_small();
-    if (!r->destination.options) /* only damaged cells lack them */
+    if (!r->destination.options) /* Only a damaged entry lacks the options. */
         return true;
     const struct kap_handler_type *type = h ? h->type
                                             : kap_topics_find_type(ts,
                                                                    kap_destination_kind(r->destination.options, arena));
-    if (type && type->alert_per_level) /* The end of another row would not end the alert of this one. */
+    /* The recovery of another row would not end this row's alert at such a service. */
+    if (type && type->alert_per_level)
         return false;
     return !kap_is_contact(kap_sym_str(r->handler)) || (type && type->deliver == KAP_DELIVER_INCIDENT);
 }
 
-/* `h` NULL: the handler is gone. */
+/* Returns whether a pinned destination has to be sent the recovery `ev`. `h` is NULL if the handler no longer
+ * exists. */
 static bool needs_recovery(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r,
                            struct kap_handler *h, const struct kap_event *ev)
 {
@@ -267,25 +293,29 @@ static bool needs_recovery(struct kap_topics *ts, const struct kap_active_alert 
     return !has_incidents(ts, r, h) || !is_open_elsewhere(ts, o, kap_state_id(o->state), r->destination.address);
 }
 
-/* --- new events --- */
+/* --- New events --- */
 
-/* A backtest has no people. It counts the events that a handler would escalate. */
+/* Returns whether the handler can be sent this event directly. A handler that escalates normally notifies people
+ * through escalation.c. A backtest has no schedules, so there it counts the events that it would escalate. */
 static bool is_candidate(const struct kap_topics *ts, const struct kap_handler *h, const struct kap_event *ev)
 {
     return !h->disabled && !(h->type->escalates && ts->schedules.steps) && (h->type->internal || !ev->is_internal_only);
 }
 
+/* Returns whether the event is muted for the handler, or falls outside its hours. */
 static bool is_muted_or_off(const struct kap_new_event *e, const struct kap_handler *h)
 {
     return kap_due_is_muted(h, e->mutes) || !kap_handler_is_in_hours(h, e->wall_ns);
 }
 
+/* Decides whether a pinned handler gets this recovery, and updates its entry. */
 static bool decide_pinned_recovery(struct kap_topics *ts, const struct kap_new_event *e, struct kap_handler *h)
 {
     struct kap_nflog_entry *r = e->alert->level == KAP_LEVEL_OK ? find_entry(e->alert, h, get_destination(ts, h, e->ev))
                                                                 : NULL;
     struct kap_event ev = kap_event_borrow(e->ev);
-    ev.level_before = e->alert->previous; /* the event before may have been the end of another group */
+    /* The preceding event may have been the recovery of another group, so the row's previous level is used. */
+    ev.level_before = e->alert->previous;
     const bool sends = r && needs_recovery(ts, e->alert, r, h, &ev);
     if (sends)
         record_sent(r, h, e->alert, e->ev, e->wall_ns);
@@ -294,8 +324,10 @@ static bool decide_pinned_recovery(struct kap_topics *ts, const struct kap_new_e
     return sends;
 }
 
-/* Groups share the event ID. As in Kapacitor, an incident is sent the problems of each. A review sends it the level that is left
- * when one of them recovers, and a change of the row that changed() would miss. */
+/* Leaves a pinned handler's notification to reconciling, and returns false. This is for groups that share an event ID.
+ * As in Kapacitor 1.5.7, the incident is sent the events of each group that are not OK. Reconciling sends it the
+ * remaining level when one group recovers, and any change of the row's level that changed() in its `match` would
+ * miss. */
 static bool defer_to_reconcile(struct kap_new_event *e, const struct kap_handler *h)
 {
     for (size_t i = 0; i < e->alert->nflog_count && e->has_changed; i++)
@@ -304,6 +336,8 @@ static bool defer_to_reconcile(struct kap_new_event *e, const struct kap_handler
     return false;
 }
 
+/* Returns whether a handler gets a recovery, given whether its `match` accepts it. It gets none if it missed the alert.
+ * With `always-end`, it gets one for each alert that it was sent. */
 static bool should_send_recovery(const struct kap_nflog_entry *r, const struct kap_handler *h, bool matches)
 {
     const bool has_missed_alert = r->level == KAP_LEVEL_OK && !r->is_uncertain &&
@@ -320,7 +354,8 @@ bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct
         kap_groups_note_event(e, h);
     if (!is_candidate(ts, h, ev) || kap_handler_has_groups(h))
         return false;
-    if (ev->is_quiet || (is_ok && !e->was_open)) /* nothing is to be remembered of these */
+    /* Quiet recoveries, and OK events of a row that was not open, are not recorded in the notification log. */
+    if (ev->is_quiet || (is_ok && !e->was_open))
         return (!ev->is_quiet || h->type->passes_states) && !is_muted_or_off(e, h) &&
                kap_topic_matches_event(e->topic, h, ev) &&
                !(is_pinned(h) && is_open_elsewhere(ts, e->alert, ev->id, get_destination(ts, h, ev).address));
@@ -332,10 +367,10 @@ bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct
         return decide_pinned_recovery(ts, e, h);
     struct kap_nflog_entry *r = ensure_entry(e->alert, h, get_destination(ts, h, ev), e->was_open);
     if (is_muted_or_off(e, h)) {
-        /* A review during a hold sets no timer for the hours, and this event may have ended that hold. */
+        /* Reconciling a muted row sets no timer for the handler's hours, and this event may have ended the muting. */
         e->needs_reconcile |= h->rules.nhours && (!r->is_out_of_date || e->has_changed || !e->alert->timer_slot);
         r->is_out_of_date = true;
-        if (r->result == KAP_RESULT_REFUSED && e->has_changed && !is_ok) /* The refusal was that of another level. */
+        if (r->result == KAP_RESULT_REFUSED && e->has_changed && !is_ok) /* The refusal concerned another level. */
             r->result = KAP_RESULT_NONE;
         return false;
     }
@@ -345,18 +380,19 @@ bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct
     if (sends)
         record_sent(r, h, e->alert, ev, e->wall_ns);
     else if (!is_ok && (r->is_out_of_date || r->is_uncertain || r->result == KAP_RESULT_REFUSED))
-        e->needs_reconcile = true; /* for this handler the level may have changed, which changed() does not show here */
-    else if (!is_pinned(h) ||
-             ev->level == e->alert->level) /* an incident follows the row, and not one of its lower groups */
+        /* The level may have changed for this handler, which changed() in its `match` does not see in this event. */
+        e->needs_reconcile = true;
+    /* An incident follows the level of the row, and not that of a lower group. */
+    else if (!is_pinned(h) || ev->level == e->alert->level)
         mark_up_to_date(r, ev->level, e->alert);
-    /* The row may have a timer for something that comes after the repetition. */
+    /* The row may have no timer, or one that fires after the repetition is due. */
     e->needs_reconcile |= h->rules.repeat_ns && !is_ok &&
                           (!e->alert->timer_slot || e->alert->wake_ns - e->wall_ns > h->rules.repeat_ns);
     return sends;
 }
 
-/* A destination that has no handler misses the change, and has to catch up if it gets one again. Only a pinned one needs its
- * receipt for that. */
+/* Handles the entries whose handler no longer exists, and which therefore miss this event. A pinned one is marked as
+ * out of date, so that it is updated if it gets a handler again. The others are removed. */
 static void mark_orphans_out_of_date(struct kap_active_alert *o)
 {
     for (size_t i = o->nflog_count; i-- > 0;) {
@@ -380,10 +416,11 @@ void kap_due_finish_event(struct kap_new_event *e)
     }
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *r = &o->nflog[i];
-        if (e->ev->is_quiet) /* noRecoveries(): the next problem is a new one for all */
+        if (e->ev->is_quiet) /* With noRecoveries(), the next alert counts as a new one for all destinations. */
             mark_up_to_date(r, KAP_LEVEL_OK, o);
         e->needs_reconcile |= r->is_open && (r->destination.options || !r->is_out_of_date);
-        e->needs_reconcile |= r->is_out_of_date && is_orphan(o, r); /* else its receipt would keep the row for ever */
+        /* Otherwise the orphaned entry would keep the active alert for ever. */
+        e->needs_reconcile |= r->is_out_of_date && is_orphan(o, r);
     }
 }
 
@@ -391,7 +428,8 @@ bool kap_due_decide_repetition(struct kap_topics *ts, const struct kap_new_event
 {
     if (!is_candidate(ts, h, e->ev) || h->type->internal || (is_pinned(h) && e->alert) || e->ev->is_quiet ||
         kap_handler_has_groups(h))
-        return false; /* the merge has marked pinned destinations that may differ */
+        /* Pinned destinations need no repetition, because merging the rows has marked those that may differ. */
+        return false;
     struct kap_nflog_entry *r = e->alert ? ensure_entry(e->alert, h, h->destination, false) : NULL;
     const bool is_muted = is_muted_or_off(e, h);
     const bool sends = !is_muted && kap_topic_matches_event(e->topic, h, e->ev);
@@ -404,14 +442,16 @@ bool kap_due_decide_repetition(struct kap_topics *ts, const struct kap_new_event
     return sends;
 }
 
-/* --- reviews --- */
+/* --- Reconciling --- */
 
-/* Others than pinned destinations follow the events of all sources, as the topic does. */
+/* Returns the event that a destination is sent. A pinned one follows the level of the row. Others follow the latest
+ * event of any source, as the topic does. */
 static struct kap_event *get_event_to_send(struct kap_reconcile *v, bool pinned)
 {
     return pinned ? kap_reconcile_get_representative(v) : kap_reconcile_get_latest(v);
 }
 
+/* Returns where the handler would send the row's alert now. */
 static struct kap_destination get_present_destination(struct kap_reconcile *v, const struct kap_handler *h)
 {
     return h->has_option_templates && is_pinned(h) ? get_destination(v->ts, h, kap_reconcile_get_representative(v))
@@ -428,7 +468,7 @@ struct kap_nflog_entry *kap_due_ensure_nflog_entry(struct kap_reconcile *v, cons
     return ensure_entry(v->alert, h, get_present_destination(v, h), !kap_is_contact(h->id));
 }
 
-/* changed() compares with `previous`. */
+/* The function changed() in the expression compares the event's level with `previous`. */
 bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_level previous)
 {
     if (!h->match)
@@ -444,7 +484,8 @@ void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap
     struct kap_event *from = get_event_to_send(v, r->destination.options != NULL),
                      *ev = kap_event_derive(from, from->topic);
     ev->previous = ev->level_before = previous;
-    /* A repetition gets an Idempotency-Key of its own. A first notification has the same one on both sides of a partition. */
+    /* A repetition needs an Idempotency-Key of its own, so its `nth` comes from the clock. A first notification keeps
+     * the event's key, which is the same on both sides of a partition. */
     ev->nth = r->is_open && r->level == ev->level ? (uint32_t)(v->now_ns / KAP_MS % KAP_NTH_ACKNOWLEDGEMENT)
                                                   : from->nth;
     record_sent(r, h, v->alert, ev, v->now_ns);
@@ -455,7 +496,7 @@ void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap
     e->internal = h && h->type->internal ? kap_handler_ref(h) : NULL;
 }
 
-/* Another handler with this destination has sent the end, as one does that was renamed. */
+/* Returns whether another handler has already sent the recovery to the entry's address, as happens after a rename. */
 static bool has_got_recovery(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
 {
     for (size_t i = 0; i < o->nflog_count; i++) {
@@ -467,7 +508,8 @@ static bool has_got_recovery(const struct kap_active_alert *o, const struct kap_
     return false;
 }
 
-/* The end goes to a former destination under a name of its own, and so has no order with the problem. It waits for that. */
+/* Sends the recovery to a destination that its handler no longer has. This delivery uses a handler ID of its own, so it
+ * could overtake a pending notification of the alert. It therefore waits until none is pending. */
 static void send_former_recovery(struct kap_reconcile *v, struct kap_nflog_entry *r)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -479,6 +521,8 @@ static void send_former_recovery(struct kap_reconcile *v, struct kap_nflog_entry
     v->effects->v[v->effects->n - 1].handler = kap_arena_str(v->effects->arena, kap_buf_str(&name));
 }
 
+/* Sends the recovery that is due to a pinned destination, or records that it needs none. Nothing happens after a
+ * refusal, or while the entry's page stands for an ongoing storm (storms.c). */
 static void reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry *r)
 {
     const struct kap_str id = kap_sym_str(r->handler);
@@ -502,7 +546,8 @@ static void reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry *
         kap_handler_unref(h);
 }
 
-/* A handler may be defined for a destination that another one has notified. */
+/* Copies the state of another entry that has already sent the present level to the same pinned address into the unused
+ * entry `r`. So a new handler for that destination does not send the alert again. */
 static void inherit_entry(struct kap_active_alert *o, struct kap_nflog_entry *r)
 {
     for (size_t i = 0; i < o->nflog_count && r->is_out_of_date && !r->queued_ns && r->destination.options; i++) {
@@ -516,11 +561,13 @@ static void inherit_entry(struct kap_active_alert *o, struct kap_nflog_entry *r)
     }
 }
 
+/* Sends the present level to a handler that is out of date, if it has another level and matches the alert. */
 static void update_handler(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h,
                            enum kap_level level)
 {
     const enum kap_level previous = r->level != level ? r->level : level ? KAP_LEVEL_OK : v->alert->previous;
-    /* A handler that gets each event keeps its receipt when it is given another address, which has not heard of the problem. */
+    /* A handler that gets every event keeps its entry when it gets another address, but that address was never sent the
+     * alert. */
     const bool is_handler_changed = level != KAP_LEVEL_OK && gets_every_event(h) && r->handler_version &&
                                     r->handler_version != h->version;
     bool sends = (r->level != level || r->is_uncertain || is_handler_changed) && kap_due_matches(v, h, previous);
@@ -532,6 +579,7 @@ static void update_handler(struct kap_reconcile *v, struct kap_nflog_entry *r, s
         mark_up_to_date(r, level, v->alert);
 }
 
+/* Sends the open alert again if the handler's `repeat` time has passed, and sets the timer for the next repetition. */
 static void repeat_if_due(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h)
 {
     if (!r->queued_ns)
@@ -544,10 +592,12 @@ static void repeat_if_due(struct kap_reconcile *v, struct kap_nflog_entry *r, st
     kap_reconcile_again(v, r->queued_ns + h->rules.repeat_ns);
 }
 
+/* Applies rules 2 and 4 to 6 to one handler of the row's topic. */
 static void reconcile_handler(struct kap_reconcile *v, struct kap_handler *h)
 {
     const enum kap_level level = is_pinned(h) ? v->alert->level : v->alert->state->level;
-    /* If the clock was set back, each refusal would seem older than the handler, and be followed by another attempt. */
+    /* If the clock was set back, each refusal would seem older than the handler's replacement, and cause another
+     * attempt. */
     h->replaces_ns = KAP_MIN(h->replaces_ns, v->now_ns);
     if (h->disabled || h->type->escalates || kap_handler_has_groups(h) || (is_pinned(h) && level == KAP_LEVEL_OK))
         return;
@@ -558,7 +608,9 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_handler *h)
     if (!r || kap_due_is_refused(r, h))
         return;
     inherit_entry(v->alert, r);
-    if (r->result == KAP_RESULT_REFUSED) { /* also during a hold, as a restart forgets that the handler was replaced */
+    /* The handler has changed since the refusal. That is recorded even while the row is muted, because a restart
+     * forgets the replacement. */
+    if (r->result == KAP_RESULT_REFUSED) {
         r->result = KAP_RESULT_NONE;
         r->is_out_of_date = true;
     }
@@ -573,8 +625,9 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_handler *h)
         repeat_if_due(v, r, h);
 }
 
-/* A late notification is not in the outbox of the next leader if its entry was lost, or was made on the other side of a
- * partition. New events get there in any case. */
+/* Finds entries whose pending notification the driver no longer has, and records that its outcome is unknown. A
+ * notification from reconciling is missing in the next leader's outbox if its log entry was lost, or was made on the
+ * other side of a partition. It is then sent again. New events reach the next leader in any case. */
 static void detect_lost_deliveries(struct kap_reconcile *v)
 {
     const struct kap_alert_table_driver *driver = &v->ts->opts.driver;
@@ -610,7 +663,7 @@ void kap_due_reconcile(struct kap_reconcile *v)
         else if (!pinned && is_orphan(o, r))
             kap_nflog_remove(o, r);
     }
-    /* The next event has this one as its previous level, as handlers have caught up. */
+    /* The handlers are up to date now, so the next event gets this level as its previous one. */
     if (o->state->sent_level != o->state->level && (o->state->level || kap_reconcile_get_latest(v)->recoverable) &&
         !kap_reconcile_get_mutes(v))
         o->state->sent_level = o->state->level;

@@ -1,21 +1,29 @@
-/* What people are owed. An open row has an escalation for each schedule that a handler of its topic sends it to. A *round*
- * begins when such a handler first matches, when the level exceeds that of the round, when a hold ends, and when `repeat` has
- * passed. It takes one step at a time: after the distance between two steps, or at once if the step has reached nobody.
+/* Decides which people on call are notified of an open alert. The leader runs this when it reconciles a row of the
+ * alert table, and table_internal.h declares the functions.
  *
- * A contact is due if it was not sent the present level since its turn came. Ends are sent by due_notifications.c. */
+ * An on-call *schedule* is a list of *steps*. Each step names people, and each person has *contacts*, which are
+ * handlers such as a phone number. An open row has an *escalation* for each schedule that a handler of its topic sends
+ * it to. A *round* is one pass through the steps. It begins when such a handler first matches, when the level exceeds
+ * that of the round, when the row is no longer muted, and when `repeat` has passed. The next step follows after the
+ * delay between the two steps, or at once if the present step has reached nobody.
+ *
+ * A contact is due if it was not sent the present level since its turn came. Recoveries are sent by
+ * due_notifications.c. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define FAILING_NS (20 * KAP_S)        /* a contact has failed when all attempts have failed for so long.. */
-#define FAILURE_EXPIRY_NS (60 * KAP_S) /* ..and the latest one is not older than this */
-#define INCIDENT_WAIT_NS KAP_S         /* by then the incident of a new alert is known */
-#define STORM_POLL_NS (5 * KAP_S)      /* between two looks at the page of a storm that is not delivered yet */
-#define ACK_COPY_WAIT_NS (5 * KAP_S)   /* by then the acknowledgement of an incident is copied */
+#define FAILING_NS (20 * KAP_S)        /* A contact counts as failed when all attempts have failed for this long. */
+#define FAILURE_EXPIRY_NS (60 * KAP_S) /* A failure is forgotten if no further attempt has failed for this long. */
+#define INCIDENT_WAIT_NS KAP_S         /* Time after which the incident of a new alert is known. */
+/* How often a row checks the page of its storm (storms.c) while that is not delivered yet. */
+#define STORM_POLL_NS (5 * KAP_S)
+/* How long an escalation waits for the acknowledgement of its incident to be copied to it. */
+#define ACK_COPY_WAIT_NS (5 * KAP_S)
 
-/* --- steps and failures, which this member keeps for itself --- */
+/* --- Cached steps and failing contacts, which are not replicated --- */
 
 void kap_escalation_forget_steps(struct kap_topics *ts)
 {
@@ -43,11 +51,12 @@ const struct kap_steps *kap_escalation_get_steps(struct kap_topics *ts, struct k
     return steps;
 }
 
+/* A series of failed attempts to notify one contact, with the wall-clock times of the first and the latest. */
 struct failure {
     int64_t first_ns, latest_ns;
 };
 
-/* A service that is down is tried with one alert at a time, so the failure counts for all alerts of the topic. */
+/* Failures are recorded for the whole topic, because a service that is down is tried with only one alert at a time. */
 void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, const struct kap_notification_result *r)
 {
     struct failure *f = t->failures ? kap_map_get(t->failures, r->handler) : NULL;
@@ -67,6 +76,8 @@ void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, con
     f->latest_ns = r->wall_ns;
 }
 
+/* Returns whether the entry's contact has refused the notification, or has been failing for FAILING_NS. If that time
+ * has not passed yet, it sets the row's timer for it. */
 static bool has_failed(struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
     const struct kap_map *failures = v->alert->topic->failures;
@@ -79,13 +90,16 @@ static bool has_failed(struct kap_reconcile *v, const struct kap_nflog_entry *r)
            (f->latest_ns >= r->queued_ns || v->now_ns - f->latest_ns <= FAILURE_EXPIRY_NS);
 }
 
-/* --- contacts --- */
+/* --- Contacts --- */
 
+/* Returns whether the contact is enabled, is within its hours, and matches the alert. */
 static bool is_contact_eligible(struct kap_reconcile *v, struct kap_handler *h)
 {
     return !h->disabled && kap_due_check_hours(v, h) && kap_due_matches(v, h, v->alert->previous);
 }
 
+/* Returns whether the contact has to be notified. `since_ns` is when its turn came, so earlier notifications do not
+ * count. */
 static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
                    int64_t since_ns)
 {
@@ -97,7 +111,7 @@ static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *
            (h->rules.repeat_ns && v->now_ns - r->queued_ns >= h->rules.repeat_ns);
 }
 
-/* False: the contact has failed, or does not apply. */
+/* Notifies the contact if that is due. Returns false if the contact has failed or is not eligible. */
 static bool notify_contact(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
 {
     if (!is_contact_eligible(v, h))
@@ -110,18 +124,20 @@ static bool notify_contact(struct kap_reconcile *v, struct kap_handler *h, int64
     return !has_failed(v, r);
 }
 
-/* The same for a step, in which the page of the alert's storm stands for its own. */
+/* Does the same as notify_contact(), unless another row has already paged this contact for the alert's storm. That page
+ * then stands for this alert's own. */
 static bool notify_step_contact(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
 {
     const struct kap_nflog_entry *page = kap_storm_find_page(v, h);
     if (!page || !is_contact_eligible(v, h))
         return notify_contact(v, h, since_ns);
-    if (kap_nflog_is_pending(page)) /* its result wakes only its own row */
+    if (kap_nflog_is_pending(page)) /* The result of the page sets only the timer of its own row. */
         kap_reconcile_again(v, v->now_ns + STORM_POLL_NS);
     return !has_failed(v, page);
 }
 
-/* A contact follows after its `after`, or at once when the one before has failed. False: all have failed. */
+/* Notifies the person's contacts in order. Each one follows its `after` delay from `start_ns`, or at once if the one
+ * before has failed. Returns false if all contacts have failed. */
 static bool notify_person(struct kap_reconcile *v, const struct kap_step_person *p, int64_t start_ns, int64_t since_ns)
 {
     bool is_reachable = false, has_previous_failed = false;
@@ -139,8 +155,9 @@ static bool notify_person(struct kap_reconcile *v, const struct kap_step_person 
     return is_reachable;
 }
 
-/* Those who were notified get the changes of the level, also when it is no longer their turn. Somebody who may have missed
- * the end of the previous occurrence is not woken for that: the end of this one goes there too. */
+/* Sends changes of the level to the contacts that were notified, even if it is no longer their turn. A contact that may
+ * only have missed the recovery of the previous episode is not disturbed for that, as it will get the recovery of this
+ * one. */
 static void update_contacts(struct kap_reconcile *v)
 {
     for (size_t i = 0; i < v->alert->nflog_count; i++) {
@@ -156,21 +173,24 @@ static void update_contacts(struct kap_reconcile *v)
     }
 }
 
-/* --- steps --- */
+/* --- Steps --- */
 
+/* Returns the wall-clock time at which a step starts in the present round. */
 static int64_t get_step_start(const struct kap_escalation *e, const struct kap_steps *steps, size_t step)
 {
     return e->round_ns + (step ? e->steps_ms[step] * KAP_MS : steps->v[0].after_ns);
 }
 
-/* The step has named the person who has begun a shift since. */
+/* Returns whether the step names the next person on call, and the shift has changed since the step started. The person
+ * whom it notified is on call now, so the step must not notify that person's successor. */
 static bool is_step_obsolete(const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
 {
     return steps->v[i].selection == KAP_PEOPLE_NEXT && e->shift_ns > get_step_start(e, steps, i);
 }
 
-/* A person whom several steps name is notified once in a round, unless a step is there to do that. The person who begins a
- * shift gets the alert anew; the next one after that person does not. */
+/* Notifies the people of step `i`, and returns false if none of them can be reached. A person whom several steps name
+ * is notified once in a round, unless a step exists to repeat that. A person who begins a shift gets the alert anew,
+ * but the next person after that one does not. */
 static bool notify_step(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps,
                         size_t i)
 {
@@ -188,12 +208,14 @@ static bool notify_step(struct kap_reconcile *v, const struct kap_escalation *e,
     return is_reachable;
 }
 
+/* Advances to the next step, and records when it started. */
 static void take_step(struct kap_escalation *e, int64_t wall_ns)
 {
     e->step++;
     e->steps_ms[e->step] = (uint32_t)KAP_MIN(KAP_MAX(wall_ns - e->round_ns, 0) / KAP_MS, (int64_t)UINT32_MAX);
 }
 
+/* Notifies the contacts that are due in the steps so far, and takes the further steps whose time has come. */
 static void take_steps(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     bool is_reachable = false, is_any_reachable = false;
@@ -225,13 +247,15 @@ bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, s
     return true;
 }
 
-/* --- acknowledgements and incidents --- */
+/* --- Acknowledgements and incidents --- */
 
+/* A copy of an acknowledgement, whose strings are in `arena`. */
 struct acknowledgement {
     struct kap_arena *arena;
     struct kap_str by, note;
     int64_t created_ns, expires_ns;
-    struct kap_silence_alert entry; /* without its strings */
+    /* The acknowledgement's entry for this alert. Its strings are not copied, and must not be used. */
+    struct kap_silence_alert entry;
 };
 
 static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
@@ -245,7 +269,8 @@ static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const s
                                      *a };
 }
 
-/* A new shift is sent an acknowledged alert, and so is a person to whom it is handed over. No steps follow. */
+/* Notifies the only people who get an acknowledged alert: those who have begun a shift since, and the person to whom it
+ * was handed over. Each gets it at the first contact that works. No further steps are taken. */
 static void reconcile_acknowledged(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -280,6 +305,8 @@ bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wal
     return false;
 }
 
+/* Asks the driver to acknowledge this alert too, if `earlier` has an acknowledgement for the whole incident that is
+ * valid for this alert's level and start. Returns whether it did. */
 static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalation *e,
                                     const struct kap_active_alert *earlier)
 {
@@ -296,6 +323,8 @@ static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalati
     return true;
 }
 
+/* Gives the escalation the progress of the earlier alert's escalation in the same schedule, if that is ahead and its
+ * level is not lower. */
 static void join_escalation(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_active_alert *earlier)
 {
     const struct kap_escalation *theirs = kap_escalation_find(earlier, kap_sym_str(e->schedule));
@@ -307,8 +336,8 @@ static void join_escalation(struct kap_reconcile *v, struct kap_escalation *e, c
     memcpy(e->steps_ms, theirs->steps_ms, sizeof e->steps_ms);
 }
 
-/* The person on call is notified of each alert at once. An alert that joins an incident then follows the steps or the
- * acknowledgement of that. */
+/* Makes an alert that has joined an incident follow the acknowledgement or the steps of the incident's earlier alerts.
+ * This applies only in the first round, after the person on call was notified, which happens at once for each alert. */
 static void follow_incident(struct kap_reconcile *v, struct kap_escalation *e)
 {
     if (e->round != 1 || e->ack_copied_ns)
@@ -328,9 +357,11 @@ static void follow_incident(struct kap_reconcile *v, struct kap_escalation *e)
     }
 }
 
-/* --- rounds --- */
+/* --- Rounds --- */
 
-struct handler_settings { /* what the handlers of the topic with one schedule say */
+/* The combined settings of the topic's handlers that send to one schedule. */
+struct handler_settings {
+    /* Whether a handler matches the alert, is within its hours, and ignores silences. */
     bool matches, is_on, ignores_silences;
     int64_t repeat_ns;
 };
@@ -344,6 +375,7 @@ static void begin_round(struct kap_reconcile *v, struct kap_escalation *e)
     e->is_paused = false;
 }
 
+/* Returns when the next round begins, or INT64_MAX if the last step is not reached or rounds do not repeat. */
 static int64_t get_next_round_time(const struct kap_escalation *e, const struct kap_steps *steps,
                                    const struct handler_settings *s)
 {
@@ -351,6 +383,7 @@ static int64_t get_next_round_time(const struct kap_escalation *e, const struct 
     return repeat_ns && (size_t)e->step + 1 == steps->n ? get_step_start(e, steps, e->step) + repeat_ns : INT64_MAX;
 }
 
+/* Returns a non-zero hash of the people of step `i`, or 0 if the step does not name whoever is on call. */
 static uint16_t hash_people_on_call(const struct kap_steps *steps, size_t i)
 {
     uint64_t hash = 0;
@@ -361,7 +394,8 @@ static uint16_t hash_people_on_call(const struct kap_steps *steps, size_t i)
     return (uint16_t)(hash % UINT16_MAX + 1);
 }
 
-/* Only the steps with other people are notified again, so a handover in a second schedule does not wake the first one. */
+/* Detects a change of shift, and records in which steps the people have changed. Only these steps are notified again,
+ * so a handover in a second schedule does not disturb the person in the first one. */
 static void detect_shift_change(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     unsigned shifted = 0;
@@ -378,7 +412,8 @@ static void detect_shift_change(struct kap_reconcile *v, struct kap_escalation *
     kap_reconcile_again(v, steps->until_ns);
 }
 
-/* True: people are notified now. */
+/* Updates one escalation: pauses it, begins a round or takes steps. Returns true if it is running, so that people may
+ * be notified now. */
 static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const struct handler_settings *s)
 {
     const unsigned mutes = kap_reconcile_get_mutes(v) & (s->ignores_silences ? ~(unsigned)KAP_MUTED_SILENCE : ~0U);
@@ -406,12 +441,14 @@ static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const st
     return true;
 }
 
+/* Returns the name of the handler's schedule, or an empty string if the handler does not escalate or is disabled. */
 static struct kap_str get_schedule_name(const struct kap_handler *h)
 {
     return h->type->escalates && !h->disabled ? *(const struct kap_str *)h->options : KAP_STR("");
 }
 
-/* False: an earlier handler than the one at `first` has this schedule. */
+/* Combines the settings of the topic's handlers for this schedule, and prefers one that matches and is within its
+ * hours. Returns false if a handler before the index `first` has the schedule, which was then processed already. */
 static bool combine_handler_settings(struct kap_reconcile *v, size_t first, struct kap_str schedule,
                                      struct handler_settings *ret)
 {
@@ -446,7 +483,8 @@ void kap_escalation_reconcile(struct kap_reconcile *v)
     bool notifies = false;
     if (o->level == KAP_LEVEL_OK || !v->ts->schedules.steps)
         return;
-    for (size_t i = 0; i < o->nescalations; i++) /* it continues if the handler comes back */
+    /* An escalation whose handler was removed is kept, and continues if the handler returns. */
+    for (size_t i = 0; i < o->nescalations; i++)
         o->escalations[i].reached_nobody &= has_handler(o->topic, o->escalations[i].schedule);
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
         const struct kap_str schedule = get_schedule_name(h);
@@ -463,9 +501,10 @@ void kap_escalation_reconcile(struct kap_reconcile *v)
         update_contacts(v);
 }
 
-/* --- rows of release 0.2.0 --- */
+/* --- Rows of release 0.2.0 --- */
 
-/* When the first contact of the step was notified that no earlier step names; 0: none was. */
+/* Returns when the step's first contact was notified, or 0 if none was. Contacts that an earlier step names do not
+ * count, because their entries got an address when that step was converted. */
 static int64_t find_converted_step_start(struct kap_reconcile *v, const struct kap_step_people *step)
 {
     int64_t start_ns = 0;
@@ -480,7 +519,8 @@ static int64_t find_converted_step_start(struct kap_reconcile *v, const struct k
     return start_ns;
 }
 
-/* That release has stored what each contact was sent. The escalation continues at the last step that this shows. */
+/* Release 0.2.0 stored only what each contact was sent. The escalation continues at the last step with a notified
+ * contact. */
 void kap_escalation_convert(struct kap_reconcile *v)
 {
     const struct kap_handler *h;

@@ -1,4 +1,6 @@
-/* Rows of the alert table that posted alerts and the alerts of rules share. */
+/* Handles the rows of the alert table that several evaluators share, such as a Prometheus server that posts an alert
+ * and a task with the same alerting rule. evaluators.h explains them. Each evaluator is one source of the row, and a
+ * posted one is called a firing. */
 #include "alerts/state/evaluators.h"
 
 #include "alerts/state/labels.h"
@@ -20,7 +22,8 @@ bool kap_row_has_task_source(const struct kap_active_alert *o)
     return false;
 }
 
-/* A published row gets only the end of the last evaluator. */
+/* Two kinds of sources are stale: resolved firings that have expired, and all open sources when a published recovery
+ * arrives. A row that an alert is published to gets only the recovery of the last evaluator. */
 void kap_evaluators_drop_stale(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                                int64_t wall_ns)
 {
@@ -32,7 +35,8 @@ void kap_evaluators_drop_stale(struct kap_topics *ts, struct kap_active_alert *o
     }
 }
 
-/* The event of a posted firing is not kept, but the end that the state has now has the same labels. */
+/* Returns a new event for a source whose own event was not kept, as that of a posted firing never is. It is built from
+ * the row's latest event, which is another evaluator's recovery and has the same labels. The caller owns the result. */
 static struct kap_event *rebuild_event(struct kap_topics *ts, const struct kap_active_alert *o,
                                        const struct kap_alert_source *s)
 {
@@ -68,8 +72,9 @@ void kap_evaluators_show_remaining(struct kap_topics *ts, struct kap_active_aler
     kap_event_unref(ev);
 }
 
-/* --- for a rule that starts --- */
+/* --- Open alerts, for a rule that starts --- */
 
+/* Returns whether the event ID is `name`, alone or followed by labels in braces. */
 static bool has_alertname(struct kap_str id, struct kap_str name)
 {
     return kap_str_has_prefix(id, name) && (id.n == name.n || id.p[name.n] == '{');
@@ -83,6 +88,7 @@ static bool has_source_of_task(const struct kap_active_alert *o, struct kap_str 
     return false;
 }
 
+/* An alert that was collected under the lock, for the callback. */
 struct open_alert {
     struct kap_event *ev;
     bool is_own;

@@ -1,5 +1,10 @@
-/* Alerts with labels that have several evaluators: a Prometheus that posts the alert, and tasks with the same rule. Each one is a
- * source of one row. Handlers are notified when the first one fires, and when the last one ends. */
+/* Support for an alert with labels that has several *evaluators*: a Prometheus server that posts the alert, and tasks
+ * that evaluate the same alerting rule. Equal labels give the same event ID, so each evaluator is one source of the
+ * same row in the alert table (active_alert.h). Handlers are notified when the first evaluator fires, and when the last
+ * one recovers.
+ *
+ * Threads: the first function takes the lock of the topics. The others are for the files of the alert table, which hold
+ * it. */
 #ifndef KAP_ALERTS_STATE_EVALUATORS_H
 #define KAP_ALERTS_STATE_EVALUATORS_H
 
@@ -9,18 +14,22 @@ struct kap_active_alert;
 struct kap_alert_source;
 struct kap_topics;
 
-/* Calls fn without the lock for each open alert with labels and this name. `is_own`: the task is one of its sources. Any thread. */
+/* Calls `fn` for each open alert with labels whose `alertname` is `name`. `is_own` tells whether `task` is one of its
+ * evaluators. A rule uses this when it starts. Any thread may call it, and `fn` runs without the lock. */
 void kap_topics_visit_open_alerts(struct kap_topics *ts, struct kap_str task, struct kap_str name,
                                   void (*fn)(void *ctx, const struct kap_event *ev, bool is_own), void *ctx);
 
-/* --- with the lock of the topics held --- */
+/* --- With the lock of the topics held --- */
 
+/* Returns whether the source is a known group of a task, and not a posted firing. */
 bool kap_alert_source_is_of_task(const struct kap_alert_source *s);
 bool kap_row_has_task_source(const struct kap_active_alert *o);
-/* Before the sources get an event with labels: drops those that no event of their own will end. */
+/* Drops the sources that no event of their own will remove. Call it before an event with labels is applied to the
+ * sources. */
 void kap_evaluators_drop_stale(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                                int64_t wall_ns);
-/* After an end that has left the row open: its state becomes that of another evaluator. o->state may move. */
+/* Replaces the row's latest event by that of a remaining evaluator, after a recovery has left the row open. `o->state`
+ * may move to another address. */
 void kap_evaluators_show_remaining(struct kap_topics *ts, struct kap_active_alert *o, int64_t now_ns);
 
 #endif

@@ -1,7 +1,9 @@
-/* Alert events. An event is serialised once, and the topic's state, the outbox and the log share the bytes. Default
- * details are rendered on demand (details.c), and the states of inactive event IDs are compressed (compaction.c). An
- * event passes through four threads, which costs cache misses. So its names are interned, ended events are reused
- * (event_pool.h), and the next event is prefetched (base/prefetch.h). */
+/* Implements the alert events of event.h: their reference counting, JSON, binary form and hashes.
+ *
+ * Events are on the hot path, which explains several optimisations. An event is encoded once, and the topic's state,
+ * the outbox and the replicated log share those bytes. Default details are generated on demand (details.c), and the
+ * states of idle event IDs are compressed (compaction.c). An event passes through four threads, which costs cache
+ * misses. So its names are interned, freed events are reused (event_pool.h), and the next event is prefetched. */
 #include "alerts/state/event.h"
 #include "base/data/binary.h"
 #include "alerts/state/details.h"
@@ -63,7 +65,8 @@ void kap_event_unref(struct kap_event *ev)
 
 struct kap_event kap_event_borrow(const struct kap_event *ev)
 {
-    /* Copies neither the reference count, which other threads may change, nor the members after the arena. */
+    /* Copies only the fields from `topic` up to `arena`. This leaves out the reference count, which other threads may
+     * change. */
     const size_t from = offsetof(struct kap_event, topic), to = offsetof(struct kap_event, arena);
     struct kap_event same = { .arena = ev->arena };
     memcpy((char *)&same + from, (const char *)ev + from, to - from);
@@ -74,7 +77,7 @@ struct kap_event *kap_event_derive(struct kap_event *ev, struct kap_str topic)
 {
     struct kap_event *d = kap_event_new();
     struct kap_arena *arena = d->arena;
-    *d = kap_event_borrow(ev); /* also without the source, which depends on the topic */
+    *d = kap_event_borrow(ev); /* This also clears `source`, which depends on the topic. */
     atomic_init(&d->refs, 1);
     d->arena = arena;
     d->topic = kap_arena_str(d->arena, topic);
@@ -86,6 +89,7 @@ struct kap_event *kap_event_derive(struct kap_event *ev, struct kap_str topic)
 
 /* --- JSON --- */
 
+/* Appends the event's series as {"series":[..]}. */
 static void add_data(const struct kap_event *ev, struct kap_buf *out)
 {
     kap_buf_add(out, KAP_STR("{\"series\":"));
@@ -111,7 +115,7 @@ struct kap_str kap_event_get_details(const struct kap_event *ev, struct kap_aren
     return kap_arena_str(arena, kap_buf_str(&text));
 }
 
-/* Written in pieces for speed, as this is most of the work of a fast handler. */
+/* The JSON is written in literal pieces for speed, as this is most of the work of a fast handler. */
 void kap_event_json(const struct kap_event *ev, struct kap_json *j)
 {
     struct kap_buf *out = j->out;
@@ -140,16 +144,18 @@ void kap_event_json(const struct kap_event *ev, struct kap_json *j)
     kap_buf_add(out, ev->recoverable ? KAP_STR("\",\"recoverable\":true}") : KAP_STR("\",\"recoverable\":false}"));
 }
 
-/* --- binary form --- */
+/* --- Binary form --- */
 
-/* Version 1 had no whole details. Version 3 equals 2, but marks events with `quiet`, so that older programs do not
- * process them as normal events. Versions 4 and 5 are 2 and 3 with `from_labels`. */
+/* The version byte also carries two flags. Version 1 had no default details. Version 3 equals 2, but marks a quiet
+ * event, so that older releases do not process it as a normal one. Versions 4 and 5 are 2 and 3 with `from_labels`. */
 enum { EVENT_VERSION = 2, EVENT_VERSION_QUIET = 3, EVENT_VERSION_LABELS = 4, EVENT_VERSION_MAX = 5 };
-#define EVENT_SERIES_MAX 16384 /* events with more series are rejected when reading */
+#define EVENT_SERIES_MAX 16384 /* Decoding rejects an event with more series than this. */
 
+/* The bits of the byte of flags. Its upper four bits are `publish_count`. */
 enum { FLAG_RECOVERABLE = 1, FLAG_INTERNAL_ONLY = 2, FLAG_REPLAYED = 4, FLAG_DEFAULT_DETAILS = 8, PUBLISHED_SHIFT = 4 };
 
-/* Space for an event is reserved once. The written data must not be longer than the result of max_event_bytes(). */
+/* The functions max_*_bytes() return upper bounds of encoded sizes. The space for an event is reserved once, and the
+ * functions put_*() write without further checks, so they must never exceed these bounds. */
 
 static size_t max_tags_bytes(const struct kap_tags *t)
 {
@@ -245,7 +251,7 @@ static enum kap_level get_level(struct kap_reader *r)
     return (enum kap_level)l;
 }
 
-/* Owned, never NULL. */
+/* Reads a set of tags, which the caller owns. If the data is damaged, the set is empty. */
 static const struct kap_tags *get_tags(struct kap_reader *r)
 {
     const size_t n = kap_get_count(r, "tags");
@@ -260,6 +266,7 @@ static const struct kap_tags *get_tags(struct kap_reader *r)
     return t;
 }
 
+/* Reads one series of the event's data into the arena. */
 static struct kap_row *get_row(struct kap_reader *r, struct kap_arena *arena)
 {
     struct kap_row *row = KAP_ARENA_NEW(arena, struct kap_row);
@@ -284,6 +291,7 @@ static struct kap_row *get_row(struct kap_reader *r, struct kap_arena *arena)
     return row;
 }
 
+/* Reads the event's strings, times, levels and flags. */
 static void get_head(struct kap_reader *r, struct kap_event *ev)
 {
     struct kap_str *const strings[] = { &ev->topic,   &ev->task,    &ev->node, &ev->run,   &ev->id,
@@ -310,6 +318,7 @@ static void get_head(struct kap_reader *r, struct kap_event *ev)
         *server[i] = kap_get_str(r, ev->arena, "text");
 }
 
+/* Reads the event's tags, fields and series. */
 static void get_body(struct kap_reader *r, struct kap_event *ev)
 {
     kap_tags_unref(ev->tags);
@@ -363,16 +372,17 @@ bool kap_encoded_event_get_run(struct kap_str data, struct kap_str *ret)
 {
     struct kap_reader r = { .in = data };
     const uint8_t version = kap_get_byte(&r, "version");
-    for (int i = 0; i < 3; i++) /* topic, task, node */
+    for (int i = 0; i < 3; i++) /* Skips the topic, task and node. */
         (void)kap_get_bytes(&r, "text");
     *ret = kap_get_bytes(&r, "text");
     return !r.bad && version != 0 && version <= EVENT_VERSION_MAX;
 }
 
+/* Skips the start of an encoded event, and returns its `sequence`. The reader is then at the level. */
 static uint64_t get_up_to_sequence(struct kap_reader *r)
 {
     (void)kap_get_byte(r, "version");
-    for (int i = 0; i < 10; i++) /* as in get_head() */
+    for (int i = 0; i < 10; i++) /* Skips the strings that get_head() reads, and then the time, duration and `nth`. */
         (void)kap_get_bytes(r, "text");
     for (int i = 0; i < 3; i++)
         (void)kap_get_u64(r, "number");
@@ -398,7 +408,7 @@ void kap_event_hash_source(const struct kap_event *ev, uint64_t ret[2])
     const struct kap_str parts[] = { ev->topic, ev->task, ev->node, ev->run, ev->id, ev->name };
     const uint64_t tags = ev->tags ? ev->tags->hash : 0;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    kap_buf_addc(&b, 'x'); /* the second half is the hash of the text without it */
+    kap_buf_addc(&b, 'x'); /* The first half hashes the text with this prefix, and the second half without it. */
     for (size_t i = 0; i < KAP_COUNT(parts); i++) {
         kap_buf_add(&b, parts[i]);
         kap_buf_addc(&b, '\0');
@@ -412,7 +422,7 @@ void kap_event_format_key(const struct kap_event *ev, char out[KAP_EVENT_KEY_LEN
 {
     const struct kap_str parts[] = { ev->topic, ev->task, ev->node, ev->run, ev->id };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    kap_buf_addc(&b, 'x'); /* the second half is the hash of the text without it */
+    kap_buf_addc(&b, 'x'); /* The first half hashes the text with this prefix, and the second half without it. */
     for (size_t i = 0; i < KAP_COUNT(parts); i++)
         kap_buf_addf(&b, "%zu:%.*s", parts[i].n, KAP_STR_ARG(parts[i]));
     kap_buf_addf(&b, "%lld,%d,%u", (long long)ev->time_ns, (int)ev->level, ev->nth);
@@ -420,7 +430,8 @@ void kap_event_format_key(const struct kap_event *ev, char out[KAP_EVENT_KEY_LEN
              (unsigned long long)kap_str_hash(kap_strn(b.p + 1, b.n - 1)));
 }
 
-/* Alerts of Kapacitor 1.5 have neither a task nor a group. */
+/* Returns whether the text is the expected one or empty. Alerts that were imported from Kapacitor 1.5 have neither a
+ * task nor a group. */
 static bool is_equal_or_empty(struct kap_str text, struct kap_str expected)
 {
     return text.n == 0 || kap_str_eq(text, expected);

@@ -1,38 +1,48 @@
+/* Implements the pool of freed events of event_pool.h. Each thread has a private cache with one partly filled *batch*
+ * of events and one full batch. Threads exchange only full batches through the shared pool, so they rarely take its
+ * lock. */
 #include "alerts/state/event_pool.h"
 
 #include "base/prefetch.h"
 #include "base/lock.h"
 #include "base/mem.h"
 
-/* Events are passed between threads in packs. Each thread has one pack in use and one full pack. */
 enum {
+    /* Number of events in a full batch. */
     BATCH_EVENTS = 16,
+    /* Maximum number of batches in the shared pool. */
     POOL_BATCHES_MAX = 256,
-    EVENT_BYTES = 1536, /* enough for an event with a few tags and fields */
+    /* Initial size of an arena, which is enough for an event with a few tags and fields. */
+    EVENT_BYTES = 1536,
+    /* A larger arena is freed instead of being reused. */
     REUSED_BYTES_MAX = 8192,
+    /* Size of a cache line. */
     LINE_BYTES = 64,
-    PREFETCH_BYTES = 960 /* of these, in typical use */
+    /* Bytes of its arena that a typical event uses, and that are prefetched. */
+    PREFETCH_BYTES = 960
 };
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-static const bool is_pool_enabled = false; /* so that sanitizers detect use after free */
+static const bool is_pool_enabled = false; /* Events are not reused, so that sanitizers detect a use after free. */
 #else
 static const bool is_pool_enabled = true;
 #endif
 
 struct batch {
-    struct kap_event *first; /* linked by `next` */
+    struct kap_event *first; /* The events are linked by `next`. */
     size_t n;
 };
 
 static struct {
     kap_mutex lock;
-    struct kap_event *first; /* of the first pack; packs are linked by `origin` */
-    size_t n, fewest;        /* number of packs; its minimum since the last trim */
+    /* First event of the first batch. The first events of the batches are linked by `origin`. */
+    struct kap_event *first;
+    /* Number of batches, and its minimum since the last kap_events_trim(). */
+    size_t n, fewest;
 } pool = { .lock = KAP_MUTEX("state/event_pool") };
 
 static _Thread_local struct {
     struct batch open, full;
-    bool is_known; /* to the thread-specific key, which returns the events when the thread ends */
+    bool is_known; /* The thread is registered with `key`, whose destructor frees this cache when the thread ends. */
 } cache;
 static pthread_key_t key;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -45,6 +55,7 @@ static void free_batch(struct kap_event *first)
     }
 }
 
+/* Frees the events in the cache of a thread that ends. */
 static void free_cache(void *arg)
 {
     free_batch(cache.open.first);
@@ -63,6 +74,7 @@ static void register_thread(void)
     cache.is_known = pthread_setspecific(key, &cache) == 0;
 }
 
+/* Takes a full batch from the shared pool. The result is empty if the pool has none. */
 static struct batch take_batch(void)
 {
     kap_lock(&pool.lock);
@@ -76,6 +88,7 @@ static struct batch take_batch(void)
     return (struct batch){ first, first ? BATCH_EVENTS : 0 };
 }
 
+/* Adds a full batch to the shared pool, or frees it if the pool is full. */
 static void return_batch(struct batch p)
 {
     kap_lock(&pool.lock);
@@ -118,7 +131,7 @@ struct kap_arena *event_pool_get(void)
     cache.open.n--;
     if (ev->next)
         prefetch_for_reuse(ev->next);
-    kap_arena_reset(arena); /* this frees the event as well */
+    kap_arena_reset(arena); /* This also invalidates `ev`, which lives in the arena. */
     return arena;
 }
 

@@ -1,3 +1,5 @@
+/* Parses the filters for lists of alerts, matches alerts against them, and converts them to the matchers of a silence.
+ * filter.h describes the syntax. */
 #include "alerts/state/filter.h"
 
 #include "alerts/silences/matcher.h"
@@ -6,12 +8,15 @@
 
 #include <ctype.h>
 
+/* The part of an alert that a term tests. ANY is a search for a text. */
 enum subject { ANY, TASK, TOPIC, LEVEL, EVENT, TAG };
 
 struct term {
     enum subject subject;
+    /* Name of the tag, if the subject is TAG. It is NULL if no such tag exists. */
     const struct kap_sym *tag;
-    struct kap_matcher matcher; /* ANY: only its value is used */
+    /* Operator and pattern. For ANY, only its `value` is set, to the text in lower case. */
+    struct kap_matcher matcher;
 };
 
 struct kap_alert_filter {
@@ -20,14 +25,14 @@ struct kap_alert_filter {
     size_t n;
 };
 
-/* --- strings --- */
+/* --- Strings --- */
 
 static char lower(char c)
 {
     return (char)tolower((unsigned char)c);
 }
 
-/* `what` is in lower case. */
+/* Returns whether `s` contains `what`, ignoring case. `what` must be in lower case. */
 static bool contains(struct kap_str s, struct kap_str what)
 {
     for (size_t i = 0; i + what.n <= s.n; i++) {
@@ -40,9 +45,10 @@ static bool contains(struct kap_str s, struct kap_str what)
     return false;
 }
 
-/* --- reading --- */
+/* --- Parsing --- */
 
-/* Reads the next term without its quotes. `quoted_at`: the start of its first quoted part. False: there is none. */
+/* Takes the next term from `*rest`, and copies it without its quotes to the arena. Sets `*quoted_at` to the offset of
+ * its first quoted part, or to SIZE_MAX. Returns false if no term is left. */
 static bool next_term(struct kap_str *rest, struct kap_arena *arena, struct kap_str *ret, size_t *quoted_at)
 {
     while (rest->n && isspace((unsigned char)rest->p[0]))
@@ -76,12 +82,13 @@ static enum subject parse_subject(struct kap_str key)
     return TAG;
 }
 
-/* tag=a, tag!=a, tag=~a, tag!~a; with quotes before the operator it is a text to search for. */
+/* Parses a term such as tag=a, tag!=a, tag=~a or tag!~a. A term without an operator, or with quotes before it, is a
+ * text to search for. */
 static enum kap_status parse_term(struct term *term, struct kap_str text, size_t quoted_at, struct kap_error *err)
 {
     bool is_regex;
     if (!kap_matcher_split(text, quoted_at, &term->matcher, &is_regex)) {
-        char *lowered = (char *)(uintptr_t)text.p; /* the term's own copy */
+        char *lowered = (char *)(uintptr_t)text.p; /* The text is the filter's own copy, so it may be changed. */
         for (size_t i = 0; i < text.n; i++)
             lowered[i] = lower(lowered[i]);
         *term = (struct term){ .subject = ANY, .matcher.value = text };
@@ -94,7 +101,7 @@ static enum kap_status parse_term(struct term *term, struct kap_str text, size_t
     if (term->subject == LEVEL && !is_regex && kap_level_parse(term->matcher.value, &level))
         term->matcher.value = kap_str(kap_level_name(level));
     if (term->subject == TAG)
-        term->tag = kap_sym_find(key); /* NULL: no such tag exists */
+        term->tag = kap_sym_find(key); /* A name that was never interned cannot be a tag, and gives NULL. */
     if (term->subject == TAG && !term->tag && key.n > 4 && memcmp(key.p, "tag.", 4) == 0)
         term->tag = kap_sym_find(kap_strn(key.p + 4, key.n - 4));
     if (is_regex && kap_matcher_compile(&term->matcher, err) != KAP_OK)
@@ -132,8 +139,9 @@ void kap_alert_filter_free(struct kap_alert_filter *f)
     kap_free(f);
 }
 
-/* --- matching --- */
+/* --- Matching --- */
 
+/* Returns whether the text occurs in the alert's ID, message, task or tag values. */
 static bool alert_contains(struct kap_str text, const struct kap_listed_alert *a)
 {
     if (contains(a->id, text) || contains(a->message, text) || contains(a->task, text))
@@ -144,7 +152,7 @@ static bool alert_contains(struct kap_str text, const struct kap_listed_alert *a
     return false;
 }
 
-/* One of the topics must be equal, or all must differ. */
+/* Matches the alert's topics. For = and =~ one topic must match the pattern, and for != and !~ none may. */
 static bool topics_match(const struct kap_matcher *m, const struct kap_listed_alert *a)
 {
     for (size_t i = 0; i < a->ntopics; i++)
@@ -153,6 +161,8 @@ static bool topics_match(const struct kap_matcher *m, const struct kap_listed_al
     return !m->is_equal;
 }
 
+/* Returns whether the alert matches the term. An ended alert counts with its highest level. A missing tag counts as
+ * empty, except that `alertname` defaults to the task. */
 static bool term_matches(const struct term *term, const struct kap_listed_alert *a)
 {
     const struct kap_matcher *m = &term->matcher;
@@ -176,7 +186,7 @@ bool kap_alert_filter_matches(const struct kap_alert_filter *f, const struct kap
     return true;
 }
 
-/* --- as the matchers of a silence --- */
+/* --- Conversion to the matchers of a silence --- */
 
 bool kap_alert_filter_matches_untagged(const struct kap_alert_filter *f)
 {
@@ -189,6 +199,7 @@ bool kap_alert_filter_matches_untagged(const struct kap_alert_filter *f)
     return f->n > 0;
 }
 
+/* Appends the term's pattern as a regular expression that ignores case. */
 static void write_regex(const struct term *term, struct kap_buf *out)
 {
     const struct kap_matcher *m = &term->matcher;
@@ -200,7 +211,8 @@ static void write_regex(const struct term *term, struct kap_buf *out)
         else
             kap_buf_addf(out, "%s%c", !m->regex && strchr("\\.+^$|()[]{}", c) ? "\\" : "", c);
     }
-    /* A silence of an alert node's own topic also applies in its named topic, which is to be spared. */
+    /* A negated topic must also exclude the anonymous topics ("main:.."). A silence of an alert node's anonymous topic
+     * applies in its named topic too, which the user wants to exclude. */
     if (term->subject == TOPIC && !m->is_equal)
         kap_buf_adds(out, "|main:.*");
 }

@@ -1,4 +1,5 @@
-/* Writes the alerts of a group into one event, and reads them again. */
+/* Writes the alerts of a grouped message into one event, and reads them again. group_event.h describes that event, in
+ * which each alert is one series with a single row of values. */
 #include "alerts/state/group_event.h"
 
 #include "alerts/silences/matcher.h"
@@ -8,20 +9,23 @@
 
 #include <assert.h>
 
-/* A message must be readable as an event (16,384 series), and fit into a frame between members (32 MiB). */
+/* Limits of one message. It must be decodable as an event (16,384 series), and fit into a frame between members (32
+ * MiB). */
 enum { ALERTS_MAX = 10000, BYTES_MAX = 8 << 20 };
 
+/* The fixed columns of an alert's series. Its annotations follow from the index COLUMNS on. */
 enum column { TIME, ID, TASK, LEVEL, MESSAGE, STARTS, ENDS, GENERATOR, COLUMNS };
 static const char *const column_names[COLUMNS] = { "time",    "id",       "task",   "level",
                                                    "message", "startsAt", "endsAt", "generatorURL" };
 
-/* --- labels --- */
+/* --- Labels --- */
 
 struct labels {
     struct kap_tag *v;
     size_t n, cap;
 };
 
+/* Appends a label to the struct labels at `ctx`, unless its value is empty. */
 static void add_label(void *ctx, struct kap_str name, struct kap_str value)
 {
     struct labels *all = ctx;
@@ -52,7 +56,7 @@ void kap_group_write_labels(const struct kap_tags *labels, struct kap_buf *out)
     kap_buf_addc(out, '}');
 }
 
-/* --- writing --- */
+/* --- Writing --- */
 
 struct kap_group_builder kap_group_begin_event(struct kap_row_name name, const struct kap_tags *labels, size_t n)
 {
@@ -74,6 +78,7 @@ bool kap_group_has_space(const struct kap_group_builder *b)
     return b->ev->nrows < b->capacity && b->bytes < BYTES_MAX;
 }
 
+/* Returns a value with a copy of the text in the event's arena, and counts its size. */
 static struct kap_value copy_text(struct kap_group_builder *b, struct kap_str text)
 {
     b->bytes += text.n;
@@ -87,7 +92,8 @@ static void add_annotation(struct kap_group_builder *b, struct kap_row *row, str
     row->values[row->ncolumns++] = copy_text(b, text);
 }
 
-/* A user may end a posted alert before its `endsAt`. */
+/* Adds one field of an alert with labels. `generatorURL` and `endsAt` go to their fixed columns, and all others become
+ * annotations. The earlier end counts, because a user may end a posted alert before its `endsAt`. */
 static void add_field(struct kap_group_builder *b, struct kap_row *row, struct kap_str name, struct kap_str text)
 {
     int64_t ends_ns;
@@ -99,6 +105,8 @@ static void add_field(struct kap_group_builder *b, struct kap_row *row, struct k
         row->values[ENDS].i = KAP_MIN(row->values[ENDS].i, ends_ns);
 }
 
+/* Adds the alert's annotations. An alert without labels gets its message as `summary`, and any custom details as
+ * `description`. */
 static void add_annotations(struct kap_group_builder *b, struct kap_row *row, const struct kap_event *ev)
 {
     if (kap_event_has_labels(ev)) {
@@ -141,7 +149,8 @@ void kap_group_add_alert(struct kap_group_builder *b, const struct kap_event *ev
     b->bytes += kap_tags_bytes(row->tags);
 }
 
-/* By the labels `first` (job and instance), then by the number of labels, then by their names and values. */
+/* Orders alerts by the labels in the NULL-terminated array `first` (job and instance), then by their number of labels,
+ * and then by the names and values of these. */
 static int compare_alerts(const void *a, const void *b, void *first)
 {
     const struct kap_tags *x = (*(struct kap_row *const *)a)->tags, *y = (*(struct kap_row *const *)b)->tags;
@@ -162,7 +171,7 @@ static int compare_alerts(const void *a, const void *b, void *first)
     return 0;
 }
 
-/* "CRITICAL: DiskFull ams (3 firing, 1 resolved)" */
+/* Returns the default title, such as "CRITICAL: DiskFull ams (3 firing, 1 resolved)". */
 static struct kap_str make_title(const struct kap_event *ev, size_t nfiring, size_t nresolved)
 {
     KAP_AUTO_BUF struct kap_buf title = { 0 };
@@ -186,14 +195,15 @@ struct kap_event *kap_group_finish_event(struct kap_group_builder *b, size_t nfi
     qsort_r((void *)ev->rows, ev->nrows, sizeof(struct kap_row *), compare_alerts, (void *)first);
     for (size_t i = 0; i < ev->nrows; i++)
         content = mix_hash(mix_hash(content, ev->rows[i]->tags->hash), kap_str_hash(ev->rows[i]->values[LEVEL].s));
-    ev->nth = (uint32_t)(content >> 33); /* The Idempotency-Key must differ if another leader lists other alerts. */
+    /* `nth` is part of the Idempotency-Key, which must differ if another leader lists other alerts. */
+    ev->nth = (uint32_t)(content >> 33);
     ev->message = make_title(ev, nfiring, ev->nrows + nomitted - nfiring);
     ev->fields = KAP_ARENA_NEW(ev->arena, struct kap_field);
     ev->fields[ev->nfields++] = (struct kap_field){ kap_sym_c("omitted"), kap_value_i((int64_t)nomitted) };
     return ev;
 }
 
-/* --- reading; the event may come from a damaged file --- */
+/* --- Reading, which must cope with an event from a damaged file --- */
 
 static struct kap_str get_text(const struct kap_row *row, enum column at)
 {
@@ -232,6 +242,7 @@ size_t kap_group_count_omitted(const struct kap_event *group)
     return group->nfields && group->fields[0].v.type == KAP_INT ? (size_t)group->fields[0].v.i : 0;
 }
 
+/* Returns the group's address from the ID of a group event, or 0 if the ID has another form. */
 static uint64_t parse_address(struct kap_str id)
 {
     KAP_AUTO_FREE char *text = kap_strndup(id.p, id.n);

@@ -1,38 +1,56 @@
-/* What a group is sent when it is due (groups.c). A message lists the open alerts that are not held, and the ends that are owed. It
- * is sent if one of them is news, or after `repeat`.
+/* Builds and sends the message of a handler with `group` when one of its groups is due. groups.c decides when that is,
+ * and groups.h declares the types. A *member* of a group is a row of the alert table together with its notification log
+ * entry. It has *news* if the destination was not sent its present state.
  *
- *   - An alert that began and ended between two messages is listed, unless the group has no other one.
- *   - An alert that a message has left out because of a hold is news again afterwards.
- *   - A pinned destination has one incident for the group. That is closed when all alerts that it was sent have ended, also during
- *     a hold and after the handler was removed.
- *   - If the alerts do not fit into one message, news go first, and the rest of these stay behind. */
+ * A message lists the open alerts that are not muted, and the recoveries that are due. It is sent if one of them has
+ * news, or when `repeat` has passed. In detail:
+ * - An alert that began and ended between two messages is listed, unless the group has no other alert.
+ * - An alert that a message left out because it was muted has news again afterwards.
+ * - A *pinned* destination, such as PagerDuty, has one incident for the group. That is closed when all alerts that it
+ *   was sent have ended, even if they are muted or the handler was removed.
+ * - If the alerts do not fit into one message, those with news go first, and any of these that remain stay out of
+ *   date. */
 #include "alerts/state/groups.h"
 
 #include "base/mem.h"
 
+/* How a member appears in the message. */
 enum role {
-    WITHHELD, /* It is left out, and stays behind. */
+    /* The alert is left out and stays out of date, for example because it is muted. */
+    WITHHELD,
+    /* The alert is listed as open. */
     FIRING,
+    /* The alert is listed as resolved. */
     ENDED,
-    BRIEF,   /* It has ended before the destination was sent its problem. */
-    SKIPPED, /* It has ended, and the destination is not to be told. */
+    /* The alert ended before the destination was sent it, and is listed as resolved. */
+    BRIEF,
+    /* The alert has ended, and the destination is not notified of that. */
+    SKIPPED,
     ROLES
 };
 
+/* The state of preparing one message. */
 struct flush {
     const struct kap_due_group *g;
-    enum role *roles; /* of each member */
+    /* Role of each member. */
+    enum role *roles;
+    /* Number of members with each role. */
     size_t counts[ROLES];
+    /* Whether the destination is pinned, the handler is within its hours, and a listed member has news. */
     bool is_pinned, is_on, has_news;
-    bool has_withheld_open; /* that the destination takes for open */
+    /* The destination regards one of the withheld alerts as open. */
+    bool has_withheld_open;
+    /* Level of the message, and the highest level that the destination was sent before. */
     enum kap_level level, previous;
 };
 
+/* Returns whether the destination may regard the alert as open. */
 static bool may_be_open_there(const struct kap_nflog_entry *r)
 {
     return r->is_open || r->is_uncertain;
 }
 
+/* Returns whether the handler's `repeat` time has passed since the last message with an open alert. */
 static bool is_to_be_repeated(const struct kap_due_group *g)
 {
     int64_t sent_ns = 0;
@@ -42,7 +60,8 @@ static bool is_to_be_repeated(const struct kap_due_group *g)
     return g->h && g->h->rules.repeat_ns && sent_ns && g->now_ns - sent_ns >= g->h->rules.repeat_ns;
 }
 
-/* This reads no events. The end for a former destination has no order with earlier messages, and so waits for them. */
+/* Returns whether a message may be needed, by a cheap check that decodes no events. The recovery for a former
+ * destination could overtake earlier messages, so this returns false while one of them is pending. */
 static bool may_have_news(const struct kap_due_group *g)
 {
     bool has_news = false;
@@ -54,13 +73,14 @@ static bool may_have_news(const struct kap_due_group *g)
     return has_news;
 }
 
-/* --- the part of each member --- */
+/* --- The role of each member --- */
 
 static bool is_muted_or_off(const struct flush *f, struct kap_reconcile *v)
 {
     return !f->is_on || kap_due_is_muted(f->g->h, kap_reconcile_get_mutes(v));
 }
 
+/* Returns whether the alert now belongs to another group of a pinned handler, and has an entry there. */
 static bool has_moved(const struct flush *f, struct kap_reconcile *v)
 {
     if (!f->is_pinned || v->alert->nflog_count == 1)
@@ -90,6 +110,7 @@ static enum role find_ended_role(const struct flush *f, struct kap_reconcile *v,
     return is_muted_or_off(f, v) ? SKIPPED : BRIEF;
 }
 
+/* Finds the role of member `i`, and adds it to the totals in `f`. */
 static void assign_role(struct flush *f, size_t i)
 {
     const struct kap_group_member *m = &f->g->members[i];
@@ -109,6 +130,8 @@ static void assign_role(struct flush *f, size_t i)
         f->level = KAP_MAX(f->level, sent);
 }
 
+/* Returns whether a message has to be sent. Without firing alerts, a message would close the incident of a pinned
+ * destination, so it waits for withheld alerts that are open there. */
 static bool needs_message(const struct flush *f, bool repeats)
 {
     if (f->counts[FIRING])
@@ -118,8 +141,9 @@ static bool needs_message(const struct flush *f, bool repeats)
     return f->has_news || (f->counts[BRIEF] && f->has_withheld_open);
 }
 
-/* --- the message --- */
+/* --- The message --- */
 
+/* Returns an event with the row's present and previous level. The caller owns it. */
 static struct kap_event *read_event(struct kap_topics *ts, const struct kap_active_alert *o)
 {
     struct kap_event *ev = kap_row_decode_event(o, kap_row_get_representative(ts, o));
@@ -128,7 +152,7 @@ static struct kap_event *read_event(struct kap_topics *ts, const struct kap_acti
     return ev;
 }
 
-/* Returns the members that a message lists, the news first. */
+/* Stores the members that the message lists in `ret`, those with news first, and returns their number. */
 static size_t list_members(const struct flush *f, struct kap_group_member *ret)
 {
     size_t n = 0;
@@ -140,6 +164,7 @@ static size_t list_members(const struct flush *f, struct kap_group_member *ret)
     return n;
 }
 
+/* Returns the group event for as many of the `n` listed members as fit. The caller owns it. */
 static struct kap_event *make_event(const struct flush *f, const struct kap_group_member *listed, size_t n)
 {
     const struct kap_due_group *g = f->g;
@@ -160,6 +185,7 @@ static struct kap_event *make_event(const struct flush *f, const struct kap_grou
     return kap_group_finish_event(&b, f->counts[FIRING], n - b.ev->nrows);
 }
 
+/* Records that the destination is up to date with the member's level. */
 static void mark_up_to_date(const struct kap_group_member *m)
 {
     m->entry->level = m->alert->level;
@@ -167,6 +193,7 @@ static void mark_up_to_date(const struct kap_group_member *m)
     m->entry->is_out_of_date = m->entry->is_uncertain = false;
 }
 
+/* Records that the member is listed in the queued message `ev`. */
 static void record_sent(const struct kap_due_group *g, const struct kap_group_member *m, const struct kap_event *ev)
 {
     mark_up_to_date(m);
@@ -179,7 +206,8 @@ static void record_sent(const struct kap_due_group *g, const struct kap_group_me
     kap_effects_add_change(g->ts, g->effects, m->alert);
 }
 
-/* The log gets the receipts first. A new leader that has them, but not the message, takes that for lost. */
+/* Queues the message. The changed rows are logged before it, so a new leader that has these but not the message regards
+ * the message as lost, and sends it again. */
 static void send_message(const struct flush *f)
 {
     const struct kap_due_group *g = f->g;
@@ -198,6 +226,8 @@ static void send_message(const struct flush *f)
     e->note = KAP_STR("");
 }
 
+/* Updates the members that no message lists. Ended ones count as up to date. A withheld alert becomes uncertain if a
+ * message omits it and the destination is not pinned, so that it has news later. */
 static void update_unlisted(const struct flush *f, bool sends)
 {
     for (size_t i = 0; i < f->g->n; i++) {

@@ -1,11 +1,14 @@
-/* A handler with `group` is sent no event by itself. Its receipts fall behind, as during any hold, until their group is due: `wait`
- * after the group's oldest alert began, and then once in each `interval`.
+/* Keeps the members and timers of the groups of handlers with the option `group`, which groups.h explains. Such a
+ * handler is never sent a single event. Its notification log entries stay out of date, as if the alerts were muted,
+ * until their group is due. That is `wait` after the group's oldest alert began, and then once in each `interval`.
  *
- * The address of such a receipt is a hash of the handler, its destination and the group's labels. So a *group* is the rows that have
- * a receipt with one address, and its times follow from these rows. Only the leader has an index of the groups, which the reviews of
- * the rows fill. It names the members by their IDs, and drops those that have left when it next looks at the group.
+ * Groups are not stored. The address in such an entry is a hash of the handler, its destination and the group's labels.
+ * So a *group* is the rows that have an entry with one address, and its times follow from these rows. Only the leader
+ * has an index of the groups, which it fills as it reconciles the rows. The index names members by event ID, and drops
+ * those that have left when their group is next due.
  *
- * If an alert gets another address, its receipt moves. A pinned one stays too, and keeps its incident open until the alert ends. */
+ * If an alert gets another address, its entry moves to that group. An entry of a pinned destination, such as PagerDuty,
+ * also stays in the old group, and keeps that incident open until the alert ends. */
 #include "alerts/state/groups.h"
 
 #include "alerts/notify/destination.h"
@@ -15,19 +18,24 @@
 
 #include <assert.h>
 
-#define FORMER_INTERVAL_NS KAP_S /* of a group whose handler was removed, and whose incident is still open */
+#define FORMER_INTERVAL_NS KAP_S /* Interval of a group whose handler was removed while its incident is still open. */
 
+/* A group in the leader's index. */
 struct group {
     struct kap_group_key key;
-    struct kap_map *ids; /* of its members */
+    /* Set of the event IDs of the members. */
+    struct kap_map *ids;
     int64_t wait_ns, interval_ns;
-    int64_t due_ns; /* 0: it has to be computed from the members */
-    size_t timer;   /* its position in the heap */
+    /* Wall-clock time at which the group is next due, or 0 if that must be computed from the members. */
+    int64_t due_ns;
+    /* Position in the heap of group timers. */
+    size_t timer;
 };
 
-/* --- which group --- */
+/* --- The group of an alert --- */
 
-/* The severity of a task's alert changes with its level, and so is not among "all labels". */
+/* Returns whether the handler groups by this label. Grouping by all labels leaves out the severity of a task's alert,
+ * because that changes with its level. */
 static bool is_group_label(const struct kap_grouping *g, const struct kap_event *ev, const struct kap_sym *name)
 {
     for (size_t i = 0; i < g->nby; i++)
@@ -49,6 +57,7 @@ const struct kap_tags *kap_group_select_labels(const struct kap_handler *h, cons
     return ret;
 }
 
+/* Returns the address that the event's group has if the handler's ID is `handler_id`. */
 static uint64_t hash_group(const struct kap_handler *h, struct kap_str handler_id, const struct kap_event *ev)
 {
     const struct kap_tags *labels = kap_group_select_labels(h, ev);
@@ -95,7 +104,7 @@ void kap_groups_explain_wait(const struct kap_handler *h, const struct kap_event
     kap_tags_unref(labels);
 }
 
-/* --- the index --- */
+/* --- The leader's index of groups --- */
 
 static int compare_times(const void *a, const void *b)
 {
@@ -147,11 +156,14 @@ int64_t kap_groups_get_deadline(const struct kap_topics *ts)
     return g ? g->due_ns : INT64_MAX;
 }
 
+/* Returns whether the row still belongs to its group, because it is open or its recovery was not sent yet. */
 static bool is_member(const struct kap_group_member *m)
 {
     return m->alert->level != KAP_LEVEL_OK || kap_group_member_has_news(m);
 }
 
+/* Adds the member to its group in the index, and creates the group if necessary. `h` is NULL if the handler was
+ * removed. */
 static void index_member(struct kap_topics *ts, const struct kap_group_member *m, const struct kap_handler *h)
 {
     const struct kap_group_key key = { m->alert->topic->name, m->entry->handler, m->entry->destination.address };
@@ -171,8 +183,9 @@ static void index_member(struct kap_topics *ts, const struct kap_group_member *m
     (void)kap_map_put(g->ids, kap_state_id(m->alert->state), g);
 }
 
-/* --- rows --- */
+/* --- Rows --- */
 
+/* Returns whether the row is in any group of the handler. */
 static bool has_group_entry(const struct kap_active_alert *o, const struct kap_handler *h)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
@@ -191,7 +204,8 @@ void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h)
                          (e->alert->level != KAP_LEVEL_OK && !has_group_entry(e->alert, h));
 }
 
-/* Each side may have closed the incident while the other one had an open alert in it. */
+/* A pinned destination becomes uncertain, because each side may have closed the group's incident while the other side
+ * had an open alert in it. */
 void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o)
 {
     for (size_t i = 0; o && i < o->nflog_count; i++) {
@@ -204,7 +218,8 @@ void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o)
     }
 }
 
-/* Removes the receipts of other groups that are not pinned. Returns the level that the new receipt inherits. */
+/* Removes the row's entries in the handler's other groups, except pinned ones. Returns the level that the entry in the
+ * new group inherits, or OK. */
 static enum kap_level leave_other_groups(struct kap_active_alert *o, const struct kap_handler *h, uint64_t address)
 {
     enum kap_level sent = KAP_LEVEL_OK;
@@ -219,7 +234,8 @@ static enum kap_level leave_other_groups(struct kap_active_alert *o, const struc
     return sent;
 }
 
-/* An end belongs to the group of the row's previous level. */
+/* Returns a shallow copy of the event whose labels select the row's group. A recovery belongs to the group of the row's
+ * previous level. */
 static struct kap_event borrow_event(struct kap_reconcile *v)
 {
     struct kap_event ev = kap_event_borrow(kap_reconcile_get_representative(v));
@@ -227,7 +243,8 @@ static struct kap_event borrow_event(struct kap_reconcile *v)
     return ev;
 }
 
-/* A renamed handler continues with the receipt of its former name. The incident of a pinned one ends as at any former destination. */
+/* Lets a renamed handler continue with the entry that it had under its former ID. Pinned entries are not adopted, so
+ * their incidents end as at any former destination. */
 static void adopt_renamed_entry(struct kap_reconcile *v, const struct kap_handler *h)
 {
     for (size_t i = 0; i < v->alert->nflog_count && !h->destination.options; i++) {
@@ -241,7 +258,7 @@ static void adopt_renamed_entry(struct kap_reconcile *v, const struct kap_handle
         struct kap_nflog_entry *own = kap_nflog_find(v->alert, h->name, address);
         old->handler = h->name;
         old->destination.address = address;
-        if (kap_nflog_is_pending(old)) { /* Its result comes under the former name. */
+        if (kap_nflog_is_pending(old)) { /* The result of the pending message will arrive under the former ID. */
             old->result = KAP_RESULT_NONE;
             old->is_uncertain = true;
         }
@@ -251,6 +268,8 @@ static void adopt_renamed_entry(struct kap_reconcile *v, const struct kap_handle
     }
 }
 
+/* Gives the row an entry in the handler's group for its labels, if the handler matches it or was sent it in another
+ * group. */
 static void join_group(struct kap_reconcile *v, struct kap_handler *h)
 {
     struct kap_active_alert *o = v->alert;
@@ -269,12 +288,14 @@ static void join_group(struct kap_reconcile *v, struct kap_handler *h)
     } else if (matches || sent != KAP_LEVEL_OK) {
         r = kap_nflog_add(o, h->name, to);
         r->level = sent;
-        r->is_open = r->is_uncertain = sent != KAP_LEVEL_OK; /* It is owed the end, even before the next message. */
+        /* The recovery is due to the destination even if the alert ends before the next message. */
+        r->is_open = r->is_uncertain = sent != KAP_LEVEL_OK;
     }
 }
 
-/* A refused message is followed by another one when the row or the handler has changed. It may have been meant to keep the incident
- * of other alerts open, so a pinned destination gets this row's end in any case. */
+/* Sets whether the member's entry is out of date. After a refused message, another one follows only when the row or the
+ * handler has changed. The refused one may have been meant to keep the incident open for other alerts, so a pinned
+ * destination then gets this row's recovery in any case. */
 static void compare_entry(const struct kap_group_member *m, const struct kap_handler *h)
 {
     struct kap_nflog_entry *r = m->entry;
@@ -305,9 +326,10 @@ void kap_groups_reconcile_row(struct kap_reconcile *v)
     }
 }
 
-/* --- a group that is due --- */
+/* --- Groups that are due --- */
 
-/* Sets the members and the handler of *ret, which has room for all IDs. */
+/* Sets the members and the handler in `*ret`, whose array must have space for all IDs of the group. IDs that are no
+ * longer members are removed from the index. */
 static void collect_members(struct group *g, struct kap_due_group *ret)
 {
     const struct kap_topic *t = kap_topics_find(ret->ts, kap_sym_str(g->key.topic));
@@ -328,19 +350,20 @@ static void collect_members(struct group *g, struct kap_due_group *ret)
     }
 }
 
-/* The first of the times `first_ns` + k * `interval_ns` that is not before `from_ns`. */
+/* Returns the first of the times `first_ns` + k * `interval_ns`, with k from 0, that is not before `from_ns`. */
 static int64_t find_tick(int64_t first_ns, int64_t interval_ns, int64_t from_ns)
 {
     return first_ns + (KAP_MAX(from_ns - first_ns, 0) + interval_ns - 1) / interval_ns * interval_ns;
 }
 
-/* The result is in the past if a message was due while no member led. */
+/* Computes from the members when the group is due. The result is in the past if a message was due while there was no
+ * leader. */
 static int64_t compute_due_time(const struct group *g, const struct kap_due_group *due)
 {
     int64_t began_ns = due->now_ns, news_ns = began_ns, sent_ns = 0;
     for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
         began_ns = KAP_MIN(began_ns, m->alert->timestamps.began_ns);
-        if (!m->entry->is_uncertain) /* That message may have been lost. */
+        if (!m->entry->is_uncertain) /* The message of an uncertain entry may have been lost. */
             sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
         if (kap_group_member_has_news(m))
             news_ns = KAP_MIN(news_ns, kap_alert_timestamps_latest(&m->alert->timestamps));

@@ -1,16 +1,23 @@
-/* Handlers with `group`, for the other files of the alert table. groups.c has the members and times of the groups, and
- * group_flush.c their messages. All functions are called with the lock of the topics held. */
+/* Grouping of notifications, as in Alertmanager. A handler with the option `group` does not get single events. The
+ * alerts with the same values of its grouping labels form a *group*, and are sent together in one message at intervals.
+ * A *member* of a group is a row of the alert table (active_alert.h) with its notification log entry for that group.
+ *
+ * groups.c keeps the members and timers of the groups, and group_flush.c builds their messages. Only the other files of
+ * the alert table use this header, with the lock of the topics held. */
 #ifndef KAP_ALERTS_STATE_GROUPS_H
 #define KAP_ALERTS_STATE_GROUPS_H
 
 #include "alerts/state/group_event.h"
 #include "alerts/state/table_internal.h"
 
+/* Size of the event ID of a group's message, with its terminating NUL. */
 enum { KAP_GROUP_ID_BYTES = sizeof KAP_GROUP_ID_PREFIX + 16 };
 
+/* Identifies a group. */
 struct kap_group_key {
     const struct kap_sym *topic, *handler;
-    uint64_t address; /* of the receipts of its members */
+    /* Hash of the handler, its destination and the group's labels. The members' entries have it as their address. */
+    uint64_t address;
 };
 
 struct kap_group_member {
@@ -18,35 +25,52 @@ struct kap_group_member {
     struct kap_nflog_entry *entry;
 };
 
-/* groups.c */
+/* --- groups.c: members and timers --- */
 void kap_groups_init(struct kap_topics *ts);
+/* Empties the leader's index of groups. Reconciling the rows fills it again. */
 void kap_groups_forget_all(struct kap_topics *ts);
+/* Returns whether the entry belongs to a handler with `group`, so that these two files decide what it is sent. */
 bool kap_nflog_is_grouped(const struct kap_active_alert *o, const struct kap_nflog_entry *r);
+/* Handles a new event for a grouping handler. Nothing is sent: the handler's entries become out of date if the level
+ * has changed, and the row is reconciled if necessary. */
 void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h);
-/* The other side of a partition has sent notifications of the row, which may be NULL. */
+/* Updates the row's grouped entries after the other side of a partition has sent notifications for the row. `o` may be
+ * NULL. */
 void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o);
+/* Adds the row to the group of each grouping handler that matches it, and finds out whether it has news there. */
 void kap_groups_reconcile_row(struct kap_reconcile *v);
-int64_t kap_groups_get_deadline(const struct kap_topics *ts); /* wall clock; INT64_MAX: there is no group */
-/* Looks at the first group, which is due. All rows that are due must have been reviewed. Returns the number of its members. */
+/* Returns the wall-clock time at which the first group is due, or INT64_MAX if there is no group. */
+int64_t kap_groups_get_deadline(const struct kap_topics *ts);
+/* Processes the first group, which must be due: sends its message if one is needed, and sets its next timer. All rows
+ * that are due must have been reconciled before. Returns the number of the group's members. */
 size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects);
-/* Appends that the alert waits for its group. */
+/* Appends a sentence for users which says that the alert waits for its group's next message. */
 void kap_groups_explain_wait(const struct kap_handler *h, const struct kap_event *ev, struct kap_buf *out);
-const struct kap_tags *kap_group_select_labels(const struct kap_handler *h, const struct kap_event *ev); /* owned */
+/* Returns those labels of the event that the handler groups by. The caller owns the result. */
+const struct kap_tags *kap_group_select_labels(const struct kap_handler *h, const struct kap_event *ev);
+/* Returns the address of the handler's group that the event belongs to. */
 uint64_t kap_group_find_address(const struct kap_handler *h, const struct kap_event *ev);
+/* Writes the event ID of the group's messages to `out`, and returns it. */
 struct kap_str kap_group_write_id(uint64_t address, char out[KAP_GROUP_ID_BYTES]);
 
-/* group_flush.c: sends the message that the group is owed at `due_ns`, if there is one. */
+/* --- group_flush.c: messages --- */
+/* A group whose timer has fired, with its present members. */
 struct kap_due_group {
     struct kap_topics *ts;
     struct kap_effects *effects;
     struct kap_group_key key;
-    struct kap_handler *h; /* NULL: no handler has this destination any more */
+    /* The group's handler, or NULL if no handler has this destination any more. */
+    struct kap_handler *h;
     struct kap_group_member *members;
     size_t n;
+    /* Wall-clock time at which the group was due, and the present time. */
     int64_t due_ns, now_ns;
 };
+
+/* Sends the group's message if one is needed, and returns whether it did. */
 bool kap_group_flush(const struct kap_due_group *g);
 
+/* Returns whether the destination lacks the member's present state, and has not refused it. */
 static inline bool kap_group_member_has_news(const struct kap_group_member *m)
 {
     return (m->entry->is_out_of_date || m->entry->is_uncertain) && m->entry->result != KAP_RESULT_REFUSED;

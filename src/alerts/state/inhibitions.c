@@ -1,8 +1,10 @@
-/* For each inhibition, every member sorts the rows that match one of its sides into *buckets* by their equal labels. This index
- * follows from the rows and the definitions, so it is neither stored nor replicated.
+/* Implements inhibition by labels (inhibitions.h), in which an open *source* alert mutes *target* alerts. For each
+ * inhibition, every member sorts the rows of the alert table that match one of its sides into *buckets*, by the values
+ * of the `equal` labels. A target is inhibited if its bucket has a source. This index follows from the rows and the
+ * definitions, so it is neither stored nor replicated.
  *
- * As in Alertmanager, a missing label equals an empty one, silenced and inhibited sources count, and an alert that matches both
- * sides is inhibited only by sources that are no targets. */
+ * As in Alertmanager, a missing label equals an empty one, and sources count even if they are silenced or inhibited. An
+ * alert that matches both sides is inhibited only by sources that are not targets. */
 #include "alerts/state/inhibitions.h"
 
 #include "alerts/state/encoding.h"
@@ -13,25 +15,29 @@
 #include <assert.h>
 #include <sys/queue.h>
 
+/* The sides of an inhibition that a row matches. SOURCE and TARGET are bits, which together give BOTH. */
 enum role { NONE, SOURCE, TARGET, BOTH, ROLES };
 
+/* A row in the index of one inhibition. */
 struct entry {
     LIST_ENTRY(entry) link;
     struct kap_active_alert *row;
     struct bucket *bucket;
-    uint64_t alert; /* equal for the rows of one alert in several topics */
+    uint64_t alert; /* Hash of task and event ID, which is equal for the rows of one alert in several topics. */
     enum role role;
 };
 
+/* The rows with the same values of the `equal` labels, in one list for each role. `key` is the hash of these values. */
 struct bucket {
     uint64_t key;
     LIST_HEAD(entry_list, entry) entries[ROLES];
 };
 
+/* The index of one inhibition, which it owns. */
 struct index {
     struct kap_inhibition *inhibition;
-    struct kap_map *buckets; /* by their keys */
-    struct kap_map *entries; /* by the addresses of their rows */
+    struct kap_map *buckets; /* The buckets by their keys. */
+    struct kap_map *entries; /* The entries by the memory addresses of their rows. */
 };
 
 static struct kap_str as_key(const uint64_t *number)
@@ -39,7 +45,8 @@ static struct kap_str as_key(const uint64_t *number)
     return kap_strn((const char *)number, sizeof *number);
 }
 
-/* Replays inhibit only their own alerts. */
+/* Returns the key of the event's bucket. It includes the run of a replay, so that a replay inhibits only its own
+ * alerts. */
 static uint64_t hash_equal_labels(const struct kap_inhibition *in, const struct kap_event *ev)
 {
     uint64_t hash = ev->is_replayed ? kap_str_hash(ev->run) : 0;
@@ -53,16 +60,18 @@ static uint64_t hash_alert(const struct kap_event *ev)
     return kap_alert_source_make_key(ev->task, ev->id);
 }
 
-/* --- the index --- */
+/* --- The index --- */
 
-/* A target often ends together with its source. Its end has to arrive before it counts as owed. */
+/* Makes the leader reconcile a target shortly, since it may no longer be inhibited. A target often ends together with
+ * its source. The delay lets its recovery arrive first, so that it is not sent as an open alert. */
 static void schedule_target(struct kap_topics *ts, const struct entry *e)
 {
     if (ts->table.is_leader && e->role != SOURCE && !e->row->is_ended)
         kap_row_set_timer(ts, e->row, kap_clock_wall(ts->opts.clock) + 2 * KAP_INHIBITOR_WAIT_NS);
 }
 
-/* To be called before an entry is added and after it is removed. Only the first and the last source change anything. */
+/* Schedules the bucket's targets if a source with the role `changed` is the first or last of its kind, as other sources
+ * make no difference. Call it before an entry is added, and after one is removed. */
 static void schedule_targets(struct kap_topics *ts, const struct bucket *b, enum role changed)
 {
     if (changed == TARGET || !LIST_EMPTY(&b->entries[changed]))
@@ -85,7 +94,8 @@ static void remove_row(struct kap_topics *ts, struct index *x, const struct kap_
         kap_free(kap_map_del(x->buckets, as_key(&b->key)));
 }
 
-/* The alerts of a task that does not run stay open, and inhibit nothing. */
+/* Returns whether the row is open and may inhibit others. The alerts of a task that does not run stay open, but inhibit
+ * nothing. */
 static bool can_inhibit(const struct kap_topics *ts, const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nsources && o->level != KAP_LEVEL_OK; i++) {
@@ -96,7 +106,8 @@ static bool can_inhibit(const struct kap_topics *ts, const struct kap_active_ale
     return false;
 }
 
-/* A target stays in the index after its end, which may be held back as well. */
+/* Puts the row into the bucket and role that its event has for this inhibition, or removes it from the index. A target
+ * stays in the index after it ends, because its recovery may be inhibited too. */
 static void place_row(struct kap_topics *ts, struct index *x, struct kap_active_alert *o, const struct kap_event *ev)
 {
     const struct kap_inhibition *in = x->inhibition;
@@ -143,9 +154,10 @@ void kap_inhibitions_unindex_row(struct kap_topics *ts, const struct kap_active_
         remove_row(ts, x, o);
 }
 
-/* --- queries --- */
+/* --- Queries --- */
 
-/* When its level changes, an alert has the former one in its other topic for a moment. It must not inhibit itself then. */
+/* Returns a row in the list that belongs to another alert than `ev`, or NULL. When an alert's level changes, its row in
+ * another topic has the former level for a moment, and must not inhibit the alert itself. */
 static const struct kap_active_alert *find_other_alert(const struct entry_list *sources, const struct kap_event *ev)
 {
     for (const struct entry *e = LIST_FIRST(sources); e; e = LIST_NEXT(e, link))
@@ -154,6 +166,7 @@ static const struct kap_active_alert *find_other_alert(const struct entry_list *
     return NULL;
 }
 
+/* Returns a row that inhibits the event under this inhibition, or NULL. */
 static const struct kap_active_alert *find_source(const struct index *x, const struct kap_event *ev)
 {
     if (!kap_matcher_list_matches(&x->inhibition->target, ev))
@@ -184,7 +197,7 @@ struct kap_event *kap_topics_find_inhibitor(struct kap_topics *ts, const struct 
     return source;
 }
 
-/* --- definitions --- */
+/* --- Definitions --- */
 
 void kap_inhibition_free(struct kap_inhibition *in)
 {
@@ -195,6 +208,7 @@ void kap_inhibition_free(struct kap_inhibition *in)
     kap_arena_free(in->arena);
 }
 
+/* Frees the index with its inhibition, and schedules its targets for reconciling. */
 static void free_index(struct kap_topics *ts, struct index *x)
 {
     void *e;
@@ -209,6 +223,7 @@ static void free_index(struct kap_topics *ts, struct index *x)
     kap_free(x);
 }
 
+/* Returns a new index of all open rows and those with due notifications. It takes ownership of the inhibition. */
 static struct index *build_index(struct kap_topics *ts, struct kap_inhibition *in)
 {
     struct index *x = KAP_NEW(struct index);

@@ -1,12 +1,14 @@
-/* Inhibition: while an alert node with inhibit() has an open alert, events of the named category with the same tag values are
- * held back. Every member counts the open alerts of the whole cluster by category and values. inhibitions.c does
- * the same by labels. */
+/* Implements inhibition by categories. An alert node with inhibit(CATEGORY, TAGS..) is an *inhibitor*: while one of its
+ * groups is not OK, events with that category and the same values of these tags are muted. Every member counts the open
+ * inhibitors of the whole cluster, by a hash of the category and the tag values.
+ *
+ * table_internal.h declares the functions. inhibitions.c implements the other kind of inhibition, by labels. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
 #include "base/mem.h"
 
-/* Whether the ID of a group, "dc=ams,host=a", has that key. */
+/* Returns whether the ID of a group, such as "dc=ams,host=a", contains this tag key. */
 static bool group_has_tag(struct kap_str group, struct kap_str key)
 {
     for (size_t i = 0; i + key.n < group.n; i++)
@@ -16,7 +18,9 @@ static bool group_has_tag(struct kap_str group, struct kap_str key)
     return false;
 }
 
-/* Of an inhibitor only the tags of its group count, as in Kapacitor. Replays inhibit only their own alerts. */
+/* Hashes the category and tags of an inhibit() clause with the event's values of these tags. For an inhibitor, only the
+ * tags of its group count, as in Kapacitor 1.5.7. The hash includes the run of a replay, so that a replay inhibits only
+ * its own alerts. */
 static uint64_t hash_inhibit(const struct kap_inhibit *in, const struct kap_event *ev, bool is_inhibitor)
 {
     uint64_t hash = mix_hash(mix_hash(kap_str_hash(in->category), kap_str_hash(in->tags)),
@@ -41,6 +45,7 @@ void kap_inhibitor_set(struct kap_alert_source *s, const struct kap_event *ev)
     }
 }
 
+/* Adds the rule's inhibit() clauses to the table's list of distinct clauses, which events are checked against. */
 static void register_clauses(struct kap_alert_table *table, const struct kap_sym *rule)
 {
     struct kap_str inhibits = kap_rule_read(rule).inhibits;
@@ -56,7 +61,7 @@ static void register_clauses(struct kap_alert_table *table, const struct kap_sym
     }
 }
 
-/* The alerts of a task that does not run stay open, and inhibit nothing. */
+/* The alerts of a task that does not run stay open, but inhibit nothing. */
 void kap_inhibitor_update_count(struct kap_topics *ts, struct kap_alert_source *s, bool is_open)
 {
     struct kap_alert_table *table = &ts->table;

@@ -1,4 +1,5 @@
-/* Derives the ID, level and texts of an alert from its labels and annotations. */
+/* Derives the event ID, level and texts of a Prometheus-style alert from its labels and annotations. labels.h describes
+ * the functions. */
 #include "alerts/state/labels.h"
 
 #include "base/mem.h"
@@ -16,10 +17,10 @@ enum kap_level kap_labels_get_level(const struct kap_tags *tags)
     for (size_t i = 0; severity && i < KAP_COUNT(known); i++)
         if (kap_str_is_nocase(*severity, known[i].name))
             return known[i].level;
-    return KAP_LEVEL_CRITICAL; /* no severity, or an unknown one */
+    return KAP_LEVEL_CRITICAL; /* The severity is missing or unknown. */
 }
 
-/* FNV-1a over names and values, each followed by a byte 255. */
+/* The hash is FNV-1a over the names and values, each followed by the byte 255. */
 uint64_t kap_labels_get_fingerprint(const struct kap_tags *all)
 {
     uint64_t hash = UINT64_C(14695981039346656037);
@@ -47,6 +48,7 @@ void kap_labels_write_id(struct kap_str name, const struct kap_tags *tags, struc
         kap_buf_addc(out, '}');
 }
 
+/* Returns the event's string field with this name, or an empty string. */
 static struct kap_str find_annotation(const struct kap_event *ev, const char *name)
 {
     for (size_t i = 0; i < ev->nfields; i++)

@@ -1,3 +1,6 @@
+/* Builds the list of open and recent alerts of list.h from the rows of the alert table. The control loop needs the
+ * table's lock, so the rows are copied in short batches with their events still encoded, and are decoded without the
+ * lock. The latest copy of the whole list is cached, and shared between readers. */
 #include "alerts/state/list.h"
 
 #include "alerts/state/table_internal.h"
@@ -6,32 +9,41 @@
 
 #include <stdatomic.h>
 
+/* How long a large list is reused although the table has changed. */
 #define STALE_LIST_NS (250 * KAP_MS)
 enum {
-    BATCH_ROWS = 1000, /* rows that are copied while the loop may have to wait */
+    /* Number of rows that are copied before the lock is released for a moment. */
+    BATCH_ROWS = 1000,
+    /* A list with more alerts than this counts as large. */
     LARGE_LIST_ALERTS = 2000,
-    ROWS_MAX = 32, /* of one alert */
+    /* Maximum number of rows that are combined into one alert. */
+    ROWS_MAX = 32,
 };
 
+/* One copied alert. */
 struct copy {
     struct kap_listed_alert alert;
-    struct kap_str event; /* in binary form, until it is decoded */
+    /* The alert's encoded event, from which decode_copy() completes `alert`. */
+    struct kap_str event;
+    /* The alert is open, and has a category or there are inhibitions by labels. */
     bool may_be_inhibited;
     struct copy *next;
 };
 
+/* A reference-counted set of copied alerts, which are allocated in its arena. */
 struct kap_listed_alerts {
     _Atomic uint32_t refs;
     struct kap_arena *arena;
     struct copy *first;
     size_t n;
-    uint64_t revision; /* of the table */
-    int64_t made_ns;   /* monotonic */
+    uint64_t revision; /* Revision of the table when copying began. */
+    int64_t made_ns;   /* Monotonic time at which the set was complete. */
 };
 
 struct kap_listing {
     struct kap_topics *ts;
-    struct kap_listed_alerts *all, *found; /* each may be NULL */
+    /* The whole list for kap_listing_each(), and the results of kap_listing_find(). Each is NULL until it is needed. */
+    struct kap_listed_alerts *all, *found;
 };
 
 static struct kap_listed_alerts *copies_new(void)
@@ -52,7 +64,7 @@ void kap_listed_alerts_unref(struct kap_listed_alerts *all)
     kap_free(all);
 }
 
-/* --- the rows of an alert; with the lock held --- */
+/* --- Copying the rows of an alert, with the lock held --- */
 
 static bool is_listed(const struct kap_active_alert *o, int64_t now_ns)
 {
@@ -60,7 +72,8 @@ static bool is_listed(const struct kap_active_alert *o, int64_t now_ns)
            (o->worst != KAP_LEVEL_OK && now_ns - o->timestamps.reached_ns[KAP_LEVEL_OK] <= KAP_LISTED_ENDED_S * KAP_S);
 }
 
-/* The main row is in the named topic of the alert node, else in its own one, else in one that it is published to. */
+/* Returns whether `a` ranks before `b` as the alert's main row. The main row is in the named topic of the alert node,
+ * otherwise in its anonymous topic, and otherwise in one that the alert is published to. */
 static bool ranks_before(const struct kap_active_alert *a, const struct kap_active_alert *b)
 {
     if (a->is_published != b->is_published)
@@ -71,11 +84,12 @@ static bool ranks_before(const struct kap_active_alert *a, const struct kap_acti
     const int64_t a_ns = kap_alert_timestamps_latest(&a->timestamps),
                   b_ns = kap_alert_timestamps_latest(&b->timestamps);
     if (!a->is_published && a->rule != b->rule && a_ns != b_ns)
-        return a_ns > b_ns; /* the node has got another topic */
+        return a_ns > b_ns; /* The node has got another topic, so the newer row comes first. */
     return kap_sym_cmp(a->topic->name, b->topic->name) < 0;
 }
 
-/* The main one first. Rows that belong to an earlier occurrence than the main one are left out. */
+/* Stores the listed rows of the alert of `o` in `ret`, the main one first, and returns their number. Rows that ended
+ * before the main row began are left out. */
 static size_t find_alert_rows(struct kap_topics *ts, const struct kap_active_alert *o, int64_t now_ns,
                               const struct kap_active_alert *ret[ROWS_MAX])
 {
@@ -95,7 +109,8 @@ static size_t find_alert_rows(struct kap_topics *ts, const struct kap_active_ale
     return KAP_MIN(n, kept);
 }
 
-/* If tasks share the event ID, the latest event may be the recovery of one that no longer sets the level. */
+/* Returns the rule of the source that determines the row's level. If tasks share the event ID, the row's own rule may
+ * be that of a task that has just recovered. */
 static const struct kap_sym *find_representative_rule(const struct kap_active_alert *o)
 {
     for (size_t i = o->nsources; i-- > 0 && o->state->level != o->level;)
@@ -123,6 +138,7 @@ void kap_listed_alert_init(struct kap_listed_alert *a, const struct kap_active_a
                                     .note = KAP_STR("") };
 }
 
+/* Adds the topic, the delivery results and the escalations of one row to its alert. */
 static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o, struct kap_arena *arena)
 {
     if (o->topic->name != a->topics[0] && a->ntopics < KAP_LISTED_TOPICS)
@@ -148,6 +164,7 @@ static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o
     }
 }
 
+/* Adds the alert that consists of these rows to the set, with its event still encoded, and returns it. */
 static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to, const struct kap_active_alert **rows,
                              size_t n)
 {
@@ -170,7 +187,7 @@ static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to
     return c;
 }
 
-/* --- events; without the lock --- */
+/* --- Decoding the events, without the lock --- */
 
 void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_event *ev)
 {
@@ -198,6 +215,7 @@ void kap_listed_alert_add_to_silence(const struct kap_listed_alert *a, struct ka
     }
 }
 
+/* Completes a copied alert with the data of its event, and checks whether it is inhibited. */
 static void decode_copy(struct kap_topics *ts, struct copy *c, struct kap_arena *arena)
 {
     struct kap_listed_alert *a = &c->alert;
@@ -220,10 +238,10 @@ static void decode_copy(struct kap_topics *ts, struct copy *c, struct kap_arena 
     kap_event_unref(ev);
 }
 
-/* --- all alerts --- */
+/* --- The whole list --- */
 
-/* The lock is released in between. If the index was rebuilt meanwhile, its rows are at other places, and all are copied at
- * once. */
+/* Copies all listed alerts. The caller holds the lock, which is released after each batch. If the index was rebuilt
+ * meanwhile, its rows have other positions, so copying starts again and runs without pauses. */
 static struct kap_listed_alerts *copy_all(struct kap_topics *ts)
 {
     const struct kap_table *index = &ts->table.by_alert;
@@ -250,7 +268,8 @@ static struct kap_listed_alerts *copy_all(struct kap_topics *ts)
     return all;
 }
 
-/* With the lock held. Ended alerts leave the list by time alone, so no copies are used for longer than a second. */
+/* Returns a new reference to the cached list, or NULL if that is too old. The caller holds the lock. Ended alerts leave
+ * the list by time alone, so even the list of an unchanged table is used for at most a second. */
 static struct kap_listed_alerts *ref_cached_list(struct kap_topics *ts, int64_t now_ns)
 {
     struct kap_listed_alerts *all = ts->table.listed;
@@ -262,6 +281,7 @@ static struct kap_listed_alerts *ref_cached_list(struct kap_topics *ts, int64_t 
     return all;
 }
 
+/* Returns a reference to the whole list. It is the cached one, or a new one that replaces it. */
 static struct kap_listed_alerts *get_all_alerts(struct kap_topics *ts)
 {
     kap_lock(&ts->lock);
@@ -279,7 +299,7 @@ static struct kap_listed_alerts *get_all_alerts(struct kap_topics *ts)
     ts->table.listed = all;
     kap_unlock(&ts->lock);
     kap_listed_alerts_unref(cached);
-    kap_alert_table_wake_driver(ts); /* it frees the copies */
+    kap_alert_table_wake_driver(ts); /* kap_topics_run() frees the cached list when it has expired. */
     return all;
 }
 

@@ -1,75 +1,100 @@
-/* The list of alerts: those that are open, and those that ended within the last hour. It is read from the alert table. An
- * *alert* is the set of rows with the same event ID that one alert node has caused, whichever topics they are in.
- * Ownership: alerts are copies that are valid until their list is freed. Threads: one at a time for each list, any but the
- * loop's. */
+/* The list of alerts that the console and the API show: those that are open, and those that ended within the last hour.
+ * A *listing* copies them from the alert table (table.h).
+ *
+ * The table has one row for each topic and event ID, so an alert that goes to several topics has several rows. A listed
+ * *alert* combines the rows with the same event ID that one alert node has caused.
+ *
+ * Ownership: listed alerts are copies that are valid until their listing is freed. Threads: a listing is used by one
+ * thread at a time, and never by the control loop, as it may block. */
 #ifndef KAP_ALERTS_STATE_LIST_H
 #define KAP_ALERTS_STATE_LIST_H
 
 #include "alerts/silences/silences.h"
 
 enum {
-    KAP_LISTED_TOPICS = 8,     /* of an alert */
-    KAP_LISTED_ENDED = 10000,  /* ended rows that are kept */
-    KAP_LISTED_ENDED_S = 3600, /* how long they are kept */
-    KAP_LISTED_MESSAGE = 2000, /* bytes of a message */
-    KAP_LISTED_FIELDS = 32,    /* of an alert */
+    KAP_LISTED_TOPICS = 8,     /* Maximum number of topics that are listed for an alert. */
+    KAP_LISTED_ENDED = 10000,  /* Maximum number of ended rows that are kept for the list. */
+    KAP_LISTED_ENDED_S = 3600, /* Seconds for which an ended row is kept for the list. */
+    KAP_LISTED_MESSAGE = 2000, /* Messages and string fields are cut to this many bytes. */
+    KAP_LISTED_FIELDS = 32,    /* Maximum number of fields that are listed for an alert. */
 };
 
+/* The state of a notification. QUEUED and RETRYING are pending, SENT and REFUSED are final, and NONE means that there
+ * is no notification or that it was dropped. */
 enum kap_send_result { KAP_RESULT_NONE, KAP_RESULT_QUEUED, KAP_RESULT_RETRYING, KAP_RESULT_SENT, KAP_RESULT_REFUSED };
 
-struct kap_listed_result { /* of the first notification at this level */
+struct kap_listed_result { /* The result of one handler's first notification at the alert's present level. */
     const struct kap_sym *topic, *handler;
-    enum kap_send_result result; /* retrying, sent or refused */
-    int64_t time_ns;             /* wall clock */
+    enum kap_send_result result; /* It is RETRYING, SENT or REFUSED. */
+    int64_t time_ns;             /* Wall-clock time of the result. */
 };
 
+/* The progress of an alert through the steps of an on-call schedule. A round is one pass through the steps. */
 struct kap_listed_escalation {
     const struct kap_sym *topic, *schedule;
-    uint32_t round;   /* from 1; 0: none has begun */
-    uint32_t step;    /* from 0 */
-    int64_t round_ns; /* wall clock: when the round began, and when the step did, if it is not the first */
+    /* Number of the present round, from 1. It is 0 before the first round. */
+    uint32_t round;
+    /* Index of the present step, from 0. */
+    uint32_t step;
+    /* Wall-clock time at which the round began. */
+    int64_t round_ns;
+    /* Wall-clock time at which the step began, unless it is the first step. */
     int64_t step_ns;
+    /* The escalation has not begun or is interrupted, for example by a silence. */
     bool is_paused;
 };
 
 struct kap_listed_alert {
     struct kap_str task, node, id;
-    enum kap_level level, previous, worst; /* previous: the one before; worst: the highest since it left OK */
-    int64_t time_ns;                       /* of the latest event's data; so are the next three */
-    int64_t open_ns, level_ns, ended_ns;   /* when it left OK, reached this level, and ended (0: it is open) */
-    int64_t changed_ns;                    /* wall clock: when the level changed, in the last of its rows */
+    /* The present level, the one before it, and the highest since the alert left OK. */
+    enum kap_level level, previous, worst;
+    /* Data time of the latest event. */
+    int64_t time_ns;
+    /* Data times at which the alert left OK, reached its present level, and ended. `ended_ns` is 0 while it is open. */
+    int64_t open_ns, level_ns, ended_ns;
+    /* Wall-clock time at which the last of the alert's rows reached the present level. */
+    int64_t changed_ns;
+    /* Wall-clock times of the changes of level in the main row. */
     struct kap_alert_timestamps timestamps;
+    /* Tags, measurement name, message and fields of the event that has the alert's level. */
     const struct kap_tags *tags;
     struct kap_str name, message;
     struct kap_field *fields;
     size_t nfields;
-    const struct kap_sym *topics[KAP_LISTED_TOPICS]; /* the main one first */
+    /* Topics of the alert. The main one is first, which is the named topic of its node if it has one. */
+    const struct kap_sym *topics[KAP_LISTED_TOPICS];
     size_t ntopics;
-    const struct kap_sym *former_topic; /* that its silences may name; NULL: none */
+    /* Topic that the alert was moved from and that its silences may name, or NULL. */
+    const struct kap_sym *former_topic;
     struct kap_listed_result *results;
     size_t nresults;
     struct kap_listed_escalation *escalations;
     size_t nescalations;
     bool is_inhibited;
-    struct kap_str by, note; /* who had acknowledged it when it ended */
+    /* Author and comment of the acknowledgement that the alert had when it ended. They are empty if it had none. */
+    struct kap_str by, note;
+    /* Wall-clock time of that acknowledgement. */
     int64_t by_ns;
 };
 
 struct kap_topics;
 struct kap_listing;
 
-/* The history and the incidents have all earlier changes when it returns. */
+/* Creates a listing, which the caller frees. It first flushes the queue of changes (changes.h), so that the history and
+ * the incidents are as recent as the list. */
 struct kap_listing *kap_listing_new(struct kap_topics *ts);
-void kap_listing_free(struct kap_listing *l); /* NULL is fine */
-/* Calls fn for each alert, in no order. Each one is consistent, but the table may change between two of them. Readers share
- * the copies while the table does not change; those of more than 2,000 alerts also for a quarter of a second. */
+void kap_listing_free(struct kap_listing *l); /* Accepts NULL. */
+/* Calls `fn` for each alert, in no particular order. Each alert is consistent, but the table may have changed between
+ * copying two of them. Listings share their copies while the table is unchanged. A list of more than 2,000 alerts is
+ * shared for a quarter of a second even if it has changed. */
 void kap_listing_each(struct kap_listing *l, void (*fn)(void *ctx, const struct kap_listed_alert *a), void *ctx);
-/* Finds an alert by any of its topics; NULL: there is none. */
+/* Returns the alert with this event ID that has a row in the topic, or NULL. */
 const struct kap_listed_alert *kap_listing_find(struct kap_listing *l, struct kap_str topic, struct kap_str id);
 
-/* Sets the members that an event has, which they borrow from it. */
+/* Sets the fields of `a` that come from its event. They borrow from `ev`. */
 void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_event *ev);
-/* Appends the entries by which a silence names the alert, one for each topic. `like` has their flags. */
+/* Appends the entries by which a silence refers to the alert to the JSON array, one for each of its topics. `like`
+ * supplies their flags. */
 void kap_listed_alert_add_to_silence(const struct kap_listed_alert *a, struct kap_silence_alert like, json_t *entries);
 
 #endif

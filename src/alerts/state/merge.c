@@ -1,15 +1,22 @@
-/* Combines the versions of a row from both sides of a partition. In doubt, a destination is notified once too often. */
+/* Merges two versions of the same row of the alert table, one from each side of a partition. It combines their
+ * notification logs (what each destination was sent) and their escalations, which active_alert.h describes. If it is
+ * unclear what a destination has received, the destination is notified once too often rather than not at all. */
 #include "alerts/state/active_alert.h"
 
 #include "alerts/notify/destination.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
+/* Returns the bits of all levels that may have reached the entry's destination, including that of a pending
+ * notification. */
 static unsigned get_possible_levels(const struct kap_nflog_entry *entry)
 {
     return kap_nflog_get_levels(entry) | (kap_nflog_is_pending(entry) ? 1U << entry->level : 0);
 }
 
+/* Merges the other version's entry into the notification log. With `prefer_theirs`, only the other version has changed,
+ * and its entry wins. With `both_changed`, the later notification wins, and a pinned destination becomes uncertain if
+ * the two sides have sent it different things. */
 static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_nflog_entry *theirs, bool prefer_theirs,
                               bool both_changed)
 {
@@ -19,15 +26,17 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
         entry = kap_nflog_add(alert, theirs->handler, theirs->destination);
     const struct kap_nflog_entry ours = *entry;
     const bool is_same = !is_new && ours.tag == theirs->tag && ours.level == theirs->level;
-    /* Each side has queued the same news by itself, such as the end of a silence, and ours has arrived. */
+    /* Both sides have queued the same level independently, for example when a silence ended, and our notification has
+     * arrived. */
     const bool is_ours_delivered = both_changed && !is_new && ours.level == theirs->level &&
                                    ours.confirmed_level == ours.level && !kap_nflog_is_pending(&ours) &&
                                    kap_nflog_is_pending(theirs);
-    /* Of one notification, the result is kept, whichever side has it. */
+    /* If both entries describe the same notification, the one that has its result is kept. */
     if (is_same ? kap_nflog_is_pending(&ours) && !kap_nflog_is_pending(theirs)
                 : is_new || prefer_theirs || (both_changed && !is_ours_delivered && theirs->queued_ns > ours.queued_ns))
         *entry = *theirs;
-    if (!entry->destination.options) { /* the protocol sends such a handler the newest event again, if that is needed */
+    /* The destination is not pinned. The replicated log sends it the newest event again if that is needed. */
+    if (!entry->destination.options) {
         entry->is_out_of_date |= entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date);
         return;
     }
@@ -39,8 +48,9 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
     entry->is_out_of_date |= entry->level != alert->level;
 }
 
-/* A side that was cut off has continued the steps of an occurrence that had ended, but could send nothing. These people are
- * not woken for the present one before their turn. They get its end, as the page may have arrived after all. */
+/* Resets a contact's pending page that belongs to an earlier episode of the alert. The side that was cut off continued
+ * to escalate that episode after it had ended, but could send nothing. These people must not be paged for the present
+ * episode before their turn. They do get its recovery, as the old page may have arrived after all. */
 static void reset_stale_page(struct kap_nflog_entry *entry)
 {
     if (!kap_is_contact(kap_sym_str(entry->handler)) || !kap_nflog_is_pending(entry) ||
@@ -52,6 +62,7 @@ static void reset_stale_page(struct kap_nflog_entry *entry)
     entry->result = KAP_RESULT_NONE;
 }
 
+/* Returns whether escalation `a` is ahead of `b`: in a later round, at a later step, or begun earlier. */
 static bool is_further(const struct kap_escalation *a, const struct kap_escalation *b)
 {
     if (a->round != b->round)
@@ -59,6 +70,7 @@ static bool is_further(const struct kap_escalation *a, const struct kap_escalati
     return a->step != b->step ? a->step > b->step : a->round_ns < b->round_ns;
 }
 
+/* Takes over the other version's escalation if it is ahead, or if the row has none for its schedule. */
 static void merge_escalation(struct kap_active_alert *alert, const struct kap_escalation *theirs)
 {
     struct kap_escalation *e = kap_escalation_find(alert, kap_sym_str(theirs->schedule));
@@ -70,14 +82,16 @@ static void merge_escalation(struct kap_active_alert *alert, const struct kap_es
         return;
     const int64_t our_round_ns = e->round == theirs->round ? e->round_ns : INT64_MAX;
     *e = *theirs;
-    /* Both sides have notified the people of this round, each after its own beginning. */
+    /* Each side has notified the people of this round after its own start of the round. The earlier start is kept, so
+     * that all these notifications count. */
     const int64_t by_ms = our_round_ns < e->round_ns ? (e->round_ns - our_round_ns) / KAP_MS : 0;
     e->round_ns = KAP_MIN(e->round_ns, our_round_ns);
-    for (size_t i = 1; i <= e->step; i++) /* the steps keep their times */
+    for (size_t i = 1; i <= e->step; i++) /* The steps keep their absolute times. */
         e->steps_ms[i] = (uint32_t)KAP_MIN(e->steps_ms[i] + by_ms, (int64_t)UINT32_MAX);
 }
 
-/* Both sides have noted the same changes at slightly different times. An acknowledgement of either side has to apply. */
+/* Keeps the earlier of each pair of timestamps. Both sides have recorded the same changes at slightly different times,
+ * and an acknowledgement that was made on either side has to apply. */
 static void merge_timestamps(struct kap_alert_timestamps *m, const struct kap_alert_timestamps *theirs, bool same_level)
 {
     m->began_ns = KAP_MIN(m->began_ns, theirs->began_ns);

@@ -1,7 +1,12 @@
-/* Rows in binary form, for the disk, for joining members and for changes without an event.
+/* Writes, loads and merges *packed rows*. A packed row is the binary form of a row of the alert table, for the disk,
+ * for joining members, and for logging a change that has no event. table.h declares the functions. The first byte is
+ * the version:
  *
- *   version 3   3, the level that was sent last, the occurrence (active_alert_codec.c) with its length before it, the event (event.h)
- *   version 2   2, the event. If that is marked as quiet, its previous level is the one that was sent last */
+ *   3  the level of the latest event that was not muted, the encoded active alert (active_alert_codec.c) with its
+ *      length before it, and the encoded event (event.h)
+ *   2  only the encoded event. If that is marked as quiet, its previous level is the one that was last sent
+ *
+ * Loading a row of version 2 rebuilds its active alert from the event. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
@@ -10,8 +15,10 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 
+/* The versions of a row that has only its event, and of a complete row. */
 enum { EVENT_ONLY_VERSION = 2, ROW_VERSION = 3 };
-/* After a start, posted alerts that have expired get this time for a repetition. Prometheus repeats them each minute. */
+/* Time that a sender gets to post an alert again that expired while the server was down. Prometheus repeats its alerts
+ * each minute. */
 #define REPOST_GRACE_NS (120 * KAP_S)
 
 static void pack_row(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_buf *out)
@@ -62,12 +69,16 @@ void kap_event_pack_row(const struct kap_event *ev, struct kap_buf *out)
     kap_event_encode(ev, out);
 }
 
+/* The parts of a packed row. The strings point into it. */
 struct parts {
-    bool is_complete; /* else they are to be made from the event */
+    /* The row is complete. Otherwise its active alert has to be rebuilt from the event. */
+    bool is_complete;
     enum kap_level sent_level;
+    /* The encoded active alert, which is empty if the row has none, and the encoded event. */
     struct kap_str active_alert, event;
 };
 
+/* Splits a packed row into its parts. Returns false if it is damaged or has an unknown version. */
 static bool split_row(struct kap_str packed, struct parts *ret)
 {
     struct kap_reader r = { .in = packed };
@@ -102,7 +113,7 @@ bool kap_packed_row_read_times(struct kap_str packed, struct kap_row_times *ret)
     return true;
 }
 
-/* --- loading --- */
+/* --- Loading --- */
 
 struct kap_state *kap_alert_table_put_row(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
                                           struct kap_active_alert *o, enum kap_level sent)
@@ -116,6 +127,7 @@ struct kap_state *kap_alert_table_put_row(struct kap_topics *ts, struct kap_topi
     return st;
 }
 
+/* Returns the `endsAt` of a posted alert's event. Without one it returns 1, which means that the alert has expired. */
 static int64_t get_posted_end(const struct kap_event *ev)
 {
     int64_t ends_ns = 1;
@@ -125,8 +137,9 @@ static int64_t get_posted_end(const struct kap_event *ev)
     return KAP_MAX(ends_ns, 1);
 }
 
-/* The row gets the event without a decision. Its times of change are those of the data. Acknowledgements that exist apply to an
- * occurrence that is new here, as it is not known when that began. */
+/* Updates a row from its event alone, without deciding about notifications. Its handlers are assumed to have been sent
+ * that event, and the times of its changes are those of the data. It is unknown when an alert that is new here began,
+ * so it gets the earliest possible start, and existing acknowledgements apply to it. */
 static void rebuild_from_event(struct kap_topics *ts, struct kap_topic *t, struct kap_event *ev, int64_t wall_ns)
 {
     const enum kap_level sent = ev->is_quiet ? ev->previous : ev->level;
@@ -158,23 +171,31 @@ static void rebuild_from_event(struct kap_topics *ts, struct kap_topic *t, struc
     kap_row_note_change(ts, o);
 }
 
+/* The state of loading one row, from begin_loading() to finish_loading(). */
 struct loading {
     struct kap_topics *ts;
     struct kap_topic *t;
     struct kap_event *ev;
     struct parts parts;
-    struct kap_active_alert *alert; /* NULL: the row has none, or they are to be made */
-    enum kap_level old_level;       /* of the row that is replaced */
-    int64_t old_open_ns;            /* and when its problem began */
+    /* The decoded active alert, until the table takes it. It is NULL if the row has none, or if it has to be
+     * rebuilt. */
+    struct kap_active_alert *alert;
+    /* Level of the row that is replaced. */
+    enum kap_level old_level;
+    /* Start of the alert in the row that is replaced. */
+    int64_t old_open_ns;
+    /* The row that is replaced has an active alert. */
     bool had_active_alert;
 };
 
-/* Takes the lock, if the row can be read. Cells that cannot be read are made from the event. */
+/* Decodes the packed row, unless `l->ev` is set already, and takes the lock. Returns false without the lock if the row
+ * cannot be read. A damaged active alert is not an error, but is rebuilt from the event. */
 static bool begin_loading(struct loading *l, struct kap_row_name row, struct kap_str packed)
 {
     if (!l->ev && (!split_row(packed, &l->parts) || kap_event_decode(l->parts.event, &l->ev, NULL) != KAP_OK))
         return false;
-    l->ev->topic = kap_arena_str(l->ev->arena, row.topic); /* release 0.2.0 has copied states between topics */
+    /* The event may name another topic, because release 0.2.0 copied states between topics. */
+    l->ev->topic = kap_arena_str(l->ev->arena, row.topic);
     l->ev->id = kap_arena_str(l->ev->arena, row.id);
     l->alert = l->parts.active_alert.n ? kap_active_alert_decode(l->parts.active_alert) : NULL;
     l->parts.is_complete &= l->alert || (l->parts.active_alert.n == 0 && l->ev->level == KAP_LEVEL_OK);
@@ -195,7 +216,8 @@ static void replace_row(struct loading *l, int64_t wall_ns)
         rebuild_from_event(l->ts, l->t, l->ev, wall_ns);
 }
 
-/* Releases the lock. */
+/* Sets the timer of the loaded row, releases the lock, and reports a changed level to the history. It frees what `l`
+ * still owns. */
 static void finish_loading(struct loading *l, int64_t wall_ns)
 {
     struct kap_topics *ts = l->ts;
@@ -234,6 +256,7 @@ static void delete_row(struct kap_topics *ts, struct kap_row_name row)
     kap_unlock(&ts->lock);
 }
 
+/* Extends a posted firing that has expired, so that its sender can post it again before it ends. */
 static void extend_expired_firing(struct kap_alert_source *s, int64_t wall_ns)
 {
     if (s->level != KAP_LEVEL_OK && s->expires_ns && s->expires_ns <= wall_ns)
@@ -264,8 +287,10 @@ void kap_topics_load_event(struct kap_topics *ts, struct kap_str topic, struct k
     finish_loading(&l, wall_ns);
 }
 
-/* --- merging --- */
+/* --- Merging --- */
 
+/* Merges the loaded row with this side's state `st`. The version with the later event becomes the row, and the other
+ * one contributes its notification log and escalations. */
 static void merge_with_state(struct loading *l, struct kap_state *st, struct kap_row_merge how)
 {
     struct kap_topics *ts = l->ts;
@@ -303,7 +328,7 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
     return true;
 }
 
-/* --- what release 0.2.0 has stored beside the states --- */
+/* --- What release 0.2.0 stored separately from its states --- */
 
 bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, struct kap_str contact,
                                 enum kap_level level, int64_t wall_ns)

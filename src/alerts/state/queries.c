@@ -1,21 +1,28 @@
-/* What threads of nodes and of the API ask the alert table. */
+/* Read-only queries of the alert table, for alert nodes, internal handlers and the API. table.h describes them, and
+ * table_internal.h defines the terms row, source and rule. Any thread may call the exported functions, which take the
+ * lock of the topics themselves. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define SILENCE_SETTLE_NS KAP_MINUTE /* by then the table has the alert of a new silence, if there is one */
+/* This long after a silence was created, the table has the alert that it names, if that exists. */
+#define SILENCE_SETTLE_NS KAP_MINUTE
+/* This long after an alert began, any merge with the row of a joining member has corrected its start. */
 #define MERGE_SETTLE_NS (10 * KAP_S)
 
-/* --- the state with which a group begins --- */
+/* --- The state with which a group of an alert node begins --- */
 
+/* Where the stored state of a group was found. `state` is NULL if it was not found. */
 struct found_state {
     const struct kap_topic *topic;
     const struct kap_state *state;
-    const struct kap_alert_source *source; /* NULL: the group has the state, and is OK or not known as a source */
+    /* The group's source. It is NULL if the group raised the row's latest event, but is OK or not known as a source. */
+    const struct kap_alert_source *source;
 };
 
+/* Looks for the state of the group `who`, whose source has this key, in one topic. */
 static struct found_state find_in_topic(struct kap_topics *ts, struct kap_str topic, const struct kap_alert_lookup *who,
                                         uint64_t key)
 {
@@ -28,7 +35,8 @@ static struct found_state find_in_topic(struct kap_topics *ts, struct kap_str to
     return (struct found_state){ 0 };
 }
 
-/* The number of a node changes if another one is inserted above it. Rows of the present run belong to other nodes. */
+/* Looks for the group's open alert in the anonymous topic of another node. A node's number, and so its topic, changes
+ * if another node is inserted above it. Rows of the present run do not count, as they really belong to other nodes. */
 static struct found_state find_renumbered(struct kap_topics *ts, const struct kap_alert_lookup *who, uint64_t key)
 {
     const struct kap_active_alert *o;
@@ -41,6 +49,7 @@ static struct found_state find_renumbered(struct kap_topics *ts, const struct ka
     return (struct found_state){ 0 };
 }
 
+/* Returns the level and times with which the group continues. They are those of its own source if it has one. */
 static struct kap_event_state read_found_state(struct kap_topics *ts, struct found_state at, struct kap_str run)
 {
     struct kap_event_state ret = kap_state_summarize(at.state, NULL);
@@ -64,6 +73,7 @@ static struct kap_event_state read_found_state(struct kap_topics *ts, struct fou
     return ret;
 }
 
+/* Returns whether the group has open rows that another node or run has raised. */
 static bool has_earlier_rows(struct kap_topics *ts, const struct kap_alert_lookup *who, uint64_t key)
 {
     const struct kap_active_alert *o;
@@ -111,7 +121,7 @@ const _Atomic uint32_t *kap_topics_get_end_counter(const struct kap_topics *ts)
     return &ts->table.end_count;
 }
 
-/* --- for `aggregate` --- */
+/* --- Queries for `aggregate` handlers --- */
 
 enum kap_level kap_topics_get_row_level(struct kap_topics *ts, struct kap_row_name row)
 {
@@ -122,6 +132,7 @@ enum kap_level kap_topics_get_row_level(struct kap_topics *ts, struct kap_row_na
     return level;
 }
 
+/* Returns whether the alert is open at the handler with this `options` pointer. */
 static bool was_sent(const struct kap_active_alert *o, const void *options)
 {
     for (size_t i = 0; i < o->nflog_count; i++) {
@@ -149,7 +160,7 @@ void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const voi
     kap_unlock(&ts->lock);
 }
 
-/* --- silences --- */
+/* --- Silences --- */
 
 bool kap_topics_get_timestamps(struct kap_topics *ts, struct kap_row_name row, struct kap_alert_timestamps *ret)
 {
@@ -160,6 +171,7 @@ bool kap_topics_get_timestamps(struct kap_topics *ts, struct kap_row_name row, s
     return o;
 }
 
+/* Returns the row that was moved out of the anonymous topic that the silence's entry names, or NULL. */
 static const struct kap_active_alert *find_moved_row(struct kap_topics *ts, const struct kap_silence_alert *a)
 {
     if (!kap_topic_is_anonymous(a->topic))
@@ -172,8 +184,9 @@ static const struct kap_active_alert *find_moved_row(struct kap_topics *ts, cons
     return NULL;
 }
 
-/* A row that has not changed since the silence was made may be older than what its author has seen. One that has just begun
- * may be the same occurrence, accepted again from a joining member: the merge of the rows then corrects its beginning. */
+/* Two precautions keep a silence from ending too early. An OK or missing row that has not changed since the silence was
+ * made may be older than what the author saw, so it counts only after SILENCE_SETTLE_NS. An alert that seems to have
+ * begun anew may be the same one, accepted again from a joining member, so it counts only after MERGE_SETTLE_NS. */
 bool kap_topics_is_silence_over(struct kap_topics *ts, const struct kap_silence *s)
 {
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
@@ -192,7 +205,7 @@ bool kap_topics_is_silence_over(struct kap_topics *ts, const struct kap_silence 
     return have_ended;
 }
 
-/* --- people --- */
+/* --- Escalations, and alerts that have reached nobody --- */
 
 static bool is_named_before(const struct kap_steps *steps, size_t step, struct kap_str person)
 {
@@ -203,7 +216,8 @@ static bool is_named_before(const struct kap_steps *steps, size_t step, struct k
     return false;
 }
 
-/* A person is notified once in a round, unless the step is there to repeat that. */
+/* Returns the step with only the people whom it will notify, who are stored in `buffer`. A person is notified once in a
+ * round, unless the step exists to repeat that. */
 static struct kap_step_people select_new_people(const struct kap_steps *steps, size_t step,
                                                 struct kap_step_person *buffer)
 {
@@ -236,11 +250,14 @@ void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_es
     kap_unlock(&ts->lock);
 }
 
+/* Collects struct kap_unreached_alerts by topic, name and reason. */
 struct unreached {
     struct kap_arena *arena;
     struct kap_map *all;
 };
 
+/* Counts the row as unreached for this reason. `name` is that of the handler or schedule. In the key, the pointer `u`
+ * only separates a schedule from a handler with the same name. */
 static void count_unreached(struct unreached *u, const struct kap_active_alert *o, int why, const struct kap_sym *name)
 {
     const void *key[] = { o->topic->name, name, why == KAP_UNREACHED_REFUSED ? NULL : u };
@@ -251,11 +268,13 @@ static void count_unreached(struct unreached *u, const struct kap_active_alert *
         *one = (struct kap_unreached_alerts){ why, kap_sym_str(o->topic->name), kap_sym_str(name) };
         (void)kap_map_put(u->all, kap_strn((const char *)key, sizeof key), one);
     }
-    if (one->n++ == 0 || kap_str_cmp(id, one->id) < 0) /* the same one on all members */
+    /* The smallest ID is the example, so that all members name the same one. */
+    if (one->n++ == 0 || kap_str_cmp(id, one->id) < 0)
         one->id = kap_arena_str(u->arena, id);
 }
 
-/* Whether a destination in any topic of the alert has accepted its level, or may still. */
+/* Returns whether a destination in any topic of the alert has accepted its level, or still has a pending
+ * notification. */
 static bool reaches_any_destination(const struct kap_topics *ts, const struct kap_active_alert *o)
 {
     const struct kap_active_alert *row;
@@ -266,6 +285,7 @@ static bool reaches_any_destination(const struct kap_topics *ts, const struct ka
     return false;
 }
 
+/* Counts an open row for each reason why it has not reached somebody. */
 static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_active_alert *o, int64_t wall_ns)
 {
     if (kap_row_is_unmatched(ts, o, wall_ns))

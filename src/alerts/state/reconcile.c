@@ -1,22 +1,27 @@
-/* When the leader looks at a row again, and what it then tells the driver. Each row has at most one timer. A row without one
- * is owed nothing until an event, a result, a command or a definition changes that.
+/* The leader's main loop of the alert table (table.h). To *reconcile* a row is to compare it with what each destination
+ * was sent, and to send the difference. This file decides when that happens, calls the files that make the decisions,
+ * and passes the results to the table's driver as *effects*.
  *
- * A new leader reviews all rows that are open or owe something. */
+ * Each row has at most one timer. Nothing is due for a row without a timer, until an event, the result of a delivery, a
+ * command or a changed definition sets one. A new leader reconciles all rows that are open or have something due. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/groups.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define DEFINITION_POLL_NS \
-    (250 * KAP_MS) /* how often silences and schedules are asked for changes, while any row is open */
+/* How often silences and schedules are checked for changes while any row is open. */
+#define DEFINITION_POLL_NS (250 * KAP_MS)
 enum {
-    BATCH_ROWS = 1000, /* rows that are reviewed before the driver does other work */
+    /* Number of rows that are reconciled before the driver gets to do other work. */
+    BATCH_ROWS = 1000,
+    /* Maximum number of earlier alerts of an incident that are requested from the driver. */
     EARLIER_ALERTS_MAX = 8,
 };
 
-/* --- timers --- */
+/* --- Timers --- */
 
+/* Orders rows by their timers, and those with equal timers by their latest change of level. */
 static int compare_timers(const void *a, const void *b)
 {
     const struct kap_active_alert *x = a, *y = b;
@@ -65,7 +70,7 @@ void kap_alert_table_wake_driver(struct kap_topics *ts)
         ts->opts.driver.wake(ts->opts.driver.ctx);
 }
 
-/* --- effects --- */
+/* --- Effects: calls to the driver --- */
 
 struct kap_effect *kap_effects_add(struct kap_effects *all, int kind, struct kap_row_name row)
 {
@@ -110,7 +115,7 @@ void kap_effects_run(struct kap_topics *ts, struct kap_effects *all)
     *all = (struct kap_effects){ 0 };
 }
 
-/* --- one row --- */
+/* --- Reconciling one row --- */
 
 struct kap_event *kap_reconcile_get_latest(struct kap_reconcile *v)
 {
@@ -143,7 +148,8 @@ void kap_reconcile_done(struct kap_reconcile *v)
     kap_event_unref(v->representative);
 }
 
-/* Calls fn for each time in the cells that is compared with the clock or with another one of them. */
+/* Calls `fn` for each time in the row's notification log and escalations that is compared with the clock or with
+ * another of these times. */
 static void each_time(struct kap_active_alert *o, void (*fn)(int64_t *time_ns, int64_t *ctx), int64_t *ctx)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
@@ -156,19 +162,22 @@ static void each_time(struct kap_active_alert *o, void (*fn)(int64_t *time_ns, i
     }
 }
 
+/* Callback for each_time() that finds the latest time. */
 static void update_latest(int64_t *time_ns,
                           int64_t *latest_ns) /* NOLINT(readability-non-const-parameter): each_time() */
 {
     *latest_ns = KAP_MAX(*latest_ns, *time_ns);
 }
 
+/* Callback for each_time() that subtracts `*by_ns` from a time that is set. */
 static void move_back(int64_t *time_ns, int64_t *by_ns) /* NOLINT(readability-non-const-parameter): each_time() */
 {
     if (*time_ns)
         *time_ns = KAP_MAX(*time_ns - *by_ns, 1);
 }
 
-/* Times in the future were noted by a leader with another clock. They keep their order, and count from now. */
+/* Shifts the row's times into the past if any is in the future, as happens after a leader whose clock was ahead. The
+ * times keep their order and distances, and the latest one ends up just before now. */
 static void move_times_back(struct kap_active_alert *o, int64_t now_ns)
 {
     int64_t latest_ns = 0;
@@ -178,6 +187,7 @@ static void move_times_back(struct kap_active_alert *o, int64_t now_ns)
         each_time(o, move_back, &by_ns);
 }
 
+/* Replaces the contents of `out` by all that the leader decides about the row, so that a change can be detected. */
 static void encode_decisions(const struct kap_active_alert *o, struct kap_buf *out)
 {
     kap_buf_reset(out);
@@ -185,7 +195,8 @@ static void encode_decisions(const struct kap_active_alert *o, struct kap_buf *o
     kap_decisions_encode(o, out);
 }
 
-/* The entries of the notifications have the cells. Without one, a change needs an entry of its own. */
+/* Makes sure that followers get the row's new decisions. The log entry of each notification carries them as its note.
+ * If there is no notification but the decisions have changed, the row gets a log entry of its own. */
 static void log_decisions(struct kap_reconcile *v)
 {
     struct kap_topics *ts = v->ts;
@@ -207,6 +218,7 @@ static void log_decisions(struct kap_reconcile *v)
         kap_effects_add_change(ts, v->effects, v->alert);
 }
 
+/* Reconciles one row, and sets its timer for the next time that something may be due. */
 static void reconcile_row(struct kap_reconcile *v)
 {
     kap_row_cancel_timer(v->ts, v->alert);
@@ -224,7 +236,9 @@ static void reconcile_row(struct kap_reconcile *v)
     kap_reconcile_done(v);
 }
 
-/* What only the driver knows of a row. It is asked without the lock, so the row is found again afterwards. */
+/* Gets what only the driver knows about the row: its inline handlers, the earlier alerts of its incident, and its
+ * storm. The lock is released for that, so `v->alert` is looked up again, and is NULL if the row was deleted
+ * meanwhile. */
 static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
                          struct kap_row_name earlier[EARLIER_ALERTS_MAX])
 {
@@ -251,7 +265,7 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
     v->alert = kap_row_find(ts, kap_sym_str(alert.topics[0]), alert.id);
 }
 
-/* False: no row is due. */
+/* Reconciles the row with the earliest timer, and runs its effects. Returns false if no timer has fired. */
 static bool reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
 {
     struct kap_effects effects = { 0 };
@@ -271,7 +285,8 @@ static bool reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
     return is_due;
 }
 
-/* A group waits for the reviews of rows, which may join it. Returns the number of its rows; 0: no group is due. */
+/* Processes the first group of a handler with `group` (groups.c), and returns the number of its rows, or 0 if no group
+ * is due. Groups wait while rows have to be reconciled at once, because those rows may join them. */
 static size_t reconcile_next_group(struct kap_topics *ts)
 {
     struct kap_effects effects = { 0 };
@@ -286,13 +301,16 @@ static size_t reconcile_next_group(struct kap_topics *ts)
     return n;
 }
 
-/* --- which rows --- */
+/* --- Selecting the rows to reconcile --- */
 
+/* The changes since the last scan of the rows. */
 struct causes {
+    /* `all` requires every row to be reconciled. The others mean that silences, inhibitors or on-call schedules have
+     * changed. */
     bool all, silences, inhibition, schedules;
 };
 
-/* Whether the beginning or the end of a hold may change what is owed. */
+/* Returns whether muting or unmuting the row may change what is due. */
 static bool depends_on_muting(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
@@ -305,8 +323,9 @@ static bool depends_on_muting(const struct kap_active_alert *o)
     return o->nescalations || o->state->sent_level != o->state->level;
 }
 
-/* An inhibited alert often ends with the same data as its inhibitor. That end has to arrive before the alert counts as owed, and
- * as an event with a category it waits on its way. */
+/* Scans all rows, and sets the timers of those that the causes or a changed topic affect. After a change of the
+ * inhibitors the timer is delayed. An inhibited alert often ends with the same data as its inhibitor, but its recovery
+ * has a category and so waits on its way. It must arrive first, or the alert would be sent as open. */
 static void schedule_affected_rows(struct kap_topics *ts, struct causes c, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
@@ -326,7 +345,8 @@ static void schedule_affected_rows(struct kap_topics *ts, struct causes c, int64
     table->topics_changed = false;
 }
 
-/* A silence of one row may hold all rows of its alert. If the row was moved, it is not found by its name. */
+/* Sets the timers of the rows that a changed silence names. A silence of one row may mute all rows of its alert. If the
+ * row was moved to another topic, it is found by the task in the name of its former, anonymous topic. */
 static void on_silence_changed(void *ctx, struct kap_str topic, struct kap_str id)
 {
     struct kap_topics *ts = ctx;
@@ -341,11 +361,13 @@ static void on_silence_changed(void *ctx, struct kap_str topic, struct kap_str i
         kap_row_set_timer(ts, other, 0);
 }
 
+/* Finds out what has changed since the leader's last run, and sets the timers of the affected rows. */
 static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
     const uint64_t revision = ts->schedules.revision ? ts->schedules.revision(ts->schedules.ctx) + 1 : 0;
-    struct causes c = { .all = !table->is_leader || wall_ns < table->ran_ns - KAP_S, /* or the clock was set back */
+    /* This member has just become the leader, or the clock was set back. */
+    struct causes c = { .all = !table->is_leader || wall_ns < table->ran_ns - KAP_S,
                         .inhibition = table->inhibition_changed,
                         .schedules = revision != table->scanned_revision };
     if (c.all) {
@@ -363,7 +385,7 @@ static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
 void kap_topics_stop_leading(struct kap_topics *ts)
 {
     struct kap_active_alert *o;
-    if (!ts->table.is_leader) /* only this thread changes it */
+    if (!ts->table.is_leader) /* Only this thread changes the flag, so reading it needs no lock. */
         return;
     kap_lock(&ts->lock);
     while ((o = kap_heap_peek(&ts->table.timers)))

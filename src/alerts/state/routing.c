@@ -1,4 +1,7 @@
-/* Fallback handlers, alerts that no handler matches, and the route of an imagined alert. */
+/* Evaluates which handlers of a topic match an alert, without sending anything or changing the state of their `match`
+ * expressions. This serves three purposes: *fallback* handlers, which get only what no other handler matches; the
+ * warning about open alerts that no handler matches; and the route of an imagined alert. routing.h and
+ * topics_internal.h declare the functions. */
 #include "alerts/state/routing.h"
 
 #include "alerts/notify/service.h"
@@ -7,13 +10,15 @@
 #include "base/mem.h"
 #include "base/quarantine.h"
 
+/* Returns whether the handler's `match` accepts the event. It is false while the handler is in quarantine. */
 static bool would_match(const struct kap_handler *h, const struct kap_event *ev)
 {
     KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
     return !h->match || (!kap_is_quarantined(&work) && kap_match_try_event(h->match, ev));
 }
 
-/* A handler with changed() is responsible for an alert also while its level stays the same. */
+/* Returns whether the handler would match the event as the start of a new alert. So a handler with changed() in its
+ * `match` stays responsible for an alert while the level stays the same. */
 static bool is_responsible(const struct kap_handler *h, const struct kap_event *ev)
 {
     struct kap_event first = kap_event_borrow(ev);
@@ -21,8 +26,9 @@ static bool is_responsible(const struct kap_handler *h, const struct kap_event *
     return !h->disabled && would_match(h, &first);
 }
 
-/* --- fallbacks --- */
+/* --- Fallback handlers --- */
 
+/* Returns the first handler of the topic that is responsible for the event and is not a fallback, or NULL. */
 static const struct kap_handler *find_responsible(const struct kap_topic *t, const struct kap_event *ev)
 {
     const struct kap_handler *h;
@@ -32,7 +38,8 @@ static const struct kap_handler *find_responsible(const struct kap_topic *t, con
     return h;
 }
 
-/* Receipts decide about recoveries. A quiet one has no receipt, and only updates the state of other topics. */
+/* A fallback does not match a recovery, because the notification log decides who gets that. The exception is a quiet
+ * recovery, which is not recorded there and only updates the state of other topics. */
 bool kap_topic_needs_fallback(const struct kap_topic *t, const struct kap_event *ev)
 {
     return ev->level == KAP_LEVEL_OK ? ev->is_quiet : !find_responsible(t, ev);
@@ -53,8 +60,9 @@ bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_hand
     return true;
 }
 
-/* --- alerts that no handler matches --- */
+/* --- Alerts that no handler matches --- */
 
+/* Returns whether any destination has accepted the open alert at its present level or a higher one. */
 static bool was_sent(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
@@ -80,13 +88,16 @@ bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_ac
     return has_entry || h->type->internal || h->rules.deliver < KAP_DELIVER_NEWEST;
 }
 
-/* A row without receipts was raised in a topic without handlers, which is no problem. */
+/* Returns whether the handler has missed the alert, for example because it was defined later. A row with an empty
+ * notification log was raised in a topic without handlers, which is not worth a warning, so there only a fallback
+ * counts. */
 static bool came_too_late(const struct kap_handler *h, const struct kap_active_alert *o)
 {
     return (o->nflog_count || h->rules.is_fallback) && kap_handler_has_missed_row(h, o);
 }
 
-/* A handler may wait on purpose until the alert is critical, or has lasted for some time. */
+/* Returns whether a handler of the row's topic gets the alert now or may get it later. A handler may wait on purpose
+ * until the alert is critical, or has lasted for some time. `publish` handlers count only with `counts_publish`. */
 static bool has_receiver(const struct kap_active_alert *o, const struct kap_event *ev, bool counts_publish)
 {
     const struct kap_handler *h;
@@ -101,7 +112,8 @@ static bool has_receiver(const struct kap_active_alert *o, const struct kap_even
     return false;
 }
 
-/* A posted warning never becomes critical: its severity is one of the labels that identify it. */
+/* An alert with labels counts only if it is critical. As a warning it can never become critical, because its severity
+ * is one of the labels that identify it. */
 bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns)
 {
     if (o->level < KAP_LEVEL_WARNING || !o->topic->ndefined || was_sent(o) || kap_rule_is_stopped(ts, o->rule))
@@ -121,15 +133,18 @@ bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *
     return is_unmatched;
 }
 
-/* --- the route of an imagined alert --- */
+/* --- The route of an imagined alert --- */
 
+/* The state of writing a route. `ev` has the topic that is being written. */
 struct route {
     struct kap_topics *ts;
     struct kap_event ev;
     struct kap_json *j;
     int64_t wall_ns;
-    const struct kap_topic **topics; /* that the event reaches, each once */
+    /* Topics that the event reaches, each once. The list grows while `publish` handlers are written. */
+    const struct kap_topic **topics;
     size_t ntopics, cap;
+    /* A handler other than `publish` would be notified. */
     bool reaches_somebody;
 };
 
@@ -152,7 +167,8 @@ static void add_topic(struct route *r, struct kap_str name)
     r->topics[r->ntopics++] = t;
 }
 
-/* False: nothing keeps the alert from a handler that matches it. */
+/* Appends why a matching handler would still not be notified, and returns true. Returns false if nothing prevents it.
+ * `out` must be empty. */
 static bool explain_obstacle(const struct route *r, const struct kap_handler *h, struct kap_buf *out)
 {
     const unsigned mutes = kap_due_get_mutes(r->ts, NULL, &r->ev, r->wall_ns);
@@ -170,7 +186,8 @@ static bool explain_obstacle(const struct route *r, const struct kap_handler *h,
     return out->n > 0;
 }
 
-/* Appends "schedule ops: ann, then ben, eva". False: the schedule has nobody. */
+/* Appends the people of a schedule, as in "schedule ops: ann, then ben, eva". Returns false if it has nobody or does
+ * not exist. */
 static bool write_people(const struct route *r, struct kap_str schedule, struct kap_buf *out)
 {
     const struct kap_steps *steps = r->ts->schedules.steps ? kap_escalation_get_steps(r->ts, schedule, r->wall_ns)
@@ -185,6 +202,8 @@ static bool write_people(const struct route *r, struct kap_str schedule, struct 
     return n > 0;
 }
 
+/* Writes one element of "receivers", and adds the topics that the handler publishes to. `match` is the text of its
+ * expression. */
 static void write_receiver(struct route *r, const struct kap_topic *t, const struct kap_handler *h, const char *match)
 {
     KAP_AUTO_BUF struct kap_buf detail = { 0 };

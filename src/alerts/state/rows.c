@@ -1,4 +1,7 @@
-/* Occurrences in the table: their indexes, and how long they are kept. */
+/* Keeps the active alerts in the alert table: adds them to its indexes, removes them, and frees those that have ended.
+ * An active alert (active_alert.h) is the extra state of a row that is open or recent. When it is OK and has nothing
+ * due, it enters the list of *ended* alerts, and is freed an hour after its recovery. table_internal.h describes the
+ * functions, which run with the lock of the topics held. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
@@ -58,7 +61,7 @@ struct kap_row_name kap_row_get_name(const struct kap_active_alert *o)
     return (struct kap_row_name){ kap_sym_str(o->topic->name), kap_state_id(o->state) };
 }
 
-/* --- by task and event ID --- */
+/* --- The index by task and event ID --- */
 
 static uint64_t hash_task_and_id(struct kap_str task, struct kap_str id)
 {
@@ -76,8 +79,9 @@ struct kap_active_alert *kap_row_next_of_task(const struct kap_topics *ts, struc
     return NULL;
 }
 
-/* The number of a node may differ between runs. Events without a task, which are those of `aggregate`, are told apart by
- * their topic. */
+/* Returns whether two rows with the same task and event ID come from the same alert node. A node's number may differ
+ * between runs, so the hash of its id() and topic() also counts. Events of `aggregate` have no task, and are
+ * distinguished by their topic, unless one row was published. */
 static bool is_same_alert(const struct kap_active_alert *a, const struct kap_active_alert *b)
 {
     const struct kap_alert_rule x = kap_rule_read(a->rule), y = kap_rule_read(b->rule);
@@ -118,10 +122,10 @@ const struct kap_sym *kap_row_get_other_topic(const struct kap_active_alert *o)
         return NULL;
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_buf_addf(&name, "main:%.*s:%.*s", KAP_STR_ARG(rule.task), KAP_STR_ARG(rule.node));
-    return kap_sym_find(kap_buf_str(&name)); /* a topic that exists has a symbol */
+    return kap_sym_find(kap_buf_str(&name)); /* If the topic exists, its name is interned. */
 }
 
-/* --- ended ones --- */
+/* --- The list of ended alerts --- */
 
 static void remove_from_ended(struct kap_alert_table *table, struct kap_active_alert *o)
 {
@@ -134,14 +138,16 @@ static void remove_from_ended(struct kap_alert_table *table, struct kap_active_a
     table->nended--;
 }
 
+/* Returns the wall-clock time at which an ended alert is freed. */
 static int64_t get_expiry(const struct kap_active_alert *o)
 {
     return o->timestamps.reached_ns[KAP_LEVEL_OK] + KAP_LISTED_ENDED_S * KAP_S;
 }
 
-/* A row that is replaced, or was owed something, comes back behind newer ones. It goes to its place if that is near, so that
- * members forget it at the same time. At the start they come in any order. One that is older than the first goes before it, so
- * that it does not displace newer ones. */
+/* Inserts the alert into the list of ended alerts, which is roughly ordered by expiry. Most belong at the end. One that
+ * was replaced, or had something due, arrives after newer ones. It goes to its proper position if that is near the end,
+ * so that all members free it at the same time. At the start, rows arrive in any order. One that is older than the
+ * first goes to the front, so that it does not displace newer ones. */
 static void add_to_ended(struct kap_alert_table *table, struct kap_active_alert *o)
 {
     enum { SEARCH_MAX = 64 };
@@ -162,16 +168,17 @@ int64_t kap_rows_get_next_expiry(const struct kap_topics *ts)
     return ts->table.ended ? get_expiry(ts->table.ended) : INT64_MAX;
 }
 
-/* Each member does this by its own clock, without an entry of the log. That is harmless: these occurrences are OK and owe nothing,
- * so members differ only in when an ended alert leaves the list. */
+/* Each member does this by its own clock, without an entry in the replicated log. That is harmless: these alerts are OK
+ * and have nothing due, so members differ only in when an ended alert leaves the list. */
 void kap_rows_expire(struct kap_topics *ts, int64_t wall_ns)
 {
     while (ts->table.nended > KAP_LISTED_ENDED || kap_rows_get_next_expiry(ts) <= wall_ns)
         kap_active_alert_free(kap_row_detach(ts, ts->table.ended->state));
 }
 
-/* --- changes --- */
+/* --- Changes of a row --- */
 
+/* Returns whether the row has an entry for a pinned destination, which is one that must get the recovery. */
 static bool has_pinned_entry(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
@@ -251,7 +258,7 @@ struct kap_active_alert *kap_row_ensure_active_alert(struct kap_topics *ts, stru
     return st->active_alert;
 }
 
-/* --- events --- */
+/* --- The events of a row --- */
 
 struct kap_str kap_row_get_representative(struct kap_topics *ts, const struct kap_active_alert *o)
 {
@@ -261,7 +268,8 @@ struct kap_str kap_row_get_representative(struct kap_topics *ts, const struct ka
     return kap_state_get_event(ts, o->topic, o->state);
 }
 
-/* Release 0.2.0 has marked events in a silence as quiet, and has copied states between topics. */
+/* The topic and the quiet flag are overwritten, because release 0.2.0 copied states between topics, and marked silenced
+ * events as quiet. */
 struct kap_event *kap_row_decode_event(const struct kap_active_alert *o, struct kap_str bytes)
 {
     struct kap_event *ev;

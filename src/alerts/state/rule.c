@@ -1,3 +1,5 @@
+/* Implements the rules of rule.h, which describe an alert node to the alert table. It derives their parts from the
+ * task's graph, and encodes them in the string that is interned. */
 #include "alerts/state/rule.h"
 
 #include "alerts/state/encoding.h"
@@ -5,6 +7,7 @@
 #include "base/mem.h"
 #include "lang/pipeline/graph.h"
 
+/* Returns the value of the node's string property with this name, or an empty string. */
 static struct kap_str get_string_property(const struct kap_graph_node *node, const char *name)
 {
     for (const struct kap_prop *p = node->type ? node->type->props : NULL; p && p->kind != KAP_PROP_END; p++)
@@ -18,7 +21,8 @@ struct kap_str kap_rule_get_topic(const struct kap_graph_node *alert)
     return get_string_property(alert, "topic");
 }
 
-/* Calls fn once for each node from which data reach this one. Parents are made before their children. */
+/* Calls `fn` once for each node from which data reaches this one. Parents have lower indexes than their children, so
+ * one backward pass finds them all. */
 static void for_each_ancestor(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_graph_node *n),
                               void *ctx)
 {
@@ -33,11 +37,15 @@ static void for_each_ancestor(const struct kap_graph_node *node, void (*fn)(void
     }
 }
 
+/* Adds the node's lineage to the hash at `ctx`, if the node selects or groups data. The lineage is a hash of the node
+ * and its ancestors. */
 static void add_selection(void *ctx, const struct kap_graph_node *n)
 {
     static const char *const selecting[] = { "from", "query", "queryFlux", "queryProm", "rule", "where", "groupBy" };
     if (n->type->name && strcmp(n->type->name, "queryProm") == 0 && n->children[0]->type->survives_edits)
-        return; /* A rule ends its alerts itself when its expression has changed. */
+        /* The query of a Prometheus rule is left out, because the rule ends its alerts itself when its expression
+         * changes. */
+        return;
     for (size_t i = 0; i < KAP_COUNT(selecting) && n->type->name; i++)
         if (strcmp(n->type->name, selecting[i]) == 0)
             *(uint64_t *)ctx += n->lineage;
@@ -52,6 +60,7 @@ struct kap_rule_hashes kap_rule_compute_hashes(const struct kap_graph_node *aler
     return h;
 }
 
+/* Raises the maximum at `ctx` to the node's longest duration property. */
 static void update_longest_duration(void *ctx, const struct kap_graph_node *n)
 {
     int64_t *longest_ns = ctx;
@@ -108,6 +117,7 @@ struct kap_alert_rule kap_rule_read(const struct kap_sym *rule)
     return r;
 }
 
+/* Sets the flag at `ctx` if the node has the property delete(TRUE), as a barrier may. */
 static void check_deletes_groups(void *ctx, const struct kap_graph_node *n)
 {
     for (const struct kap_prop *p = n->type->props; p && p->kind != KAP_PROP_END; p++)

@@ -1,46 +1,58 @@
-/* What the alert table knows of the alert node that has raised an event: see kap_event.rule. A rule is an interned text, so
- * that two rules are compared by their address.
- * Ownership: all strings live as long as the process. Threads: all. */
+/* A *rule* describes the alert node that has raised an event: its task, name and run, its topic, its inhibit() clauses,
+ * and hashes of the relevant parts of its script. Each event carries one (kap_event.rule). With it, the alert table
+ * decides whether an open alert still has a node after its task was edited.
+ *
+ * A rule is passed around as an interned string, so two rules are compared by their addresses. kap_rule_read() gives
+ * its parts.
+ *
+ * Ownership: the strings of an interned rule live as long as the process. Threads: any. */
 #ifndef KAP_ALERTS_STATE_RULE_H
 #define KAP_ALERTS_STATE_RULE_H
 
 #include "alerts/state/event.h"
 #include "lang/pipeline/descriptor.h"
 
-#define KAP_INHIBITOR_WAIT_NS \
-    (250 * KAP_MS) /* how long an event with a category waits for the alerts that inhibit it */
+/* How long an event with a category is delayed, so that an alert that inhibits it can arrive first. */
+#define KAP_INHIBITOR_WAIT_NS (250 * KAP_MS)
 
-/* The parts of a script that decide which alerts a node raises. Thresholds, messages, handlers and the number of the node
- * do not count. Zero: they are not known. */
+/* Hashes of the parts of a script that decide which alerts a node raises. Thresholds, messages, handlers and the node's
+ * number do not count. Both are 0 if they are unknown. */
 struct kap_rule_hashes {
-    uint64_t naming;    /* id() and topic() */
-    uint64_t selection; /* from(), query(), where() and groupBy() above the node */
+    uint64_t naming;    /* Hash of id() and topic(). */
+    uint64_t selection; /* Hash of the nodes from(), query(), where() and groupBy() above the alert node. */
 };
 
+/* The parts of a rule. */
 struct kap_alert_rule {
     struct kap_str task, node, run;
-    struct kap_str topic; /* the named one; "": none */
+    struct kap_str topic; /* Topic that the node's topic() names. It is empty if there is none. */
     struct kap_rule_hashes hashes;
-    struct kap_str inhibits; /* for kap_rule_next_inhibit() */
+    struct kap_str inhibits; /* The encoded inhibit() clauses, which kap_rule_next_inhibit() reads. */
 };
 
-struct kap_inhibit { /* inhibit() of an alert node */
+struct kap_inhibit { /* One inhibit() clause of an alert node. */
     struct kap_str category;
-    struct kap_str tags; /* their keys, each with its length before it (base/data/binary.h) */
+    struct kap_str tags; /* Keys of the tags that must be equal, each preceded by its length (base/data/binary.h). */
 };
 
+/* Computes the hashes of an alert node. Its graph must be settled (kap_graph_settle()). */
 struct kap_rule_hashes kap_rule_compute_hashes(const struct kap_graph_node *alert);
-struct kap_str kap_rule_get_topic(const struct kap_graph_node *alert); /* in the graph; "": none */
-/* For how long the node may get no data of a group that reports regularly: twice the longest duration above it. */
+/* Returns the topic that the node's topic() names, or an empty string. The result belongs to the graph. */
+struct kap_str kap_rule_get_topic(const struct kap_graph_node *alert);
+/* Returns for how many nanoseconds the node may get no data of a group that reports regularly. That is twice the
+ * longest duration in the nodes above it, such as a window's period. */
 int64_t kap_rule_get_max_gap(const struct kap_graph_node *alert);
-bool kap_rule_deletes_groups(const struct kap_graph_node *alert); /* a barrier above it does */
+/* Returns whether a barrier above the node deletes groups. */
+bool kap_rule_deletes_groups(const struct kap_graph_node *alert);
 
-/* Appends to the text for kap_rule.inhibits. */
+/* Appends an inhibit() clause to the text for kap_alert_rule.inhibits. */
 void kap_rule_add_inhibit(struct kap_buf *inhibits, struct kap_str category, struct kap_strings tags);
-/* Takes the first one from `inhibits`. False: there are no more. */
+/* Removes the first clause from `inhibits` and stores it in `ret`. Returns false if none is left. */
 bool kap_rule_next_inhibit(struct kap_str *inhibits, struct kap_inhibit *ret);
 
-const struct kap_sym *kap_rule_intern(const struct kap_alert_rule *r); /* its strings are copied */
-struct kap_alert_rule kap_rule_read(const struct kap_sym *rule);       /* parts that are damaged are empty */
+/* Returns the interned rule with these parts, which are copied. */
+const struct kap_sym *kap_rule_intern(const struct kap_alert_rule *r);
+/* Returns the parts of an interned rule. Parts that are damaged are empty. */
+struct kap_alert_rule kap_rule_read(const struct kap_sym *rule);
 
 #endif

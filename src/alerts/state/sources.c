@@ -1,4 +1,9 @@
-/* The groups that are not OK in a row. Usually there is one. The row is OK when the last one is. */
+/* Maintains the *sources* of a row of the alert table, which determine its level. A source is a group of an alert node
+ * that is not OK, or a *firing* of an alert that another program has posted. A row usually has one source, and has
+ * several if they share the event ID. Its level is the highest of theirs, so it is OK when the last source has
+ * recovered.
+ *
+ * table_internal.h describes the functions, which run with the lock of the topics held. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
@@ -6,15 +11,16 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-enum { RESOLVED_MAX = 16 }; /* firings of former episodes that a row keeps */
+enum { RESOLVED_MAX = 16 }; /* Maximum number of resolved firings that a row remembers. */
 
-/* Alerts of Kapacitor 1.5 have neither a task nor a group. */
+/* The key is 0 for alerts that were imported from Kapacitor 1.5, which have neither a task nor a group. */
 uint64_t kap_alert_source_make_key(struct kap_str task, struct kap_str group)
 {
     return task.n || group.n ? mix_hash(kap_str_hash(task), kap_str_hash(group)) | 1 : 0;
 }
 
-/* A node of a later run continues the source of its group, also if its number has changed. */
+/* A source with the same rule is preferred, and then one of a node with the same name. Otherwise a node continues its
+ * group's source from another run, since its number may have changed. */
 struct kap_alert_source *kap_alert_source_find(const struct kap_active_alert *o, const struct kap_sym *rule,
                                                uint64_t key)
 {
@@ -98,6 +104,7 @@ void kap_alert_source_forget_event(struct kap_alert_source *s)
     s->event_bytes = 0;
 }
 
+/* Updates a new or existing source from its latest event, and indexes it again if its rule or key has changed. */
 static void set_source(struct kap_topics *ts, struct kap_active_alert *o, struct kap_alert_source *s,
                        const struct kap_event *ev, uint64_t key)
 {
@@ -116,14 +123,16 @@ static void set_source(struct kap_topics *ts, struct kap_active_alert *o, struct
     kap_alert_source_index(ts, o, s);
 }
 
+/* Returns the data time at which the event's alert left OK. */
 static int64_t get_alert_start(const struct kap_event *ev)
 {
     return ev->duration_ns > 0 && ev->time_ns > INT64_MIN + ev->duration_ns ? ev->time_ns - ev->duration_ns
                                                                             : ev->time_ns;
 }
 
-/* The firings of a posted alert are changed by commands. Its events only begin and end the row. The firing that begins it
- * is the first source. */
+/* Applies a posted event to the sources. Such events only open and close the row, and commands.c changes the firings in
+ * between. All former firings are dropped, except some recently resolved ones. The firing that opens the row becomes
+ * its first source. */
 static void apply_posted_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                                int64_t wall_ns)
 {
@@ -144,6 +153,7 @@ static void apply_posted_event(struct kap_topics *ts, struct kap_active_alert *o
                                                .key = 1 };
 }
 
+/* Applies an alert node's event to the source of its group, which is added, updated or dropped. */
 static void apply_group_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev)
 {
     const uint64_t key = kap_alert_source_make_key(ev->task, ev->group);
@@ -212,9 +222,11 @@ void kap_alert_source_set_rule(struct kap_topics *ts, struct kap_active_alert *o
     kap_inhibitions_index_row(ts, o, NULL);
 }
 
-/* --- ends that no node raises --- */
+/* --- Recoveries that the table raises instead of a node --- */
 
-/* The end has a source of its own in the log, so that later events of the node are not taken for older ones. */
+/* Turns a source's latest event into its recovery, and adds that to the effects, which take ownership of `ev`. The
+ * recovery has the present time, so it gets a source hash of its own. Otherwise the replicated log would take the
+ * node's later events for older ones. */
 static void raise_recovery(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_effects *effects,
                            struct kap_event *ev, const char *reason)
 {
@@ -235,12 +247,13 @@ static void raise_recovery(struct kap_topics *ts, const struct kap_active_alert 
     kap_effects_add(effects, KAP_EFFECT_RAISE, kap_row_get_name(o))->ev = ev;
 }
 
-/* Handlers that get each event get the end of each source whose event is kept. Other sources go without one, unless the
- * row ends with them. */
+/* A recovery is raised for each ending source whose latest event was kept, so handlers that get every event get each of
+ * them. Other sources are dropped without an event. If that leaves no open source, one is added back, so that a
+ * recovery can close the row. */
 void kap_sources_end(struct kap_topics *ts, struct kap_active_alert *o, struct kap_effects *effects,
                      const char *(*reason)(void *ctx, const struct kap_alert_source *s), void *ctx)
 {
-    const char *dropped_reason = NULL; /* the reason of a source that went without an event */
+    const char *dropped_reason = NULL; /* Reason of a source that was dropped without an event. */
     const enum kap_level level = o->level;
     for (size_t i = o->nsources; i-- > 0;) {
         const char *why = o->sources[i].has_latest_event || o->sources[i].event ? NULL : reason(ctx, &o->sources[i]);

@@ -1,12 +1,15 @@
-/* The states of a topic, by event ID. There may be hundreds of thousands, so each one is a single allocation with its
- * ID and its event. */
+/* Stores the states of a topic in a hash table by event ID. A state has the latest event of its ID. A topic may have
+ * hundreds of thousands, so each state is a single allocation that includes its ID and its encoded event.
+ * topics_internal.h describes the functions. */
 #include "alerts/state/topics_internal.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/small_alloc.h"
 
-enum { SPARE_BYTES = 16 }; /* the next event may be slightly longer, as its numbers may have more digits */
+/* Bytes that are reserved after the event. The next event may be slightly longer, as its numbers may have more
+ * digits. */
+enum { SPARE_BYTES = 16 };
 
 struct kap_str kap_state_id(const struct kap_state *st)
 {
@@ -84,7 +87,8 @@ void kap_states_drop(struct kap_topics *ts, struct kap_topic *t)
     memset(t->by_level, 0, sizeof t->by_level);
 }
 
-/* Borrowed, until the lock is released. */
+/* Returns the encoded event, and encodes it if necessary. The result may be in the registry's scratch buffer, and must
+ * not be used after the lock is released. */
 static struct kap_str get_encoded_event(struct kap_topics *ts, const struct kap_event *ev)
 {
     if (ev->encoded.n)

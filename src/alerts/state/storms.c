@@ -1,14 +1,20 @@
-/* A *storm* is the alerts of one task in the incident of a location. A contact whose service has incidents, such as PagerDuty,
- * gets one page for it: that of the first row that is due. That row *holds* the page. The other rows are not sent to the contact,
- * and the holder's end waits until they are over. If the page is closed, is refused or gets a lower level, the next row is sent.
- * So a mistake about a storm, whose alerts the driver may group anew at any time, costs a further page and never a missing one. */
+/* Pages a person only once for a *storm*, which is the alerts of one task in the incident of one location, such as all
+ * hosts of a failed rack. This applies to contacts whose service has incidents, such as PagerDuty. The leader uses it
+ * when it reconciles a row of the alert table, and table_internal.h describes the functions.
+ *
+ * The first row of the storm that is due sends the page, and becomes its *holder*. The other rows are not sent to the
+ * contact, and the holder's recovery waits until they have ended. If the page is closed, is refused or gets a lower
+ * level, the next row is sent. The table's driver may regroup the alerts of a storm at any time, but with these rules a
+ * wrong grouping costs a further page, and never a missing one. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
 #include "base/duration.h"
 
-#define POLL_NS KAP_S /* the driver does not report the end of a storm */
+/* How often an ended holder checks whether its storm is over, which the driver does not report. */
+#define POLL_NS KAP_S
 
+/* Returns whether the handler is a person's contact at a service that keeps incidents. */
 static bool is_incident_contact(const struct kap_handler *h)
 {
     return kap_is_contact(h->id) && h->type->deliver == KAP_DELIVER_INCIDENT;
@@ -41,6 +47,7 @@ bool kap_storm_keeps_page(struct kap_reconcile *v, const struct kap_nflog_entry 
     return keeps;
 }
 
+/* Returns whether the row has an open page at such a contact. */
 static bool has_open_page(const struct kap_reconcile *v)
 {
     bool has_page = false;
@@ -58,7 +65,8 @@ void kap_storm_reconcile(struct kap_reconcile *v, bool has_changed)
 {
     const uint32_t key = v->storm.key && has_open_page(v) ? v->storm.key : 0;
     if (v->alert->storm_key && (has_changed || key != v->alert->storm_key))
-        kap_topic_mark_changed(v->ts, v->alert->topic); /* rows that relied on its page are reviewed */
+        /* The rows that relied on this row's page have to be reconciled. */
+        kap_topic_mark_changed(v->ts, v->alert->topic);
     v->alert->storm_key = key;
 }
 

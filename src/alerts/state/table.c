@@ -1,7 +1,12 @@
-/* Entries of the log: events, the leader's notes, and the results of deliveries.
+/* Applies the entries of the replicated log to the alert table: events on the leader and on followers, and the results
+ * of deliveries. table.h describes the functions, and table_internal.h defines the terms.
  *
- *   note   flags (enum note), the previous level for handlers, the level before, the level that was sent last; the rule and the
- *          leader's time if the event is new; the internal handlers that get it; the decisions (active_alert_codec.c) if the row has cells */
+ * The leader logs its decision about an event as a *note*, from which followers get the same row. A note consists of:
+ * 1. a byte of flags (enum note_flag);
+ * 2. a byte with the event's `previous` and `level_before`, and the state's `sent_level`;
+ * 3. for a new event, its rule and the leader's wall-clock time;
+ * 4. the IDs of the internal handlers that get the event;
+ * 5. if the row has an active alert, the leader's decisions in it (kap_decisions_encode()). */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
@@ -10,7 +15,11 @@
 #include "base/prefetch.h"
 #include "base/mem.h"
 
+/* The flags of a note. IS_OUTDATED marks an ignored event of a replay, whose note ends after the first two bytes.
+ * IS_ENDED_BY_TABLE marks a recovery that the table has raised itself. */
 enum note_flag { IS_MUTED = 1, HAS_DECISIONS = 2, IS_OUTDATED = 4, IS_ENDED_BY_TABLE = 8 };
+
+/* Maximum number of internal handlers (`publish`, `aggregate`) that get one event. */
 enum { INTERNALS_MAX = 64 };
 
 void kap_decision_done(struct kap_decision *d)
@@ -20,7 +29,7 @@ void kap_decision_done(struct kap_decision *d)
     *d = (struct kap_decision){ 0 };
 }
 
-struct internals { /* to be run after the lock was released */
+struct internals { /* References to the internal handlers that get an event. They are run after the lock is released. */
     struct kap_handler *v[INTERNALS_MAX];
     size_t n;
 };
@@ -33,6 +42,7 @@ static void run_internals(struct kap_topics *ts, const struct internals *in, str
     }
 }
 
+/* Adds a handler that gets the event to the decision, or to `in` if it is an internal one. */
 static void add_handler(struct kap_decision *d, struct internals *in, struct kap_handler *h)
 {
     if (h->type->internal) {
@@ -48,7 +58,7 @@ static void add_handler(struct kap_decision *d, struct internals *in, struct kap
     d->in_order[d->nin_order++] = h->id;
 }
 
-/* Events of `aggregate`, of other programs and of release 0.2.0 have no rule. */
+/* The events of `aggregate`, of other programs and of release 0.2.0 have no rule. */
 const struct kap_sym *kap_alert_table_get_rule(const struct kap_topic *t, const struct kap_event *ev)
 {
     if (ev->rule)
@@ -63,8 +73,8 @@ const struct kap_sym *kap_alert_table_get_rule(const struct kap_topic *t, const 
     return kap_rule_intern(&rule);
 }
 
-/* The cells of a row are several pieces of memory, which a storm has pushed out of the processor's caches. Fetched together they
- * cost one wait. */
+/* Returns the state of the ID, or NULL, and prefetches its active alert. That consists of several pieces of memory,
+ * which a flood of alerts has pushed out of the processor's caches. Fetching them together costs only one wait. */
 static struct kap_state *find_and_prefetch(const struct kap_topic *t, struct kap_str id)
 {
     enum { LINE_BYTES = 64 };
@@ -82,16 +92,23 @@ static struct kap_state *find_and_prefetch(const struct kap_topic *t, struct kap
     return st;
 }
 
-/* --- what all members do with a new event --- */
+/* --- What every member does with a new event --- */
 
+/* The result of applying an event to its row. */
 struct applied {
     struct kap_state *state;
-    enum kap_level before, sent; /* of the state before the event */
-    bool was_open, has_changed;  /* the level of the row */
-    bool has_new_rule;           /* the previous event was of another node or run */
-    bool is_update;              /* An alert with labels stays open: it has new annotations, or other evaluators. */
+    /* The state's `level` and `sent_level` before the event. */
+    enum kap_level before, sent;
+    /* Whether the row was open before the event, and whether the event changed the row's level. */
+    bool was_open, has_changed;
+    /* The previous event came from another node or run. */
+    bool has_new_rule;
+    /* An alert with labels stays open at the same level, and only its annotations or evaluators (evaluators.h) have
+     * changed. */
+    bool is_update;
 };
 
+/* Makes the event the state of its ID, and updates the row's sources and level. `old` is the present state, or NULL. */
 static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, struct kap_state *old,
                                 const struct kap_event *ev, int64_t wall_ns, int64_t now_ns)
 {
@@ -125,8 +142,8 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
     return a;
 }
 
-/* Whether the event of a replay is older than the state of its ID. States of the same replay do not count, as groups
- * that share an ID are replayed one after the other. */
+/* Returns whether the event comes from a replay and is older than the state of its ID. States of the same replay do not
+ * count, because groups that share an ID are replayed one after the other. */
 static bool is_outdated(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st,
                         const struct kap_event *ev)
 {
@@ -142,7 +159,7 @@ bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_act
         return false;
     const struct kap_str named = kap_rule_read(o->rule).topic;
     if (named.n && !kap_str_eq(named, kap_sym_str(o->topic->name)))
-        return false; /* the row in the named topic reports the alert */
+        return false; /* The row in the named topic reports the alert. */
     *ret = (struct kap_alert_change){ 0 };
     ret->ev = ev->level == o->level ? kap_event_ref(ev) : kap_row_decode_event(o, kap_row_get_representative(ts, o));
     kap_listed_alert_init(&ret->alert, o);
@@ -164,7 +181,7 @@ bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_act
     return true;
 }
 
-/* Releases the lock. */
+/* Updates the indexes after an event, releases the lock, and reports a changed level to the history. */
 static void finish_event(struct kap_topics *ts, const struct applied *a, struct kap_event *ev, bool is_muted,
                          int64_t wall_ns)
 {
@@ -181,8 +198,9 @@ static void finish_event(struct kap_topics *ts, const struct applied *a, struct 
     kap_alert_changes_add(ts->opts.changes, &change);
 }
 
-/* --- notes --- */
+/* --- Notes for the followers --- */
 
+/* Appends the first two bytes of a note. `st` may be NULL. */
 static void add_head(struct kap_buf *out, unsigned flags, const struct kap_event *ev, const struct kap_state *st)
 {
     const char head[] = { (char)(flags | (st && st->active_alert ? HAS_DECISIONS : 0)),
@@ -190,6 +208,7 @@ static void add_head(struct kap_buf *out, unsigned flags, const struct kap_event
     kap_buf_addn(out, head, sizeof head);
 }
 
+/* Appends the last two parts of a note: the internal handlers, and the decisions in the active alert. */
 static void add_decisions(struct kap_buf *out, const struct internals *in, const struct kap_state *st)
 {
     kap_add_u64(out, in->n);
@@ -205,13 +224,15 @@ void kap_alert_table_write_note(const struct kap_active_alert *o, const struct k
     add_decisions(out, &(struct internals){ { e->internal }, e->internal != NULL }, o->state);
 }
 
-/* --- the leader --- */
+/* --- Events on the leader --- */
 
+/* Stores the acknowledgement in the active alert at `ctx`, which has just ended. */
 static void store_past_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
     kap_active_alert_set_past_ack(ctx, s->author, s->comment, s->created_ns);
 }
 
+/* Creates the notification log of a row that was loaded without one, before an event changes the row. */
 static void create_assumed_nflog(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
 {
     struct kap_reconcile v = { .ts = ts, .alert = o, .now_ns = wall_ns };
@@ -220,7 +241,8 @@ static void create_assumed_nflog(struct kap_topics *ts, struct kap_active_alert 
     kap_row_set_timer(ts, o, 0);
 }
 
-/* Takes the lock. */
+/* Takes the lock, and returns the event's topic. If that lacks the handlers in the task's script, it asks the driver to
+ * load them first. */
 static struct kap_topic *lock_topic_for_event(struct kap_topics *ts, const struct kap_event *ev)
 {
     const struct kap_alert_table_driver *d = &ts->opts.driver;
@@ -234,8 +256,9 @@ static struct kap_topic *lock_topic_for_event(struct kap_topics *ts, const struc
     return kap_topics_get_for_event(ts, ev->topic);
 }
 
-/* The previous level of an event is that of the latest one that was not held back. After a recovery that noRecoveries()
- * suppresses, Kapacitor has the level before it. */
+/* Sets the event's previous levels, and the state's `sent_level`. The previous level for handlers is that of the latest
+ * event that was not muted. After a recovery that noRecoveries() suppresses, it is the level before that recovery, as
+ * in Kapacitor 1.5.7. */
 static void set_previous(const struct applied *a, struct kap_event *ev, bool is_muted)
 {
     ev->level_before = a->before;
@@ -243,7 +266,8 @@ static void set_previous(const struct applied *a, struct kap_event *ev, bool is_
     a->state->sent_level = is_muted || ev->is_quiet || a->is_update ? ev->previous : ev->level;
 }
 
-/* An update goes only to the topics that the alert is published to. */
+/* Returns whether the handler may get the event. A mere update of an alert with labels goes only to `publish` handlers,
+ * and only if it is not a recovery. */
 static bool is_relevant_to(const struct applied *a, const struct kap_event *ev, const struct kap_handler *h)
 {
     return !a->is_update || (h->type->passes_states && ev->level != KAP_LEVEL_OK);
@@ -327,7 +351,7 @@ void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_d
     kap_unlock(&ts->lock);
 }
 
-/* --- followers --- */
+/* --- Events on followers --- */
 
 void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, struct kap_str note, bool is_new,
                                   int64_t now_ns)
@@ -365,8 +389,9 @@ void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, s
     run_internals(ts, &in, ev, now_ns);
 }
 
-/* --- results --- */
+/* --- Results of deliveries --- */
 
+/* The handler ID under which a former destination gets its recovery: "HANDLER@ADDRESS". */
 #define FORMER_FORMAT "%.*s@%016llx"
 
 void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_entry *r, struct kap_buf *name)
@@ -381,8 +406,10 @@ void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_en
     (void)kap_map_put(ts->table.former_destinations, kap_buf_str(name), f);
 }
 
-/* Of the receipts of a handler, one waits for the notification. That of a former address may have had one with the same tag. If
- * a later notification has replaced it, the newest receipt counts. The result of a group says nothing about another group. */
+/* Returns the notification log entry that a result belongs to, or NULL. A handler may have several entries. The one
+ * with this pending notification is preferred, since the entry of a former address may have had the same tag. If a
+ * later notification has replaced it, the newest entry counts. The result of a grouped message applies only to its own
+ * group. */
 static struct kap_nflog_entry *find_entry_for_result(const struct kap_active_alert *o,
                                                      const struct kap_notification_result *n)
 {
@@ -404,7 +431,7 @@ static struct kap_nflog_entry *find_entry_for_result(const struct kap_active_ale
     return found;
 }
 
-/* True: the row has to be reviewed. */
+/* Records the result in the entry. Returns true if the row has to be reconciled. */
 static bool apply_result(struct kap_nflog_entry *r, const struct kap_notification_result *n)
 {
     const bool is_latest = r->tag == n->tag && kap_nflog_is_pending(r);
@@ -421,13 +448,14 @@ static bool apply_result(struct kap_nflog_entry *r, const struct kap_notificatio
     if (n->result == KAP_RESULT_REFUSED) {
         r->level = r->confirmed_level;
         r->is_open = r->confirmed_level != KAP_LEVEL_OK;
-        /* Somebody else may close an incident whose end was refused, so the next problem has to be sent. */
+        /* Somebody else may close an incident whose recovery was refused, so the next alert has to be sent. */
         r->is_uncertain |= n->level == KAP_LEVEL_OK && r->is_open && r->destination.options;
     }
     return r->is_uncertain || n->result == KAP_RESULT_REFUSED;
 }
 
-/* The first success at a level is kept. A failure may be followed by a success. */
+/* Updates the result that the list of alerts shows, and returns whether it changed. The first success at a level is
+ * kept, whereas a failure may be replaced by a success. */
 static bool update_listed_result(const struct kap_active_alert *o, struct kap_nflog_entry *r,
                                  const struct kap_notification_result *n)
 {
@@ -449,7 +477,8 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
     const bool is_list_changed = r && update_listed_result(o, r, n);
     if (t && kap_is_contact(n->handler))
         kap_escalation_note_attempt(ts, t, n);
-    /* A failed attempt reaches followers only as a change of the row, and so changes nothing else. */
+    /* Followers learn of a failed attempt only if the listed result changes and the row is logged. Otherwise the
+     * attempt must not change the row. */
     if (r && (is_list_changed || n->result != KAP_RESULT_RETRYING)) {
         const bool needs_reconcile = apply_result(r, n);
         if (needs_reconcile || (o->level == KAP_LEVEL_OK && r->is_open && r->destination.options))
@@ -471,7 +500,8 @@ bool kap_topics_is_open_at_handler(struct kap_topics *ts, struct kap_row_name ro
     return found;
 }
 
-/* The levels at which other alerts of the same task and event ID are open at the destination. */
+/* Returns the bits (1 << level) of the levels at which other rows with the same task and event ID are open at the
+ * destination. */
 static unsigned find_shared_levels(const struct kap_topics *ts, const struct kap_active_alert *o,
                                    struct kap_destination to)
 {

@@ -1,19 +1,26 @@
-/* What has become of the tasks whose alerts are open. An alert that nothing can end any more is ended by the table: its task was
- * deleted, no node of the task has its rule, or its sender has not repeated it.
+/* Tracks the status of the tasks that have open alerts, and ends the alerts that nothing else can end any more. That is
+ * the case if the task was deleted, if its edited script no longer has the alert node, or if the sender of a posted
+ * alert has stopped repeating it. The leader then raises an OK event with the reason as its message.
  *
- * Such an end is an OK event, like those of commands.c. Each source has hashes of its node's ID, topic and selection
- * of data, by which the leader finds out that a changed task no longer has the rule. */
+ * Every member polls the table's driver for the status of these tasks. Each source of an alert has a *rule* (rule.h)
+ * with hashes of its node's ID, topic and selection of data. The leader compares them with the nodes of the task's
+ * present run. table_internal.h describes the functions. */
 #include "alerts/state/table_internal.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 
+/* How often the driver is asked about the tasks. */
 #define POLL_NS KAP_S
-#define STOPPED_NS (2 * KAP_S)     /* a task that is defined again is disabled for a shorter time */
-#define ORPHAN_NS (5 * KAP_MINUTE) /* a task that is defined again within this time continues with its alerts */
-#define PUBLISHED_DELAY_NS \
-    (10 * KAP_S) /* published alerts wait this much longer, as their end is usually published too */
+/* A task counts as stopped after it has not run for this long. Defining it again disables it for a shorter time. */
+#define STOPPED_NS (2 * KAP_S)
+/* How long alerts stay open without their task or node. A task that is defined again within this time continues
+ * them. */
+#define ORPHAN_NS (5 * KAP_MINUTE)
+/* Published alerts wait this much longer, as their recovery is usually published too. */
+#define PUBLISHED_DELAY_NS (10 * KAP_S)
 
+/* Returns the start time of the rule's run, or 0 if it is not a run of a task, as for a replay or a posted alert. */
 static int64_t get_run_start(const struct kap_alert_rule *rule)
 {
     int64_t run_ns;
@@ -43,7 +50,7 @@ const struct kap_task_rules *kap_task_rules_find(const struct kap_topics *ts, st
     return t && t->since_ns ? t : NULL;
 }
 
-/* Posted alerts and replays do not need a task that runs. */
+/* Posted alerts and replays never count as stopped, as they do not need a running task. */
 bool kap_rule_is_stopped(const struct kap_topics *ts, const struct kap_sym *text)
 {
     const struct kap_alert_rule rule = kap_rule_read(text);
@@ -67,8 +74,9 @@ void kap_tasks_forget_all(struct kap_topics *ts)
         forget_task(ts, task);
 }
 
-/* --- asking the driver --- */
+/* --- Polling the driver --- */
 
+/* Records the alert nodes of the task's present graph. */
 static void set_nodes(struct kap_task_rules *t, const struct kap_graph *g)
 {
     kap_free(t->nodes);
@@ -86,7 +94,8 @@ static void set_nodes(struct kap_task_rules *t, const struct kap_graph *g)
     }
 }
 
-/* True: its rows may be owed something else now. */
+/* Records the task's present status. Returns true if its rows have to be reconciled, because it has stopped, resumed or
+ * been deleted. */
 static bool set_facts(struct kap_task_rules *t, struct kap_task_facts facts, int64_t wall_ns)
 {
     const bool differs = !t->since_ns || facts.status != t->facts.status || facts.run_ns != t->facts.run_ns;
@@ -99,6 +108,8 @@ static bool set_facts(struct kap_task_rules *t, struct kap_task_facts facts, int
     return t->is_stopped != was_stopped || (differs && facts.status == KAP_TASK_IS_DELETED);
 }
 
+/* Asks the driver for the task's status. It also loads the task's nodes if the caller needs them, or if alerts of
+ * another run are open. Returns true if the task's rows have to be reconciled. The caller must not hold the lock. */
 static bool refresh_task(struct kap_topics *ts, struct kap_str task, bool needs_nodes, int64_t wall_ns)
 {
     const struct kap_alert_table_driver *d = &ts->opts.driver;
@@ -114,14 +125,18 @@ static bool refresh_task(struct kap_topics *ts, struct kap_str task, bool needs_
     struct kap_graph *g = needs_nodes ? d->get_graph(d->ctx, task) : NULL;
     if (!g)
         return has_changed;
-    kap_graph_settle(g); /* the hashes of rules need the lineages, which a graph that has not run lacks */
+    /* The hashes of a rule need the lineages (hashes of each node and its ancestors), which a graph lacks until it has
+     * run. */
+    kap_graph_settle(g);
     kap_lock(&ts->lock);
-    set_nodes(t, g); /* only this thread removes it */
+    set_nodes(t, g); /* `t` is still valid, because only this thread removes tasks. */
     kap_unlock(&ts->lock);
     kap_graph_unref(g);
     return true;
 }
 
+/* Updates what the open alerts of these tasks inhibit, and sets the timers of their rows. The keys of `tasks` are the
+ * task IDs. */
 static void schedule_task_rows(struct kap_topics *ts, const struct kap_map *tasks)
 {
     struct kap_active_alert *o;
@@ -148,12 +163,13 @@ void kap_tasks_refresh(struct kap_topics *ts, struct kap_str task, bool needs_no
     kap_map_free(one);
 }
 
-/* A deleted task is known until its alerts have ended. Then the leader is asked to delete its anonymous topics. */
+/* Returns whether the task was deleted so long ago that its alerts should have ended. */
 static bool is_long_deleted(const struct kap_task_rules *t, int64_t wall_ns)
 {
     return t->facts.status == KAP_TASK_IS_DELETED && wall_ns - t->since_ns > ORPHAN_NS + 3 * PUBLISHED_DELAY_NS;
 }
 
+/* Returns whether any row still has a source of the task. */
 static bool has_rows(const struct kap_topics *ts, struct kap_str task)
 {
     const struct kap_active_alert *o;
@@ -164,7 +180,9 @@ static bool has_rows(const struct kap_topics *ts, struct kap_str task)
     return false;
 }
 
-/* Without open alerts only deleted tasks are of interest. The others are noted again with their next alert. */
+/* Stops tracking a task that is no longer of interest. A deleted task is tracked until its alerts have ended, and then
+ * the leader is asked to delete its anonymous topics. Other tasks are dropped when no alert at all is open, and are
+ * added again with their next alert. */
 static void forget_unused(struct kap_topics *ts, struct kap_str task, int64_t wall_ns)
 {
     kap_lock(&ts->lock);
@@ -186,7 +204,8 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
     struct kap_str task;
-    if (!ts->opts.driver.get_task || kap_map_len(table->tasks) == 0) /* only this thread changes the map */
+    /* Only this thread changes the map, so reading it needs no lock. */
+    if (!ts->opts.driver.get_task || kap_map_len(table->tasks) == 0)
         return INT64_MAX;
     if (wall_ns < table->polled_ns + POLL_NS && wall_ns >= table->polled_ns)
         return table->polled_ns + POLL_NS;
@@ -203,10 +222,11 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
     return wall_ns + POLL_NS;
 }
 
-/* --- ends --- */
+/* --- Ending orphaned alerts --- */
 
-/* Why the present run ends an alert of an earlier one whose group has not come back; NULL: it keeps it. A barrier that has lost
- * its state does not delete a group that was silent by then. */
+/* Returns why the present run ends an alert of an earlier run whose group has not returned, or NULL if the alert stays
+ * open. It stays if a node with the same hashes exists, unless a barrier deletes that node's groups. A barrier that has
+ * lost its state would never delete a group that was already silent. */
 static const char *get_orphan_reason(const struct kap_task_rules *t, const struct kap_alert_rule *rule)
 {
     const char *reason = "no longer has this alert";
@@ -216,7 +236,8 @@ static const char *get_orphan_reason(const struct kap_task_rules *t, const struc
     return reason;
 }
 
-/* A task that is renamed is deleted, and a newer one reports the same event ID. */
+/* Returns whether the source's task was deleted, and a newer task reports the same event ID. That is what renaming a
+ * task looks like. */
 static bool has_successor_task(const struct kap_topics *ts, const struct kap_active_alert *o,
                                const struct kap_alert_source *s)
 {
@@ -226,11 +247,14 @@ static bool has_successor_task(const struct kap_topics *ts, const struct kap_act
            get_run_start(&is) > get_run_start(&was);
 }
 
+/* The context of reason_to_end(), with the buffer for its result. */
 struct orphans {
     struct kap_reconcile *v;
     char reason[256];
 };
 
+/* Callback for kap_sources_end(). Returns the reason if the source has to end now, which is an empty text for an
+ * expired firing. Otherwise returns NULL, and sets the row's timer if the source will end later. */
 static const char *reason_to_end(void *ctx, const struct kap_alert_source *s)
 {
     struct orphans *all = ctx;
@@ -257,7 +281,8 @@ static const char *reason_to_end(void *ctx, const struct kap_alert_source *s)
 
 void kap_tasks_reconcile(struct kap_reconcile *v)
 {
-    /* A source without its event ends without a recovery, which would be wrong while its successor has the problem. */
+    /* A source without a kept event is dropped without a recovery. That is intended here, as a recovery would be wrong
+     * while the successor task still reports the alert. */
     for (size_t i = 0; i < v->alert->nsources; i++)
         if (has_successor_task(v->ts, v->alert, &v->alert->sources[i]))
             kap_alert_source_forget_event(&v->alert->sources[i]);

@@ -1,3 +1,7 @@
+/* Implements the core of the registry of topics, which topics.h explains: creating, closing and deleting topics,
+ * reading their states, and running the internal handlers (`publish` and `aggregate`). topics_internal.h has the data
+ * structures. Handlers and the store's callbacks are called after the lock is released, so their work is first
+ * collected in lists. */
 #include "alerts/state/topics.h"
 
 #include "alerts/state/topics_internal.h"
@@ -18,6 +22,7 @@ struct kap_topics *kap_topics_new(const struct kap_topics_options *opts)
     return ts;
 }
 
+/* Releases the topic's inline handlers, which are those in the script of its alert node. */
 static void drop_inlines(struct kap_topic *t)
 {
     for (size_t i = 0; i < t->ninlines; i++)
@@ -90,7 +95,8 @@ struct kap_topic *kap_topics_find_or_add(struct kap_topics *ts, struct kap_str n
 struct kap_topic *kap_topics_get_for_event(struct kap_topics *ts, struct kap_str name)
 {
     struct kap_topic *t = kap_topics_find_or_add(ts, name);
-    const bool task_runs_here = t->ninlines > 0 && !t->is_closed; /* its topic may have been deleted meanwhile */
+    /* A running task's anonymous topic is listed again, as a user may have deleted it meanwhile. */
+    const bool task_runs_here = t->ninlines > 0 && !t->is_closed;
     t->is_listed = t->is_listed || task_runs_here || !kap_topic_is_anonymous(name);
     return t;
 }
@@ -118,7 +124,7 @@ void kap_topics_set_schedules(struct kap_topics *ts, const struct kap_schedules 
     kap_unlock(&ts->lock);
 }
 
-/* --- states --- */
+/* --- States of event IDs --- */
 
 struct kap_event_state kap_state_summarize(const struct kap_state *st, struct kap_arena *arena)
 {
@@ -163,9 +169,9 @@ bool kap_topics_get_encoded_event(struct kap_topics *ts, struct kap_str topic, s
     return st;
 }
 
-/* --- internal handlers --- */
+/* --- Internal handlers and periodic work --- */
 
-struct internals { /* to be run after the lock was released */
+struct internals { /* References to internal handlers that are run after the lock is released. */
     struct kap_handler **v;
     size_t n, cap;
 };
@@ -187,7 +193,7 @@ void kap_topics_run_internal(struct kap_topics *ts, struct kap_handler *h, struc
     kap_unlock(&ts->lock);
 }
 
-/* Calls fn for every handler that has to be called at a certain time. With the lock held. */
+/* Calls `fn` for each internal handler that has asked for a tick. The caller holds the lock. */
 static void each_waiting(struct kap_topics *ts, void (*fn)(struct kap_handler *h, void *ctx), void *ctx)
 {
     for (size_t i = 0; i < ts->nwaiting; i++)
@@ -195,6 +201,7 @@ static void each_waiting(struct kap_topics *ts, void (*fn)(struct kap_handler *h
             fn(ts->waiting[i], ctx);
 }
 
+/* Removes the handlers that need no further tick from the list `waiting`. */
 static void release_idle(struct kap_topics *ts)
 {
     size_t left = 0;
@@ -211,6 +218,7 @@ static void release_idle(struct kap_topics *ts)
     kap_unlock(&ts->lock);
 }
 
+/* Lowers the time at `ctx` to that of the handler's next tick. */
 static void update_earliest_tick(struct kap_handler *h, void *ctx)
 {
     int64_t *next = ctx;
@@ -226,6 +234,7 @@ int64_t kap_topics_get_next_tick(struct kap_topics *ts)
     return next;
 }
 
+/* The internal handlers whose tick is due at `now_ns`. With INT64_MAX, all waiting handlers are due. */
 struct due {
     struct internals in;
     int64_t now_ns;
@@ -240,6 +249,7 @@ static void collect_if_due(struct kap_handler *h, void *ctx)
     d->in.v[d->in.n++] = kap_handler_ref(h);
 }
 
+/* Reports the states that compaction has deleted to the store, and frees the list. */
 static void report_forgotten(struct kap_topics *ts, struct kap_forgotten *gone)
 {
     for (size_t i = 0; i < gone->n; i++) {
@@ -251,6 +261,7 @@ static void report_forgotten(struct kap_topics *ts, struct kap_forgotten *gone)
     kap_free(gone->v);
 }
 
+/* Adds a retired handler that has just been freed to the list at `ctx`. */
 static void on_handler_freed(void *ctx, struct kap_str topic, struct kap_str id)
 {
     struct kap_forgotten *gone = ctx;
@@ -259,7 +270,7 @@ static void on_handler_freed(void *ctx, struct kap_str topic, struct kap_str id)
     gone->v[gone->n++].id = kap_strndup(id.p, id.n);
 }
 
-/* Reports removed handlers to the store, unless a new task has handlers with the same names. */
+/* Reports freed handlers to the store, unless a new task has handlers with the same names, and frees the list. */
 static void report_removed_handlers(struct kap_topics *ts, struct kap_forgotten *gone)
 {
     for (size_t i = 0; i < gone->n; i++) {
@@ -273,6 +284,7 @@ static void report_removed_handlers(struct kap_topics *ts, struct kap_forgotten 
     kap_free(gone->v);
 }
 
+/* Calls tick() of each due handler, and frees the list. */
 static void run_due(struct kap_topics *ts, struct due *d)
 {
     for (size_t i = 0; i < d->in.n; i++) {
@@ -309,7 +321,8 @@ void kap_topics_note_published(struct kap_topics *ts, const struct kap_event *ev
     kap_free((void *)d.in.v);
 }
 
-/* A topic without handlers goes with its last state, as it would at a restart. Its next event creates it again. */
+/* Deletes the topics without handlers whose last state was just deleted, as a restart would. Their next event creates
+ * them again. */
 static void drop_emptied_topics(struct kap_topics *ts, const struct kap_forgotten *gone)
 {
     for (size_t i = 0; i < gone->n; i++) {
@@ -351,7 +364,7 @@ size_t kap_topics_count_bytes(struct kap_topics *ts)
     return bytes;
 }
 
-/* --- topics --- */
+/* --- Closing and deleting topics --- */
 
 void kap_topics_close(struct kap_topics *ts, struct kap_str topic)
 {
@@ -361,7 +374,8 @@ void kap_topics_close(struct kap_topics *ts, struct kap_str topic)
         t->is_closed = true;
         t->is_listed = false;
         t->collected = 0;
-        /* A driver that takes no commands, such as the backtest, has no log. Other drivers call kap_topics_forget_runs(). */
+        /* A driver without commands, such as the backtest, has no replicated log, so the states are dropped directly.
+         * Other drivers call kap_topics_forget_runs(). */
         if (!ts->opts.persist && !ts->opts.driver.command)
             kap_states_drop(ts, t);
     }
@@ -392,7 +406,7 @@ void kap_topics_delete_and_report(struct kap_topics *ts, struct kap_str topic)
         ts->opts.store.delete_topic(ts->opts.store.ctx, topic);
 }
 
-/* Whether a later run of the task has set a state. */
+/* Returns whether a run of the task that began after `last_run_ns` has set a state in the topic. */
 static bool is_of_later_run(struct kap_topics *ts, const struct kap_topic *t, int64_t last_run_ns)
 {
     const struct kap_state *st;
@@ -411,8 +425,8 @@ struct topic_names {
     size_t n, cap;
 };
 
-/* Returns the names of the task's anonymous topics, without those that a run after `last_run_ns` has used. The caller frees the
- * array. */
+/* Returns the names of the task's anonymous topics, without those that a run after `last_run_ns` has used. The caller
+ * frees the array. */
 static struct topic_names find_topics_of_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
 {
     KAP_AUTO_BUF struct kap_buf prefix = { 0 };
@@ -444,7 +458,8 @@ static bool has_states(struct kap_topics *ts, struct kap_str topic)
 void kap_topics_delete_task_topics(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
 {
     const struct topic_names names = find_topics_of_task(ts, task, last_run_ns);
-    /* If topics are not persisted, a topic without rows may belong to the next run, which has not raised an event yet. */
+    /* If topics are not persisted, a topic without rows may belong to the next run, which has not raised an event
+     * yet. */
     for (size_t i = 0; i < names.n; i++)
         if (ts->opts.persist || has_states(ts, kap_sym_str(names.v[i])))
             kap_topics_delete_and_report(ts, kap_sym_str(names.v[i]));
@@ -474,8 +489,8 @@ bool kap_topics_forget_runs(struct kap_topics *ts, struct kap_str topic, struct 
 void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)
 {
     send_forget_task(ts, task, last_run_ns);
-    /* A topic without rows only holds this member's instances of the script's handlers. The leader does not know it if the task
-     * has run elsewhere, so each member deletes it by itself. That changes no row. */
+    /* A topic without rows only has this member's instances of the inline handlers. The leader does not know it if the
+     * task has run elsewhere, so each member deletes it by itself. That changes no row. */
     const struct topic_names names = find_topics_of_task(ts, task, last_run_ns);
     for (size_t i = 0; i < names.n; i++)
         if (!has_states(ts, kap_sym_str(names.v[i])))

@@ -1,14 +1,19 @@
-/* The events that `aggregate` handlers have collected, for a member that joins. Without them it would lose a summary
- * when the other members stop before the interval ends.
+/* Copies the events that `aggregate` handlers have collected to a member that joins, and discards them on a member that
+ * leaves. Without the copy, the new member would lose a summary if the other members stopped before its interval ends.
+ * topics.h and topics_collected.h declare the functions.
  *
- *   item   topic, handler ID (strings of base/data/binary.h), 1 for the handler's first event or 0, the nanoseconds since
- *          its interval began, the event (alerts/state/event.h) */
+ * Each event is sent as one *item*, which consists of:
+ * - the topic and the handler's ID, as strings of base/data/binary.h;
+ * - a byte that is 1 for the handler's first event, and 0 for the others;
+ * - the nanoseconds since the event's interval began;
+ * - the encoded event (alerts/state/event.h). */
 #include "alerts/state/topics_collected.h"
 #include "alerts/state/topics_internal.h"
 
 #include "base/mem.h"
 #include "base/data/binary.h"
 
+/* The context of put_item(): the caller's callback, the present handler, and a buffer. */
 struct items {
     void (*fn)(void *ctx, struct kap_str item);
     void *ctx;
@@ -18,6 +23,7 @@ struct items {
     struct kap_buf item;
 };
 
+/* Encodes one collected event as an item, and passes it to the callback. */
 static void put_item(void *ctx, const struct kap_event *ev, int64_t began_ns)
 {
     struct items *it = ctx;
@@ -52,6 +58,7 @@ void kap_topics_each_collected(struct kap_topics *ts, int64_t now_ns, void (*fn)
     kap_buf_done(&it.item);
 }
 
+/* Discards the events that the handler has collected. */
 static void clear_state(const struct kap_handler *h)
 {
     h->type->state_close(h->state);

@@ -1,18 +1,23 @@
-/* Why a handler is not sent the latest event of an ID. */
+/* Explains to users why a handler of a topic is not sent the latest event of an alert, or an event from the history. It
+ * implements kap_topics_each_receiver() and kap_topics_each_past_receiver() of topics.h. It checks the conditions that
+ * due_notifications.c applies, but changes nothing. */
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/groups.h"
 #include "alerts/state/routing.h"
 #include "base/mem.h"
 
+/* The event that is explained, with its topic and the time at which the handlers' hours are checked. */
 struct query {
     const struct kap_topic *topic;
     const struct kap_event *ev;
     int64_t wall_ns;
     struct kap_topics *ts;
-    const struct kap_active_alert *alert; /* NULL: the event is of the past, or its row has none */
+    /* Active alert of the event's row. It is NULL if the event is from the history, or if the row has none. */
+    const struct kap_active_alert *alert;
 };
 
+/* Appends what inhibits the event. */
 static enum kap_unsent_reason explain_inhibition(const struct query *v, struct kap_buf *out)
 {
     struct kap_str id;
@@ -25,6 +30,8 @@ static enum kap_unsent_reason explain_inhibition(const struct query *v, struct k
     return KAP_UNSENT_INHIBITED;
 }
 
+/* Returns the first reason why the handler is not sent the event, and may append an explanation to `mismatch`. `match`
+ * is the text of the handler's expression. */
 static enum kap_unsent_reason find_unsent_reason(const struct query *v, const struct kap_handler *h, const char *match,
                                                  struct kap_buf *mismatch)
 {
@@ -54,6 +61,7 @@ static enum kap_unsent_reason find_unsent_reason(const struct query *v, const st
     return KAP_UNSENT_MATCH;
 }
 
+/* The context of report_contact(): the caller's callback, and what to report for each contact. */
 struct contacts {
     void (*fn)(void *ctx, const struct kap_topic_receiver *r);
     void *ctx;
@@ -62,6 +70,8 @@ struct contacts {
     const char *mismatch;
 };
 
+/* Returns whether the row has notified any person's contact, whose IDs are the only ones with a slash. `o` may be
+ * NULL. */
 static bool has_contacts(const struct kap_active_alert *o)
 {
     for (size_t i = 0; o && i < o->nflog_count; i++)
@@ -76,7 +86,9 @@ static void report_contact(void *ctx, struct kap_str contact)
     c->fn(c->ctx, &(struct kap_topic_receiver){ contact, c->kind, c->mismatch, c->reason });
 }
 
-/* A handler that escalates alerts notifies by its contacts. Those that were notified have a time. */
+/* Calls `fn` for one handler. A handler that escalates is reported as the contacts of its schedule, unless it does not
+ * apply and has notified nobody. These get the reason KAP_UNSENT_TURN by default, and the caller knows from the
+ * delivery results which of them were notified. */
 static void report_handler(const struct query *v, const struct kap_handler *h, const char *match,
                            void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {

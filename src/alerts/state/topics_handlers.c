@@ -1,4 +1,6 @@
-/* The handlers that are defined for topics, and how the handler of a delivery is found. */
+/* Validates, adds and removes the *defined* handlers of topics, which are those with a definition in the catalog and
+ * not in a script. It also finds the handler that makes a delivery. topics.h and topics_internal.h describe the
+ * functions. */
 #include "alerts/state/topics_internal.h"
 
 #include "alerts/notify/destination.h"
@@ -25,9 +27,10 @@ bool kap_topic_matches_event(const struct kap_topic *t, struct kap_handler *h, c
     return match;
 }
 
-/* --- definitions --- */
+/* --- Definitions --- */
 
-/* A handler that is replaced still sends the events that it has collected. */
+/* Releases a definition and its handler. Unlike kap_defined_done(), it leaves the handler's tick set, so a replaced
+ * handler still publishes the events that it has collected. */
 static void release_defined(struct kap_defined_handler *d)
 {
     kap_handler_spec_done(&d->spec);
@@ -55,6 +58,7 @@ bool kap_topics_sends_incidents(const struct kap_topics *ts, const struct kap_ha
     return deliver == KAP_DELIVER_INCIDENT;
 }
 
+/* Creates a handler from its definition. The caller owns the reference. */
 static enum kap_status create_handler(struct kap_topics *ts, const struct kap_handler_spec *spec,
                                       struct kap_handler **ret, struct kap_error *err)
 {
@@ -66,7 +70,7 @@ static enum kap_status create_handler(struct kap_topics *ts, const struct kap_ha
     return kap_handler_new(type, spec, &env, ret, err);
 }
 
-/* The position of a definition, or the one at which to insert it. */
+/* Returns the index of the defined handler with this ID, or the index at which to insert it. `*found` tells which. */
 static size_t find_defined_index(const struct kap_topic *t, struct kap_str id, bool *found)
 {
     size_t i = 0;
@@ -165,7 +169,7 @@ bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, stru
     return found;
 }
 
-/* --- finding one --- */
+/* --- Finding a handler --- */
 
 bool kap_topics_has_handlers(struct kap_topics *ts, struct kap_str topic)
 {
@@ -190,7 +194,8 @@ struct kap_handler *kap_topics_find_contact(struct kap_topics *ts, struct kap_st
     return ts->schedules.contact ? ts->schedules.contact(ts->schedules.ctx, id) : NULL;
 }
 
-/* With the lock held. */
+/* Returns a new reference to the handler for a former destination, whose ID is "HANDLER@ADDRESS", or NULL. Such a
+ * handler only delivers recoveries, and is created on first use from the stored options. The caller holds the lock. */
 static struct kap_handler *get_former_handler(struct kap_topics *ts, struct kap_str id)
 {
     struct kap_former_destination *f = kap_map_get(ts->table.former_destinations, id);

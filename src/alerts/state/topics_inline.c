@@ -1,10 +1,14 @@
-/* The handlers in the scripts of alert nodes, and those that the configuration adds to all alert nodes. */
+/* Creates the *inline* handlers of an alert node: those in its script, and the *global* ones that the configuration
+ * adds to every alert node. They belong to the node's anonymous topic. A member also loads them for a task that runs
+ * elsewhere, because it may have to deliver that task's events. topics.h and topics_internal.h describe the
+ * functions. */
 #include "alerts/notify/service.h"
 #include "alerts/state/rule.h"
 #include "alerts/state/topics_internal.h"
 #include "base/mem.h"
 
-/* The configuration that a handler without options uses, if it is enabled and global; else NULL. */
+/* Returns the configuration that a handler of this type uses if it has no options, provided that it is enabled and
+ * `global`. Otherwise returns NULL. */
 static const void *find_global_config(struct kap_topics *ts, const struct kap_handler_type *type)
 {
     struct kap_handler_env env;
@@ -40,11 +44,13 @@ size_t kap_topics_count_globals(struct kap_topics *ts, const struct kap_graph_no
     return n;
 }
 
+/* An owned array of references to handlers. */
 struct inlines {
     struct kap_handler **v;
     size_t n, cap;
 };
 
+/* Creates the handlers that are written in the node's script. */
 static enum kap_status add_inlines(struct kap_topics *ts, const struct kap_graph_node *node, struct inlines *to,
                                    struct kap_error *err)
 {
@@ -59,6 +65,7 @@ static enum kap_status add_inlines(struct kap_topics *ts, const struct kap_graph
     return KAP_OK;
 }
 
+/* Creates a handler for each global kind that the node's script does not have itself. */
 static enum kap_status add_globals(struct kap_topics *ts, const struct kap_graph_node *node, struct inlines *to,
                                    struct kap_error *err)
 {
@@ -84,7 +91,7 @@ static void free_inlines(const struct inlines *made)
     kap_free((void *)made->v);
 }
 
-/* An array of references. */
+/* Creates all inline handlers of the node in `ret`, which the caller then owns. On failure nothing is left to free. */
 static enum kap_status create_inlines(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
                                       struct inlines *ret, struct kap_error *err)
 {
@@ -96,11 +103,13 @@ static enum kap_status create_inlines(struct kap_topics *ts, struct kap_str topi
     if (status != KAP_OK)
         free_inlines(ret);
     else if (ret->n)
-        ret->v = kap_realloc((void *)ret->v, ret->n * sizeof *ret->v); /* they are kept for long */
+        /* Shrinks the array, because it is kept for a long time. */
+        ret->v = kap_realloc((void *)ret->v, ret->n * sizeof *ret->v);
     return status;
 }
 
-/* Replaces the inline handlers. Pending events are delivered by the previous ones. */
+/* Replaces the topic's inline handlers, and takes ownership of `made`. The previous handlers still deliver their
+ * pending events. */
 static void put_inlines(struct kap_topics *ts, struct kap_topic *t, struct inlines made)
 {
     kap_topics_retire_inlines(ts, t);
@@ -109,7 +118,7 @@ static void put_inlines(struct kap_topics *ts, struct kap_topic *t, struct inlin
     kap_topic_mark_changed(ts, t);
 }
 
-/* The value of the node's property topic(); NULL: not set. */
+/* Returns the interned value of the node's property topic(), or NULL if it is not set. */
 static const struct kap_sym *get_named_topic(const struct kap_graph_node *node)
 {
     const struct kap_str topic = kap_rule_get_topic(node);
@@ -150,7 +159,8 @@ enum kap_status kap_topics_load_inlines(struct kap_topics *ts, struct kap_str to
         made = (struct inlines){ 0 };
     }
     kap_unlock(&ts->lock);
-    free_inlines(&made); /* the task has started here meanwhile */
+    /* The handlers are left over if the task has started here meanwhile, or a later run's handlers were loaded. */
+    free_inlines(&made);
     return KAP_OK;
 }
 
@@ -161,7 +171,8 @@ bool kap_topic_lacks_inlines(const struct kap_topic *t, struct kap_str run)
            kap_str_to_i64(run, &run_ns) && run_ns > t->inlines_run_ns;
 }
 
-/* The topic is "REPLAY:TASK:NODE", and the run of the event is REPLAY. */
+/* Returns whether the event's topic is that of a replay's inline handlers. That topic is "REPLAY:TASK:NODE", where
+ * REPLAY is the event's run. */
 static bool is_for_replay_inlines(const struct kap_event *ev)
 {
     KAP_AUTO_BUF struct kap_buf prefix = { 0 };

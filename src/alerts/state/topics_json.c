@@ -1,4 +1,6 @@
-/* Responses of the API about topics, events and handlers. */
+/* Writes the JSON responses of the API below /kapacitor/v1/alerts/topics, about topics, their events and their
+ * handlers. It also has the iterators over events, handlers and statistics. topics.h describes the functions. Events
+ * wait for the lock of the topics, so long lists of events are copied in batches and formatted without it. */
 #include "alerts/state/topics_internal.h"
 #include "base/duration.h"
 #include "base/json_member.h"
@@ -9,6 +11,7 @@
 
 #define TOPICS_PATH "/kapacitor/v1/alerts/topics"
 
+/* A key and a value of a map. */
 struct item {
     struct kap_str name;
     const void *value;
@@ -19,7 +22,8 @@ static int compare_items(const void *a, const void *b)
     return kap_str_cmp(((const struct item *)a)->name, ((const struct item *)b)->name);
 }
 
-/* In byte order; owned. */
+/* Returns the entries of the map in the byte order of their keys, and stores their number in `*n`. The caller frees the
+ * array. */
 static struct item *get_sorted_items(const struct kap_map *m, size_t *n)
 {
     struct item *v = KAP_ARRAY(struct item, kap_map_len(m) + 1);
@@ -40,8 +44,8 @@ static void write_link(struct kap_json *j, const char *key, const char *rel, con
     kap_json_object_end(j);
 }
 
-/* "TOPIC", "TOPIC/events", "TOPIC/events/ID" below the common path of all topics. Slashes in the ID of an event are not
- * escaped, as in the reference. */
+/* Writes a link to "TOPIC", "TOPIC/events" or "TOPIC/events/ID" below TOPICS_PATH. `list` is the middle part, such as
+ * "/events". Slashes in the event ID are not escaped, as in Kapacitor 1.5.7. */
 static void write_topic_link(struct kap_json *j, const char *key, const char *rel, struct kap_str topic,
                              const char *list, struct kap_str id)
 {
@@ -59,6 +63,7 @@ static void write_topic_link(struct kap_json *j, const char *key, const char *re
     write_link(j, key, rel, href.p);
 }
 
+/* Parses the minimum level of a request. An empty text means OK. */
 static enum kap_status read_level(struct kap_str s, enum kap_level *ret, struct kap_error *err)
 {
     *ret = KAP_LEVEL_OK;
@@ -119,6 +124,7 @@ enum kap_status kap_topics_list_json(struct kap_topics *ts, const char *self, st
     return KAP_OK;
 }
 
+/* Returns the topic if the API lists it, and NULL otherwise. */
 static const struct kap_topic *find_listed_topic(struct kap_topics *ts, struct kap_str name)
 {
     const struct kap_topic *t = kap_topics_find(ts, name);
@@ -145,6 +151,7 @@ enum kap_status kap_topics_topic_json(struct kap_topics *ts, struct kap_str topi
     return t ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "unknown topic: \"%.*s\"", KAP_STR_ARG(topic));
 }
 
+/* Writes the state of one event ID. `st` must not be compressed. */
 static void write_event(struct kap_str topic, struct kap_str id, const struct kap_state *st, bool with_details,
                         struct kap_json *j)
 {
@@ -167,6 +174,7 @@ static void write_event(struct kap_str topic, struct kap_str id, const struct ka
     kap_json_object_end(j);
 }
 
+/* A list of event IDs, whose strings are in the arena. */
 struct ids {
     struct kap_arena *arena;
     struct kap_str *v;
@@ -178,7 +186,8 @@ static int compare_ids(const void *a, const void *b)
     return kap_str_cmp(*(const struct kap_str *)a, *(const struct kap_str *)b);
 }
 
-/* Lists the IDs of events with at least that level, in byte order. False: there is no such topic. */
+/* Lists the IDs of the topic's events with at least the level `min`, in byte order. Returns false if there is no such
+ * topic. The caller frees the array in either case. */
 static bool list_ids(struct kap_topics *ts, struct kap_str topic, enum kap_level min, struct ids *ret)
 {
     kap_lock(&ts->lock);
@@ -194,15 +203,19 @@ static bool list_ids(struct kap_topics *ts, struct kap_str topic, enum kap_level
 }
 
 enum {
+    /* Number of states that are copied at a time under the lock. */
     BATCH_STATES = 256
-}; /* states that are copied at a time. The slow part is done without the lock, as events wait for that */
+};
 
+/* Returns an uncompressed copy of the state, which the caller owns, or NULL if the topic or the ID does not exist. */
 static struct kap_state *copy_state(struct kap_topics *ts, const struct kap_topic *t, struct kap_str id)
 {
     const struct kap_state *st = t ? kap_state_find(t, id) : NULL;
     return st ? kap_state_copy(ts, t, st) : NULL;
 }
 
+/* Writes the states of these IDs. They are copied in batches, and the slow decoding and formatting is done without the
+ * lock. */
 static void write_events(struct kap_topics *ts, struct kap_str topic, const struct ids *ids, bool with_details,
                          struct kap_json *j)
 {
@@ -215,7 +228,7 @@ static void write_events(struct kap_topics *ts, struct kap_str topic, const stru
             copies[i] = copy_state(ts, t, ids->v[from + i]);
         kap_unlock(&ts->lock);
         for (size_t i = 0; i < n; i++) {
-            if (copies[i]) /* otherwise it was deleted meanwhile */
+            if (copies[i]) /* A state is missing if it was deleted after the IDs were listed. */
                 write_event(topic, ids->v[from + i], copies[i], with_details, j);
             kap_state_free(copies[i]);
         }
@@ -251,7 +264,7 @@ static int compare_states(const void *a, const void *b)
                        kap_state_id(*(const struct kap_state *const *)b));
 }
 
-/* Owned. */
+/* Returns the states in the byte order of their IDs. The caller frees the array. */
 static const struct kap_state **get_sorted_states(const struct kap_table *states)
 {
     const struct kap_state **v = KAP_ARRAY(const struct kap_state *, states->n + 1), *st;
@@ -353,7 +366,8 @@ static int compare_stats(const void *a, const void *b)
     return kap_str_cmp(((const struct kap_topic_stats *)a)->topic, ((const struct kap_topic_stats *)b)->topic);
 }
 
-/* There may be thousands of topics, and alerts wait for the lock. So it is held only while the data are copied. */
+/* There may be thousands of topics, and events wait for the lock. So it is held only while the statistics are
+ * copied. */
 void kap_topics_each_stats(struct kap_topics *ts, void (*fn)(void *ctx, const struct kap_topic_stats *s), void *ctx)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();

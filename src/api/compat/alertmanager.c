@@ -1,5 +1,6 @@
-/* Alerts in the form of Alertmanager: /api/v2/alerts and /api/v2/alerts/groups. An alert is an event ID that is not OK; its labels are
- * those of alerts/silences/matcher.h. */
+/* Lists our alerts in Alertmanager's format, for GET /api/v2/alerts and /api/v2/alerts/groups, and implements the
+ * general helpers of alertmanager.h. An alert is an event ID whose level is not OK, and alerts/silences/matcher.h
+ * defines its labels. Each topic is shown as one receiver and one group. */
 #include "api/compat/alertmanager.h"
 
 #include "alerts/state/inhibitions.h"
@@ -35,7 +36,7 @@ void kap_alertmanager_write_time(struct kap_json *j, const char *key, int64_t ti
     kap_json_member_str(j, key, kap_buf_str(&text));
 }
 
-/* --- which alerts --- */
+/* --- Selecting alerts --- */
 
 void kap_filter_done(struct kap_filter *f)
 {
@@ -43,7 +44,7 @@ void kap_filter_done(struct kap_filter *f)
         kap_matcher_done(&f->v[i]);
 }
 
-/* Takes one more place than is needed, for the receiver. */
+/* The array has one extra slot, for the matcher of add_receiver(). */
 bool kap_filter_read(struct kap_request *rq, struct kap_filter *ret)
 {
     const struct kap_str *texts;
@@ -60,15 +61,18 @@ bool kap_filter_read(struct kap_request *rq, struct kap_filter *ret)
     return true;
 }
 
+/* The parameters of a request for alerts. */
 struct query {
     const struct kap_api *api;
     struct kap_arena *arena;
     struct kap_filter filter;
+    /* Which states of alerts the request includes. */
     bool active, silenced, inhibited;
     int64_t now_ns;
 };
 
-/* A topic is the receiver of its alerts. */
+/* Adds the parameter `receiver` to the filter. It is a regular expression for the topic, since a topic is the receiver
+ * of its alerts. */
 static enum kap_status add_receiver(struct kap_request *rq, struct kap_filter *filter, struct kap_error *err)
 {
     const struct kap_str receiver = kap_request_query(rq, "receiver");
@@ -80,7 +84,8 @@ static enum kap_status add_receiver(struct kap_request *rq, struct kap_filter *f
     return KAP_OK;
 }
 
-/* As Alertmanager reads it: what says neither yes nor no is no. */
+/* Reads a boolean parameter as Alertmanager does: it is true if it is absent or a word for yes, and false for anything
+ * else. */
 static bool read_bool_parameter(struct kap_request *rq, const char *parameter)
 {
     static const char *const yes[] = { "", "true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled" };
@@ -90,7 +95,7 @@ static bool read_bool_parameter(struct kap_request *rq, const char *parameter)
     return false;
 }
 
-/* False: it has answered. */
+/* Parses the parameters of the request. Returns false after responding with an error. */
 static bool read_query(const struct kap_api *api, struct kap_request *rq, struct query *q)
 {
     struct kap_error err;
@@ -115,10 +120,11 @@ static bool matches_filter(const struct query *q, const struct kap_event *ev)
     return true;
 }
 
-/* --- one alert --- */
+/* --- Writing one alert --- */
 
+/* Collects the silences that mute an alert. */
 struct silencers {
-    struct kap_json *j; /* NULL: they are only counted */
+    struct kap_json *j; /* Receives their IDs. If it is NULL, they are only counted. */
     size_t n;
 };
 
@@ -130,6 +136,7 @@ static void add_silencer(void *ctx, const struct kap_silence *s)
         kap_json_str(found->j, s->id);
 }
 
+/* Returns the number of silences that mute an alert, and writes their IDs to `j` unless that is NULL. */
 static size_t list_silencers(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
     struct silencers found = { .j = j };
@@ -156,18 +163,20 @@ static void write_receivers(struct kap_json *j, struct kap_str topic)
     kap_json_array_end(j);
 }
 
-/* Of a task's alert: annotations, endsAt, fingerprint, generatorURL, labels. */
+/* Writes the members annotations, endsAt, fingerprint, generatorURL and labels for the alert of a task. */
 static void write_task_alert(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
     char key[KAP_EVENT_KEY_LEN + 1];
-    struct kap_event stable = kap_event_borrow(ev); /* the parts that stay while the alert is active */
+    /* The fingerprint is computed from only the parts that stay the same while the alert is open. */
+    struct kap_event stable = kap_event_borrow(ev);
     stable.time_ns = 0;
     stable.nth = 0;
     stable.level = KAP_LEVEL_OK;
     kap_event_format_key(&stable, key);
     kap_json_key(j, "annotations");
     kap_json_object(j);
-    kap_json_member_str(j, "summary", ev->message); /* what amtool and Grafana show in their lists */
+    /* This annotation is what amtool and Grafana show in their lists. */
+    kap_json_member_str(j, "summary", ev->message);
     kap_json_object_end(j);
     kap_alertmanager_write_time(j, "endsAt", q->now_ns + ALERT_ENDS_AHEAD_NS);
     kap_json_member_str(j, "fingerprint", kap_strn(key, 16));
@@ -178,7 +187,8 @@ static void write_task_alert(const struct query *q, const struct kap_event *ev, 
     kap_json_object_end(j);
 }
 
-/* Writes the fingerprint with which the inhibiting alert is listed. Alertmanager names only one as well. */
+/* Writes the fingerprint of an alert that inhibits `ev`, if there is one. To get the same fingerprint as in the list,
+ * it renders that alert. Alertmanager also names only one. */
 static void write_inhibitor(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
     struct kap_event *source = kap_topics_find_inhibitor(q->api->topics, ev);
@@ -233,9 +243,11 @@ static void write_alert(const struct query *q, const struct kap_event *ev, struc
     kap_json_object_end(j);
 }
 
-/* --- all of them --- */
+/* --- Listing alerts --- */
 
-struct events { /* copies: the registry is not held up while they are written */
+/* Copies of encoded events, each after its 64-bit length. They let the alert table be unlocked while the events are
+ * processed. */
+struct events {
     struct kap_buf encoded;
     size_t n;
 };
@@ -269,10 +281,13 @@ void kap_each_alert(const struct kap_api *api, void (*fn)(void *ctx, const struc
 struct listing {
     const struct query *q;
     struct kap_json *j;
-    struct kap_str group; /* the alertname that is open; groups only */
+    /* The topic of the group that is being written. */
+    struct kap_str group;
+    /* Whether the alerts are grouped by topic, and whether a group has been opened. */
     bool is_grouped, has_open_group;
 };
 
+/* Ends the current group, if there is one, and begins that of the event's topic. */
 static void open_group(struct listing *l, const struct kap_event *ev)
 {
     if (l->has_open_group) {
@@ -294,6 +309,8 @@ static void open_group(struct listing *l, const struct kap_event *ev)
     kap_json_array(l->j);
 }
 
+/* Returns true if the request includes the state of the alert. One that is both silenced and inhibited needs both
+ * parameters. */
 static bool has_wanted_state(const struct query *q, const struct kap_event *ev)
 {
     const bool is_silenced = list_silencers(q, ev, NULL), is_inhibited = kap_topics_is_inhibited(q->api->topics, ev);

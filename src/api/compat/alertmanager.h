@@ -1,4 +1,9 @@
-/* What the calls share that show our alerts in the ways of Alertmanager and Prometheus. */
+/* Helpers for the routes that imitate the APIs of Alertmanager and Prometheus, so that amtool, Grafana and Prometheus
+ * can list and post alerts here.
+ *
+ * In these APIs an "alert" is an event ID whose level is not OK. A "posted" alert is one that another program has sent
+ * to POST /api/v2/alerts, instead of a task raising it. The functions run on the threads that serve API requests, and
+ * the server's monitor uses the two kap_api_ functions too. */
 #ifndef KAP_API_COMPAT_ALERTMANAGER_H
 #define KAP_API_COMPAT_ALERTMANAGER_H
 
@@ -8,36 +13,42 @@
 
 #include <jansson.h>
 
-/* An error of the service itself, as amtool reads it: a text in JSON. */
+/* Responds with an error as Alertmanager's own handlers do, and as amtool expects it: the body is a JSON string. */
 void kap_alertmanager_refuse(struct kap_request *rq, int status, const char *why);
-/* One of its framework, which checks requests against Alertmanager's OpenAPI document: {"code": .., "message": ".."}.
- * A text that cannot be parsed is status and code 400; a missing member 422 and 602. */
+/* Responds with an error as the framework does that validates requests against Alertmanager's OpenAPI document:
+ * {"code": .., "message": ".."}. For an unparsable body, status and code are 400. For a missing member they are 422 and
+ * 602. */
 void kap_alertmanager_refuse_invalid(struct kap_request *rq, int status, int code, const char *why);
 
-void kap_alertmanager_write_time(struct kap_json *j, const char *key, int64_t time_ns); /* in milliseconds */
+/* Writes a JSON member with a time in Alertmanager's format, RFC 3339 with milliseconds. */
+void kap_alertmanager_write_time(struct kap_json *j, const char *key, int64_t time_ns);
 
-/* Alerts have no end time before they end; until then it is always this far ahead. */
+/* Alertmanager's clients expect an end time, which an open alert does not have. It is therefore shown as this far in
+ * the future. */
 #define ALERT_ENDS_AHEAD_NS INT64_C(300000000000)
 
-/* Takes a list of alerts here and at the other members, as POST /api/v2/alerts does. Waits for them. */
+/* Submits a JSON array of alerts to the leader, as POST /api/v2/alerts does, but does not wait for its confirmation.
+ * Invalid alerts are skipped. */
 void kap_api_post_alerts(const struct kap_api *api, json_t *alerts);
-/* Whether the alert with these labels is open in the topic that they name. */
+/* Returns true if the alert with these labels is open in the topic that their label "topic" names. */
 bool kap_api_is_alert_open(const struct kap_api *api, json_t *labels);
 
-/* Calls fn for the latest event of each ID that is not OK, by topic and ID. */
+/* Calls `fn` with the latest event of each ID whose level is not OK, sorted by topic and ID. No lock is held during the
+ * call. */
 void kap_each_alert(const struct kap_api *api, void (*fn)(void *ctx, const struct kap_event *ev), void *ctx);
 
-struct kap_filter { /* of a request's `filter` parameters: all must hold */
+struct kap_filter { /* The label matchers of a request's `filter` parameters, all of which must match. */
     struct kap_matcher *v;
     size_t n;
 };
 
-/* False: it has answered that one of them cannot be read. */
+/* Parses the `filter` parameters. Returns false after responding with an error if one is invalid. Otherwise the caller
+ * frees `ret` with kap_filter_done(). */
 bool kap_filter_read(struct kap_request *rq, struct kap_filter *ret);
 void kap_filter_done(struct kap_filter *f);
 
-/* The members that an alert with labels (kap_event_has_labels()) keeps as its sender gave them: annotations, endsAt, fingerprint, generatorURL and
- * labels, in the object that is open. */
+/* Writes an alert that has its own labels (kap_event_has_labels()) as its sender gave it. It adds the members
+ * annotations, endsAt, updatedAt, generatorURL, labels and fingerprint to the open JSON object. */
 void kap_posted_alert_json(const struct kap_event *ev, int64_t now_ns, struct kap_json *j);
 
 #endif

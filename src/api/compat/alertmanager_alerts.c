@@ -1,5 +1,9 @@
-/* POST /api/v2/alerts: alerts of Prometheus, Loki, Grafana, amtool and other clients of an Alertmanager. Each
- * becomes an event of the topic that its label `topic` names. The leader applies it to the alert table. */
+/* Implements POST /api/v2/alerts, which receives alerts from Prometheus, Loki, Grafana, amtool and other clients of an
+ * Alertmanager. Each alert becomes an event, and is sent as a command to the leader, which applies it to the alert
+ * table. Its label "alertname" becomes the event's name, the other labels its tags, and the annotations its fields.
+ *
+ * The event goes to the topic that the label "topic" names, or else to the default topic KAP_POSTED_TOPIC;
+ * choose_topic() has the rule. */
 #include "api/compat/alertmanager.h"
 
 #include "alerts/state/labels.h"
@@ -15,14 +19,15 @@
 
 #include <jansson.h>
 
-/* --- what it says --- */
+/* --- Labels and annotations --- */
 
 static int compare_names(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* Names of members that are not empty, in order. */
+/* Sets `*ret` to the sorted member names of a JSON object, and returns their number. Members with an empty value are
+ * left out unless `with_empty` is set. */
 static size_t get_sorted_names(json_t *object, bool with_empty, struct kap_arena *arena, const char ***ret)
 {
     const char *name;
@@ -38,7 +43,8 @@ static size_t get_sorted_names(json_t *object, bool with_empty, struct kap_arena
     return n;
 }
 
-/* The label "topic" is a tag, unless it names another topic than the usual one and the event is in that. */
+/* Sets the tags, the ID and the group of an event from the labels. The event's topic must be set already. The label
+ * "topic" becomes a tag only if the event is in the default topic. */
 static void set_labels(struct kap_event *ev, json_t *labels)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 }, group = { 0 };
@@ -62,7 +68,8 @@ static void set_labels(struct kap_event *ev, json_t *labels)
     ev->group = kap_arena_str(ev->arena, group.n ? kap_buf_str(&group) : KAP_STR("nil"));
 }
 
-/* What templates find in .Fields: its annotations, and where it came from. */
+/* Sets the fields of an event, which templates see as .Fields: the annotations, and generatorURL and endsAt unless an
+ * annotation has that name. Also adds the event's data row. */
 static void set_fields(struct kap_event *ev, json_t *alert)
 {
     static const char *const extra_members[] = { "generatorURL", "endsAt" };
@@ -86,23 +93,27 @@ static void set_fields(struct kap_event *ev, json_t *alert)
     ev->rows[ev->nrows++] = kap_row_from_point(&p);
 }
 
-/* --- one alert --- */
+/* --- One alert --- */
 
+/* A parsed alert. */
 struct posted {
     struct kap_event *event;
+    /* When the alert began, or 0 if the sender did not say, and when it ends unless it is posted again. */
     int64_t starts_ns, ends_ns;
 };
 
+/* Parses a time member of an alert. Leaves `*ret_ns` unchanged if the member is absent. */
 static enum kap_status read_time(const json_t *alert, const char *key, int64_t *ret_ns, struct kap_error *err)
 {
     const struct kap_str text = kap_json_get_str(alert, key);
-    /* Go's way to say that there is none */
+    /* Go encodes an unset time as the year 1. */
     if (text.n == 0 || kap_str_has_prefix(text, KAP_STR("0001-01-01T00:00:00")))
         return KAP_OK;
     return kap_time_parse_rfc3339(text, ret_ns, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
 }
 
-/* Fills in missing times. */
+/* Reads the times of an alert, and sets the time and the duration of its event. Without endsAt, the alert ends after
+ * `timeout_ns`. The end is written back to `alert`. */
 static enum kap_status read_times(json_t *alert, int64_t now_ns, int64_t timeout_ns, struct posted *ret,
                                   struct kap_error *err)
 {
@@ -112,7 +123,7 @@ static enum kap_status read_times(json_t *alert, int64_t now_ns, int64_t timeout
     KAP_TRY(read_time(alert, "updatedAt", &now_ns, err));
     if (starts_ns && ret->ends_ns && ret->ends_ns < starts_ns)
         return kap_fail(err, KAP_EINVAL, "start time must be before end time");
-    ret->starts_ns = starts_ns; /* posts without one repeat each other */
+    ret->starts_ns = starts_ns; /* A missing start stays 0, so that such posts count as repeats of each other. */
     if (starts_ns == 0)
         starts_ns = ret->ends_ns ? KAP_MIN(ret->ends_ns, now_ns) : now_ns;
     if (ret->ends_ns == 0)
@@ -123,7 +134,9 @@ static enum kap_status read_times(json_t *alert, int64_t now_ns, int64_t timeout
     return KAP_OK;
 }
 
-/* Many rules have a label "topic" that means something else, such as a topic of Kafka. */
+/* Returns the topic for an alert whose label "topic" has the value `label`. Many rules use that label for something
+ * else, such as a Kafka topic. So it counts only if that topic has handlers, if the default topic has none, or if it
+ * names the topic of the server's own alerts. */
 static struct kap_str choose_topic(const struct kap_api *api, struct kap_str label)
 {
     const bool is_meant = kap_str_is(label, KAP_TASK_ALERTS_TOPIC) || kap_topics_has_handlers(api->topics, label) ||
@@ -131,6 +144,7 @@ static struct kap_str choose_topic(const struct kap_api *api, struct kap_str lab
     return label.n && is_meant ? label : KAP_STR(KAP_POSTED_TOPIC);
 }
 
+/* Puts the event into `topic`, which also sets its ID and tags. Returns true if an alert with that ID is open there. */
 static bool set_topic_and_check_open(const struct kap_api *api, struct kap_str topic, struct kap_event *ev,
                                      json_t *labels)
 {
@@ -149,7 +163,8 @@ bool kap_api_is_alert_open(const struct kap_api *api, json_t *labels)
     return is_open;
 }
 
-/* Sets the topic, the ID and the tags. An open alert stays in its topic when handlers are defined or removed. */
+/* Sets the topic, the ID and the tags of an event. If the alert is already open in the other possible topic, it stays
+ * there, so that defining or removing handlers does not move it. */
 static void assign_topic(const struct kap_api *api, struct kap_event *ev, json_t *labels)
 {
     const struct kap_str label = kap_json_get_str(labels, "topic"), topic = choose_topic(api, label);
@@ -158,6 +173,8 @@ static void assign_topic(const struct kap_api *api, struct kap_event *ev, json_t
         (void)set_topic_and_check_open(api, topic, ev, labels);
 }
 
+/* Validates the JSON of one alert, and fills in `ret` and its event. An alert whose end has passed gets the level
+ * OK. */
 static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int64_t now_ns, struct posted *ret,
                                   struct kap_error *err)
 {
@@ -189,8 +206,9 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
     return KAP_OK;
 }
 
-/* --- the request --- */
+/* --- The request --- */
 
+/* Parses one alert and sends it to the leader, without waiting. */
 static enum kap_status submit_alert(const struct kap_api *api, json_t *json, int64_t now_ns, struct kap_error *err)
 {
     struct posted alert = { .event = kap_event_new() };
@@ -204,7 +222,8 @@ static enum kap_status submit_alert(const struct kap_api *api, json_t *json, int
     return st;
 }
 
-/* What Alertmanager's document demands of the form is asked of all alerts, before one is taken. */
+/* Checks that all alerts have the member "labels", as Alertmanager's OpenAPI document requires, before any is
+ * submitted. Returns false after responding with an error. */
 static bool check_required_members(struct kap_request *rq, const json_t *alerts)
 {
     for (size_t i = 0; i < json_array_size(alerts); i++) {
@@ -217,6 +236,7 @@ static bool check_required_members(struct kap_request *rq, const json_t *alerts)
     return true;
 }
 
+/* Submits all valid alerts, and appends the errors of the others to `errors`. */
 static void submit_alerts(const struct kap_api *api, json_t *alerts, struct kap_buf *errors)
 {
     const int64_t now_ns = kap_clock_wall(api->clock);
@@ -232,6 +252,7 @@ void kap_api_post_alerts(const struct kap_api *api, json_t *alerts)
     submit_alerts(api, alerts, &errors);
 }
 
+/* Submits the alerts, waits for the leader's confirmation, and responds. */
 static void submit_and_respond(const struct kap_api *api, struct kap_request *rq, json_t *alerts)
 {
     KAP_AUTO_BUF struct kap_buf errors = { 0 };
@@ -239,7 +260,7 @@ static void submit_and_respond(const struct kap_api *api, struct kap_request *rq
     if (!kap_alerts_await_commands(api->alerts))
         kap_alertmanager_refuse_invalid(rq, 503, 503, "the leader of the cluster has not confirmed the alerts yet");
     else if (errors.n)
-        kap_alertmanager_refuse(rq, 400, errors.p); /* the others were taken */
+        kap_alertmanager_refuse(rq, 400, errors.p); /* The valid alerts were accepted nevertheless. */
     else
         kap_reply(rq, 200);
 }

@@ -1,4 +1,6 @@
-/* Alerts that other programs have posted, shown as they were sent. */
+/* Writes an alert that another program has posted to /api/v2/alerts back in Alertmanager's JSON, as it was sent
+ * (kap_posted_alert_json() in alertmanager.h). alertmanager_alerts.c stored its labels as the name and tags of an
+ * event, and its annotations, generatorURL and endsAt as fields. This file reverses that. */
 #include "api/compat/alertmanager.h"
 
 #include "alerts/state/group_event.h"
@@ -9,13 +11,14 @@
 
 #include <jansson.h>
 
-/* --- what was sent --- */
+/* --- Recovering the posted members --- */
 
 static void set_string_member(void *object, struct kap_str name, struct kap_str value)
 {
     json_object_setn_new(object, name.p, name.n, json_stringn(value.p, value.n));
 }
 
+/* Returns a new JSON object with the annotations, generatorURL and endsAt that are in the fields of an event. */
 static json_t *recover_posted_members(const struct kap_event *ev)
 {
     static const char *const top_level[] = { "generatorURL", "endsAt" };
@@ -30,8 +33,9 @@ static json_t *recover_posted_members(const struct kap_event *ev)
     return alert;
 }
 
-/* --- showing --- */
+/* --- Writing the alert --- */
 
+/* Writes the labels, and their fingerprint as Alertmanager computes it. */
 static void write_labels(const struct kap_event *ev, struct kap_json *j)
 {
     const struct kap_tags *labels = kap_event_copy_labels(ev);
@@ -46,6 +50,7 @@ static void write_labels(const struct kap_event *ev, struct kap_json *j)
     kap_tags_unref(labels);
 }
 
+/* Writes the time member `key` of `alert`, or `default_ns` if it is absent or invalid. */
 static void write_time(const json_t *alert, const char *key, int64_t default_ns, struct kap_json *j)
 {
     int64_t time_ns;

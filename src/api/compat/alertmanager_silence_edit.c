@@ -1,5 +1,7 @@
-/* POST /api/v2/silences and DELETE /api/v2/silence/ID: silences are made, changed and ended as in Alertmanager. One that has ended is
- * listed for a day. */
+/* Implements POST /api/v2/silences and DELETE /api/v2/silence/ID, which create, change and end our silences by
+ * Alertmanager's rules. The request is translated into our own JSON format (alerts/silences/silence.h). Deleting a
+ * silence normally only makes it expire, and it is then listed for another day. A change that Alertmanager would not
+ * make in place ends the old silence, and creates one with a new ID. */
 #include "api/compat/alertmanager_silences.h"
 
 #include "base/duration.h"
@@ -10,14 +12,18 @@
 
 #include <jansson.h>
 
-/* --- the one that is there --- */
+/* --- The existing silence --- */
 
+/* A copy of the stored silence that a request names. */
 struct existing_silence {
     struct kap_str id;
-    json_t *json; /* in our form; NULL: there is none */
+    /* The silence in our JSON format, or NULL if there is none with this ID. */
+    json_t *json;
     int64_t starts_ns;
     enum kap_silence_state state;
+    /* The silence lists single alerts, as an acknowledgement does. */
     bool lists_alerts;
+    /* Its conditions as JSON text in Alertmanager's format, for comparison. */
     struct kap_buf matchers;
     int64_t now_ns;
 };
@@ -29,6 +35,7 @@ static void write_matchers(const struct kap_silence *s, struct kap_buf *out)
     kap_silence_matchers_json(s, &j);
 }
 
+/* Copies `s` into the struct existing_silence if it has the ID that is looked for. */
 static void copy_if_named(void *ctx, const struct kap_silence *s)
 {
     struct existing_silence *k = ctx;
@@ -59,7 +66,8 @@ static void existing_silence_done(struct existing_silence *k)
     kap_buf_done(&k->matchers);
 }
 
-/* A silence of single alerts, which a user has taken, is deleted: its end shows who had taken them. */
+/* Ends a silence by making it expire now. A silence of single alerts, such as an acknowledgement, is deleted instead,
+ * because the recovery of an alert shows who had acknowledged it. */
 static enum kap_status end_silence(const struct kap_api *api, struct existing_silence *k, struct kap_error *err)
 {
     struct kap_silence s;
@@ -72,11 +80,12 @@ static enum kap_status end_silence(const struct kap_api *api, struct existing_si
     return kap_stored_silences_put(api->silences, &s, k->now_ns, err);
 }
 
-/* --- the form --- */
+/* --- Validating the request --- */
 
-enum { NO_JSON = 400, REQUIRED = 602, TOO_FEW = 612 }; /* codes of go-openapi */
+enum { NO_JSON = 400, REQUIRED = 602, TOO_FEW = 612 }; /* Error codes of go-openapi, Alertmanager's framework. */
 
-/* In the order in which Alertmanager misses them. */
+/* Returns the error message for the first required member that `given` lacks, and sets `*code`. Returns NULL if none is
+ * missing. The order of the checks is that of Alertmanager. */
 static const char *find_missing_member(const json_t *given, struct kap_arena *arena, int *code)
 {
     static const char *const members[] = { "comment", "createdBy", "endsAt", "matchers", "startsAt" };
@@ -97,7 +106,8 @@ static const char *find_missing_member(const json_t *given, struct kap_arena *ar
     return NULL;
 }
 
-/* NULL: it has answered. */
+/* Parses and validates the body of the request, and returns a new reference to it. Returns NULL after responding with
+ * an error. */
 static json_t *read_body(struct kap_request *rq)
 {
     int code = REQUIRED;
@@ -122,7 +132,7 @@ static json_t *read_body(struct kap_request *rq)
     return NULL;
 }
 
-/* Alertmanager's words for members of our silences. */
+/* Maps the member names of Alertmanager's silences to ours. */
 static const struct {
     const char *theirs, *ours;
 } members[] = {
@@ -130,6 +140,7 @@ static const struct {
     { "endsAt", "expires" },  { "matchers", "matchers" },
 };
 
+/* Returns a new object with the members of an Alertmanager silence under our names. */
 static json_t *translate_silence(const json_t *given)
 {
     json_t *silence = json_object();
@@ -138,7 +149,7 @@ static json_t *translate_silence(const json_t *given)
     return silence;
 }
 
-/* --- making --- */
+/* --- Creating and changing --- */
 
 static enum kap_status check_times(const struct kap_silence *s, int64_t now_ns, struct kap_error *err)
 {
@@ -149,7 +160,9 @@ static enum kap_status check_times(const struct kap_silence *s, int64_t now_ns, 
     return KAP_OK;
 }
 
-/* A silence that holds keeps its ID when its matchers and its start stay, one that is to come when it does not begin in the past. */
+/* Returns true if the existing silence can be changed into `s` and keep its ID. It must not have expired, and the
+ * matchers must be the same. An active silence must keep its start, to the second, and a pending one must not start in
+ * the past. */
 static bool can_update_in_place(const struct existing_silence *k, const struct kap_silence *s)
 {
     KAP_AUTO_BUF struct kap_buf matchers = { 0 };
@@ -159,7 +172,8 @@ static bool can_update_in_place(const struct existing_silence *k, const struct k
     return k->state == KAP_SILENCE_PENDING ? s->starts_ns >= k->now_ns : s->starts_ns / KAP_S == k->starts_ns / KAP_S;
 }
 
-/* What Alertmanager has no words for (patterns, windows) stays as it is. */
+/* Copies the comment, the author and the times from `given` into the existing silence. What Alertmanager cannot
+ * express, such as patterns and time windows, stays as it is. */
 static void update_in_place(struct existing_silence *k, const json_t *given)
 {
     static const char *const changes[] = { "comment", "author", "expires" };
@@ -168,10 +182,11 @@ static void update_in_place(struct existing_silence *k, const json_t *given)
     kap_json_set_time(k->json, "starts", k->starts_ns);
     if (k->state == KAP_SILENCE_PENDING)
         json_object_set(k->json, "starts", json_object_get(given, "starts"));
-    kap_json_set_time(k->json, "created", k->now_ns); /* which is shown as the latest change */
+    kap_json_set_time(k->json, "created", k->now_ns); /* The API shows this time as updatedAt. */
 }
 
-/* Of `given`, in our form, and the one that it changes. */
+/* Stores the silence `given`, which is in our format. It updates the existing silence `k` if possible, and otherwise
+ * ends that and creates a new one. Sets `*id` to the resulting ID. */
 static enum kap_status store_silence(const struct kap_api *api, struct existing_silence *k, json_t *given,
                                      struct kap_arena *arena, struct kap_str *id, struct kap_error *err)
 {

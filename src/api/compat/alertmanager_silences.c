@@ -1,4 +1,6 @@
-/* Silences in the form of Alertmanager: GET /api/v2/silences and /api/v2/silence/ID. They are the silences of /alerts/silences. */
+/* Implements GET /api/v2/silences and /api/v2/silence/ID, which show the silences of our own API (/alerts/silences) in
+ * Alertmanager's format, and the helpers of alertmanager_silences.h. Alertmanager knows only label matchers, so our
+ * conditions on topic, event ID, tags and levels are converted to those. */
 #include "api/compat/alertmanager_silences.h"
 
 #include "base/json_member.h"
@@ -8,7 +10,7 @@
 
 #include <jansson.h>
 
-/* --- our conditions as matchers --- */
+/* --- Converting conditions to matchers --- */
 
 static void write_matcher(struct kap_json *j, struct kap_str name, struct kap_str value, bool is_regex)
 {
@@ -20,6 +22,7 @@ static void write_matcher(struct kap_json *j, struct kap_str name, struct kap_st
     kap_json_object_end(j);
 }
 
+/* Appends a character to a regular expression, escaped if necessary. */
 static void add_literal(struct kap_buf *b, char c)
 {
     if (strchr("\\.+*?()|[]{}^$", c))
@@ -27,7 +30,8 @@ static void add_literal(struct kap_buf *b, char c)
     kap_buf_addc(b, c);
 }
 
-/* Of a valid pattern (base/str.h). Its sets, [a-z] and [^a-z], are written in the same way in expressions. */
+/* Appends a valid glob pattern (base/str.h) as a regular expression. Sets such as [a-z] and [^a-z] have the same syntax
+ * in both. */
 static void add_glob(struct kap_buf *b, struct kap_str glob)
 {
     bool in_set = false;
@@ -46,6 +50,7 @@ static void add_glob(struct kap_buf *b, struct kap_str glob)
     }
 }
 
+/* Writes the matcher for a glob pattern. It is a plain comparison if the pattern has no special characters. */
 static void write_glob(struct kap_json *j, struct kap_str name, struct kap_str glob)
 {
     KAP_AUTO_BUF struct kap_buf regex = { 0 };
@@ -55,6 +60,7 @@ static void write_glob(struct kap_json *j, struct kap_str name, struct kap_str g
     write_matcher(j, name, is_glob ? kap_buf_str(&regex) : glob, is_glob);
 }
 
+/* Writes a matcher for the levels in the bit set `levels`, unless that is empty. */
 static void write_levels(struct kap_json *j, unsigned levels)
 {
     static const char *const names[] = { "ok", "info", "warning", "critical" };
@@ -66,7 +72,8 @@ static void write_levels(struct kap_json *j, unsigned levels)
         write_matcher(j, KAP_STR(KAP_LEVEL_LABEL), kap_buf_str(&any), true);
 }
 
-/* Silences of single alerts name their topics and IDs, each as one expression. */
+/* For a silence that lists single alerts, writes one matcher whose alternatives are their topics or their event IDs.
+ * `label` is "topic" or "id". */
 static void write_alerts(struct kap_json *j, const struct kap_silence *s, const char *label)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -99,7 +106,7 @@ void kap_silence_matchers_json(const struct kap_silence *s, struct kap_json *j)
     kap_json_array_end(j);
 }
 
-/* --- one silence --- */
+/* --- One silence --- */
 
 int64_t kap_silence_start(const struct kap_silence *s)
 {
@@ -132,17 +139,19 @@ static void write_silence(struct kap_json *j, const struct kap_silence *s, int64
     kap_json_object_end(j);
 }
 
-/* --- which of them, in which order --- */
+/* --- Selecting and sorting silences --- */
 
+/* One silence of the response, already in JSON. */
 struct listed_silence {
     enum kap_silence_state state;
+    /* The sort key among silences of the same state. */
     int64_t order_ns;
     struct kap_str json;
 };
 
 struct listing {
     struct kap_arena *arena;
-    struct kap_str id; /* only this one; empty: all */
+    struct kap_str id; /* Selects only the silence with this ID, unless it is empty. */
     struct kap_filter filter;
     int64_t now_ns;
     struct listed_silence *v;
@@ -162,7 +171,8 @@ static bool has_matcher(const json_t *matchers, const struct kap_matcher *m)
     return false;
 }
 
-/* As Alertmanager does it: a silence has each matcher of the filter, written in the same way. */
+/* Returns true if the silence has each matcher of the filter, with the same name, operator and value. That is how
+ * Alertmanager filters silences. */
 static bool matches_filter(const struct kap_filter *filter, const struct kap_silence *s)
 {
     struct kap_json_tree tree;
@@ -179,6 +189,7 @@ static bool matches_filter(const struct kap_filter *filter, const struct kap_sil
     return wanted;
 }
 
+/* Adds a silence to the listing if the request selects it. */
 static void collect_silence(void *ctx, const struct kap_silence *s)
 {
     struct listing *l = ctx;
@@ -197,7 +208,8 @@ static void collect_silence(void *ctx, const struct kap_silence *s)
                                             kap_arena_str(l->arena, kap_buf_str(&text)) };
 }
 
-/* Active ones by their end, pending ones by their start, expired ones with the latest first. */
+/* Sorts active silences first, by their end, then pending ones by their start, and then expired ones with the latest
+ * first. */
 static int compare_silences(const void *a, const void *b)
 {
     const struct listed_silence *x = a, *y = b;

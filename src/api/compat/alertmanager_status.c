@@ -1,4 +1,6 @@
-/* /api/v2/status and /api/v2/receivers. Topics are receivers, and the configuration that is shown sends each alert to its topic. */
+/* Implements GET /api/v2/status and /api/v2/receivers of Alertmanager's API, which amtool and Grafana read. Each of our
+ * topics is shown as a receiver. The status includes a made-up Alertmanager configuration that routes each alert to its
+ * topic, and shows our members as peers. */
 #include "api/compat/alertmanager.h"
 
 #include "base/json_member.h"
@@ -24,13 +26,16 @@ static void show_receivers(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-/* --- the configuration, in YAML: amtool and Grafana read it. Its quoted texts are those of JSON --- */
+/* --- The configuration in YAML --- */
 
+/* The lists "routes" and "receivers" of the YAML text, while they are built. */
 struct config {
     struct kap_buf routes, receivers;
+    /* The default topic of posted alerts is among the receivers. */
     bool has_default;
 };
 
+/* Adds a route and a receiver for one topic. Strings are quoted as in JSON, which is valid YAML. */
 static void add_topic(void *ctx, const struct kap_topic_stats *s)
 {
     struct config *c = ctx;
@@ -66,7 +71,7 @@ static void write_config(const struct kap_api *api, struct kap_json *j)
     kap_buf_done(&c.receivers);
 }
 
-/* --- status --- */
+/* --- Status --- */
 
 static void write_peer(void *ctx, const struct kap_listed_member *m)
 {

@@ -1,9 +1,13 @@
-/* /influxdb/queues: what waits to be written to InfluxDB. Each member has its own queues, and any of them answers for all.
- *   GET    /influxdb/queues              {"queues": [{"cluster": "main", "database": "telegraf", ..}]}
- *   POST   /influxdb/queues/NAME         {"action": "retry"}, "pause" or "resume": 204
- *   DELETE /influxdb/queues/NAME         gives up what waits; ?refused=true: what was refused; ?before=TIME: 204
- *   GET    /influxdb/queues/NAME/lines   what waits at this member as line protocol; ?refused=true
- * NAME is that of an [[influxdb]] section; ?database= and ?retention-policy= choose queues. For admins. */
+/* The admin API for the queues of points that wait to be written to InfluxDB (net/influxdb/queues.h). Each member has
+ * its own queues. The member that gets a request includes the others, except for the export.
+ *
+ *    GET    /influxdb/queues              Lists them: {"queues": [{"cluster": "main", "database": "telegraf", ..}]}
+ *    POST   /influxdb/queues/NAME         Runs {"action": "retry"}, "pause" or "resume". Responds with 204.
+ *    DELETE /influxdb/queues/NAME         Drops the queued points, or those queued ?before=TIME. Responds with 204.
+ *    GET    /influxdb/queues/NAME/lines   Exports the queued points of this member as line protocol.
+ *
+ * NAME is the name of an [[influxdb]] section. ?database= and ?retention-policy= select some of its queues. With
+ * ?refused=true, DELETE and the export apply to the points that InfluxDB has refused, instead of the queued ones. */
 #include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 
@@ -15,6 +19,7 @@
 
 #include <jansson.h>
 
+/* Returns true if the user is an admin, and otherwise responds with 403. */
 static bool require_admin(struct kap_request *rq)
 {
     if (kap_request_is_admin(rq))
@@ -23,10 +28,11 @@ static bool require_admin(struct kap_request *rq)
     return false;
 }
 
-/* --- looking --- */
+/* --- Listing --- */
 
 struct listing {
     struct kap_json *j;
+    /* Host name of this member. */
     struct kap_str member;
 };
 
@@ -64,6 +70,7 @@ static void list_queue(void *ctx, const struct kap_influxdb_queue *q)
     kap_json_object_end(j);
 }
 
+/* Lists the queues of this member, followed by those of the others. */
 static void list_queues(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -82,8 +89,9 @@ static void list_queues(void *ctx, struct kap_request *rq)
     kap_proxy_append_lists(api, rq);
 }
 
-/* --- doing --- */
+/* --- Retry, pause and drop --- */
 
+/* Returns a query parameter. If it is absent or empty, the result has a NULL pointer, which selects any queue. */
 static struct kap_str get_optional_parameter(struct kap_request *rq, const char *name)
 {
     const struct kap_str v = kap_request_query(rq, name);
@@ -96,6 +104,8 @@ static struct kap_influxdb_queue_filter read_queue_filter(struct kap_request *rq
                                                get_optional_parameter(rq, "retention-policy") };
 }
 
+/* Responds with the failure of a command. After a success here, it has the other members run the request too, and
+ * responds with 204. */
 static void finish_command(const struct kap_api *api, struct kap_request *rq, enum kap_status st,
                            const struct kap_error *err)
 {
@@ -143,8 +153,9 @@ static void drop_points(void *ctx, struct kap_request *rq)
         finish_command(api, rq, kap_influxdb_drop(api->influxdb, &filter, refused, before_ns, &points, &err), &err);
 }
 
-/* --- export --- */
+/* --- Export --- */
 
+/* Supplies the next bytes of the streamed response. Returns -1 at the end. */
 static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t n)
 {
     const size_t got = kap_influxdb_export_read(ctx, buf, n);

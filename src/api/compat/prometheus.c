@@ -1,5 +1,7 @@
-/* Prometheus' API: what Grafana needs to list alerts (see prometheus_rules.c), /api/v1/query as far as its test of a data source
- * goes, and the past values of a task's expression. */
+/* The routes that imitate the HTTP API of Prometheus, so that Grafana can use this server as a data source for alerts.
+ * prometheus_rules.c lists the rules and alerts. /api/v1/query supports only what Grafana's test of a data source
+ * sends. /api/v1/query_range returns the past values of a task's PromQL expression, from the Prometheus server
+ * ("store") that the task queries. */
 #include "api/compat/prometheus.h"
 
 #include "base/json_member.h"
@@ -36,9 +38,10 @@ static void show_build_info(void *ctx, struct kap_request *rq)
     kap_prometheus_end_reply(rq, &j);
 }
 
-/* --- queries --- */
+/* --- Queries --- */
 
-/* "1 + 1": a query that needs no data. */
+/* Evaluates a sum of numbers, such as the "1+1" with which Grafana tests a data source. Returns false for any other
+ * query. */
 static bool evaluate_sum(struct kap_str text, double *sum)
 {
     *sum = 0;
@@ -55,6 +58,7 @@ static bool evaluate_sum(struct kap_str text, double *sum)
     }
 }
 
+/* Responds with an error in the format of Prometheus. */
 static void refuse_query(struct kap_request *rq, int status, const char *why)
 {
     struct kap_json j;
@@ -91,6 +95,7 @@ static void serve_instant_query(void *ctx, struct kap_request *rq)
     kap_prometheus_end_reply(rq, &j);
 }
 
+/* Reads a query parameter in seconds as nanoseconds. Returns false if it is absent or out of range. */
 static bool read_seconds(const struct kap_request *rq, const char *name, int64_t *ret_ns)
 {
     const struct kap_str text = kap_request_query(rq, name);
@@ -101,6 +106,8 @@ static bool read_seconds(const struct kap_request *rq, const char *name, int64_t
     return true;
 }
 
+/* Runs the expression of a task's queryProm node with the times of `q`, and puts the store's raw response into
+ * `body`. */
 static enum kap_status query_store(const struct kap_graph *g, struct kap_prometheus_query q, struct kap_buf *body,
                                    struct kap_error *err)
 {
@@ -119,7 +126,8 @@ static enum kap_status query_store(const struct kap_graph *g, struct kap_prometh
     return st;
 }
 
-/* The request names a task and no expression, so a reader cannot use the store's credentials for other data. */
+/* Serves /api/v1/query_range. The request names a task and not an expression, so that a reader cannot use the store's
+ * credentials for other data. */
 static void serve_range_query(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

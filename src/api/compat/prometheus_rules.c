@@ -1,5 +1,9 @@
-/* /api/v1/rules and /api/v1/alerts. Each `rule` node is a rule with its pending and firing alerts, as this member's replica has
- * them. Any other enabled task is a rule too, with its open alerts from the alert table. */
+/* Implements GET /api/v1/rules and /api/v1/alerts of Prometheus' API, with which Grafana lists alerts.
+ *
+ * Each `rule` node of a task is shown as an alerting rule. If the task runs on this member, its pending and firing
+ * alerts ("rule instances") are read from the node, on the task's worker thread. Every other enabled task is shown as
+ * one rule too. The alerts of those tasks, and of rule nodes that do not run here, are the open alerts in the alert
+ * table. */
 #include "api/compat/prometheus.h"
 
 #include "api/v1/problem_checks.h"
@@ -13,7 +17,7 @@
 #include "stream/runtime/instance.h"
 #include "tasks/task.h"
 
-/* --- alerts --- */
+/* --- Alerts --- */
 
 static void write_string_member(void *j, struct kap_str key, struct kap_str value)
 {
@@ -21,6 +25,8 @@ static void write_string_member(void *j, struct kap_str key, struct kap_str valu
     kap_json_str(j, value);
 }
 
+/* Writes the annotations of an alert. For an event with its own labels they are its string fields, and for any other
+ * the message is the summary. */
 static void write_annotations(struct kap_json *j, const struct kap_event *ev)
 {
     kap_json_key(j, "annotations");
@@ -54,11 +60,13 @@ static void write_open_alert(void *j, const struct kap_event *ev)
     write_alert(j, ev, true, KAP_STR(""));
 }
 
+/* The output for the alerts of one rule node, and whether there were any, and any firing ones. */
 struct instances {
     struct kap_json *j;
     bool has_any, has_firing;
 };
 
+/* Writes one pending or firing alert of a rule node, by way of a temporary event. */
 static void write_instance(void *instances, const struct kap_rule_instance *a)
 {
     struct instances *all = instances;
@@ -76,7 +84,8 @@ static void write_instance(void *instances, const struct kap_rule_instance *a)
     all->has_firing |= a->is_firing;
 }
 
-/* Calls fn on the worker of a task that runs here and has a rule node. The workers of other tasks are not waited for. */
+/* Calls `fn` on the worker of a task and waits, if the task runs here and has a rule node. Returns false otherwise. The
+ * check for a rule node comes first, so that the request does not wait for the workers of other tasks. */
 static bool visit_replica(const struct kap_api *api, struct kap_str task, void (*fn)(struct kap_instance *s, void *ctx),
                           void *ctx)
 {
@@ -92,10 +101,11 @@ static bool visit_replica(const struct kap_api *api, struct kap_str task, void (
     return has_rule && kap_engine_with_task(api->engine, task, fn, ctx, NULL) == KAP_OK;
 }
 
+/* The state of a request for /api/v1/alerts. */
 struct alerts {
     const struct kap_api *api;
     struct kap_json j;
-    struct kap_map *listed; /* tasks whose replicas have listed their alerts */
+    struct kap_map *listed; /* The set of tasks whose alerts were listed from their rule nodes. */
 };
 
 static void write_instances(struct kap_instance *s, void *j)
@@ -112,6 +122,7 @@ static void list_task_alerts(void *alerts, struct kap_str task)
         (void)kap_map_put(all->listed, task, all);
 }
 
+/* Writes an open alert of the alert table, unless its rule node has listed it already. */
 static void list_other_alert(void *alerts, const struct kap_event *ev)
 {
     struct alerts *all = alerts;
@@ -134,21 +145,27 @@ void kap_prometheus_show_alerts(void *api, struct kap_request *rq)
     kap_prometheus_end_reply(rq, &all.j);
 }
 
-/* --- rules --- */
+/* --- Rules --- */
 
-struct json_list { /* JSON whose array is still open */
+struct json_list { /* JSON text that ends in an array to which items are still being added. */
     struct kap_buf text;
     struct kap_json j;
 };
 
+/* The state of a request for /api/v1/rules. */
 struct rules {
     const struct kap_api *api;
-    struct kap_str only_task;          /* a task; "": all */
-    struct kap_map *alerts, *groups;   /* struct json_list by task, and by file and name */
-    const struct kap_task_input *task; /* the present one */
-    struct kap_buf error;              /* of that task */
+    /* The only task to list, or "" for all. */
+    struct kap_str only_task;
+    /* Both map to a struct json_list: the open alerts by task, and the rule groups by file and name. */
+    struct kap_map *alerts, *groups;
+    /* The task that is being written. */
+    const struct kap_task_input *task;
+    /* The current error of that task, if it has one. */
+    struct kap_buf error;
 };
 
+/* Returns the list for a key, and adds an empty one if there is none. */
 static struct json_list *get_list(struct kap_map *lists, struct kap_str key)
 {
     struct json_list *l = kap_map_get(lists, key);
@@ -170,6 +187,7 @@ static void free_lists(struct kap_map *lists)
     kap_map_free(lists);
 }
 
+/* Adds an open alert of the alert table to the list of its task. */
 static void collect_task_alert(void *rules, const struct kap_event *ev)
 {
     const struct rules *r = rules;
@@ -186,7 +204,8 @@ static void write_seconds(struct kap_json *j, const char *key, int64_t ns)
     kap_json_member_f64(j, key, (double)ns / (double)KAP_S);
 }
 
-/* Rules without a group stand under a heading of their own in Grafana. */
+/* Returns the JSON writer of a rule's group, and begins the group if it is new. Rules without a group go into the group
+ * "tasks" of the file "kapacitor", which gives them their own heading in Grafana. */
 static struct kap_json *open_group(const struct rules *r, const struct kap_rule_config *c, int64_t interval_ns)
 {
     const struct kap_str file = c->group.n ? c->file : KAP_STR("kapacitor");
@@ -213,7 +232,8 @@ static void write_entries(struct kap_json *j, const char *key, struct kap_rule_e
     kap_json_object_end(j);
 }
 
-/* `running` NULL: the alert table has the alerts. */
+/* Writes the alerts, the state and the health of a rule. The alerts are those of the node `running`, or those of the
+ * alert table if it is NULL. `is_node` is false for a task without a rule node. */
 static void write_state(const struct rules *r, bool is_node, const struct kap_node *running, struct kap_json *j)
 {
     struct json_list *open = running ? NULL : kap_map_get(r->alerts, r->task->id);
@@ -241,7 +261,8 @@ static void write_state(const struct rules *r, bool is_node, const struct kap_no
         kap_json_member_cstr(j, "lastEvaluation", "0001-01-01T00:00:00Z");
 }
 
-/* `node` NULL: the task has no rule node. */
+/* Writes one rule into its group. `node` is NULL for a task without a rule node, and `running` is NULL unless the node
+ * runs on this member. */
 static void write_rule(const struct rules *r, const struct kap_graph_node *node, const struct kap_node *running)
 {
     const struct kap_rule_config plain = { .name = r->task->id }, *c = node ? node->config : &plain;
@@ -267,7 +288,8 @@ static void write_running_rules(struct kap_instance *s, void *rules)
             write_rule(rules, s->nodes[i].gn, &s->nodes[i]);
 }
 
-/* For a task that runs elsewhere, or not at all. False: it has no rule node. */
+/* Writes the rules of a task from its definition, for a task that runs elsewhere or not at all. Returns false if it has
+ * no rule node. */
 static bool write_defined_rules(const struct rules *r)
 {
     struct kap_task_copy copy;
@@ -285,6 +307,8 @@ static bool write_defined_rules(const struct rules *r)
     return has_rule;
 }
 
+/* Writes the rules of one enabled task: from its running nodes, else from its definition, else as one rule for the
+ * whole task. */
 static void write_task(void *rules, const struct kap_task_input *task)
 {
     struct rules *r = rules;

@@ -1,5 +1,7 @@
-/* /query: what writers ask InfluxDB at their start. Telegraf and client libraries make their database and retention policy, or
- * look whether they are there; here all are. All else is for InfluxDB. */
+/* Imitates InfluxDB's /query, as far as clients need it before they write. At their start, Telegraf and client
+ * libraries create their database and retention policy, or check that those exist. This server accepts writes to any
+ * database, so CREATE DATABASE and CREATE RETENTION POLICY succeed without any effect. SHOW DATABASES, MEASUREMENTS and
+ * RETENTION POLICIES list the names for which points were received. Any other statement gets an error. */
 #include "api/v1/resource.h"
 #include "api/v1/write.h"
 
@@ -17,6 +19,7 @@ static void skip_blanks(struct kap_str *s)
         *s = kap_strn(s->p + 1, s->n - 1);
 }
 
+/* Consumes the keyword `word`, in any case, if it is next in `s`. Returns false and leaves `s` unchanged otherwise. */
 static bool take_word(struct kap_str *s, const char *word)
 {
     const size_t n = strlen(word);
@@ -28,7 +31,8 @@ static bool take_word(struct kap_str *s, const char *word)
     return true;
 }
 
-/* One statement and its semicolon; names may have semicolons in quotes. */
+/* Removes the first statement and its semicolon from `text`, and returns the statement. A semicolon inside quotes does
+ * not end it. */
 static struct kap_str take_statement(struct kap_str *text)
 {
     char quote = 0;
@@ -48,11 +52,15 @@ static struct kap_str take_statement(struct kap_str *text)
     return one;
 }
 
+/* The state of a SHOW statement while it walks the engine's sorted counters of received points. */
 struct listing {
     struct kap_json *j;
-    struct kap_str db;         /* of measurements; empty: of all */
-    struct kap_str default_rp; /* the retention policy that was listed */
-    struct kap_str last;       /* they come sorted */
+    /* The database whose measurements or retention policies are listed. For measurements, an empty one means all. */
+    struct kap_str db;
+    /* The default retention policy, which is listed first. */
+    struct kap_str default_rp;
+    /* The name that was written last, if `has_last` is set. It serves to skip duplicates. */
+    struct kap_str last;
     bool has_last;
 };
 
@@ -63,6 +71,7 @@ static void write_name(struct kap_json *j, struct kap_str name)
     kap_json_array_end(j);
 }
 
+/* Writes the name `db` as a row, unless it repeats the previous one. */
 static void write_database(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement, int64_t points)
 {
     struct listing *l = ctx;
@@ -105,7 +114,7 @@ static void end_series(struct kap_json *j)
     kap_json_array_end(j);
 }
 
-/* What was written here so far. */
+/* Writes the series "databases" or "measurements", as `name` says, with those that have received points so far. */
 static void write_names(const struct kap_api *api, struct kap_json *j, const char *name, struct kap_str db)
 {
     static const char *const columns[] = { "name" };
@@ -116,6 +125,7 @@ static void write_names(const struct kap_api *api, struct kap_json *j, const cha
     end_series(j);
 }
 
+/* Writes the row of a retention policy, with InfluxDB's default values. */
 static void write_policy(struct kap_json *j, struct kap_str name, bool is_default)
 {
     kap_json_array(j);
@@ -127,6 +137,7 @@ static void write_policy(struct kap_json *j, struct kap_str name, bool is_defaul
     kap_json_array_end(j);
 }
 
+/* Writes a retention policy of the listed database, unless it was written already. */
 static void write_further_policy(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement,
                                  int64_t points)
 {
@@ -149,7 +160,7 @@ static void write_policies(const struct kap_api *api, struct kap_json *j, struct
     end_series(j);
 }
 
-/* The name behind ON; without one the request's own. */
+/* Returns the database that the rest of a statement names after ON, or else `db`, the parameter of the request. */
 static struct kap_str find_database(struct kap_str statement, struct kap_str db)
 {
     if (!take_word(&statement, "ON"))
@@ -165,6 +176,7 @@ static bool is_create_statement(struct kap_str statement)
     return take_word(&statement, "CREATE") && (take_word(&statement, "DATABASE") || take_word(&statement, "RETENTION"));
 }
 
+/* Executes one statement, and writes its entry of "results". */
 static void write_result(const struct kap_api *api, struct kap_json *j, struct kap_str statement, struct kap_str db,
                          int64_t id)
 {
@@ -173,7 +185,8 @@ static void write_result(const struct kap_api *api, struct kap_json *j, struct k
     const bool is_create = is_create_statement(statement), is_show = take_word(&statement, "SHOW");
     if (is_show && take_word(&statement, "DATABASES")) {
         write_names(api, j, "databases", KAP_STR(""));
-    } else if (is_show && take_word(&statement, "MEASUREMENTS")) { /* Grafana's test of a data source */
+    } else if (is_show && take_word(&statement, "MEASUREMENTS")) {
+        /* Grafana tests a data source with this statement. */
         write_names(api, j, "measurements", find_database(statement, db));
     } else if (is_show && take_word(&statement, "RETENTION") && take_word(&statement, "POLICIES")) {
         write_policies(api, j, find_database(statement, db));

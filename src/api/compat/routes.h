@@ -1,4 +1,9 @@
-/* Routes of the APIs of InfluxDB, Prometheus and Alertmanager. They get the struct kap_api as context. */
+/* The route tables of api/compat. Most routes imitate the HTTP APIs of InfluxDB, Prometheus and Alertmanager, so that
+ * the clients of those programs work with this server. `kap_routes_influxdb` is our own API for the queues of writes to
+ * InfluxDB.
+ *
+ * server/routes.c registers the tables with the HTTP server. Each table ends with a zeroed entry, and its handlers get
+ * the struct kap_api as their context. */
 #ifndef KAP_API_COMPAT_ROUTES_H
 #define KAP_API_COMPAT_ROUTES_H
 

@@ -1,6 +1,9 @@
-/* Writes as InfluxDB 2 and 3 take them: from Telegraf's outputs, client libraries, and the replication of InfluxDB 2 itself.
- *   POST /api/v2/write?bucket=DB/RP&precision=ns|us|ms|s      204; errors {"code":"invalid","message":".."}
- *   POST /api/v3/write_lp?db=DB&precision=auto|nanosecond..   204; errors {"error":"..","data":..} */
+/* The write endpoints of InfluxDB 2 and 3, for Telegraf's outputs, client libraries and the replication of InfluxDB 2.
+ * This file translates their parameters and error formats, and kap_api_write() does the write. The handlers run on the
+ * connection's thread and must not block. Success is status 204.
+ *
+ *    POST /api/v2/write?bucket=DB/RP&precision=ns|us|ms|s       errors: {"code":"invalid","message":".."}
+ *    POST /api/v3/write_lp?db=DB&precision=auto|nanosecond|..   errors: {"error":"..","data":..} */
 #include "api/v1/write.h"
 
 #include "base/json_member.h"
@@ -9,7 +12,7 @@
 
 #define FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_LARGE)
 
-/* --- version 2 --- */
+/* --- InfluxDB 2 --- */
 
 static const char *get_v2_error_code(int status)
 {
@@ -32,7 +35,8 @@ static void refuse_v2(const struct kap_api *api, struct kap_request *rq, const s
     kap_reply_body(rq, status, NULL);
 }
 
-/* "telegraf/autogen", as InfluxDB 1.8 maps buckets, and InfluxDB 3 names the databases of writes with a retention policy. */
+/* Sets the database and retention policy from a name like "telegraf/autogen". InfluxDB 1.8 maps buckets in this way,
+ * and InfluxDB 3 gives such names to the databases of writes with a retention policy. */
 static void set_bucket(const struct kap_api *api, struct kap_write *w, struct kap_str bucket)
 {
     const char *slash = memchr(bucket.p, '/', bucket.n);
@@ -40,13 +44,16 @@ static void set_bucket(const struct kap_api *api, struct kap_write *w, struct ka
     w->rp = kap_write_policy(api, slash ? kap_strn(slash + 1, bucket.n - w->db.n - 1) : KAP_STR(""));
 }
 
-/* There are no minutes and hours. */
+/* Returns the time unit that a `precision` parameter means, or "" if it is invalid. These APIs have no minutes and
+ * hours. */
 static struct kap_str parse_precision(struct kap_str given)
 {
     const struct kap_str unit = kap_write_precision(given);
     return kap_str_is(unit, "m") || kap_str_is(unit, "h") ? KAP_STR("") : unit;
 }
 
+/* Returns the write that a request describes. An empty `db` or `precision` means that the parameter is missing or
+ * invalid. */
 static struct kap_write read_v2_request(const struct kap_api *api, const struct kap_request *rq)
 {
     struct kap_write w = { .precision = parse_precision(kap_request_query(rq, "precision")),
@@ -55,11 +62,13 @@ static struct kap_write read_v2_request(const struct kap_api *api, const struct 
     return w;
 }
 
+/* Responds to a write whose bad lines were left out, in the words of InfluxDB. */
 static void respond_partial_v2(struct kap_request *rq, void *ctx, const char *why)
 {
     refuse_v2(NULL, rq, NULL, 400, kap_arena_printf(kap_request_arena(rq), "partial write: %s dropped=0", why));
 }
 
+/* Begins to parse the body while it is still being received. Returns NULL if the body has to be buffered whole. */
 static void *begin_v2(void *ctx, struct kap_request *rq)
 {
     const struct kap_write w = read_v2_request(ctx, rq);
@@ -82,8 +91,9 @@ static void serve_v2(void *ctx, struct kap_request *rq)
             &(struct kap_write_responses){ .on_refused = refuse_v2, .on_partly_accepted = respond_partial_v2 });
 }
 
-/* --- version 3 --- */
+/* --- InfluxDB 3 --- */
 
+/* A line that could not be parsed. */
 struct bad_line {
     size_t number;
     struct kap_str text;
@@ -91,10 +101,13 @@ struct bad_line {
     struct bad_line *next;
 };
 
+/* How many bad lines a response lists, and how much of each it quotes. */
 enum { REPORTED_MAX = 1000, SHOWN_BYTES = 100 };
 
-struct bad_lines { /* of a request */
+/* The bad lines of one request. `n` counts all of them, also those beyond REPORTED_MAX. */
+struct bad_lines {
     struct kap_arena *arena;
+    /* The good lines are written even if there are bad ones. */
     bool accept_partial;
     size_t n;
     struct bad_line *first, **last;
@@ -122,7 +135,8 @@ static void write_bad_line(struct kap_json *j, const struct bad_line *l)
     kap_json_object_end(j);
 }
 
-/* 400 means that some lines are missing: https://docs.influxdata.com/influxdb3/core/write-data/http-api/v3-write-lp/ */
+/* Responds to a partial write with status 400 and the list of the bad lines. See
+ * https://docs.influxdata.com/influxdb3/core/write-data/http-api/v3-write-lp/. */
 static void respond_partial_v3(struct kap_request *rq, void *ctx, const char *why)
 {
     const struct bad_lines *bad = ctx;
@@ -139,6 +153,7 @@ static void respond_partial_v3(struct kap_request *rq, void *ctx, const char *wh
     kap_reply_body(rq, 400, NULL);
 }
 
+/* Responds to a failed write. If bad lines are the cause, it lists them, or without accept_partial only the first. */
 static void refuse_v3(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
                       const char *why)
 {

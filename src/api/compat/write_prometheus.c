@@ -1,5 +1,8 @@
-/* POST /api/v1/prom/write?db=DB&rp=RP: remote write 1.0 and 2.0 of Prometheus, which repeats what is answered with 429 or 5xx, and
- * drops what is answered with 400. */
+/* Implements POST /api/v1/prom/write?db=DB&rp=RP, the receiver for versions 1.0 and 2.0 of Prometheus' remote write
+ * protocol. It decompresses the body, converts a 2.0 message to 1.0, and passes that to kap_api_write(). The handler
+ * runs on the connection's thread and must not block.
+ *
+ * The choice of status matters: Prometheus repeats a request after 429 or 5xx, and drops it after 400. */
 #include "api/v1/write.h"
 
 #include "base/mem.h"
@@ -9,8 +12,11 @@
 #include <inttypes.h>
 #include <snappy-c.h>
 
+/* Size limit of the decompressed body. */
 enum { DECOMPRESSED_MAX_BYTES = 128 << 20 };
 
+/* Decompresses a snappy body into `out`. Returns KAP_ELIMIT if it is too large, and KAP_ESTATE if the server has no
+ * memory to spare for it at present. */
 static enum kap_status decompress_body(struct kap_request *rq, struct kap_str body, struct kap_buf *out,
                                        struct kap_error *err)
 {
@@ -28,10 +34,12 @@ static enum kap_status decompress_body(struct kap_request *rq, struct kap_str bo
     return KAP_OK;
 }
 
-/* --- which message it is: https://prometheus.io/docs/specs/prw/remote_write_spec_2_0 --- */
+/* --- Protocol version --- */
 
 enum message { REQUEST_1, REQUEST_2, UNKNOWN_REQUEST };
 
+/* Returns the type of message that the Content-Type names. Without a name it is version 1.0. See
+ * https://prometheus.io/docs/specs/prw/remote_write_spec_2_0. */
 static enum message detect_message_type(const struct kap_request *rq)
 {
     const char *type = kap_request_header(rq, "Content-Type"), *name = type ? strcasestr(type, "proto=") : NULL;
@@ -44,17 +52,18 @@ static enum message detect_message_type(const struct kap_request *rq)
                                                                       : UNKNOWN_REQUEST;
 }
 
-/* Some series or samples were left out. 400: they will not be sent again. */
+/* Responds to a write of which some series or samples were left out. Status 400 keeps the sender from repeating it. */
 static void respond_partial(struct kap_request *rq, void *ctx, const char *why)
 {
     kap_reply_text(rq, 400, "%s", why);
 }
 
-/* --- what was written --- */
+/* --- Confirming a write --- */
 
+/* What the response to one request has to report. */
 struct written {
     struct kap_remote_write_counts counts;
-    bool reports_counts; /* senders of 2.0 take it for a failure when the numbers are missing */
+    bool reports_counts; /* The counts go into response headers, without which senders of 2.0 assume a failure. */
 };
 
 static void report_count(struct kap_request *rq, const char *name, uint64_t n)
@@ -62,7 +71,8 @@ static void report_count(struct kap_request *rq, const char *name, uint64_t n)
     kap_reply_header(rq, name, kap_arena_printf(kap_request_arena(rq), "%" PRIu64, n));
 }
 
-/* The samples are. A part that is not must not be confirmed, and is not worth another attempt: that is 400. */
+/* Responds after the samples were written. If the request also had native histograms or exemplars, which are not
+ * written, the status is 400: they must not be confirmed, and a retry would not help. */
 static void respond_written(struct kap_request *rq, void *ctx)
 {
     const struct written *w = ctx;
@@ -81,7 +91,7 @@ static void respond_written(struct kap_request *rq, void *ctx)
         kap_reply(rq, 204);
 }
 
-/* --- the route --- */
+/* --- The route --- */
 
 static void refuse_write(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
                          const char *why)
@@ -89,6 +99,7 @@ static void refuse_write(const struct kap_api *api, struct kap_request *rq, cons
     kap_reply_text(rq, status, "%s", why);
 }
 
+/* Writes the decompressed message in `w->body`, after converting it if it has version 2.0. */
 static void write_message(const struct kap_api *api, struct kap_request *rq, struct kap_write *w, bool is_version_2)
 {
     KAP_AUTO_BUF struct kap_buf body = { .max = DECOMPRESSED_MAX_BYTES };

@@ -1,8 +1,12 @@
-/* /a/TOKEN: answers an alert without a login. The links are in notifications (alerts/notify/link.h). GET and HEAD change nothing, as
- * previews and scanners of mail open links too.
+/* The routes of action links (/a/TOKEN). An action link is a signed link in a notification
+ * (alerts/notify/action_link.h) that acknowledges or silences an alert without a login. GET and HEAD only show a page
+ * (action_page.h), because link previews and mail scanners open links too. POST performs the action.
  *
- * A request states which state of the alert its sender has seen. If the alert was answered since, the request changes nothing:
- * it is a repetition, or another user was faster. */
+ * Each POST states which state of the alert its sender has seen. If the alert was acknowledged or silenced since, the
+ * request changes nothing: it is a repetition, or another user was faster.
+ *
+ * A token does not contain names, only hashes: one of the alert's topic and event ID, and one of the *receiver*, which
+ * is the handler or contact that the link was sent to. The routes run in the `http call` pool. */
 #include "alerts/state/topics.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
@@ -23,25 +27,37 @@
 
 #include <stdio.h>
 
+/* The cookie that remembers the name that a user has typed into the form. */
 #define NAME_COOKIE "kapacitor-name"
+/* Maximum sizes of a user's name and of the body of a POST. */
 enum { NAME_BYTES = 200, FORM_BYTES = 4096 };
 
+/* One request to an action link. */
 struct link_request {
     const struct kap_api *api;
     struct kap_request *rq;
+    /* The contents of the verified token. */
     struct kap_action_link link;
+    /* The current state of the alert, as the page shows it. */
     struct action_page page;
-    json_t *topics; /* of the alert, as silences name alerts */
+    /* One {"topic", "event"} object for each topic of the alert, which is how a silence names it. */
+    json_t *topics;
 };
 
-/* --- the alert --- */
+/* --- Finding the alert of a link --- */
 
+/* A search for the alert that a token names. */
 struct alert_search {
+    /* Hash of the topic and the event ID, from kap_action_link_alert(). */
     uint64_t hash;
+    /* The alert that was found, or NULL. */
     const struct kap_listed_alert *alert;
+    /* The topic of `alert` that gives the hash. */
     const struct kap_sym *topic;
 };
 
+/* Records the alert if one of its topics gives the wanted hash. An alert that has ended never replaces an earlier
+ * match. */
 static void match_alert(void *ctx, const struct kap_listed_alert *a)
 {
     struct alert_search *s = ctx;
@@ -53,18 +69,22 @@ static void match_alert(void *ctx, const struct kap_listed_alert *a)
     }
 }
 
-/* "a-0123456789abcdef": an alert has at most one silence that a link has made. */
+/* Returns the ID of the silence that links create for this alert, such as "a-0123456789abcdef". The ID is fixed, so an
+ * alert has at most one such silence. */
 static const char *make_silence_id(const struct link_request *v)
 {
     return kap_arena_printf(kap_request_arena(v->rq), "a-%016llx", (unsigned long long)v->link.alert);
 }
 
+/* Notes in the page whether this silence is the link's own one and is active. */
 static void check_link_silence(void *ctx, const struct kap_silence *s)
 {
     struct link_request *v = ctx;
     v->page.is_silenced_by_link |= kap_str_is(s->id, make_silence_id(v)) && kap_silence_is_active_at(s, v->page.now_ns);
 }
 
+/* Fills `page` and `topics` with the state of the alert that was found. Texts are copied, so they outlive the
+ * selection. */
 static void describe_alert(struct link_request *v, const struct alert_selection *s, const struct alert_search *found)
 {
     const struct kap_listed_alert *a = found->alert;
@@ -93,9 +113,11 @@ static void describe_alert(struct link_request *v, const struct alert_selection 
     }
 }
 
+/* A search for the handler or contact whose ID has the hash that is in the token. */
 struct receiver_search {
     const struct link_request *v;
     struct kap_str id;
+    /* Several different IDs have that hash. */
     bool is_ambiguous;
 };
 
@@ -108,8 +130,9 @@ static void match_receiver(void *ctx, const struct kap_topic_receiver *r)
     s->id = kap_arena_str(kap_request_arena(s->v->rq), r->id);
 }
 
-/* A member may not know yet who was notified, but it has the handlers and contacts of the alert. The token has only a short hash of
- * the receiver, so it names nobody if two of them have that hash. */
+/* Finds the receiver of the link among the handlers and contacts of the alert, and the person if the receiver is a
+ * contact. This works even if this member does not know yet who was notified. The hash in the token is short, so the
+ * receiver stays unknown if two of them have it. */
 static void find_receiver(struct link_request *v)
 {
     struct receiver_search s = { v, v->page.receiver, false };
@@ -118,11 +141,13 @@ static void find_receiver(struct link_request *v)
         kap_topics_each_receiver(v->api->topics, kap_str(topic ? topic : ""), v->page.id, match_receiver, &s);
     }
     v->page.receiver = s.is_ambiguous ? KAP_STR("") : s.id;
-    const char *slash = memchr(v->page.receiver.p, '/', v->page.receiver.n); /* a contact is "ann/ntfy" */
+    /* The ID of a contact is PERSON/NAME, such as "ann/ntfy". */
+    const char *slash = memchr(v->page.receiver.p, '/', v->page.receiver.n);
     if (slash)
         v->page.person = kap_strn(v->page.receiver.p, (size_t)(slash - v->page.receiver.p));
 }
 
+/* Replaces a found alert that has ended by this open alert of its incident. */
 static void prefer_open_alert(void *ctx, const struct kap_listed_alert *a)
 {
     struct alert_search *s = ctx;
@@ -130,7 +155,9 @@ static void prefer_open_alert(void *ctx, const struct kap_listed_alert *a)
         *s = (struct alert_search){ kap_action_link_alert(kap_sym_str(a->topics[0]), a->id), a, a->topics[0] };
 }
 
-/* False: the alert ended more than an hour ago. If the link is for its incident, an open alert of that takes its place. */
+/* Finds the alert of the link and loads its current state into `v`. If the alert has ended and the link covers its
+ * incident, an open alert of that incident is used instead. Returns false if there is no such alert, as when it ended
+ * more than an hour ago. */
 static bool load_alert(struct link_request *v)
 {
     struct kap_silences *silences = kap_stored_silences_registry(v->api->silences);
@@ -139,7 +166,8 @@ static bool load_alert(struct link_request *v)
     if (alert_select(v->api, NULL, kap_request_arena(v->rq), &s, NULL) != KAP_OK)
         return false;
     kap_listing_each(s.listing, match_alert, &found);
-    /* An alert that comes back within an hour continues its incident. A link from before that is about another problem. */
+    /* An alert that comes back within an hour continues its incident. Reject an alert that began more than an hour
+     * after the link was made, because the link was about an earlier failure. */
     if (found.alert &&
         found.alert->timestamps.began_ns / KAP_S > v->link.expires_s - KAP_ACTION_LINK_VALID_S + KAP_LISTED_ENDED_S)
         found.alert = NULL;
@@ -158,8 +186,9 @@ static bool load_alert(struct link_request *v)
     return true;
 }
 
-/* --- answers --- */
+/* --- Showing the page --- */
 
+/* Sends the HTML in the output buffer. The headers keep the secret address out of caches and referrers. */
 static void reply_html(struct link_request *v, int status)
 {
     kap_reply_header(v->rq, "Content-Security-Policy", action_page_get_policy());
@@ -168,7 +197,8 @@ static void reply_html(struct link_request *v, int status)
     kap_reply_body(v->rq, status, "text/html; charset=utf-8");
 }
 
-/* False: answered. */
+/* Verifies the token and loads its alert. Responds with 404 and returns false if action links are turned off, the token
+ * is invalid or has expired, or the alert is gone. */
 static bool open_link(struct link_request *v)
 {
     const struct kap_config_alert *alert = kap_config_section(v->api->config, "alert");
@@ -182,7 +212,8 @@ static bool open_link(struct link_request *v)
     return false;
 }
 
-/* Who is logged in on this browser, else the person to whom the link was sent, else who has answered with this browser before. */
+/* Returns the name of the visitor: the user who is logged in on this browser, else the person to whom the link was
+ * sent, else the name that was last typed in this browser. Returns "" if none is known. */
 static struct kap_str get_known_name(struct link_request *v)
 {
     struct kap_str name;
@@ -193,6 +224,7 @@ static struct kap_str get_known_name(struct link_request *v)
     return kap_path_unescape(v->rq, kap_request_cookie(v->rq, NAME_COOKIE));
 }
 
+/* Handles GET and HEAD: shows the alert and the form. */
 static void show_page(void *ctx, struct kap_request *rq)
 {
     struct link_request v = { .api = ctx, .rq = rq, .topics = json_array() };
@@ -204,8 +236,9 @@ static void show_page(void *ctx, struct kap_request *rq)
     json_decref(v.topics);
 }
 
-/* --- changes --- */
+/* --- Performing an action --- */
 
+/* Silences the alert for two hours. */
 static enum kap_status create_silence(const struct link_request *v, struct kap_str by, struct kap_str note,
                                       struct kap_error *err)
 {
@@ -219,6 +252,7 @@ static enum kap_status create_silence(const struct link_request *v, struct kap_s
     return st;
 }
 
+/* Performs the action in the name of `by`. */
 static enum kap_status apply_action(const struct link_request *v, enum link_action what, struct kap_str by,
                                     struct kap_error *err)
 {
@@ -237,7 +271,8 @@ static enum kap_status apply_action(const struct link_request *v, enum link_acti
     return KAP_EINVAL;
 }
 
-/* What the sender of the request saw: the page's form says it, a button in a notification has it in its link. */
+/* Returns the state of the alert that the sender of the request has seen. The page's form sends it as the field "seen".
+ * A button in a notification has no form, so the state in its token counts. */
 static struct kap_action_link_state get_seen_state(const struct link_request *v)
 {
     unsigned taken, silenced;
@@ -247,6 +282,7 @@ static struct kap_action_link_state get_seen_state(const struct link_request *v)
     return v->link.state;
 }
 
+/* Returns whether the state that the action would change has changed since the sender saw it. */
 static bool is_outdated(const struct link_request *v, enum link_action what)
 {
     const struct kap_action_link_state s = get_seen_state(v);
@@ -254,7 +290,7 @@ static bool is_outdated(const struct link_request *v, enum link_action what)
                                                                 : s.ack_hash != v->page.link_state.ack_hash;
 }
 
-/* Whether the alert is in the state that the request is for. */
+/* Returns whether the alert is already in the state that the action would produce. */
 static bool is_in_requested_state(const struct action_page *v, enum link_action what, struct kap_str by)
 {
     switch (what) {
@@ -267,7 +303,8 @@ static bool is_in_requested_state(const struct action_page *v, enum link_action 
     return false;
 }
 
-/* A notification's button sends no name: if none is known, it is that of the handler. */
+/* Returns the name under which the action is recorded: the one in the form, else get_known_name(). A button in a
+ * notification sends no name, so the last resorts are the ID of the receiver and "a link". */
 static struct kap_str get_author(struct link_request *v)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 };
@@ -278,6 +315,7 @@ static struct kap_str get_author(struct link_request *v)
     return by.n ? by : v->page.receiver.n ? v->page.receiver : KAP_STR("a link");
 }
 
+/* Stores the name in a cookie for a year, if it came from the form. */
 static void remember_name(struct link_request *v, struct kap_str by)
 {
     KAP_AUTO_BUF struct kap_buf cookie = { 0 };
@@ -290,7 +328,7 @@ static void remember_name(struct link_request *v, struct kap_str by)
     kap_reply_cookie(v->rq, kap_arena_str(kap_request_arena(v->rq), kap_buf_str(&cookie)).p);
 }
 
-/* People see the page, a notification's button a line of text. */
+/* Responds with the outcome: as a page to a browser, and as a line of text to a button in a notification. */
 static void reply_outcome(struct link_request *v, enum link_action what, struct kap_str by, int status,
                           const char *outcome)
 {
@@ -304,6 +342,8 @@ static void reply_outcome(struct link_request *v, enum link_action what, struct 
     kap_reply_body(v->rq, status, "text/plain; charset=utf-8");
 }
 
+/* Responds with the state of the alert. The status is 409 only if nothing was changed, the alert is open, and it is not
+ * in the requested state. */
 static void reply_with_state(struct link_request *v, enum link_action what, struct kap_str by, bool changed)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -314,6 +354,7 @@ static void reply_with_state(struct link_request *v, enum link_action what, stru
     reply_outcome(v, what, by, is_success ? 200 : 409, text.p);
 }
 
+/* Performs the action unless the request is outdated or the alert has ended, and responds. */
 static void perform_action(struct link_request *v, enum link_action what)
 {
     const struct kap_str by = get_author(v);
@@ -333,7 +374,8 @@ static void perform_action(struct link_request *v, enum link_action what)
         kap_reply_failure(v->rq, st, &err);
         return;
     }
-    /* The count only serves to recognise a repeated request, so the answer holds without it, as on a full disk. */
+    /* The count only serves to recognize a repeated request. The action stays in effect if the count cannot be stored,
+     * for example on a full disk. */
     if (kap_action_link_count_use(v->api->users, v->link.alert, is_silence_action, v->page.now_ns / KAP_S, &err) !=
         KAP_OK)
         kap_log_often(KAP_LOG_WARN, "alert", "cannot count the use of a link", kap_kv_s("err", err.msg));
@@ -343,9 +385,11 @@ static void perform_action(struct link_request *v, enum link_action what)
     reply_with_state(v, what, by, true);
 }
 
+/* Handles POST: performs the action that the field "do" names. */
 static void handle_action(void *ctx, struct kap_request *rq)
 {
-    /* the second of two equal requests finds the first one's change */
+    /* Actions run one at a time and reload the alert, so the second of two equal requests sees the change of the
+     * first. */
     static kap_mutex lock = KAP_MUTEX("console/answers");
     struct link_request v = { .api = ctx, .rq = rq, .topics = json_array() };
     if (open_link(&v)) {
@@ -357,8 +401,9 @@ static void handle_action(void *ctx, struct kap_request *rq)
     json_decref(v.topics);
 }
 
-/* --- their end --- */
+/* --- Revoking all links --- */
 
+/* Handles DELETE /alerts/links: deletes the signing keys, which invalidates all links that were sent. */
 static void revoke_links(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,3 +1,5 @@
+/* Renders the page of an action link, on which a user acknowledges or silences an alert without a login
+ * (action_page.h). The HTML is appended to a buffer piece by piece, with an inline style sheet and no script. */
 #include "api/console/action_page.h"
 
 #include "base/base64.h"
@@ -8,7 +10,7 @@
 #include <openssl/sha.h>
 #include <pthread.h>
 
-/* The colours of web/src/style.css. Controls are large enough for a thumb. */
+/* The style sheet, with the colours of web/src/style.css. Controls are large enough for a thumb. */
 static const char style[] =
     ":root{color-scheme:light dark;--paper:#fff;--line:#7d8590;--ink:#14171b;--ink-2:#545c67;--CRITICAL:#b3261e;"
     "--WARNING:#7a5100;--INFO:#1f559f;--OK:#545c67}"
@@ -25,6 +27,7 @@ static const char style[] =
     "button{font-weight:600;cursor:pointer}.main{background:var(--ink);color:var(--paper)}a{color:inherit}";
 
 static const struct {
+    /* For each action, its value in the form and the label of its button. */
     const char *name, *label;
 } actions[] = {
     [ACTION_NONE] = { "", "" },
@@ -42,10 +45,11 @@ enum link_action action_page_parse_action(struct kap_str name)
     return a;
 }
 
-/* --- the policy --- */
+/* --- The Content-Security-Policy --- */
 
 static char *policy;
 
+/* Builds the policy, once. It lets the page load nothing, and allows the inline style sheet by its hash. */
 static void make_policy(void)
 {
     unsigned char digest[SHA256_DIGEST_LENGTH];
@@ -64,7 +68,7 @@ const char *action_page_get_policy(void)
     return policy;
 }
 
-/* --- the page --- */
+/* --- The page --- */
 
 static void begin_page(struct kap_buf *out, struct kap_str title)
 {
@@ -91,6 +95,7 @@ void action_page_write_status(const struct action_page *v, struct kap_buf *out)
         kap_buf_adds(out, silenced ? "it is silenced" : "not acknowledged");
 }
 
+/* Appends a paragraph such as "Critical for 5 min, not acknowledged." */
 static void add_state(const struct action_page *v, struct kap_buf *out)
 {
     static const char *const levels[] = { "OK", "Info", "Warning", "Critical" };
@@ -104,12 +109,15 @@ static void add_state(const struct action_page *v, struct kap_buf *out)
     kap_buf_adds(out, ".</p>\n");
 }
 
+/* Appends the button of an action, with the action's usual label if `label` is NULL. The primary button is
+ * highlighted. */
 static void add_button(enum link_action a, const char *label, bool is_primary, struct kap_buf *out)
 {
     kap_buf_addf(out, "<button%s name=\"do\" value=\"%s\">%s</button>\n", is_primary ? " class=\"main\"" : "",
                  actions[a].name, label ? label : actions[a].label);
 }
 
+/* Appends the user's name: as fixed text if the link was sent to a known person, else as an input field. */
 static void add_name(const struct action_page *v, struct kap_str name, struct kap_buf *out)
 {
     if (v->person.n) {
@@ -124,6 +132,7 @@ static void add_name(const struct action_page *v, struct kap_str name, struct ka
     kap_buf_adds(out, "\"></label>\n");
 }
 
+/* Appends the form. Its hidden field "seen" returns the state that the user has seen. */
 static void add_form(const struct action_page *v, enum link_action preferred, struct kap_str name, struct kap_buf *out)
 {
     const enum link_action silence = v->is_silenced_by_link ? ACTION_END_SILENCE : ACTION_SILENCE;
@@ -136,7 +145,8 @@ static void add_form(const struct action_page *v, enum link_action preferred, st
     add_name(v, name, out);
     if (preferred == ACTION_SILENCE)
         add_button(silence, NULL, true, out);
-    if (v->ack_by.n && kap_str_eq(v->ack_by, name)) /* The button keeps its place, so a second tap hits no other one. */
+    /* Show a disabled button in the same position, so that a second tap does not hit another one. */
+    if (v->ack_by.n && kap_str_eq(v->ack_by, name))
         kap_buf_adds(out, "<button disabled>Acknowledged by you</button>\n");
     else
         add_button(ACTION_ACKNOWLEDGE, v->ack_by.n ? "Take over" : NULL, preferred != ACTION_SILENCE, out);

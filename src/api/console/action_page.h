@@ -1,37 +1,55 @@
-/* The page on which an alert is answered without a login: a form, without a script.
- * Ownership: plain values; texts are borrowed. Threads: none of its own. */
+/* Renders the HTML page of an action link, which is a signed link in a notification that acknowledges or silences an
+ * alert without a login. The page shows the alert and a plain form, and has no script. action_links.c finds the alert
+ * and performs the actions.
+ *
+ * Ownership: texts are borrowed, and output is appended to the caller's buffer. Threads: thread-safe. */
 #ifndef KAP_API_CONSOLE_ACTION_PAGE_H
 #define KAP_API_CONSOLE_ACTION_PAGE_H
 
 #include "alerts/notify/action_link.h"
 #include "api/console/alert_list.h"
 
-/* What can be done with the alert, as the page's form names it. */
+/* What a user can do with the alert. It is the parameter "do" of the form and of links. */
 enum link_action { ACTION_NONE, ACTION_ACKNOWLEDGE, ACTION_SILENCE, ACTION_UNACKNOWLEDGE, ACTION_END_SILENCE };
-enum link_action action_page_parse_action(struct kap_str name); /* ACTION_NONE: it has no such name */
 
+/* Returns the action with that name, such as "silence", or ACTION_NONE if there is none. */
+enum link_action action_page_parse_action(struct kap_str name);
+
+/* What the page shows: the state of one alert, and who was sent the link. */
 struct action_page {
+    /* The topic, the event ID and the latest message of the alert. */
     struct kap_str topic, id, message;
     enum kap_level level;
     enum kap_alert_state state;
-    int64_t since_ns;         /* of the level, or its end */
-    struct kap_str ack_by;    /* who has acknowledged it; "": nobody */
-    bool covers_incident;     /* an acknowledgement applies to its incident */
-    bool is_silenced_by_link; /* by a link: this page can end it */
+    /* When the alert reached its level, or when it ended. */
+    int64_t since_ns;
+    /* Who has acknowledged the alert; empty if nobody has. */
+    struct kap_str ack_by;
+    /* An acknowledgement applies to all alerts of this alert's incident. */
+    bool covers_incident;
+    /* An action link has silenced the alert, so the page can end that silence. */
+    bool is_silenced_by_link;
+    /* Changes when the alert is acknowledged or silenced by a link. The form sends it back, so that an outdated request
+     * can be recognized. */
     struct kap_action_link_state link_state;
-    struct kap_str receiver; /* the handler that sent the link; "": not known */
-    struct kap_str person;   /* who answers, if the link was sent to a contact of a person; else "" */
+    /* ID of the handler or contact that sent the link; empty if it is not known. */
+    struct kap_str receiver;
+    /* The person, if the link was sent to a contact of a person; else empty. The form then asks for no name. */
+    struct kap_str person;
     int64_t now_ns;
 };
 
-/* "acknowledged by ann", "not acknowledged", "it is silenced", "it is OK again" */
+/* Appends the status of the alert as plain text, such as "acknowledged by ann", "not acknowledged", "it is silenced" or
+ * "it is OK again". */
 void action_page_write_status(const struct action_page *v, struct kap_buf *out);
-/* `first`: the action that the link names; `name`: of the user, as far as it is known; `outcome`: of a request, or NULL. */
+/* Appends the whole page. `preferred` is the action that the link names: if it is ACTION_SILENCE, that button comes
+ * first. `name` is the user's name, or empty if it is not known. `outcome` is the result of a request, to be shown at
+ * the top, or NULL. */
 void action_page_write(const struct action_page *v, enum link_action preferred, struct kap_str name,
                        const char *outcome, struct kap_buf *out);
-/* For a link that has ended. */
+/* Appends the page for a link that is not valid any more. */
 void action_page_write_expired(struct kap_buf *out);
-/* The Content-Security-Policy of these pages. */
+/* Returns the value of the Content-Security-Policy header for these pages. The string is never freed. */
 const char *action_page_get_policy(void);
 
 #endif

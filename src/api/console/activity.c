@@ -1,4 +1,9 @@
-/* /activity: what tasks do, the noisiest first, and which of them need a look. */
+/* GET /activity: lists all tasks with their open alerts, their alerts and messages of the last seven days, and their
+ * statistics. The noisiest task comes first. A second list ("look-at") has the tasks that need attention, each with a
+ * diagnosis such as "no data".
+ *
+ * The definitions are local. What tasks do on other members comes from api/v1/cluster_activity.h. The route runs in the
+ * `http call` pool and may wait for other members. */
 #include "api/v1/cluster_activity.h"
 #include "api/console/alert_select.h"
 #include "api/v1/resource.h"
@@ -12,37 +17,56 @@
 #include <strings.h>
 
 #define DAY_NS (24 * KAP_HOUR)
-#define STARTUP_GRACE_NS (2 * KAP_MINUTE) /* a task that has just started may wait for its first point */
-#define DATA_GAP_NS (5 * KAP_MINUTE)      /* data may stay away that long */
-#define NEVER_ALERTED_NS (7 * DAY_NS)     /* a rule that has not alerted for so long may be wrong */
-enum { DEFAULT_LIMIT = 100, FEW = 10 };   /* rows; so many alerts a week are not noise */
+/* A task that started less than this ago may still wait for its first point. */
+#define STARTUP_GRACE_NS (2 * KAP_MINUTE)
+#define DATA_GAP_NS (5 * KAP_MINUTE)  /* A stream task may get no points for this long without being reported. */
+#define NEVER_ALERTED_NS (7 * DAY_NS) /* A task that has not alerted in this time may be wrong. */
+/* DEFAULT_LIMIT is the default number of tasks in the main list. FEW is the default for the "look-at" list, and also
+ * the number of alerts in a week that is never noise. */
+enum { DEFAULT_LIMIT = 100, FEW = 10 };
 
+/* Why a task needs attention, the most serious reason first: it is enabled but runs nowhere; one of its nodes fails on
+ * all input; it gets no points; most of its alerts are brief; it has never alerted. */
 enum trouble { TROUBLE_NONE, TROUBLE_STOPPED, TROUBLE_FAILING, TROUBLE_NO_DATA, TROUBLE_NOISY, TROUBLE_NEVER_ALERTED };
 
+/* One task in the response. */
 struct row {
+    /* The task's ID, and why it does not run on this member (or an empty text). */
     struct kap_str id, error;
     enum kap_task_type type;
+    /* Whether the task is enabled, and whether it runs on any member. */
     bool is_enabled, is_running;
     int64_t modified_ns, last_enabled_ns;
+    /* Statistics of the task: this member's if it runs here, else another member's. */
     struct kap_task_activity activity;
+    /* The number and the latest time of the task's alerts, and whether it runs on another member. */
     struct kap_task_cluster_facts cluster_facts;
-    uint32_t days[KAP_HISTORY_DAYS]; /* today at the end */
+    /* Number of alerts on each of the last seven days, today last. */
+    uint32_t days[KAP_HISTORY_DAYS];
+    /* Totals of the last seven days: alerts, recoveries, alerts that ended within five minutes, and messages to
+     * people. */
     uint32_t alerts, ended, brief, messages;
+    /* Number of open alerts, by level. */
     size_t open[KAP_LEVEL_CRITICAL + 1];
     enum trouble trouble;
 };
 
+/* The rows of one request. */
 struct listing {
+    /* What the cluster knows about the tasks. */
     const struct cluster_activity *cluster;
     struct kap_arena *arena;
+    /* Maps a task ID to its row. */
     struct kap_map *by_id;
-    int64_t now_ns, started_ns; /* the second: of this member */
+    /* The current time, and the time when this member started. */
+    int64_t now_ns, started_ns;
     struct row **rows;
     size_t n, cap;
 };
 
-/* --- what there is --- */
+/* --- Collecting the tasks --- */
 
+/* Adds the task's daily counts of the last seven days to the row. `today` counts days since 1970. */
 static void add_week(struct row *r, const struct activity_task *t, int64_t today)
 {
     for (size_t i = 0; i < KAP_HISTORY_DAYS; i++) {
@@ -57,7 +81,8 @@ static void add_week(struct row *r, const struct activity_task *t, int64_t today
     }
 }
 
-/* For how long nothing has come to a task that got data; 0: not for longer than it is used to. */
+/* Returns for how long a stream task has had no points, if that is unusual: longer than DATA_GAP_NS and than three
+ * times its longest earlier pause. Returns 0 otherwise, and for a task that never had a point. */
 static int64_t get_unusual_gap_ns(const struct row *r, int64_t now_ns)
 {
     const struct kap_task_activity *a = &r->activity;
@@ -65,7 +90,7 @@ static int64_t get_unusual_gap_ns(const struct row *r, int64_t now_ns)
     return ns > KAP_MAX(DATA_GAP_NS, 3 * a->pause_ns) ? ns : 0;
 }
 
-/* What is wrong, the worst first. */
+/* Returns the most serious reason why the task needs attention, or TROUBLE_NONE. */
 static enum trouble diagnose_task(const struct row *r, int64_t now_ns, int64_t started_ns)
 {
     const int64_t enabled_ns = now_ns - r->last_enabled_ns;
@@ -85,7 +110,8 @@ static enum trouble diagnose_task(const struct row *r, int64_t now_ns, int64_t s
                : TROUBLE_NONE;
 }
 
-/* A task without data may be sound, such as a rule on error logs while there are no errors. */
+/* Returns whether the task is certainly unable to alert. A lack of data does not count, because it can be normal, as
+ * for a rule on error logs while there are no errors. */
 static bool cannot_alert(const struct row *r)
 {
     return r->trouble == TROUBLE_STOPPED || r->trouble == TROUBLE_FAILING;
@@ -109,7 +135,7 @@ static void add_task(void *ctx, const struct kap_task_brief *b)
         r->messages = t->messages;
     }
     if (r->cluster_facts.last_alert_ns < b->created_ns)
-        r->cluster_facts.alerts = 0; /* of another task that had its name */
+        r->cluster_facts.alerts = 0; /* The alerts are those of an earlier task with the same ID. */
     r->activity = b->activity ? *b->activity : r->cluster_facts.activity;
     if (r->activity.failing)
         r->activity.failing = kap_arena_strdup(l->arena, r->activity.failing);
@@ -119,6 +145,7 @@ static void add_task(void *ctx, const struct kap_task_brief *b)
     (void)kap_map_put(l->by_id, r->id, r);
 }
 
+/* Counts the open alerts of each task. Silenced ones are left out. */
 static void count_open_alerts(const struct kap_api *api, const struct listing *l)
 {
     const struct kap_alert_query all = { .filter = KAP_STR("") };
@@ -133,7 +160,7 @@ static void count_open_alerts(const struct kap_api *api, const struct listing *l
     alert_select_done(&s);
 }
 
-/* By the messages that reached people. Alerts count among tasks that send none. */
+/* Orders rows by the number of messages that reached people, then by the number of alerts, the highest first. */
 static int compare_noisiest_first(const void *x, const void *y)
 {
     const struct row *a = *(struct row *const *)x, *b = *(struct row *const *)y;
@@ -142,9 +169,9 @@ static int compare_noisiest_first(const void *x, const void *y)
     return a->alerts != b->alerts ? (a->alerts > b->alerts ? -1 : 1) : kap_str_cmp(a->id, b->id);
 }
 
-/* --- as JSON --- */
+/* --- Writing the response --- */
 
-/* "3 d", "5 h", "12 min" */
+/* Formats a duration for people: "3 d", "5 h" or "12 min". */
 static const char *format_duration(int64_t ns, struct kap_arena *arena)
 {
     if (ns >= 2 * DAY_NS)
@@ -154,6 +181,7 @@ static const char *format_duration(int64_t ns, struct kap_arena *arena)
     return kap_arena_printf(arena, "%lld min", (long long)(ns / KAP_MINUTE));
 }
 
+/* Returns the text that the console shows with the task's trouble. */
 static const char *describe_trouble(const struct row *r, const struct listing *l)
 {
     switch (r->trouble) {
@@ -168,7 +196,7 @@ static const char *describe_trouble(const struct row *r, const struct listing *l
                                 r->alerts, r->messages, r->brief);
     case TROUBLE_NEVER_ALERTED:
         return kap_arena_printf(l->arena, "in %s", format_duration(l->now_ns - r->last_enabled_ns, l->arena));
-    default: return ""; /* the node that fails has the reason */
+    default: return ""; /* For a failing task, the failing node has the reason. */
     }
 }
 
@@ -222,7 +250,8 @@ static void write_row(struct kap_json *j, const struct row *r, const struct list
     kap_json_object_end(j);
 }
 
-/* The first `look` that need a look; those that cannot alert before those that only may be wrong. */
+/* Writes the members "cannot-alert" (a count) and "look-at", which lists at most `limit` tasks that need attention.
+ * Tasks that cannot alert come before those that only may be wrong. */
 static void write_troubled_tasks(struct kap_json *j, const struct listing *l, size_t limit)
 {
     size_t n = 0, ncannot_alert = 0, shown = 0;
@@ -246,6 +275,7 @@ static void write_troubled_tasks(struct kap_json *j, const struct listing *l, si
     kap_json_object_end(j);
 }
 
+/* Writes the members "tasks" and "total": one page of the tasks whose ID contains `filter`, ignoring case. */
 static void write_page(struct kap_json *j, const struct listing *l, struct kap_str filter, size_t offset, size_t limit)
 {
     size_t found = 0;
@@ -262,6 +292,7 @@ static void write_page(struct kap_json *j, const struct listing *l, struct kap_s
     kap_json_member_i64(j, "total", (int64_t)found);
 }
 
+/* Handles GET /activity. A request from another member gets only this member's raw data. */
 static void list_activity(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,5 +1,13 @@
-/* /alerts/take and /alerts/release: a user takes alerts ("I'm on it"), or releases them. Taken alerts have a
- * silence of the kind "on-it" with the user's name. /alerts/end and /alerts/escalate name alerts in the same way. */
+/* The routes by which users act on open alerts, and the functions of alert_acknowledge.h:
+ *
+ * - POST /alerts/take acknowledges alerts. An acknowledgement is stored as a silence of the kind "on-it", which has the
+ *   user's name and lists the alerts.
+ * - POST /alerts/release removes alerts from their acknowledgements.
+ * - POST /alerts/end and /alerts/escalate send commands to the leader, which ends the alerts or moves them to the next
+ *   step of their on-call schedule.
+ *
+ * All four name their *targets* in the same way: as a list of topics and event IDs, as an incident, or by the key of a
+ * folded row (alert_fold.h). */
 #include "api/console/alert_acknowledge.h"
 
 #include "api/console/alert_incident.h"
@@ -21,31 +29,41 @@
 #include <jansson.h>
 #include <openssl/evp.h>
 
-enum { NOTE_MAX = 4000 }; /* bytes */
+enum { NOTE_MAX = 4000 }; /* Maximum length of a note, in bytes. */
 
-/* one of two who take it at the same moment is second */
+/* Serializes acknowledgements, so that the second of two simultaneous users sees the acknowledgement of the first. */
 static kap_mutex acknowledge_lock = KAP_MUTEX("console/alert_take");
 
+/* The alerts that a request acts on. */
 struct targets {
     const struct kap_api *api;
+    /* The request, or NULL in the functions of the header. */
     struct kap_request *rq;
-    json_t *entries;                      /* as silences have them: an entry for each topic */
-    size_t nalerts;                       /* alerts */
-    int64_t open_ns;                      /* since when the latest of them is not OK */
-    struct kap_silence_alert entry_flags; /* has the flags of the entries */
-    int64_t expires_ns;                   /* of the acknowledgement; 0: it does not expire */
-    /* Called for each alert, if it is set. False: the alert does not count. */
+    /* The alerts as a silence lists them, with one entry for each topic of an alert. */
+    json_t *entries;
+    /* Number of alerts. */
+    size_t nalerts;
+    /* The latest time at which one of the alerts left OK. */
+    int64_t open_ns;
+    /* The flags that each element of `entries` gets. */
+    struct kap_silence_alert entry_flags;
+    /* When the acknowledgement expires, or 0 if it does not. */
+    int64_t expires_ns;
+    /* Sends a command for one alert, and returns false if the command does not apply to it. NULL if the request is
+     * about acknowledgements. */
     bool (*send_command)(const struct targets *t, const struct kap_listed_alert *a);
+    /* The user who sends the commands. */
     struct kap_str by;
 };
 
-/* --- which alerts --- */
+/* --- Finding the targets --- */
 
 static json_t *make_json_string(struct kap_str s)
 {
     return json_stringn(s.p, s.n);
 }
 
+/* Adds an alert to the targets. For a command, also sends it and notes the alert for the audit. */
 static void add_target(struct targets *t, const struct kap_listed_alert *a)
 {
     if (t->send_command && !t->send_command(t, a))
@@ -53,7 +71,8 @@ static void add_target(struct targets *t, const struct kap_listed_alert *a)
     if (t->send_command)
         kap_actor_note_subject("alert", kap_sym_str(a->topics[0]), a->id);
     kap_listed_alert_add_to_silence(a, t->entry_flags, t->entries);
-    if (a->former_topic) { /* an acknowledgement that is released or replaced may name it */
+    /* An acknowledgement that is to be removed or replaced may still name the alert by its former topic. */
+    if (a->former_topic) {
         struct kap_listed_alert former = *a;
         former.topics[0] = a->former_topic;
         former.ntopics = 1;
@@ -63,7 +82,8 @@ static void add_target(struct targets *t, const struct kap_listed_alert *a)
     t->open_ns = KAP_MAX(t->open_ns, a->open_ns);
 }
 
-/* What is given, by topic and ID. False: answered. */
+/* Adds the open alerts that `list` names by topic and event ID. Responds with an error and returns false if the list is
+ * invalid, or if `must_be_open` is set and one of them is not open. No alert is added in that case. */
 static bool add_named_alerts(struct targets *t, struct kap_listing *listing, const json_t *list, bool must_be_open)
 {
     const json_t *v;
@@ -95,7 +115,9 @@ static bool add_named_alerts(struct targets *t, struct kap_listing *listing, con
     return true;
 }
 
-/* The alerts of a folded row, as a list with the same filter, state and level shows it. */
+/* Adds the open alerts of a folded row or an incident, as a list with the same filter, state and level shows them.
+ * `fold` is the row's key or the incident's ID. "taken-by" in the body keeps only the alerts that this user has
+ * acknowledged. */
 static enum kap_status add_row_alerts(struct targets *t, struct alert_selection *s, const json_t *body,
                                       struct kap_str fold, struct kap_error *err)
 {
@@ -110,13 +132,15 @@ static enum kap_status add_row_alerts(struct targets *t, struct alert_selection 
         KAP_TRY(alert_keep_incident(s, fold, err));
     else
         KAP_TRY(alert_fold_keep_row(fold, s->items, &s->n, s->arena, err));
-    alert_unlock_incidents(s); /* commands take the lock of the alerts, which comes first */
+    /* Commands take the lock of the alerts, which comes before that of the incidents in the lock order. */
+    alert_unlock_incidents(s);
     for (size_t i = 0; i < s->n; i++)
         if (!s->items[i].alert->ended_ns)
             add_target(t, s->items[i].alert);
     return KAP_OK;
 }
 
+/* Sends the command that ends the alert. */
 static bool send_end_command(const struct targets *t, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
@@ -125,11 +149,13 @@ static bool send_end_command(const struct targets *t, const struct kap_listed_al
     return true;
 }
 
+/* Counts an upcoming escalation step, unless it is the first step of the round. */
 static void count_step(void *ctx, const struct kap_next_step *s)
 {
     *(size_t *)ctx += s->step > 0;
 }
 
+/* Sends a command for each escalation of the alert that has a further step. Returns false if none has. */
 static bool send_escalate_command(const struct targets *t, const struct kap_listed_alert *a)
 {
     bool has_steps = false;
@@ -145,7 +171,8 @@ static bool send_escalate_command(const struct targets *t, const struct kap_list
     return has_steps;
 }
 
-/* False: answered. */
+/* Adds the alerts that the request's body names. Responds with an error and returns false if the body is invalid, or if
+ * `must_be_open` is set and no target was found. */
 static bool find_targets(struct targets *t, const json_t *body, bool must_be_open)
 {
     const struct kap_str incident = kap_json_get_str(body, "incident"),
@@ -178,6 +205,7 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
     return good;
 }
 
+/* Calls `fn` with the current acknowledgement of the alert that `entry` names, if there is one. */
 static void find_acknowledgement(const struct targets *t, const json_t *entry,
                                  void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                                  void *ctx)
@@ -189,13 +217,14 @@ static void find_acknowledgement(const struct targets *t, const json_t *entry,
                                 kap_clock_wall(t->api->clock), fn, ctx);
 }
 
-/* Another user was faster. */
+/* A search for an acknowledgement by another user, for the option "if-free". */
 struct conflict_search {
     struct kap_request *rq;
-    struct kap_str by; /* who asks */
+    struct kap_str by; /* The user who makes the request. */
     bool found;
 };
 
+/* Responds with 409 for the first acknowledgement that is another user's. */
 static void report_conflict(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
     struct conflict_search *r = ctx;
@@ -205,7 +234,7 @@ static void report_conflict(void *ctx, const struct kap_silence *s, const struct
     kap_reply_error(r->rq, 409, "%.*s is on \"%.*s\" already", KAP_STR_ARG(s->author), KAP_STR_ARG(a->event));
 }
 
-/* False: answered. */
+/* Returns true if no other user has acknowledged any of the targets. Otherwise responds with 409. */
 static bool check_no_conflict(const struct targets *t, struct kap_str by)
 {
     struct conflict_search r = { .rq = t->rq, .by = by };
@@ -218,11 +247,12 @@ static bool check_no_conflict(const struct targets *t, struct kap_str by)
     return !r.found;
 }
 
-/* --- letting go --- */
+/* --- Removing acknowledgements --- */
 
+/* The removal of alerts from the silences that acknowledge them. */
 struct removal {
-    struct kap_map *alerts; /* "topic\nevent" */
-    json_t *changed;        /* silences with what is left of them */
+    struct kap_map *alerts; /* The alerts to remove, with keys from make_key(). */
+    json_t *changed;        /* The JSON definitions of the affected silences, without those alerts. */
 };
 
 static struct kap_str make_key(struct kap_buf *b, struct kap_str topic, struct kap_str event)
@@ -234,6 +264,7 @@ static struct kap_str make_key(struct kap_buf *b, struct kap_str topic, struct k
     return kap_buf_str(b);
 }
 
+/* Appends the silence to `changed`, without the alerts to remove, if it is an acknowledgement of any of them. */
 static void collect_changed_silence(void *ctx, const struct kap_silence *s)
 {
     struct removal *r = ctx;
@@ -254,6 +285,7 @@ static void collect_changed_silence(void *ctx, const struct kap_silence *s)
     json_array_append_new(r->changed, silence);
 }
 
+/* Parses and stores a silence. Also writes it to `shown`, unless that is NULL. */
 static enum kap_status store_silence(const struct kap_api *api, const json_t *json, struct kap_json *shown,
                                      struct kap_error *err)
 {
@@ -265,7 +297,7 @@ static enum kap_status store_silence(const struct kap_api *api, const json_t *js
     return kap_stored_silences_put(api->silences, &s, now_ns, err);
 }
 
-/* The alerts are not taken any more. */
+/* Removes the targets from all acknowledgements, and deletes those that have no alerts left. */
 static enum kap_status remove_acknowledgements(const struct targets *t, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
@@ -285,7 +317,7 @@ static enum kap_status remove_acknowledgements(const struct targets *t, struct k
         st = json_array_size(json_object_get(v, "alerts"))
                  ? store_silence(t->api, v, NULL, err)
                  : kap_stored_silences_drop(t->api->silences, kap_json_get_str(v, "id"), err);
-        if (st == KAP_ENOTFOUND) /* another request was faster */
+        if (st == KAP_ENOTFOUND) /* Another request has already deleted the silence. */
             st = KAP_OK;
     }
     json_decref(r.changed);
@@ -293,9 +325,10 @@ static enum kap_status remove_acknowledgements(const struct targets *t, struct k
     return st;
 }
 
-/* --- the calls --- */
+/* --- The routes --- */
 
-/* NULL: answered. */
+/* Returns the JSON object in the request's body, which the caller owns. Responds with 400 and returns NULL if there is
+ * none. */
 static json_t *read_body(struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
@@ -312,7 +345,8 @@ static json_t *read_body(struct kap_request *rq)
     return NULL;
 }
 
-/* The user who is logged in, else the name in the request. False: answered. */
+/* Reads who acknowledges: "by" in the body, else the user who is logged in. Responds with an error and returns false if
+ * there is no name, or if a user who is not an admin names somebody else. */
 static bool read_name(struct kap_request *rq, const json_t *body, struct kap_str *ret)
 {
     const struct kap_str user = kap_request_user(rq), by = kap_str_trim(kap_json_get_str(body, "by"));
@@ -326,7 +360,9 @@ static bool read_name(struct kap_request *rq, const json_t *body, struct kap_str
     return false;
 }
 
-/* Who asks again, as the answer was lost or another member answers by now, has the same silence, not a second one. */
+/* Derives the ID of an acknowledgement from the user, the alerts and the time when they left OK. A client that repeats
+ * its request, because the response was lost or on another member, thus gets the same silence instead of a second
+ * one. */
 static void derive_silence_id(const struct targets *t, struct kap_str by, const json_t *alerts, kap_uuid ret)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -350,9 +386,10 @@ static void derive_silence_id(const struct targets *t, struct kap_str by, const 
     kap_uuid_random(&r, ret);
 }
 
+/* A search for the time of a user's existing acknowledgement. */
 struct ack_time_search {
     struct kap_str by;
-    int64_t time_ns; /* 0: they are not on it */
+    int64_t time_ns; /* When `by` acknowledged the alert, or 0 if that user has not. */
 };
 
 static void note_ack_time(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
@@ -362,7 +399,8 @@ static void note_ack_time(void *ctx, const struct kap_silence *s, const struct k
         search->time_ns = s->created_ns;
 }
 
-/* A user who adds a note keeps the time when the alert was taken. */
+/* Returns the creation time for a new acknowledgement. If the same user has already acknowledged the first alert, that
+ * time is kept, so that adding a note does not reset it. */
 static int64_t get_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts)
 {
     const json_t *first = json_array_get(alerts, 0);
@@ -372,6 +410,8 @@ static int64_t get_ack_time(const struct targets *t, struct kap_str by, const js
     return search.time_ns ? search.time_ns : now_ns;
 }
 
+/* Returns the definition of the silence that acknowledges the entries with an index in [`from`, `to`). The caller owns
+ * it. */
 static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, struct kap_str note, size_t from,
                                     size_t to)
 {
@@ -397,6 +437,8 @@ static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, 
     return silence;
 }
 
+/* Replaces the acknowledgements of the targets by new ones, which are also written to `j` unless it is NULL. A silence
+ * lists at most KAP_SILENCE_ALERTS entries, so several may be needed. */
 static enum kap_status acknowledge_targets(const struct targets *t, struct kap_str by, struct kap_str note,
                                            struct kap_json *j, struct kap_error *err)
 {
@@ -415,11 +457,13 @@ static enum kap_status acknowledge_targets(const struct targets *t, struct kap_s
     return st;
 }
 
+/* Does nothing. read_assignee() lists the contacts of a person only to find out whether the person exists. */
 static void skip_contact(void *ctx, struct kap_str contact)
 {
 }
 
-/* The person to whom the alerts are handed over, else the user who takes them. False: answered. */
+/* Reads in whose name the alerts are acknowledged: the person to whom "to" hands them over, who is then notified, else
+ * the user of read_name(). Responds with an error and returns false on failure. */
 static bool read_assignee(struct targets *t, const json_t *body, struct kap_str *ret)
 {
     *ret = kap_str_trim(kap_json_get_str(body, "to"));
@@ -432,7 +476,8 @@ static bool read_assignee(struct targets *t, const json_t *body, struct kap_str 
     return false;
 }
 
-/* False: answered. */
+/* Sets `expires_ns` from the optional duration "for". Responds with 400 and returns false if the duration is
+ * invalid. */
 static bool read_expiry(struct targets *t, const json_t *body)
 {
     int64_t for_ns;
@@ -445,6 +490,7 @@ static bool read_expiry(struct targets *t, const json_t *body)
     return false;
 }
 
+/* Handles POST /alerts/take, and responds with the new silences and the number of alerts. */
 static void handle_acknowledge(void *ctx, struct kap_request *rq)
 {
     struct targets t = { .api = ctx, .rq = rq, .entries = json_array() };
@@ -478,6 +524,7 @@ static void handle_acknowledge(void *ctx, struct kap_request *rq)
     json_decref(t.entries);
 }
 
+/* Handles POST /alerts/release. */
 static void handle_unacknowledge(void *ctx, struct kap_request *rq)
 {
     struct targets t = { .api = ctx, .rq = rq, .entries = json_array() };
@@ -493,6 +540,8 @@ static void handle_unacknowledge(void *ctx, struct kap_request *rq)
     json_decref(t.entries);
 }
 
+/* Sends a command for each target and responds with their number. The status is 202 if the leader has not executed the
+ * commands in time. */
 static void run_command(struct targets t)
 {
     json_t *body = read_body(t.rq);
@@ -521,13 +570,14 @@ static void escalate_alerts(void *ctx, struct kap_request *rq)
     run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_escalate_command });
 }
 
-/* --- the alert of a link --- */
+/* --- Single alerts, for action links --- */
 
 static void add_incident_alert(void *ctx, const struct kap_listed_alert *a)
 {
     add_target(ctx, a);
 }
 
+/* Adds the chosen alert, or all open alerts of its incident, to the targets. Returns KAP_ENOTFOUND if none is open. */
 static enum kap_status find_chosen_alerts(struct targets *t, struct kap_alert_choice which, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();

@@ -1,3 +1,5 @@
+/* Computes how many alerts of a folded row's task and tag value were open over time (alert_curve.h). Each alert adds 1
+ * at the point where it began and subtracts 1 where it ended; the running sum is the curve. */
 #include "api/console/alert_curve.h"
 
 #include "api/v1/resource.h"
@@ -6,12 +8,14 @@
 #include "base/mem.h"
 #include "history/history.h"
 
-/* Before this the board does not know all. */
+/* Returns the time from which on ended alerts are still listed. Alerts that ended earlier are taken from the
+ * history. */
 static int64_t get_listed_since_ns(const struct alert_curve *c)
 {
     return c->now_ns - KAP_LISTED_ENDED_S * KAP_S;
 }
 
+/* Returns the index of the first point at or after the time, or ALERT_CURVE_POINTS for a time after the last point. */
 static size_t get_point_index(const struct alert_curve *c, int64_t time_ns)
 {
     if (time_ns <= c->from_ns)
@@ -20,6 +24,7 @@ static size_t get_point_index(const struct alert_curve *c, int64_t time_ns)
     return (size_t)KAP_MIN(i, (int64_t)ALERT_CURVE_POINTS);
 }
 
+/* Counts an alert if it has the curve's task and tag value. `ended_ns` is 0 for an open alert. */
 static void count_alert(struct alert_curve *c, const struct kap_listed_alert *a, int64_t ended_ns)
 {
     if (!alert_fold_key_matches(&c->key, a))
@@ -36,6 +41,7 @@ static void count_current_alert(void *ctx, const struct kap_listed_alert *a)
         count_alert(c, a, a->ended_ns);
 }
 
+/* Counts a recovery from the history, unless it is so recent that the alert was counted as a current one. */
 static bool count_past_alert(void *ctx, const struct kap_recorded_change *change)
 {
     struct alert_curve *c = ctx;
@@ -45,7 +51,8 @@ static bool count_past_alert(void *ctx, const struct kap_recorded_change *change
     return true;
 }
 
-/* From well before it began: what was usual is to be seen, too. */
+/* The curve covers 2.5 times the age of the row, and at least ten minutes, so that it also shows what was normal
+ * before. */
 bool alert_curve_begin(struct alert_curve *c, const struct alert_selection *s, struct kap_str key)
 {
     *c = (struct alert_curve){ .now_ns = s->now_ns };

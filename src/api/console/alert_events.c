@@ -1,4 +1,5 @@
-/* /alerts/events: the alerts of all topics, and one of them. */
+/* The routes that show alerts. GET /alerts/events lists the alerts of all topics, with filters and paging (alert_list.h
+ * does the work). GET /alerts/events/TOPIC/EVENT shows one alert with its details. Both run in the `http call` pool. */
 #include "api/console/alert_select.h"
 #include "api/v1/resource.h"
 
@@ -7,6 +8,7 @@
 #include "base/mem.h"
 #include "api/console/routes.h"
 
+/* Handles GET /alerts/events. */
 static void list_events(void *ctx, struct kap_request *rq)
 {
     struct kap_alert_query q = { .filter = kap_request_query(rq, "filter"),
@@ -30,9 +32,10 @@ static void list_events(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-/* --- one --- */
+/* --- A single alert --- */
 
-/* What the topic knows of an alert that is no longer listed. */
+/* Describes an alert by the latest event that its topic has. This is for alerts that are not listed, such as those that
+ * ended more than an hour ago. The result borrows from `ev`. */
 static struct kap_listed_alert make_alert_from_event(const struct kap_event *ev)
 {
     return (struct kap_listed_alert){ .task = ev->task,
@@ -56,6 +59,7 @@ static struct kap_listed_alert make_alert_from_event(const struct kap_event *ev)
                                       .note = KAP_STR("") };
 }
 
+/* Handles GET /alerts/events/TOPIC/EVENT. */
 static void show_event(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,4 +1,6 @@
-/* /alerts/why/TOPIC/EVENT: for each handler of an alert when it was sent the present state, or why not. */
+/* GET /alerts/why/TOPIC/EVENT: shows for each *receiver* (handler or contact) of an alert when it was notified of the
+ * alert's current level, or why it was not. With the parameter "at", alert_explain_history.c explains a past state
+ * instead. alert_explain.h declares what the two files share. */
 #include "api/console/alert_explain.h"
 
 #include "api/v1/resource.h"
@@ -10,14 +12,18 @@
 #include "api/console/routes.h"
 #include "config/definitions/silences.h"
 
+/* The state while the response is written. */
 struct response {
     const struct kap_api *api;
     const struct kap_listed_alert *alert;
-    const struct kap_sym *topic; /* the one whose handlers are shown */
+    /* The topic whose receivers are being written. */
+    const struct kap_sym *topic;
+    /* Description of the silences that match the alert; empty if there are none. */
     const struct kap_buf *silences;
     struct kap_json j;
 };
 
+/* Appends the kind, ID, author and comment of a silence to a comma-separated text. */
 static void add_silence(void *ctx, const struct kap_silence *s)
 {
     struct kap_buf *text = ctx;
@@ -39,6 +45,7 @@ void kap_alert_explain_silences(const struct kap_api *api, const struct kap_list
     }
 }
 
+/* Returns the result of the notification to this handler of the current topic, or NULL if there was none. */
 static const struct kap_listed_result *find_result(const struct response *a, struct kap_str handler)
 {
     for (size_t i = 0; i < a->alert->nresults; i++)
@@ -47,6 +54,7 @@ static const struct kap_listed_result *find_result(const struct response *a, str
     return NULL;
 }
 
+/* Appends why the receiver was not notified. Matching silences take precedence over the two least specific reasons. */
 static void add_reason(const struct kap_topic_receiver *r, struct kap_str silences, struct kap_buf *ret)
 {
     static const char *const reasons[] = {
@@ -97,6 +105,7 @@ static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
     kap_alert_explain_receiver(&a->j, kap_sym_str(a->topic), r, result ? &notified : NULL, kap_buf_str(a->silences));
 }
 
+/* Responds with the explanation of a listed alert. */
 static void reply_explanation(struct kap_request *rq, const struct kap_api *api, const struct kap_listed_alert *alert,
                               int64_t now_ns)
 {
@@ -121,6 +130,7 @@ static void reply_explanation(struct kap_request *rq, const struct kap_api *api,
     kap_reply_body(rq, 200, NULL);
 }
 
+/* Handles GET /alerts/why/TOPIC/EVENT. */
 static void explain_alert(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,3 +1,8 @@
+/* GET /alerts/why/TOPIC/EVENT?at=TIME: explains who was notified of the state that an alert had at a past time
+ * (kap_alert_explain_past() in alert_explain.h).
+ *
+ * The state comes from this member's history. Each member records the notifications that it delivered itself, so these
+ * are collected from all members. For a handler that got none, the reason is worked out from its current definition. */
 #include "api/console/alert_explain.h"
 
 #include "api/v1/merged_list.h"
@@ -9,22 +14,32 @@
 #include "api/console/alert_select.h"
 #include "history/history.h"
 
+/* At most this many notifications are collected. */
 enum { NOTIFICATIONS_MAX = 1000 };
-#define CLOCK_SKEW_NS KAP_MINUTE /* by which the clocks of members may differ */
+#define CLOCK_SKEW_NS KAP_MINUTE /* How much the clocks of two members may differ. */
 
+/* The past state of an alert, and this member's notifications about it. */
 struct past_state {
-    int64_t at_ns; /* the time asked for */
+    /* The time that the request asks about. */
+    int64_t at_ns;
     struct kap_arena *arena;
+    /* Whether the history has a state at that time, and whether the alert was muted (not notified) then. */
     bool is_found, was_muted;
-    struct kap_listed_alert alert; /* as it was, in the arena */
-    int64_t since_ns;              /* wall clock: when it reached this level */
-    int64_t next_ns;               /* time of the data that changed the level again */
+    /* The alert as it was. Its texts are in `arena`, and it holds a reference to its tags. */
+    struct kap_listed_alert alert;
+    /* When the alert reached that level, by the wall clock. */
+    int64_t since_ns;
+    /* Time of the data that next changed the level, or INT64_MAX if none has. */
+    int64_t next_ns;
+    /* Writes the list of notifications. */
     struct kap_json notifications;
+    /* Number of notifications written. */
     size_t n;
 };
 
-/* --- the state --- */
+/* --- Finding the past state --- */
 
+/* Receives the alert's level changes, newest first, and stops at the one that was in effect at `at_ns`. */
 static bool find_state(void *ctx, const struct kap_recorded_change *c)
 {
     struct past_state *p = ctx;
@@ -52,8 +67,9 @@ static bool find_state(void *ctx, const struct kap_recorded_change *c)
     return false;
 }
 
-/* --- what was sent --- */
+/* --- Finding the notifications --- */
 
+/* Adds a delivery to the list if its event has the past level and lies between that level change and the next. */
 static bool add_notification(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct past_state *p = ctx;
@@ -72,6 +88,8 @@ static bool add_notification(void *ctx, const struct kap_recorded_delivery *d)
     return true;
 }
 
+/* Returns {"notifications": [..], "total": N} from this member's history, including its copies for members that cannot
+ * be asked. The caller owns the result. */
 static json_t *read_notifications(const struct kap_api *api, struct kap_request *rq, struct past_state *p)
 {
     struct kap_history_query q = { .from_ns = p->since_ns - CLOCK_SKEW_NS, .to_ns = INT64_MAX, .event = p->alert.id };
@@ -88,16 +106,19 @@ static json_t *read_notifications(const struct kap_api *api, struct kap_request 
     return kap_json_tree_done(&p->notifications);
 }
 
-/* --- the answer --- */
+/* --- Writing the response --- */
 
+/* The state while the response is written. */
 struct response {
     struct kap_json j;
+    /* The alert's topic, and a description of what muted the alert (or an empty text). */
     struct kap_str topic, silences;
-    json_t *notifications; /* the newest first; without those that are in the answer */
+    /* The notifications that have not been written yet, newest first. */
+    json_t *notifications;
 };
 
-/* Takes what was sent to a handler out of the list. Returns the first notification that was accepted, else the last
- * one. Owned; NULL: there is none. */
+/* Removes all notifications of a handler from the list. Returns the earliest one that was accepted, else the latest
+ * one, or NULL if there is none. The caller owns the result. */
 static json_t *extract_notification(json_t *list, struct kap_str topic, struct kap_str handler)
 {
     json_t *ret = NULL;
@@ -123,7 +144,8 @@ static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
     json_decref(v);
 }
 
-/* Handlers in the script belong to another topic, and some handlers were deleted since. */
+/* Writes the receivers of the remaining notifications. These are handlers in the task's script, which belong to another
+ * topic, and handlers that were deleted since. */
 static void write_other_receivers(struct response *a)
 {
     while (json_array_size(a->notifications) > 0) {
@@ -139,6 +161,7 @@ static void write_other_receivers(struct response *a)
     }
 }
 
+/* Responds with the explanation, and empties `notifications` while doing so. */
 static void reply_explanation(const struct kap_api *api, struct kap_request *rq, const struct past_state *p,
                               json_t *notifications)
 {

@@ -1,3 +1,7 @@
+/* Folds related alerts into one row of the alert list; alert_fold.h has the rules. The items are sorted and split into
+ * *runs*: alerts of the same task, level and state that began one shortly after the other. Within a run, each alert
+ * chooses the *pair* (a tag with a value) that it shares with the most others. Three or more alerts that choose the
+ * same pair become a row. */
 #include "api/console/alert_fold.h"
 
 #include "base/base64.h"
@@ -5,25 +9,34 @@
 #include "base/map.h"
 #include "base/mem.h"
 
-#define RUN_GAP_NS (60 * KAP_S) /* one begins so soon after the other */
+#define RUN_GAP_NS (60 * KAP_S) /* The longest time between two consecutive alerts of a run. */
+/* The smallest number of alerts in a folded row. */
 enum { ROW_ALERTS_MIN = 3 };
 
+/* A tag with a value. All items that have it point to the same struct. */
 struct alert_pair {
     const struct kap_sym *tag;
     struct kap_str value;
-    size_t total;  /* alerts that have it */
-    size_t set_id; /* the part that `count` is of */
+    /* Number of all items that have the pair. */
+    size_t total;
+    /* Identifies the set of items that `count` refers to; 0 stands for none. */
+    size_t set_id;
+    /* Number of the items in that set that have the pair. */
     size_t count;
 };
 
-/* --- pairs --- */
+/* --- Pairs --- */
 
+/* The distinct pairs of all items. */
 struct pair_table {
+    /* Maps a tag's symbol ID, followed by the value, to the struct alert_pair. */
     struct kap_map *all;
+    /* Scratch buffer for the keys of `all`. */
     struct kap_buf key;
     struct kap_arena *arena;
 };
 
+/* Returns the pair of a tag, which is created on first use, and adds 1 to its total. */
 static struct alert_pair *intern_pair(struct pair_table *p, const struct kap_tag *t)
 {
     kap_buf_reset(&p->key);
@@ -40,6 +53,7 @@ static struct alert_pair *intern_pair(struct pair_table *p, const struct kap_tag
     return pair;
 }
 
+/* Sets the `pairs` of each item. */
 static void find_pairs(struct alert_item *items, size_t n, struct kap_arena *arena)
 {
     struct pair_table p = { .all = kap_map_new(), .arena = arena };
@@ -53,7 +67,8 @@ static void find_pairs(struct alert_item *items, size_t n, struct kap_arena *are
     kap_buf_done(&p.key);
 }
 
-/* Counts the pairs of some items; `part` is another number each time. */
+/* Sets the `count` of each pair that these items have. `set_id` must differ from that of earlier counts, so that old
+ * counts need no clearing. */
 static void count_pairs(struct alert_item *items, size_t n, size_t set_id)
 {
     for (size_t i = 0; i < n; i++) {
@@ -67,7 +82,8 @@ static void count_pairs(struct alert_item *items, size_t n, size_t set_id)
     }
 }
 
-/* What most have says most; of two that as many have, the one that is rarer elsewhere. */
+/* Returns the item's pair that the most alerts of its run have, or NULL if none is shared by enough of them. Of two
+ * equally frequent pairs, the one that is rarer among all items wins. Empty values are ignored. */
 static const struct alert_pair *choose_pair(const struct alert_item *it)
 {
     const struct alert_pair *best = NULL;
@@ -80,13 +96,14 @@ static const struct alert_pair *choose_pair(const struct alert_item *it)
     return best;
 }
 
-/* --- rows --- */
+/* --- Making rows --- */
 
 static int cmp_i64(int64_t a, int64_t b)
 {
     return (a > b) - (a < b);
 }
 
+/* Orders items so that each run is contiguous, with its earliest alert first. */
 static int compare_items(const void *x, const void *y)
 {
     const struct alert_item *a = x, *b = y;
@@ -98,6 +115,7 @@ static int compare_items(const void *x, const void *y)
     return c ? c : kap_str_cmp(a->alert->id, b->alert->id);
 }
 
+/* Returns whether `next` belongs to the same run as the item before it. Alerts without a task are never folded. */
 static bool continues_run(const struct alert_item *a, const struct alert_item *next)
 {
     return a->state == next->state && a->level == next->level && kap_str_eq(a->ack_by, next->ack_by) &&
@@ -105,11 +123,13 @@ static bool continues_run(const struct alert_item *a, const struct alert_item *n
            next->alert->level_ns - a->alert->level_ns <= RUN_GAP_NS;
 }
 
+/* An item with the pair that it has chosen, or NULL. */
 struct item_choice {
     struct alert_item item;
     const struct alert_pair *pair;
 };
 
+/* Orders items by their chosen pair, and those without one last. */
 static int compare_choices(const void *x, const void *y)
 {
     const struct item_choice *a = x, *b = y;
@@ -132,7 +152,8 @@ static void add_row(struct rows *rows, struct alert_item *items, size_t n, const
     rows->v[rows->n++] = (struct alert_row){ items, n, pair };
 }
 
-/* Items that began together: those that share a pair go into a row. */
+/* Adds the rows of one run. Items that choose the same pair become one row if there are enough of them, and each other
+ * item gets its own row. */
 static void fold_run(struct alert_item *items, size_t n, size_t set_id, struct rows *rows)
 {
     KAP_AUTO_FREE struct item_choice *v = n >= ROW_ALERTS_MIN ? KAP_ARRAY(struct item_choice, n) : NULL;
@@ -171,8 +192,9 @@ struct alert_row *alert_fold_items(struct alert_item *items, size_t n, struct ka
     return rows.v;
 }
 
-/* --- what a row says --- */
+/* --- Summarizing a row --- */
 
+/* Orders pairs by their count, the highest first. */
 static int compare_shared(const void *x, const void *y)
 {
     const struct alert_shared_pair *a = x, *b = y;
@@ -182,7 +204,7 @@ static int compare_shared(const void *x, const void *y)
     return c ? c : kap_str_cmp(a->value, b->value);
 }
 
-/* Keeps the list sorted, and its best. */
+/* Inserts a pair into the sorted array `v`, which keeps only the `max` most frequent ones. */
 static void add_shared(struct alert_shared_pair *v, size_t *n, size_t max, const struct alert_pair *p)
 {
     const struct alert_shared_pair s = { p->tag, p->value, p->count };
@@ -196,7 +218,8 @@ static void add_shared(struct alert_shared_pair *v, size_t *n, size_t max, const
     v[at] = s;
 }
 
-struct value_counts { /* how many values each tag has */
+/* The number of different values of each tag in a row. */
+struct value_counts {
     struct {
         const struct kap_sym *tag;
         size_t values;
@@ -204,19 +227,22 @@ struct value_counts { /* how many values each tag has */
     size_t n;
 };
 
-/* Of tags with as many values the one that alerts are named by. */
+/* Returns whether the alert's event ID contains its value of this tag. */
 static bool is_in_event_id(const struct kap_listed_alert *a, const struct kap_sym *tag)
 {
     const struct kap_str *value = kap_tags_get(a->tags, tag);
     return value && value->n && memmem(a->id.p, a->id.n, value->p, value->n);
 }
 
+/* Breaks a tie between two tags with equally many values: returns whether `tag` is preferred to `other_tag`. The tag
+ * whose value is in the event ID wins, since the alerts are named by it; otherwise the order of the names decides. */
 static bool is_better_tag(const struct kap_listed_alert *a, const struct kap_sym *tag, const struct kap_sym *other_tag)
 {
     const bool named = is_in_event_id(a, tag), other = is_in_event_id(a, other_tag);
     return named == other ? kap_sym_cmp(tag, other_tag) < 0 : named;
 }
 
+/* Counts one more value of a tag. Tags that do not fit into the array are ignored. */
 static void count_value(struct value_counts *k, const struct kap_sym *tag)
 {
     size_t i = 0;
@@ -231,7 +257,7 @@ static void count_value(struct value_counts *k, const struct kap_sym *tag)
 
 void alert_fold_summarize(const struct alert_row *row, struct alert_fold_summary *ret)
 {
-    const size_t set_id = SIZE_MAX; /* no part of alert_fold_items() has this number */
+    const size_t set_id = SIZE_MAX; /* No run of alert_fold_items() has this ID. */
     struct value_counts counts = { 0 };
     *ret = (struct alert_fold_summary){ .tag = row->pair->tag, .value = row->pair->value };
     count_pairs(row->items, row->n, set_id);
@@ -239,7 +265,7 @@ void alert_fold_summarize(const struct alert_row *row, struct alert_fold_summary
         ret->last_ns = KAP_MAX(ret->last_ns, row->items[i].alert->level_ns);
         for (struct alert_pair **p = row->items[i].pairs; *p; p++) {
             if ((*p)->set_id != set_id)
-                continue; /* it was looked at */
+                continue; /* An earlier item had this pair, and reset its `set_id` below. */
             count_value(&counts, (*p)->tag);
             if ((*p)->count == row->n)
                 add_shared(ret->all, &ret->nall, KAP_COUNT(ret->all), *p);
@@ -258,8 +284,10 @@ void alert_fold_summarize(const struct alert_row *row, struct alert_fold_summary
     }
 }
 
-/* --- its key: task, level, tag, value and the second in which it began, in base64url --- */
+/* --- Keys of rows --- */
 
+/* A key consists of the task, the level, the tag, its value and the second in which the row began. The parts are
+ * separated by null bytes, and the whole is encoded in base64url. */
 struct kap_str alert_fold_make_key(const struct alert_row *row, struct kap_arena *arena)
 {
     const struct alert_item *first = &row->items[0];
@@ -275,6 +303,7 @@ struct kap_str alert_fold_make_key(const struct alert_row *row, struct kap_arena
     return kap_arena_str(arena, kap_buf_str(&key));
 }
 
+/* The maximum length of a key in bytes, and the number of its parts. */
 enum { KEY_MAX = 16384, KEY_PARTS = 5 };
 
 bool alert_fold_parse_key(struct kap_str key, struct kap_arena *arena, struct alert_fold_key *ret)
@@ -304,6 +333,7 @@ bool alert_fold_key_matches(const struct alert_fold_key *key, const struct kap_l
     return value && kap_str_eq(*value, key->value) && kap_str_eq(a->task, key->task);
 }
 
+/* Orders items by the time when they reached their level, the earliest first. */
 static int compare_level_times(const void *x, const void *y)
 {
     const struct alert_item *a = x, *b = y;
@@ -311,6 +341,7 @@ static int compare_level_times(const void *x, const void *y)
     return c ? c : kap_str_cmp(a->alert->id, b->alert->id);
 }
 
+/* Returns whether the item has the key's task, tag value and level. */
 static bool item_matches_key(const struct alert_fold_key *key, const struct alert_item *it)
 {
     return alert_fold_key_matches(key, it->alert) && kap_str_is(key->level, kap_level_name(it->level));
@@ -334,7 +365,7 @@ enum kap_status alert_fold_keep_matching(struct kap_str key, struct alert_item *
         if (item_matches_key(&parsed, &items[i]))
             items[nkept++] = items[i];
     qsort(items, nkept, sizeof *items, compare_level_times);
-    for (; from < nkept; from = to) { /* those that began together, among them one at that time */
+    for (; from < nkept; from = to) { /* Find the run that has an alert which began near the key's time. */
         bool is_wanted_run = false;
         for (to = from;
              to < nkept && (to == from || items[to].alert->level_ns - items[to - 1].alert->level_ns <= RUN_GAP_NS);
@@ -350,6 +381,7 @@ enum kap_status alert_fold_keep_matching(struct kap_str key, struct alert_item *
     return KAP_OK;
 }
 
+/* Returns whether this is the folded row that the key names. */
 static bool row_matches_key(const struct alert_fold_key *key, const struct alert_row *row)
 {
     bool is_near = false;
@@ -374,7 +406,7 @@ enum kap_status alert_fold_keep_row(struct kap_str key, struct alert_item *items
             return KAP_OK;
         }
     }
-    /* Too few are left for a row: they stand one by one. */
+    /* Too few alerts are left for a folded row, so search among those that are shown singly. */
     for (size_t i = 0; i < nrows; i++)
         if (rows[i].n == 1)
             items[nkept++] = rows[i].items[0];

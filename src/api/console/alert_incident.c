@@ -1,13 +1,17 @@
+/* Groups and filters selected alerts by incident, which is a group of alerts with a probable common cause
+ * (alert_incident.h). The incidents themselves are determined by alerts/incidents/incidents.h. If `api->incidents` is
+ * NULL, each alert counts as having none. */
 #include "api/console/alert_incident.h"
 
 #include "base/mem.h"
 
+/* An item with its incident (or NULL), for sorting. */
 struct grouped_item {
     struct alert_item item;
     const struct kap_incident *incident;
 };
 
-/* Open alerts before those that ended, and what nobody has taken before the rest. */
+/* Returns the sort rank of a state. Unacknowledged alerts come first, and those that have ended last. */
 static int get_state_rank(enum kap_alert_state state)
 {
     static const int ranks[] = {
@@ -16,11 +20,13 @@ static int get_state_rank(enum kap_alert_state state)
     return ranks[state];
 }
 
+/* Returns a sort key by which the longest open alert, or the most recently ended one, comes first. */
 static int64_t get_time_key(const struct alert_item *it)
 {
     return it->state == KAP_ALERT_ENDED ? -it->alert->ended_ns : it->alert->open_ns;
 }
 
+/* Orders items by the address of their incident, and within an incident the most urgent first. */
 static int compare_grouped_items(const void *x, const void *y)
 {
     const struct grouped_item *a = x, *b = y;
@@ -35,6 +41,7 @@ static int compare_grouped_items(const void *x, const void *y)
     return kap_str_cmp(a->item.alert->id, b->item.alert->id);
 }
 
+/* Locks the incidents, unless the selection already holds the lock or the server has none. */
 static void lock_incidents(struct alert_selection *s)
 {
     if (s->api->incidents && !s->holds_incidents_lock)
@@ -87,9 +94,12 @@ enum kap_status alert_keep_incident(struct alert_selection *s, struct kap_str id
     return KAP_OK;
 }
 
+/* A search for the open alerts of one incident. */
 struct incident_search {
     const struct kap_incidents *all;
-    const struct kap_incident *incident; /* NULL: it is not known */
+    /* The incident of `alert`, or NULL if it is not known. */
+    const struct kap_incident *incident;
+    /* The alert from which the search starts. */
     const struct kap_listed_alert *alert;
     void (*fn)(void *ctx, const struct kap_listed_alert *a);
     void *ctx;

@@ -1,4 +1,10 @@
-/* Rows of alerts as JSON. */
+/* Writes the rows of the alert list as JSON: alert_write_row() and kap_alert_write_data() of alert_select.h. A row is a
+ * single alert, a folded row of related alerts (alert_fold.h), or an incident. Its object describes the row's first
+ * alert, with its notifications, acknowledgement, silences and escalations, and then what the row's alerts have in
+ * common.
+ *
+ * Each write_x() function adds members to the JSON object that is currently open, except write_value() and
+ * write_next_step(), which write a value. */
 #include "api/console/alert_select.h"
 
 #include "alerts/state/topics.h"
@@ -7,6 +13,7 @@
 #include "config/definitions/silences.h"
 #include "alerts/incidents/incidents.h"
 
+/* Writes a time, or nothing if it is 0. */
 static void write_optional_time(struct kap_json *j, const char *key, int64_t time_ns)
 {
     if (time_ns == 0)
@@ -54,8 +61,9 @@ void kap_alert_write_data(const struct kap_listed_alert *a, struct kap_json *j)
     write_fields(j, a);
 }
 
-/* --- notifications, and the user who has taken the alert --- */
+/* --- Notifications, acknowledgement and silences --- */
 
+/* Writes "told": the result of the notification to each handler at the alert's current level. */
 static void write_notifications(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
 {
     static const char *const results[] = {
@@ -79,6 +87,7 @@ static void write_notifications(const struct alert_selection *s, const struct ka
     kap_json_array_end(j);
 }
 
+/* Writes an active acknowledgement as the member "by". "up-to" is the highest level that it covers. */
 static void write_active_ack(void *ctx, const struct kap_silence *silence, const struct kap_silence_alert *a)
 {
     struct kap_json *j = ctx;
@@ -94,6 +103,8 @@ static void write_active_ack(void *ctx, const struct kap_silence *silence, const
     kap_json_object_end(j);
 }
 
+/* Writes "by": the active acknowledgement of an open alert, or who had acknowledged an alert when it ended. Writes
+ * nothing if there is none. */
 static void write_acknowledgement(const struct alert_selection *s, const struct alert_item *it, struct kap_json *j)
 {
     const struct kap_listed_alert *a = it->alert;
@@ -114,11 +125,13 @@ static void write_acknowledgement(const struct alert_selection *s, const struct 
     }
 }
 
+/* The array "silenced-by" while it is written, and the number of its elements. */
 struct silence_ids {
     struct kap_json *j;
     size_t n;
 };
 
+/* Adds the ID of a silence, and opens the array for the first one. Acknowledgements are skipped. */
 static void add_silence_id(void *ctx, const struct kap_silence *silence)
 {
     struct silence_ids *found = ctx;
@@ -131,6 +144,7 @@ static void add_silence_id(void *ctx, const struct kap_silence *silence)
     kap_json_str(found->j, silence->id);
 }
 
+/* Writes "silenced-by": the IDs of the silences that match an open alert, in the first of its topics that has any. */
 static void write_silenced_by(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
 {
     struct silence_ids found = { .j = j };
@@ -143,7 +157,7 @@ static void write_silenced_by(const struct alert_selection *s, const struct kap_
         kap_json_array_end(j);
 }
 
-/* --- escalation --- */
+/* --- Escalation --- */
 
 static void write_next_step(void *ctx, const struct kap_next_step *s)
 {
@@ -159,6 +173,8 @@ static void write_next_step(void *ctx, const struct kap_next_step *s)
     kap_json_object_end(j);
 }
 
+/* Writes "escalation": for each on-call schedule of the alert, its current round and step, and the steps still to
+ * come. */
 static void write_escalations(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
 {
     if (a->nescalations == 0)
@@ -180,8 +196,9 @@ static void write_escalations(const struct alert_selection *s, const struct kap_
     kap_json_array_end(j);
 }
 
-/* --- the row --- */
+/* --- The whole row --- */
 
+/* Writes "shared": the tag values that several, but not all, alerts of a folded row have. */
 static void write_shared_tags(struct kap_json *j, const struct alert_fold_summary *f)
 {
     kap_json_key(j, "shared");
@@ -196,6 +213,7 @@ static void write_shared_tags(struct kap_json *j, const struct alert_fold_summar
     kap_json_array_end(j);
 }
 
+/* Writes "tags", which all alerts of a folded row have, and "fold", which has the row's key and its summary. */
 static void write_fold(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
 {
     struct alert_fold_summary f;
@@ -219,7 +237,7 @@ static void write_fold(const struct alert_selection *s, const struct alert_row *
     kap_json_object_end(j);
 }
 
-/* The tags that all of them have. */
+/* Writes "tags": the tag values that all alerts of the row have. */
 static void write_common_tags(const struct alert_row *row, struct kap_json *j)
 {
     const struct kap_tags *first = row->items[0].alert->tags;
@@ -237,6 +255,7 @@ static void write_common_tags(const struct alert_row *row, struct kap_json *j)
     kap_json_object_end(j);
 }
 
+/* Writes "tags" and "incident" for a row that stands for an incident. */
 static void write_incident(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
 {
     const struct kap_incident *in = row->incident;

@@ -1,3 +1,6 @@
+/* Builds one page of the alert list (alert_list.h). It selects the alerts, groups them into rows, sorts the rows, and
+ * returns the page both as structs and as JSON. The list of one folded row also gets a curve of its open alerts over
+ * time (alert_curve.h). */
 #include "api/console/alert_list.h"
 
 #include "api/console/alert_curve.h"
@@ -9,15 +12,17 @@
 
 enum { DEFAULT_LIMIT = 50 };
 
-/* --- order --- */
+/* --- Making and sorting rows --- */
 
-/* When the latest change was that moves a row to the front. An alert that comes back stays with its incident. */
+/* Returns the time by which a row is sorted: when its first alert ended, else when its incident began, else when the
+ * alert reached its level. An alert that comes back thus does not move its incident to the front. */
 static int64_t get_sort_time(const struct alert_row *r)
 {
     const struct kap_listed_alert *a = r->items->alert;
     return a->ended_ns ? a->ended_ns : r->incident ? r->incident->begun_ns : a->level_ns;
 }
 
+/* Orders rows by state, then open ones by level (the highest first), then by time (the latest first). */
 static int compare_rows(const void *x, const void *y)
 {
     const struct alert_item *a = ((const struct alert_row *)x)->items, *b = ((const struct alert_row *)y)->items;
@@ -32,7 +37,8 @@ static int compare_rows(const void *x, const void *y)
     return c ? c : kap_str_cmp(a->alert->task, b->alert->task);
 }
 
-/* In one folded row all began together: the latest first, in whatever state it is. */
+/* Orders the alerts within one folded row or incident by the time when they left OK, the latest first, whatever their
+ * state. */
 static int compare_open_times(const void *x, const void *y)
 {
     const struct kap_listed_alert *a = ((const struct alert_row *)x)->items->alert,
@@ -42,6 +48,7 @@ static int compare_open_times(const void *x, const void *y)
     return kap_str_cmp(a->id, b->id);
 }
 
+/* Groups the selected alerts as the query's `fold` says, and returns the sorted rows and their number. */
 static enum kap_status make_rows(const struct kap_alert_query *q, struct alert_selection *s, struct alert_row **ret,
                                  size_t *n, struct kap_error *err)
 {
@@ -62,8 +69,9 @@ static enum kap_status make_rows(const struct kap_alert_query *q, struct alert_s
     return KAP_OK;
 }
 
-/* --- results --- */
+/* --- Describing rows and counts --- */
 
+/* Returns the public form of a row. Its texts stay valid after alert_select_done(). */
 static struct kap_alert_row describe_row(const struct alert_selection *s, const struct alert_row *row)
 {
     const struct alert_item *it = &row->items[0];
@@ -115,9 +123,9 @@ static void write_counts(const struct alert_selection *s, struct kap_json *j)
     kap_json_object_end(j);
 }
 
-/* --- the answer --- */
+/* --- The response --- */
 
-/* An object that stays open. */
+/* Writes the response with `n` rows. The JSON object is left open, so that the curve can be added. */
 static void write_response(const struct alert_selection *s, const struct alert_row *rows, size_t n, size_t total,
                            struct kap_json *j)
 {

@@ -1,43 +1,69 @@
-/* The alerts of all topics for users: filtered, folded, sorted and paged. GET /alerts/events answers with it, and
- * the page's first rows come from it.
- * Ownership: results are in the caller's arena. Threads: those of routes that may wait. */
+/* The alert list that users see: the alerts of all topics, filtered, grouped into rows, sorted and paged. It is the
+ * response of GET /alerts/events, and the console's page is rendered from it on the server. A *row* is one alert, one
+ * incident, or a folded row of related alerts (alert_fold.h).
+ *
+ * Ownership: results are in the caller's arena. Threads: use it only on HTTP threads that may block. */
 #ifndef KAP_API_CONSOLE_ALERT_LIST_H
 #define KAP_API_CONSOLE_ALERT_LIST_H
 
 #include "alerts/state/event.h"
 #include "api/v1/api.h"
 
-struct kap_alert_query {         /* all zero: what is free and taken, all levels, the first 50 rows, not folded */
-    struct kap_str filter;       /* alerts/state/filter.h */
-    struct kap_str state, level; /* lists with commas */
-    struct kap_str task, topic;  /* patterns */
-    struct kap_str fold;         /* "true", "incident", or the key of a folded row: what is in it */
+/* The parameters of a list. A zeroed query means the first 50 unacknowledged and acknowledged alerts of all levels, one
+ * in each row. */
+struct kap_alert_query {
+    /* A filter expression in the syntax of alerts/state/filter.h. */
+    struct kap_str filter;
+    /* Comma-separated names of the states and of the levels to list. */
+    struct kap_str state, level;
+    /* Wildcard patterns for the task and for any topic of an alert. */
+    struct kap_str task, topic;
+    /* How to group: "true" folds related alerts, and "incident" makes one row for each incident. The key of a folded
+     * row or the ID of an incident lists the alerts in it, by default in all states. */
+    struct kap_str fold;
+    /* The number of rows to skip, and the most to return. A `limit` of 0 means 50. */
     size_t offset, limit;
 };
 
+/* The state of an alert, in the order in which the list shows them. The API calls the first two "free" and "taken". An
+ * inhibited alert counts as silenced. */
 enum kap_alert_state { KAP_ALERT_UNACKNOWLEDGED, KAP_ALERT_ACKNOWLEDGED, KAP_ALERT_ENDED, KAP_ALERT_SILENCED };
 
+/* One row of the list. Except for the last three, its fields describe the row's first alert. */
 struct kap_alert_row {
     enum kap_alert_state state;
-    enum kap_level level, worst; /* was: of one that ended, the highest that it had */
+    /* The current level, and the highest one since the alert left OK. */
+    enum kap_level level, worst;
     struct kap_str topic, id, task, message;
-    int64_t open_ns, level_ns, ended_ns; /* 0: does not apply */
-    struct kap_str ack_by, ack_note;     /* "": none */
+    /* When the alert left OK, reached its level, and ended. `ended_ns` is 0 while it is open. */
+    int64_t open_ns, level_ns, ended_ns;
+    /* Who has acknowledged the alert, and their note. Empty if nobody has. */
+    struct kap_str ack_by, ack_note;
+    /* When the alert was acknowledged. */
     int64_t ack_ns;
-    struct kap_str notified_handler; /* handler of the latest notification that arrived; "": there was none */
+    /* The handler that was most recently notified with success; empty if there is none. */
+    struct kap_str notified_handler;
+    /* When that handler was notified. */
     int64_t notified_ns;
-    size_t count;                           /* alerts */
-    struct kap_str incident, incident_name; /* of several alerts that are one row; else "" */
+    /* Number of alerts in the row. */
+    size_t count;
+    /* ID and name of the incident, if the row is an incident of several alerts; else empty. */
+    struct kap_str incident, incident_name;
 };
 
+/* One page of the list. */
 struct kap_alert_list {
     struct kap_alert_row *rows;
+    /* Number of rows on this page, and on all pages. */
     size_t n, total;
+    /* Number of alerts by state and level that match the query's `filter`, `task` and `topic`. */
     size_t counts[KAP_ALERT_SILENCED + 1][KAP_LEVEL_CRITICAL + 1];
-    struct kap_str json; /* the whole answer as GET /alerts/events gives it, in one line */
+    /* The complete response of GET /alerts/events, as one line of JSON. */
+    struct kap_str json;
 };
 
-/* KAP_EINVAL says what is wrong with the query. */
+/* Makes the page that the query asks for. Returns KAP_EINVAL if the query is invalid, and KAP_ENOTFOUND if it names an
+ * unknown incident. */
 enum kap_status kap_alert_list(const struct kap_api *api, const struct kap_alert_query *q, struct kap_arena *arena,
                                struct kap_alert_list *ret, struct kap_error *err);
 

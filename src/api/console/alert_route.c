@@ -1,4 +1,6 @@
-/* /alerts/route/TOPIC: who would be notified now of a new alert with the given labels. */
+/* GET /alerts/route/TOPIC?label=KEY=VALUE&..: shows who would be notified now of a new alert with these labels. The
+ * route builds a sample event from the labels, and alerts/state/routing.h checks it against the handlers. Nothing is
+ * sent or stored. It runs in the `http call` pool. */
 #include "alerts/state/routing.h"
 #include "api/console/routes.h"
 #include "api/v1/resource.h"
@@ -7,7 +9,9 @@
 
 enum { LABELS_MAX = 256 };
 
-/* The keys are those of filters, with `measurement`, and `field.KEY` for a field. */
+/* Applies one label KEY=VALUE to the event. The keys are those of alert filters ("level", "task" or "alertname",
+ * "event"), "measurement", and "field.KEY" for a field. Any other key names a tag, with or without the prefix "tag.",
+ * and is appended to `tags`. */
 static enum kap_status read_label(struct kap_str text, struct kap_event *ev, struct kap_tag *tags, size_t *ntags,
                                   struct kap_error *err)
 {
@@ -39,6 +43,8 @@ static enum kap_status read_label(struct kap_str text, struct kap_event *ev, str
     return KAP_OK;
 }
 
+/* Fills in the sample event from the request's path and labels. Its level is CRITICAL unless a label sets it. In the
+ * topic KAP_POSTED_TOPIC, the event is made to look like an alert that was posted through the API. */
 static enum kap_status read_event(struct kap_request *rq, struct kap_event *ev, struct kap_error *err)
 {
     const struct kap_str *labels;

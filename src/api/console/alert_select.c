@@ -1,3 +1,5 @@
+/* Selects the alerts that match a query (alert_select.h). It parses the query, goes through a copy of the current
+ * alerts, and looks up each one in the registry of silences to find out whether it is acknowledged or silenced. */
 #include "api/console/alert_select.h"
 
 #include "alerts/silences/matcher.h"
@@ -14,13 +16,14 @@ struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct k
     };
 }
 
-/* --- states --- */
+/* --- States and matching --- */
 
 static void count_silence(void *ctx, const struct kap_silence *s)
 {
     ++*(size_t *)ctx;
 }
 
+/* The context of copy_acknowledgement(): the item to fill in, and the arena for its texts. */
 struct ack_copy {
     struct kap_arena *arena;
     struct alert_item *item;
@@ -34,6 +37,8 @@ static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const s
     w->item->ack_ns = s->created_ns;
 }
 
+/* Returns whether the alert is acknowledged in any of its topics or in its former topic. If so, copies the user, the
+ * note and the time into the item. */
 static bool find_acknowledgement(const struct alert_selection *s, struct alert_item *it)
 {
     struct ack_copy copy = { s->arena, it };
@@ -48,7 +53,7 @@ static bool find_acknowledgement(const struct alert_selection *s, struct alert_i
     return found;
 }
 
-/* A silence of one of its topics holds for all of them. */
+/* Returns whether a silence matches the alert. A silence in one of its topics applies to all of them. */
 static bool is_silenced(const struct alert_selection *s, const struct kap_listed_alert *a)
 {
     bool silenced = false;
@@ -75,13 +80,16 @@ struct alert_item alert_make_item(const struct alert_selection *s, const struct 
     return it;
 }
 
-/* A disabled task raises and ends no alerts: those of its own handlers are over. */
+/* Returns whether the alert may be listed. An alert whose main topic is anonymous (it has only the handlers in the
+ * task's script) is hidden while its task is not enabled. Such a task raises and ends no alerts, so the alert counts as
+ * over. */
 static bool is_shown(const struct alert_selection *s, const struct kap_listed_alert *a)
 {
     return a->ntopics && (!kap_topic_is_anonymous(kap_sym_str(a->topics[0])) || a->task.n == 0 || !s->api->tasks ||
                           kap_tasks_enabled_run(s->api->tasks, a->task) != 0);
 }
 
+/* Returns whether the pattern is empty or matches one of the alert's topics. */
 static bool matches_topic(struct kap_str pattern, const struct kap_listed_alert *a)
 {
     for (size_t i = 0; i < a->ntopics; i++)
@@ -90,6 +98,8 @@ static bool matches_topic(struct kap_str pattern, const struct kap_listed_alert 
     return pattern.n == 0;
 }
 
+/* Counts the alert if it matches the query's filter and patterns, and selects it if its state and level are wanted
+ * too. */
 static void select_if_matching(void *ctx, const struct kap_listed_alert *a)
 {
     struct alert_selection *s = ctx;
@@ -104,9 +114,10 @@ static void select_if_matching(void *ctx, const struct kap_listed_alert *a)
     s->items[s->n++] = it;
 }
 
-/* --- the query --- */
+/* --- Parsing the query --- */
 
-/* Bits of the names in a list with commas; `usual` where it is empty. False: one is unknown. */
+/* Converts a comma-separated list of names to a bit set. `read` gives the bit number of a name. An empty list yields
+ * `default_bits`. Returns false if a name is unknown. */
 static bool read_list(struct kap_str list, bool (*read)(struct kap_str name, unsigned *ret), unsigned default_bits,
                       unsigned *ret)
 {
@@ -143,6 +154,7 @@ static bool read_level(struct kap_str name, unsigned *ret)
     return is_valid;
 }
 
+/* The bit set of all four states, or of all four levels. */
 enum { ALL_BITS = 15 };
 
 bool alert_is_row_key(struct kap_str fold)

@@ -1,5 +1,9 @@
-/* Which alerts a query means. They are valid from alert_select() to alert_select_done().
- * Ownership: the arena is the caller's. Threads: those of routes that may wait. */
+/* Selects the alerts that match a query, and determines the state of each: unacknowledged, acknowledged, silenced or
+ * ended. Most routes of the console get their alerts in this way. A selection is based on a *listing*
+ * (alerts/state/list.h), which is a copy of all alerts that are open or ended within the last hour.
+ *
+ * Ownership: the alerts are valid from alert_select() to alert_select_done(). The arena is the caller's. Threads: use
+ * it only on HTTP threads that may block; a selection is used by one thread. */
 #ifndef KAP_API_CONSOLE_ALERT_SELECT_H
 #define KAP_API_CONSOLE_ALERT_SELECT_H
 
@@ -10,38 +14,51 @@
 struct alert_selection {
     const struct kap_api *api;
     struct kap_arena *arena;
+    /* All listed alerts, including those that the query did not select. */
     struct kap_listing *listing;
+    /* Wall-clock time when the selection was made. */
     int64_t now_ns;
+    /* The selected alerts, in no order. */
     struct alert_item *items;
     size_t n, cap;
+    /* Number of alerts by state and level that match `filter`, `task` and `topic`, whether or not `states` and `levels`
+     * select them. */
     size_t counts[KAP_ALERT_SILENCED + 1][KAP_LEVEL_CRITICAL + 1];
-    /* of the query */
+    /* The query's filter expression, parsed. */
     struct kap_alert_filter *filter;
+    /* The query's wildcard patterns. An empty one matches everything. */
     struct kap_str task, topic;
-    unsigned states, levels;   /* bits */
-    bool holds_incidents_lock; /* they are locked: see alert_incident.h */
+    /* Bit sets of the states and levels to select. */
+    unsigned states, levels;
+    /* The selection holds the lock of the incidents, which the functions of alert_incident.h take. */
+    bool holds_incidents_lock;
 };
 
-/* NULL instead of a query: nothing is selected. */
+/* Makes a listing, and selects the alerts that match `q`. If `q` is NULL, nothing is selected, and only `listing` is of
+ * use. Returns KAP_EINVAL for an invalid query. After a success, call alert_select_done(). */
 enum kap_status alert_select(const struct kap_api *api, const struct kap_alert_query *q, struct kap_arena *arena,
                              struct alert_selection *ret, struct kap_error *err);
 void alert_select_done(struct alert_selection *s);
-/* The items stay valid, the incidents of rows do not. */
+/* Releases the lock of the incidents early, if the selection holds it. The items stay valid, but pointers to incidents
+ * do not. */
 void alert_unlock_incidents(struct alert_selection *s);
 
-/* Whether the parameter `fold` is the key of one row. */
+/* Returns whether the parameter `fold` names a single row, by its key or by an incident's ID, instead of a way to
+ * group. */
 bool alert_is_row_key(struct kap_str fold);
 
-/* Its state, and the user who has taken it. */
+/* Returns the item of an alert: its state, and who has acknowledged it. */
 struct alert_item alert_make_item(const struct alert_selection *s, const struct kap_listed_alert *a);
 
-/* An event for silences and matchers. */
+/* Returns an event that stands for the alert in this topic, with just the fields that silences and matchers compare. It
+ * borrows from the alert. */
 struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct kap_sym *topic);
 
-/* Rows as JSON objects; `details`: those of one alert, or NULL. */
+/* Writes a row as a JSON object. `details` is the details text of a single alert, or NULL to leave it out. This
+ * function and the next are in alert_json.c. */
 void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct kap_str *details,
                      struct kap_json *j);
-/* Tags and fields, as members of the object that is open. */
+/* Writes the members "tags" and "fields" of an alert into the current JSON object. */
 void kap_alert_write_data(const struct kap_listed_alert *a, struct kap_json *j);
 
 #endif

@@ -1,3 +1,6 @@
+/* GET /changes: streams changes to open pages as server-sent events (changes.h). Reported changes are gathered by kind.
+ * A timer formats them and appends the text to the buffer of each *reader* (a client with the stream open), and the
+ * HTTP server sends from these buffers. */
 #include "api/console/changes.h"
 
 #include "api/v1/resource.h"
@@ -11,32 +14,42 @@
 
 #include <stdatomic.h>
 
+/* How long changes are gathered before they are sent. */
 #define GATHER_NS (250 * KAP_MS)
+/* After this time without changes, readers get a comment line that shows that the stream is alive. */
 #define KEEP_ALIVE_NS (8 * KAP_S)
 enum {
     READERS_MAX = 256,
-    UNSENT_BYTES_MAX = 256 << 10, /* bytes that a reader may be behind */
-    ENTRIES_MAX = 100,            /* of a kind at a time */
+    UNSENT_BYTES_MAX = 256 << 10, /* Most unsent bytes that are buffered for one reader. */
+    ENTRIES_MAX = 100,            /* Most entries of one kind in an event. If there were more, it has "more": true. */
     KINDS = KAP_CHANGE_MEMBERS + 1,
 };
 
+/* A client that has the stream open. The lock of `changes` guards `next` and the last three fields. */
 struct reader {
     struct reader *next;
     struct kap_changes *changes;
     struct kap_request *rq;
-    struct kap_buf buffer; /* guarded by the lock of kap_changes */
+    /* Text for the client. */
+    struct kap_buf buffer;
+    /* Number of bytes of `buffer` that the HTTP server has already taken. */
     size_t sent;
+    /* Events were dropped because the buffer was full, and the client has not been notified yet. */
     bool has_missed_events;
 };
 
 struct kap_changes {
+    /* Guards the readers and the gathered changes. */
     kap_mutex lock;
     struct reader *readers;
+    /* Length of the list `readers`. It may be read without the lock. */
     _Atomic size_t nreaders;
     struct {
-        struct kap_buf entries; /* with commas */
+        /* The first ENTRIES_MAX entries, separated by commas. `n` also counts the dropped ones. */
+        struct kap_buf entries;
         size_t n;
     } gathered[KINDS];
+    /* Changes have been gathered, and the timer is set to send them. */
     bool has_gathered;
     struct kap_timer timer;
 };
@@ -61,8 +74,10 @@ void kap_changes_add(struct kap_changes *c, enum kap_change_kind what, struct ka
     kap_unlock(&c->lock);
 }
 
-/* --- to the readers, with the lock held --- */
+/* --- Sending to the readers --- */
 
+/* Appends text to a reader's buffer, or drops it if the reader is too far behind. The caller holds the lock, as for the
+ * next two functions. */
 static void send_to_reader(struct reader *r, struct kap_str text)
 {
     if (r->buffer.n - r->sent + text.n > UNSENT_BYTES_MAX) {
@@ -80,6 +95,7 @@ static void send_to_all(struct kap_changes *c, struct kap_str text)
     }
 }
 
+/* Sends one event for each kind of change that was gathered, and clears the gathered changes. */
 static void send_gathered(struct kap_changes *c)
 {
     static const struct {
@@ -107,6 +123,8 @@ static void send_gathered(struct kap_changes *c)
     send_to_all(c, kap_buf_str(&text));
 }
 
+/* The timer's function. Sends the gathered changes, or a keep-alive comment if there are none. Returns the time until
+ * its next run. */
 static int64_t on_timer(void *ctx)
 {
     struct kap_changes *c = ctx;
@@ -119,8 +137,10 @@ static int64_t on_timer(void *ctx)
     return c->nreaders ? KEEP_ALIVE_NS : KAP_TIMER_IDLE;
 }
 
-/* --- readers --- */
+/* --- The stream of one reader --- */
 
+/* Copies up to `max` buffered bytes for the HTTP server, and returns their number. If events were dropped, queues the
+ * event "missed" once the buffer is empty. */
 static int64_t read_events(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct reader *r = ctx;
@@ -140,6 +160,7 @@ static int64_t read_events(void *ctx, uint64_t offset, char *buf, size_t max)
     return (int64_t)n;
 }
 
+/* Removes and frees a reader whose stream has ended. */
 static void remove_reader(void *ctx)
 {
     struct reader *r = ctx;
@@ -155,6 +176,8 @@ static void remove_reader(void *ctx)
     kap_free(r);
 }
 
+/* Appends the first event of a stream, which has this member's ID, name and time. It also sets the browser's delay for
+ * reconnecting. */
 static void write_hello(const struct kap_api *api, struct kap_buf *out)
 {
     kap_uuid cluster = "", server = "";
@@ -170,6 +193,7 @@ static void write_hello(const struct kap_api *api, struct kap_buf *out)
     kap_buf_adds(out, "\n\n");
 }
 
+/* Handles GET /changes: adds a reader and starts its stream, or responds with 503 if there are too many. */
 static void open_stream(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -186,8 +210,8 @@ static void open_stream(void *ctx, struct kap_request *rq)
         c->nreaders++;
         kap_timer_within(&c->timer, KEEP_ALIVE_NS);
     }
-    kap_reply_header(rq, "X-Accel-Buffering", "no"); /* nginx passes them on as they come */
-    /* before another thread can wake it */
+    kap_reply_header(rq, "X-Accel-Buffering", "no"); /* Keeps nginx from buffering the events. */
+    /* Start the stream while the lock is held, before another thread can call kap_stream_wake() for it. */
     if (is_accepted)
         kap_reply_stream(rq, 200,
                          &(struct kap_stream){ .ctx = r,
@@ -209,7 +233,7 @@ const struct kap_route kap_routes_changes[] = {
     { 0 },
 };
 
-/* --- life --- */
+/* --- Creating and freeing --- */
 
 struct kap_changes *kap_changes_new(void)
 {

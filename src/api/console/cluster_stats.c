@@ -1,4 +1,11 @@
-/* /cluster/figures: what each member does, all of them in one answer. /cluster/log: what happened in the cluster. */
+/* The routes behind the console's cluster page:
+ *
+ * - GET /cluster/figures returns the statistics of every member. For a member that does not respond, it shows the last
+ *   ones that this member got from it.
+ * - GET /cluster/log returns the lines about the cluster from the server logs of all members, which the history keeps.
+ *
+ * The member that receives a request asks all others; an *inner* request, which comes from another member, gets only
+ * the local part. The routes run in the `http call` pool and may wait. */
 #include "api/v1/fan_out.h"
 #include "api/console/alert_select.h"
 #include "api/v1/merged_list.h"
@@ -24,23 +31,28 @@
 
 #include <jansson.h>
 
+/* The most handlers that "waiting-for" names. */
 enum { NAMED_HANDLERS_MAX = 3 };
 
-/* --- this member --- */
+/* --- Statistics of this member --- */
 
-/* Rates cover the time since the previous request, a second at least. */
+/* A sample of the counters, and the rates since the sample before. */
 struct rates {
+    /* Monotonic time of the sample, and the points received until then. */
     int64_t at_ns, points;
+    /* CPU seconds used until then, points per second, and CPU seconds per second. */
     double cpu_s, points_per_second, cpu;
 };
 
+/* Returns the current rates. They cover the time since the previous sample, and a new sample is taken at most once a
+ * second. */
 static struct rates sample_rates(const struct kap_api *api, int64_t points, double cpu_s)
 {
     static kap_mutex lock = KAP_MUTEX("console/figures");
     static struct rates latest;
     const int64_t now_ns = kap_clock_mono(api->clock);
     kap_lock(&lock);
-    if (latest.at_ns == 0) { /* since the start */
+    if (latest.at_ns == 0) { /* The first rates cover the time since the server started. */
         latest.at_ns = now_ns - (int64_t)(kap_api_uptime_s(api) * (double)KAP_S);
     }
     const double span_s = (double)(now_ns - latest.at_ns) / (double)KAP_S;
@@ -52,11 +64,15 @@ static struct rates sample_rates(const struct kap_api *api, int64_t points, doub
     return ret;
 }
 
+/* Counts of topics and pending deliveries. */
 struct delivery_counts {
     const struct kap_api *api;
+    /* This member's ID. */
     const char *self;
+    /* Number of topics, of topics whose alerts this member delivers, and of pending deliveries. */
     int64_t topics, delivering, waiting;
-    json_t *handlers; /* for which something waits */
+    /* The IDs of the first few handlers that have pending deliveries. */
+    json_t *handlers;
 };
 
 static void count_topic(void *ctx, const struct kap_topic_stats *t)
@@ -68,6 +84,7 @@ static void count_topic(void *ctx, const struct kap_topic_stats *t)
                      strcmp(first[0], c->self) == 0;
 }
 
+/* Adds a handler's pending deliveries to the count, and its ID to `handlers` if it is new and there is space. */
 static void count_waiting(void *ctx, const struct kap_stuck_handler *s)
 {
     struct delivery_counts *c = ctx;
@@ -81,8 +98,9 @@ static void count_waiting(void *ctx, const struct kap_stuck_handler *s)
     json_decref(handler);
 }
 
-/* Agents write every ten seconds or every minute: the last minute says more than the moment. Whole numbers are enough for the curve, and
- * short. */
+/* Writes the current points per second, and their curve over the last hour. Agents write every ten seconds or every
+ * minute, so the current rate is the mean of the last two complete half minutes; `recent_rate` is used until these
+ * exist. The curve is rounded to whole numbers, which keeps the response short. */
 static void write_points(const struct kap_api *api, double recent_rate, struct kap_json *j)
 {
     double v[KAP_CURVE_POINTS];
@@ -95,6 +113,7 @@ static void write_points(const struct kap_api *api, double recent_rate, struct k
     kap_json_array_end(j);
 }
 
+/* Writes this member's statistics as the JSON member "figures". */
 static void write_stats(const struct kap_api *api, const char *self, struct kap_json *j)
 {
     struct kap_engine_stats engine;
@@ -133,7 +152,8 @@ static void write_stats(const struct kap_api *api, const char *self, struct kap_
     kap_json_object_end(j);
 }
 
-/* What others compare with what they see: whom it reaches, and how many alerts are open. */
+/* Adds which members this one reaches, and how many alerts it has open, not counting silenced ones. These show whether
+ * all members see the same. */
 static void add_local_observations(const struct kap_api *api, json_t *own)
 {
     kap_uuid ids[KAP_MEMBERS_MAX];
@@ -155,6 +175,7 @@ static void add_local_observations(const struct kap_api *api, json_t *own)
     alert_select_done(&s);
 }
 
+/* Returns this member's entry of the response, which the caller owns. */
 static json_t *get_own_stats(const struct kap_api *api, const char *self)
 {
     struct kap_json_tree tree;
@@ -172,13 +193,14 @@ static json_t *get_own_stats(const struct kap_api *api, const char *self)
     return own;
 }
 
-/* --- all members --- */
+/* --- Statistics of all members --- */
 
 struct listing {
     json_t *members;
     size_t n;
 };
 
+/* Appends a member's entry, at first marked as not responding. */
 static void add_member(void *ctx, const struct kap_listed_member *m)
 {
     const struct listing *l = ctx;
@@ -187,7 +209,8 @@ static void add_member(void *ctx, const struct kap_listed_member *m)
                                                 "asked", 0, "answers", 0));
 }
 
-/* NULL: it has not answered. The caller's. */
+/* Returns the entry that another member has sent about itself, or NULL if it has not responded. The caller owns the
+ * reference. */
 static json_t *find_member_stats(const struct kap_member_responses *all, const char *member)
 {
     for (size_t i = 0; i < all->n; i++)
@@ -196,14 +219,15 @@ static json_t *find_member_stats(const struct kap_member_responses *all, const c
     return NULL;
 }
 
-/* When the member went away, by this member's log. */
+/* A search of this member's log for the time when another member failed or left. */
 struct departure_search {
     const char *member;
-    int64_t at_ns; /* 0: the log does not know yet */
+    int64_t at_ns; /* The time that was found, or 0 if the log does not have it yet. */
     bool done;
 };
 
-/* The newest line comes first. Once the member was alive again, older lines are about earlier outages. */
+/* Checks one log line; the newest comes first. Stops at the latest line that says that the member has failed, has left
+ * or is alive. Older lines are about earlier outages. */
 static bool find_departure(void *ctx, const struct kap_history_note *n)
 {
     struct departure_search *l = ctx;
@@ -220,6 +244,7 @@ static bool find_departure(void *ctx, const struct kap_history_note *n)
     return !l->done;
 }
 
+/* Returns, as a JSON string, when the member failed or left, or the current time if the log does not say. */
 static json_t *get_away_since(const struct kap_api *api, const char *member)
 {
     struct departure_search l = { .member = member };
@@ -231,11 +256,13 @@ static json_t *get_away_since(const struct kap_api *api, const char *member)
     return kap_json_tree_done(&j);
 }
 
-/* Of one that is away, what it said last: name, version and figures. */
+/* Maintains a cache of what each member last reported. If the member has responded, its name, version and statistics
+ * are cached from `stats`. If `stats` is NULL, the cached values and the time since when the member is away are added
+ * to its entry `m`. */
 static void apply_stats_cache(const struct kap_api *api, const char *id, json_t *m, const json_t *stats)
 {
     static kap_mutex lock = KAP_MUTEX("console/figures");
-    static json_t *cache; /* by ID */
+    static json_t *cache; /* The cached values, by member ID. */
     kap_lock(&lock);
     if (!cache)
         cache = json_object();
@@ -258,7 +285,8 @@ static void apply_stats_cache(const struct kap_api *api, const char *id, json_t 
     kap_unlock(&lock);
 }
 
-/* How many changes of definitions the others are not known to have. */
+/* Adds "definitions-behind" to the entries: the number of changes of definitions that each member is not known to
+ * have. */
 static void add_definitions_behind(const struct kap_api *api, json_t *members)
 {
     struct kap_json_tree tree;
@@ -279,6 +307,7 @@ static void add_definitions_behind(const struct kap_api *api, json_t *members)
     json_decref(status);
 }
 
+/* Handles GET /cluster/figures. "asked" marks the member that received the request. */
 static void show_stats(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -313,17 +342,23 @@ static void show_stats(void *ctx, struct kap_request *rq)
     json_decref(response);
 }
 
-/* --- the log --- */
+/* --- The cluster's log --- */
 
+/* This member's part of the log while it is written. */
 struct log_page {
     struct kap_json j;
+    /* This member's ID. */
     kap_uuid self;
+    /* This member's host name. */
     struct kap_str name;
+    /* Number of matching lines so far, and the most to write. */
     size_t n, limit;
+    /* Write only the lines for which is_operator_event() is true. */
     bool only_events;
 };
 
-/* The lines of the log that tell an operator about the members, and not about the protocols. */
+/* Returns whether a log line matters to an operator: it is a warning, an error, or about the life of a member rather
+ * than a detail of the protocols. */
 static bool is_operator_event(const struct kap_history_note *n)
 {
     static const char *const texts[] = {
@@ -355,6 +390,7 @@ static bool add_log_line(void *ctx, const struct kap_history_note *n)
     return true;
 }
 
+/* Handles GET /cluster/log: merges the lines of all members, newest first. */
 static void show_log(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

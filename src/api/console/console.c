@@ -1,6 +1,9 @@
-/* The console: a page at / and at the addresses of its screens, for requests that accept text/html; all others get
- * 404, as before there was a page. Its script has a different name in each version, and browsers keep it
- * permanently. */
+/* Serves the web page of the console (console.h) and its scripts, which are compiled into the program (console_page.h).
+ * The same page is served at / and at the address of each screen. It contains a list of alerts that the server renders,
+ * so it is useful before its script has run.
+ *
+ * Only requests that accept text/html get the page; API clients get a 404 at these addresses. The name of a script
+ * changes with its content, so browsers cache it permanently. */
 #include "api/console/console.h"
 
 #include "api/console/console_list.h"
@@ -13,15 +16,18 @@
 #include <ctype.h>
 #include <zlib.h>
 
-enum { POLICY_BYTES = 1500 }; /* with the addresses of members */
+/* No more addresses of members are added once the Content-Security-Policy is this long. */
+enum { POLICY_BYTES = 1500 };
 
+/* Returns whether the request has the header, and its value contains `what`. */
 static bool header_contains(const struct kap_request *rq, const char *header, const char *what)
 {
     const char *value = kap_request_header(rq, header);
     return value && strstr(value, what);
 }
 
-/* The address of an alert asks for it, that of the list for its filter: without a script there is as much to see. */
+/* Appends the alert list as HTML. At /alerts/TOPIC/EVENT it has only that alert, and otherwise it follows the query's
+ * filter, so that such links work without a script. `root` is the relative address of the console's root. */
 static void write_alert_list(const struct kap_api *api, struct kap_request *rq, const char *root, struct kap_buf *out)
 {
     struct kap_alert_query q = { .state = KAP_STR("free,taken,ended"), .fold = KAP_STR("incident") };
@@ -48,17 +54,19 @@ static void write_alert_list(const struct kap_api *api, struct kap_request *rq, 
         kap_buf_adds(out, "<noscript><p>This page needs JavaScript.</p></noscript>");
 }
 
-/* The page may also ask the other members, to show whether they see the same, and when this one does not reach them. */
+/* Allows the page to connect to a member, by appending its API address to the policy. The page asks other members to
+ * show whether they see the same, and when this member does not reach them. */
 static void allow_member_address(void *ctx, const struct kap_listed_member *m)
 {
     struct kap_buf *policy = ctx;
     for (size_t i = 0; i < m->api_address.n; i++)
         if (!isalnum((unsigned char)m->api_address.p[i]) && !strchr(".-:", m->api_address.p[i]))
-            return; /* of an IPv6 address the policy knows no form */
+            return; /* A policy has no syntax for IPv6 addresses. */
     if (m->api_address.n && policy->n < POLICY_BYTES)
         kap_buf_addf(policy, " %.*s", KAP_STR_ARG(m->api_address));
 }
 
+/* Sets the Content-Security-Policy header. Only a user who may read gets the addresses of the members. */
 static void set_policy_header(const struct kap_api *api, struct kap_request *rq, bool may_read)
 {
     KAP_AUTO_BUF struct kap_buf policy = { 0 };
@@ -70,7 +78,8 @@ static void set_policy_header(const struct kap_api *api, struct kap_request *rq,
     kap_reply_header(rq, "Content-Security-Policy", policy.p);
 }
 
-/* From where the page is to its root, which may lie below a path of a reverse proxy. */
+/* Returns the relative address that leads up `depth` folders. All addresses in the page are relative, because a reverse
+ * proxy may serve the console below a path. */
 static const char *make_parent_path(size_t depth, struct kap_arena *arena)
 {
     const char *root = "./";
@@ -79,11 +88,14 @@ static const char *make_parent_path(size_t depth, struct kap_arena *arena)
     return root;
 }
 
-/* The address of an event contains slashes of its ID if a user typed it, or if nginx has unescaped it: one of two
- * addresses is that of the script. */
+/* Appends the address of the entry script, and returns the relative address of the console's root.
+ *
+ * An event ID in the page's address may contain slashes, either because a user typed them or because nginx unescaped
+ * them. The server cannot tell at which depth the browser is, so it then writes a script element for each of the two
+ * possibilities. */
 static const char *write_script_address(const struct kap_request *rq, struct kap_arena *arena, struct kap_buf *out)
 {
-    enum { DEEPEST = 2 }; /* /alerts/TOPIC/EVENT */
+    enum { DEEPEST = 2 }; /* The depth of /alerts/TOPIC/EVENT. */
     const char *name = kap_console_page.nscripts ? kap_console_page.scripts[0].name : NULL, *p = kap_request_target(rq);
     size_t depth = 0;
     for (p += *p == '/'; *p && *p != '?'; p++)
@@ -97,7 +109,8 @@ static const char *write_script_address(const struct kap_request *rq, struct kap
     return root;
 }
 
-/* The browser fetches the imports of the first script together with it, not after it. */
+/* Sets a Link header for the scripts that the first screen needs, so that the browser fetches them together with the
+ * entry script instead of after it. */
 static void set_preload_header(struct kap_request *rq, const char *root)
 {
     KAP_AUTO_BUF struct kap_buf links = { 0 };
@@ -109,6 +122,8 @@ static void set_preload_header(struct kap_request *rq, const char *root)
         kap_reply_header(rq, "Link", links.p);
 }
 
+/* Serves the page. Alerts are included only if the user may read them. The status is 401 for wrong credentials, and 404
+ * for an address that is no screen. */
 static void serve_page(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -141,7 +156,7 @@ static void serve_page(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, refusal ? 401 : is_unknown_page ? 404 : 200, "text/html; charset=utf-8");
 }
 
-/* For clients that do not accept gzip. */
+/* Appends a script without compression, for clients that do not accept gzip. Returns false on failure. */
 static bool decompress_script(const struct kap_console_script *s, struct kap_buf *out)
 {
     z_stream z = { .next_in = (Bytef *)(uintptr_t)s->bytes,
@@ -164,6 +179,7 @@ static const struct kap_console_script *find_script(struct kap_str name)
     return NULL;
 }
 
+/* Handles GET /console/NAME. */
 static void serve_script(void *ctx, struct kap_request *rq)
 {
     struct kap_buf *out = kap_request_out(rq);
@@ -185,7 +201,8 @@ static void serve_script(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, "text/javascript; charset=utf-8");
 }
 
-/* The page asks for a login itself. */
+/* A leading "//" stands for the root of the server. Anybody may call these routes, because the page itself asks for a
+ * login. */
 static const struct kap_route routes[] = {
     { "GET", "//", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_NO_PAGE, 0, "*" },
     { "GET", "//alerts/", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },

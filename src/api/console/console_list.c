@@ -1,3 +1,5 @@
+/* Renders the alert list as HTML, for browsers that have not run the console's script (console_list.h). The markup and
+ * the class names follow those of web/src/parts.tsx. */
 #include "api/console/console_list.h"
 
 #include "base/duration.h"
@@ -5,9 +7,10 @@
 #include "base/html.h"
 #include "base/percent.h"
 
-enum { MESSAGE_BYTES = 160 }; /* the first answer is to be small; the script shows the rest */
+/* Event IDs and messages are cut to this length, to keep the page small. The script shows the rest. */
+enum { MESSAGE_BYTES = 160 };
 
-/* A shape for each level, so that colour is never alone. */
+/* Appends the icon of a level. The icons differ in shape too, so that the meaning does not depend on colour alone. */
 static void write_level_icon(struct kap_buf *out, enum kap_level level)
 {
     static const char *const shapes[] = {
@@ -24,6 +27,8 @@ static void write_level_icon(struct kap_buf *out, enum kap_level level)
         shapes[level]);
 }
 
+/* Appends the last column of a row. It has the highest level and the duration of an alert that has ended, else who
+ * acknowledged the alert and how long ago, else the handler that was last notified. */
 static void write_status(struct kap_buf *out, const struct kap_alert_row *r, int64_t now_ns)
 {
     if (r->state == KAP_ALERT_ENDED) {
@@ -43,6 +48,7 @@ static void write_status(struct kap_buf *out, const struct kap_alert_row *r, int
     }
 }
 
+/* Appends one row, which links to its alert or incident. */
 static void write_row(struct kap_buf *out, const struct kap_alert_row *r, const char *root, int64_t now_ns)
 {
     kap_buf_adds(out, "<li class=\"row\">");
@@ -72,7 +78,8 @@ static void write_row(struct kap_buf *out, const struct kap_alert_row *r, const 
     kap_buf_adds(out, "</span></li>");
 }
 
-/* Rows, or alerts where there are more rows than these. */
+/* Returns the number of rows with this state and level. If the list has more rows than this page, returns the number of
+ * alerts instead, since only that is known. */
 static size_t count_rows(const struct kap_alert_list *list, enum kap_alert_state state, enum kap_level level)
 {
     size_t n = 0;
@@ -83,7 +90,8 @@ static size_t count_rows(const struct kap_alert_list *list, enum kap_alert_state
     return n;
 }
 
-/* "3 critical alerts, 2 not acknowledged", with the words of web/src/verdict.ts. */
+/* Appends the headline, which is about the highest open level: "3 critical alerts, 2 not acknowledged". The wording is
+ * that of web/src/verdict.ts. */
 static void write_headline(struct kap_buf *out, const struct kap_alert_list *list, const char *empty_text)
 {
     static const char *const names[] = { "", "notice", "warning", "critical alert" };

@@ -1,5 +1,12 @@
-/* /alerts/deliveries: what is on its way to handlers, and what became of the rest. /alerts/handlers: how each of them does. Every member has its
- * own, and any of them answers for all. */
+/* The routes that show how notifications are delivered. A *delivery* is the sending of one event to one handler. It is
+ * *pending* until it is sent or given up, and is then recorded in the history.
+ *
+ * - GET /alerts/deliveries lists the pending deliveries. With any parameter it also lists those that have ended.
+ * - GET /alerts/handlers shows the health of each handler: its last attempt, its backlog and its counts of the last
+ *   day.
+ *
+ * Each member knows its own deliveries. The member that receives a request merges the parts of all; an *inner* request,
+ * which comes from another member, gets only the local part. The routes run in the `http call` pool and may wait. */
 #include "api/v1/fan_out.h"
 #include "api/v1/merged_list.h"
 #include "api/v1/proxy.h"
@@ -19,9 +26,12 @@
 
 #include <stdlib.h>
 
+/* A handler whose last attempt took more than SLOW_S seconds is slow. Without parameters, a member lists at most
+ * PENDING_SHOWN_MAX deliveries. */
 enum { SLOW_S = 5, PENDING_SHOWN_MAX = 10000 };
 
-/* The end of an attempt: duration, status, answer, error. */
+/* Writes the result of an attempt: its duration, and the endpoint's HTTP status, response and error if there are
+ * any. */
 static void write_attempt_result(struct kap_json *j, const struct kap_attempt_result *l)
 {
     KAP_AUTO_BUF struct kap_buf took = { 0 };
@@ -35,7 +45,7 @@ static void write_attempt_result(struct kap_json *j, const struct kap_attempt_re
         kap_json_member_str(j, "error", l->error);
 }
 
-/* Opens the object of a delivery, with the members that pending and ended ones have in common. */
+/* Opens the JSON object of a delivery, and writes the members that pending and ended deliveries have in common. */
 static void begin_delivery(struct kap_json *j, const struct kap_recorded_delivery *d, struct kap_str state)
 {
     kap_json_object(j);
@@ -50,18 +60,21 @@ static void begin_delivery(struct kap_json *j, const struct kap_recorded_deliver
     kap_json_member_u64(j, "attempts", d->attempts);
 }
 
-/* --- deliveries under way: as stock clients know them --- */
+/* --- Pending deliveries --- */
 
-enum {
-    PENDING_SCAN_MAX = 100000
-}; /* deliveries that are checked if there is a filter; the dispatcher is blocked meanwhile */
+/* Most deliveries that a filter is applied to. The dispatcher is blocked meanwhile. */
+enum { PENDING_SCAN_MAX = 100000 };
 
+/* The list of pending deliveries while it is written. */
 struct pending_list {
+    /* The wanted topic, handler and event ID. */
     const struct kap_history_query *q;
     struct kap_json *j;
+    /* The most deliveries to write, and the number of matches so far. */
     size_t limit, n;
 };
 
+/* Returns whether the text equals `wanted`, or nothing specific is wanted. */
 static bool matches_text(struct kap_str wanted, struct kap_str text)
 {
     return wanted.n == 0 || kap_str_eq(wanted, text);
@@ -90,7 +103,7 @@ static void write_pending(void *ctx, const struct kap_delivery_info *i)
     kap_json_object_end(j);
 }
 
-/* Writes an array of the first `most` deliveries that match. Returns the number of matches. */
+/* Writes an array of the first `limit` pending deliveries that match. Returns the number of matches. */
 static size_t write_pending_list(struct kap_alerts *a, const struct kap_history_query *q, size_t limit,
                                  struct kap_json *j)
 {
@@ -102,6 +115,8 @@ static size_t write_pending_list(struct kap_alerts *a, const struct kap_history_
     return all ? n : w.n;
 }
 
+/* Responds to a request without parameters with the pending deliveries of all members, in the format that existing
+ * clients expect. */
 static void reply_pending(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_history_query all = { .topic = KAP_STR(""), .event = KAP_STR(""), .handler = KAP_STR("") };
@@ -116,16 +131,23 @@ static void reply_pending(const struct kap_api *api, struct kap_request *rq)
     kap_proxy_append_lists(api, rq);
 }
 
-/* --- and those that ended --- */
+/* --- Deliveries that have ended --- */
 
+/* This member's list of ended deliveries while it is written. */
 struct listing {
     struct kap_json j;
+    /* This member's ID. */
     kap_uuid self;
+    /* The wanted result ("sent" or "given-up"), or empty for any. */
     struct kap_str result;
+    /* Number of matches so far, and the most to write. */
     size_t n, limit;
+    /* This member's dead letters (events that were given up and are kept for a replay) that have not been matched to a
+     * delivery yet. */
     json_t *dead_letters;
 };
 
+/* Returns the RFC 3339 time under a key of the object in nanoseconds, or 0 if there is none. */
 static int64_t get_json_time(const json_t *object, const char *key)
 {
     int64_t ns = 0;
@@ -141,8 +163,9 @@ static bool letter_matches(const json_t *letter, const struct kap_recorded_deliv
            get_json_time(letter, "event-time") == d->time_ns;
 }
 
-/* Takes the dead letter that a delivery became out of the list. 0: it was replayed or deleted since, or belongs to a newer delivery of the same
- * event: who sends a dead letter again in vain makes a second delivery of it. */
+/* Finds the dead letter that a given-up delivery became, removes it from `dead_letters` and returns its ID. Returns 0
+ * if the letter was replayed or deleted since, or was already matched to a newer delivery of the same event. The latter
+ * happens when a replay fails, which records a second delivery. */
 static json_int_t claim_dead_letter(const struct listing *l, const struct kap_recorded_delivery *d)
 {
     const json_t *v;
@@ -158,6 +181,7 @@ static json_int_t claim_dead_letter(const struct listing *l, const struct kap_re
     return 0;
 }
 
+/* Writes a delivery from the history, if it has the wanted result and the page is not full. */
 static bool write_ended(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct listing *l = ctx;
@@ -177,6 +201,7 @@ static bool write_ended(void *ctx, const struct kap_recorded_delivery *d)
     return true;
 }
 
+/* Returns this member's dead letters as a JSON array, which the caller owns. */
 static json_t *get_dead_letters(const struct kap_api *api)
 {
     struct kap_json_tree tree;
@@ -186,7 +211,7 @@ static json_t *get_dead_letters(const struct kap_api *api)
     return kap_json_tree_done(&j);
 }
 
-/* What is under way, in front of what has ended. */
+/* Inserts this member's pending deliveries in front of the ended ones in the response, and adds them to its "total". */
 static void prepend_pending(const struct kap_api *api, const struct kap_history_query *q, const struct listing *l,
                             json_t *response)
 {
@@ -203,7 +228,8 @@ static void prepend_pending(const struct kap_api *api, const struct kap_history_
     json_object_set_new(response, "total", json_integer((json_int_t)l->n + (json_int_t)n));
 }
 
-/* With any parameter of its own: u and p are everybody's. */
+/* Returns whether the request has any parameter other than the credentials "u" and "p". Such a request gets ended
+ * deliveries too. */
 static bool has_own_parameters(const struct kap_request *rq)
 {
     struct kap_str name, value;
@@ -213,6 +239,8 @@ static bool has_own_parameters(const struct kap_request *rq)
     return false;
 }
 
+/* Handles GET /alerts/deliveries. With body=true it adds the texts that were sent, except for users who may only
+ * read. */
 static void list_deliveries(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -257,13 +285,15 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     json_decref(l.dead_letters);
 }
 
-/* --- handlers --- */
+/* --- The health of handlers --- */
 
+/* The response of GET /alerts/handlers while it is collected. */
 struct handlers {
-    json_t *all;             /* by "topic\nhandler" */
-    json_int_t dead_letters; /* of all members */
+    json_t *all;             /* The entry of each handler, under the key "topic\nhandler". */
+    json_int_t dead_letters; /* Number of dead letters on all members. */
 };
 
+/* Returns the entry of a handler, which is created on first use and owned by `h`. */
 static json_t *ensure_entry(const struct handlers *h, struct kap_str topic, struct kap_str handler)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
@@ -277,6 +307,7 @@ static json_t *ensure_entry(const struct handlers *h, struct kap_str topic, stru
     return e;
 }
 
+/* Records the kind of a handler. An entry has a kind only if its handler is still defined. */
 static void add_defined(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
 {
     json_object_set_new(ensure_entry(ctx, topic, id), "kind", json_string(kind));
@@ -287,7 +318,7 @@ static void add_to_count(json_t *object, const char *key, uint64_t more)
     json_object_set_new(object, key, json_integer(json_integer_value(json_object_get(object, key)) + (json_int_t)more));
 }
 
-/* Notifications of an hour: those that arrived, and those that were given up. */
+/* Adds to the counts of sent and given-up notifications: those of hour `i`, and the totals of the day. */
 static void add_hour(json_t *day, size_t i, uint64_t sent, uint64_t given_up)
 {
     json_t *hours = json_object_get(day, "hours");
@@ -300,6 +331,7 @@ static void add_hour(json_t *day, size_t i, uint64_t sent, uint64_t given_up)
     add_to_count(day, "given-up", given_up);
 }
 
+/* Adds a handler's hourly counts to its entry, and its last attempt unless the entry has a later one. */
 static void add_health(void *ctx, const struct kap_handler_health *health)
 {
     json_t *e = ensure_entry(ctx, health->topic, health->handler), *day = json_object_get(e, "day");
@@ -326,8 +358,9 @@ static void add_waiting(void *ctx, const struct kap_stuck_handler *s)
     add_to_count(ensure_entry(ctx, s->topic, s->handler), "waiting", s->waiting);
 }
 
-/* What another member knows of the handlers: of the two last answers the later one counts. An event that waits may be
- * known to several members, which have tried it in turn: it counts once. */
+/* Merges the response of another member into the entries. The later of the two last attempts is kept, and hourly counts
+ * are added. For the pending events the larger count is kept, because several members may know the same event after
+ * having tried it in turn. */
 static void merge_member_response(struct handlers *h, const json_t *response)
 {
     const json_t *v;
@@ -351,23 +384,30 @@ static void merge_member_response(struct handlers *h, const json_t *response)
     }
 }
 
-/* A request reads so many of the latest deliveries, which is a day of one in a second. */
+/* A request reads at most this many of the latest deliveries. That is about a day at one delivery per second. */
 enum { ABSENT_READ_MAX = 100000 };
 
+/* The health of a handler, computed from the deliveries of members that are down or removed. */
 struct absent_handler {
     struct kap_handler_health health;
+    /* A successful delivery has been read, so older failures are not part of the current series of failures. */
     bool has_sent;
 };
 
+/* A scan of the history for the deliveries of such members. */
 struct absent_deliveries {
     struct kap_arena *arena;
-    struct kap_map *handlers; /* struct absent_handler, by topic and handler */
+    /* Maps "topic\nhandler" to a struct absent_handler. */
+    struct kap_map *handlers;
+    /* This member's ID. */
     kap_uuid self;
+    /* The first hour that is counted, in hours since 1970. */
     int64_t first_hour;
+    /* Number of deliveries read so far. */
     size_t nread;
 };
 
-/* The newest comes first. */
+/* Adds a delivery of another member to the health of its handler. Deliveries arrive newest first. */
 static bool count_absent_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct absent_deliveries *all = ctx;
@@ -394,7 +434,7 @@ static bool count_absent_delivery(void *ctx, const struct kap_recorded_delivery 
     return ++all->nread < ABSENT_READ_MAX;
 }
 
-/* What members that are down or removed have delivered, from this member's copies of their history. */
+/* Adds what members that are down or removed have delivered, from this member's copies of their history. */
 static void add_absent_members(const struct kap_api *api, struct kap_request *rq, struct handlers *h)
 {
     if (kap_request_is_from_member(rq))
@@ -414,8 +454,10 @@ static void add_absent_members(const struct kap_api *api, struct kap_request *rq
     kap_map_free(all.handlers);
 }
 
+/* The states of a handler, the worst first. A handler without any attempt is idle. */
 static const char *const states[] = { "failing", "slow", "works", "idle" };
 
+/* Returns the state of an entry as an index into `states`. */
 static size_t get_state_index(const json_t *e)
 {
     const json_t *last = json_object_get(e, "last");
@@ -436,6 +478,8 @@ static int compare_worst_first(const void *x, const void *y)
     return c ? c : kap_str_cmp(kap_json_get_str(a, "topic"), kap_json_get_str(b, "topic"));
 }
 
+/* Returns the entries as a new array, the worst first, and sets the "state" of each. The fields that only serve for
+ * merging are removed, unless the response is for another member. */
 static json_t *make_sorted_list(const struct handlers *h, bool is_inner)
 {
     KAP_AUTO_FREE json_t **v = KAP_ARRAY(json_t *, json_object_size(h->all) + 1);
@@ -444,7 +488,7 @@ static json_t *make_sorted_list(const struct handlers *h, bool is_inner)
     size_t i = 0;
     json_object_foreach(h->all, key, e)
     {
-        /* It is not defined any more, and has nothing left to send. */
+        /* The handler is not defined any more, and has nothing left to send. */
         const bool is_gone = !json_object_get(e, "kind") && !kap_json_get_int(e, "waiting");
         if (is_inner || !is_gone)
             v[i++] = e;
@@ -465,6 +509,7 @@ static json_t *make_sorted_list(const struct handlers *h, bool is_inner)
     return list;
 }
 
+/* Handles GET /alerts/handlers. */
 static void list_handlers(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,6 +1,13 @@
-/* /explain/TASK: what a running task is doing, node by node, and why points do not come through.
- * /trace/TASK: single messages on their way through the nodes, a line of JSON each, for as long as the client listens or the
- * task runs; `every` follows one of so many, `limit` at most so many in a second. */
+/* The routes for looking into a running task:
+ *
+ * - GET /explain/TASK shows what the task is doing, node by node, and why points do not come through. With the
+ *   parameters "event", "at" or "node" it also explains an alert's level from the *evaluation samples*, which are the
+ *   recent inputs that an alert node keeps.
+ * - GET /trace/TASK streams single messages on their way through the nodes, as one line of JSON each, until the client
+ *   disconnects or the task stops. It follows one message in "every", and at most "limit" in a second.
+ *
+ * The engine produces the content. If the task runs only on other members, the request is forwarded to one of them. The
+ * routes run in the `http call` pool and may wait. */
 #include "api/v1/proxy.h"
 #include "api/v1/proxy_rpc.h"
 #include "api/v1/resource.h"
@@ -17,9 +24,10 @@
 
 #include <jansson.h>
 
-#define UNSENT_BYTES_MAX (1 << 20) /* what a slow client misses is left out */
+#define UNSENT_BYTES_MAX (1 << 20) /* Further lines of a trace are dropped while this much is unsent. */
 
-/* The task of the path, where it runs; an empty one: answered. */
+/* Returns the task ID in the path if this member is to handle the request. Returns an empty string if a response has
+ * already been made: an error, or that of another member that runs the task. */
 static struct kap_str resolve_local_task(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_str id = kap_request_tail(rq);
@@ -30,6 +38,8 @@ static struct kap_str resolve_local_task(const struct kap_api *api, struct kap_r
     return KAP_STR("");
 }
 
+/* Responds to a failure of the engine. Its KAP_ENOTFOUND becomes 404 if the task is not defined, and 409 if it is
+ * defined but does not run. */
 static void reply_engine_failure(const struct kap_api *api, struct kap_request *rq, struct kap_str id,
                                  enum kap_status st, const struct kap_error *err)
 {
@@ -41,18 +51,20 @@ static void reply_engine_failure(const struct kap_api *api, struct kap_request *
         kap_reply_error(rq, 409, "the task does not execute: only one that does has something to show");
 }
 
+/* Returns whether the request asks for the explanation of an alert. */
 static bool has_alert_parameters(struct kap_request *rq)
 {
     return kap_request_has_query(rq, "event") || kap_request_has_query(rq, "at") || kap_request_has_query(rq, "node");
 }
 
-/* --- the samples of another member --- */
+/* --- Evaluation samples of other members --- */
 
-#define SAMPLES_KEPT_NS (2 * KAP_HOUR) /* alert nodes have samples of this time */
-#define TOLERANCE_NS (2 * KAP_MINUTE)  /* less is no difference */
+#define SAMPLES_KEPT_NS (2 * KAP_HOUR) /* How far back the samples of an alert node reach. */
+#define TOLERANCE_NS (2 * KAP_MINUTE)  /* Samples that begin less than this apart count as equally old. */
+/* The most members that are asked for samples, and the most that are considered. */
 enum { ASKED_MEMBERS_MAX = 2, TASK_MEMBERS_MAX = 16 };
 
-/* When the samples of an answer begin; INT64_MAX: it has none. */
+/* Returns the time at which the samples in a JSON response begin, or INT64_MAX if it has none. */
 static int64_t get_samples_start(struct kap_str response)
 {
     json_t *json = json_loadb(response.p, response.n, 0, NULL);
@@ -65,7 +77,8 @@ static int64_t get_samples_start(struct kap_str response)
     return ns;
 }
 
-/* After a restart this member has few samples: the answer of one that has more takes the place of its own. */
+/* Replaces the response in the output buffer by that of another member that runs the task, if that one's samples reach
+ * further back. After a restart this member has only a few. Nobody is asked if the local samples are complete. */
 static void prefer_older_samples(const struct kap_api *api, struct kap_request *rq, struct kap_str task)
 {
     struct kap_buf *out = kap_request_out(rq);
@@ -94,6 +107,7 @@ static void prefer_older_samples(const struct kap_api *api, struct kap_request *
     }
 }
 
+/* Handles GET /explain/TASK. */
 static void explain_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -120,20 +134,26 @@ static void explain_task(void *ctx, struct kap_request *rq)
         reply_engine_failure(api, rq, id, st, &err);
 }
 
-/* --- traces --- */
+/* --- Traces --- */
 
+/* The trace of one request. The task's worker appends lines, and the HTTP server sends them. It is in the request's
+ * arena. */
 struct trace_session {
     struct kap_request *rq;
     struct kap_engine *engine;
     struct kap_str task;
     struct kap_trace *trace;
-    kap_mutex lock; /* of what follows */
+    /* Guards the following fields. */
+    kap_mutex lock;
+    /* Lines for the client. */
     struct kap_buf buffer;
-    size_t sent; /* of waiting */
+    /* Number of bytes of `buffer` that the HTTP server has already taken. */
+    size_t sent;
+    /* The engine has ended the trace. */
     bool has_ended;
 };
 
-/* On the task's worker: no waiting. */
+/* Buffers a line of the trace. Runs on the task's worker, so it drops the line rather than wait for a slow client. */
 static void on_line(void *ctx, struct kap_str line)
 {
     struct trace_session *s = ctx;
@@ -153,6 +173,7 @@ static void on_end(void *ctx)
     kap_stream_wake(s->rq);
 }
 
+/* Copies up to `max` buffered bytes for the HTTP server. Returns their number, or -1 at the end of the trace. */
 static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct trace_session *s = ctx;
@@ -178,7 +199,8 @@ static void close_session(void *ctx)
     kap_mutex_destroy(&s->lock);
 }
 
-/* A number from 1; the default when it is not given. False: answered. */
+/* Reads a query parameter that must be at least 1, or uses `default_value` if it is absent. Responds with 400 and
+ * returns false if it is invalid. */
 static bool read_count(struct kap_request *rq, const char *name, int64_t default_value, int64_t *ret)
 {
     *ret = default_value;
@@ -190,6 +212,7 @@ static bool read_count(struct kap_request *rq, const char *name, int64_t default
     return false;
 }
 
+/* Handles GET /trace/TASK. */
 static void trace_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

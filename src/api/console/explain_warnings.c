@@ -1,3 +1,5 @@
+/* Finds the warnings for GET /explain/TASK: reasons why a task may miss data or fail to alert (explain_warnings.h). It
+ * compares what the task's from() nodes read with this member's counts of received and dropped points. */
 #include "api/console/explain_warnings.h"
 
 #include "api/v1/resource.h"
@@ -9,12 +11,16 @@
 
 enum { WARNINGS_MAX = 20 };
 
+/* The JSON array "warnings" while it is written. */
 struct warnings {
+    /* The nodes of the task. */
     const struct kap_graph *graph;
     struct kap_json *j;
+    /* Number of warnings found. Only the first WARNINGS_MAX are written. */
     size_t n;
 };
 
+/* Adds a warning, and opens the array for the first one. */
 static void add_warning(struct warnings *w, const char *text)
 {
     if (w->n == 0) {
@@ -31,12 +37,14 @@ static void warn_of_node(void *ctx, const struct kap_graph_node *node, const cha
     add_warning(ctx, line);
 }
 
+/* Returns whether a property of a from() node accepts the value. An empty property accepts all. */
 static bool accepts_value(struct kap_str wanted, struct kap_str given)
 {
     return wanted.n == 0 || kap_str_eq(wanted, given);
 }
 
-/* `rp` NULL: in any policy. */
+/* Returns whether the task reads this measurement of the database and retention policy: the task must be defined for
+ * them, and a from() node directly below `stream` must accept them. If `rp` is NULL, any policy counts. */
 static bool task_reads(const struct kap_graph *g, struct kap_str db, const struct kap_str *rp,
                        struct kap_str measurement)
 {
@@ -53,6 +61,7 @@ static bool task_reads(const struct kap_graph *g, struct kap_str db, const struc
     return false;
 }
 
+/* Warns if points of a measurement that the task reads were written to a retention policy that it does not read. */
 static void warn_of_policy(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement, int64_t points)
 {
     struct warnings *w = ctx;
@@ -65,6 +74,7 @@ static void warn_of_policy(void *ctx, struct kap_str db, struct kap_str rp, stru
     add_warning(w, line);
 }
 
+/* Warns, once for each database of a stream task, if this member has dropped points as copies of equal ones. */
 static void warn_of_copies(struct warnings *w, struct kap_cluster_input *input)
 {
     const struct kap_graph *g = w->graph;

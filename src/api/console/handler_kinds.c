@@ -1,10 +1,12 @@
-/* GET /alerts/kinds: the descriptors of all handlers, from which the page makes its forms. */
+/* GET /alerts/kinds: describes every kind of handler (slack, smtp, ..) with its options and the keys of its section in
+ * the configuration. The console builds its forms for handlers and services from this. The data come from the constant
+ * descriptors of lang/pipeline/handler.h. */
 #include "api/console/routes.h"
 #include "api/v1/resource.h"
 #include "base/json_member.h"
 #include "lang/pipeline/handler.h"
 
-/* How the value is written in JSON. NULL: it cannot be. */
+/* Returns the name of an option's type in the response, or NULL if such a value cannot be given in JSON. */
 static const char *get_type_name(const struct kap_prop *p)
 {
     switch (p->kind) {
@@ -30,6 +32,7 @@ static void write_optional(struct kap_json *j, const char *key, const char *text
         kap_json_member_cstr(j, key, text);
 }
 
+/* Returns whether the option is in the list of required ones. `needs` may be NULL. */
 static bool is_needed(const struct kap_handler_need *needs, const struct kap_prop *p)
 {
     for (; needs && needs->option; needs++)
@@ -38,6 +41,7 @@ static bool is_needed(const struct kap_handler_need *needs, const struct kap_pro
     return false;
 }
 
+/* Writes the array "options". Properties that cannot be set in JSON are left out. */
 static void write_options(struct kap_json *j, const struct kap_prop *props, const struct kap_handler_need *needs)
 {
     kap_json_key(j, "options");
@@ -56,7 +60,8 @@ static void write_options(struct kap_json *j, const struct kap_prop *props, cons
     kap_json_array_end(j);
 }
 
-/* The option of the handler that selects one of several elements of its section. */
+/* Returns the name of the handler's option that selects one of several elements of its configuration section, such as
+ * Slack's workspace. Returns NULL if there is none. */
 static const char *find_selector_option(const struct kap_handler_type *t)
 {
     for (const struct kap_prop *p = t->props; t->config_name && p && p->kind != KAP_PROP_END; p++)
@@ -65,6 +70,7 @@ static const char *find_selector_option(const struct kap_handler_type *t)
     return NULL;
 }
 
+/* Writes the member "service", which describes the kind's section in the configuration. */
 static void write_service(struct kap_json *j, const struct kap_handler_type *t)
 {
     kap_json_key(j, "service");

@@ -1,5 +1,6 @@
-/* POST /alerts/test/TOPIC/HANDLER: sends a test message by a handler as it is defined, so that a mistake shows before an alert
- * does. */
+/* POST /alerts/test/TOPIC/HANDLER: sends a test message through a handler as it is defined, so that a mistake shows
+ * before an alert does (handler_test.h). The message is sent at once on the request's thread, without the dispatcher's
+ * queues and retries. */
 #include "api/console/handler_test.h"
 
 #include "alerts/notify/group_texts.h"
@@ -11,7 +12,7 @@
 #include "base/mem.h"
 #include "api/console/routes.h"
 
-/* Its topic and ID belong to no alert. */
+/* Returns a new critical event with the topic and ID "test", which belong to no alert. */
 static struct kap_event *make_test_event(const struct kap_api *api, const struct kap_handler *h)
 {
     struct kap_event *ev = kap_event_new();
@@ -26,6 +27,7 @@ static struct kap_event *make_test_event(const struct kap_api *api, const struct
     return ev;
 }
 
+/* Responds with 200 and {"success", "message"}, even if the test has failed. */
 static void reply_result(struct kap_request *rq, enum kap_verdict verdict, const struct kap_error *err)
 {
     struct kap_json j;
@@ -37,19 +39,19 @@ static void reply_result(struct kap_request *rq, enum kap_verdict verdict, const
     kap_reply_body(rq, 200, NULL);
 }
 
+/* Applies the handler's templates to the event, and makes one attempt to send it. */
 static enum kap_verdict send_event(const struct kap_api *api, const struct kap_handler *h, struct kap_event *ev,
                                    struct kap_error *err)
 {
     struct kap_handler_env env;
     kap_topics_get_env(api->topics, h->type, &env);
-    env.links.is_summary = true; /* there is no alert that a link could lead to */
+    env.links.is_summary = true; /* Leaves out the links to the alert, since there is none. */
     struct kap_event *sent = kap_handler_apply_texts(h, kap_event_ref(ev), &ev, 1, &env);
     const enum kap_verdict verdict = kap_handler_attempt(h->type, h->options, &env, sent, err);
     kap_event_unref(sent);
     return verdict;
 }
 
-/* A service with incidents is sent the end of the one that this opens. */
 enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct kap_handler *h, struct kap_error *err)
 {
     struct kap_event *ev = make_test_event(api, h);
@@ -63,6 +65,8 @@ enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct k
     return verdict;
 }
 
+/* Handles POST /alerts/test/TOPIC/HANDLER. Handlers that only pass events on, to a schedule or a topic, cannot be
+ * tested. */
 static void test_handler(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

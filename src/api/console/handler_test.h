@@ -1,11 +1,15 @@
-/* A test message by a handler. Threads: those of routes that may wait. */
+/* Sends a test message through a handler, so that a user can check its settings before a real alert depends on them.
+ * The routes that test a handler (handler_test.c) and a person's contacts (oncall.c) use it.
+ *
+ * Threads: use it only on HTTP threads that may block, because the message is sent on the caller's thread. */
 #ifndef KAP_API_CONSOLE_HANDLER_TEST_H
 #define KAP_API_CONSOLE_HANDLER_TEST_H
 
 #include "alerts/notify/handler_instance.h"
 #include "api/v1/api.h"
 
-/* Sends it, and the end of the incident that it opens. */
+/* Makes one attempt to send a critical test event. If the handler's service opens an incident for it, also sends the
+ * recovery that closes the incident. Returns KAP_SENT on success; otherwise `err` has the reason. */
 enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct kap_handler *h, struct kap_error *err);
 
 #endif

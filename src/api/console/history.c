@@ -1,4 +1,6 @@
-/* /alerts/history: changes of alerts, looking back. */
+/* GET /alerts/history: lists the past level changes of alerts, newest first, with filters and paging. This member's
+ * changes come from its history on disk (history/history.h). They are merged with those of the other members, and a
+ * change that several members have is listed once. The route runs in the `http call` pool and may wait. */
 #include "api/v1/merged_list.h"
 #include "api/console/alert_select.h"
 #include "api/v1/resource.h"
@@ -10,12 +12,15 @@
 #include "api/console/routes.h"
 #include "history/history.h"
 
+/* This member's list of changes while it is written. */
 struct listing {
     struct kap_json j;
     const struct kap_alert_filter *filter;
+    /* Number of matching changes so far, and the most to write. */
     size_t n, limit;
 };
 
+/* Writes what only a recovery has: how long the alert was open, its highest level, and who had acknowledged it. */
 static void write_recovery(struct kap_json *j, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf open_for = { 0 };
@@ -50,6 +55,7 @@ static void write_change(struct kap_json *j, const struct kap_recorded_change *c
     kap_json_object_end(j);
 }
 
+/* Counts a change that matches the filter, and writes it unless the limit is reached. */
 static bool add_change(void *ctx, const struct kap_recorded_change *c)
 {
     struct listing *l = ctx;
@@ -58,6 +64,7 @@ static bool add_change(void *ctx, const struct kap_recorded_change *c)
     return true;
 }
 
+/* Handles GET /alerts/history. */
 static void list_changes(void *ctx, struct kap_request *rq)
 {
     static const char *const identity_fields[] = { "topic", "id", "level", NULL };

@@ -1,17 +1,18 @@
+/* Writes the summary, the timeline and the curve of an incident as JSON (incident_json.h). The times at which its
+ * alerts began and ended come from the incident. Their current state comes from the view's rows, which have the alerts
+ * that are open or ended within the last hour. */
 #include "api/console/incident_json.h"
 
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 
-enum {
-    PEOPLE_MAX = 16,
-    NAMED_ALERTS_MAX = 3,
-    CURVE_POINTS = 61,
-    LINES_MAX = 200
-};                              /* LINES: the latest ones of a timeline */
-#define LINE_SPAN_NS KAP_MINUTE /* what happens in this time is one line of the timeline */
+/* The most users that are listed for an incident, the most alerts that a line of the timeline names, the number of
+ * points of a curve, and the most lines of a timeline (the latest are kept). */
+enum { PEOPLE_MAX = 16, NAMED_ALERTS_MAX = 3, CURVE_POINTS = 61, LINES_MAX = 200 };
+#define LINE_SPAN_NS KAP_MINUTE /* Alerts that begin or end within this time share one line of the timeline. */
 
+/* Writes a time, or nothing if it is 0. */
 static void write_optional_time(struct kap_json *j, const char *key, int64_t time_ns)
 {
     if (time_ns == 0)
@@ -19,8 +20,9 @@ static void write_optional_time(struct kap_json *j, const char *key, int64_t tim
     kap_json_member_time(j, key, time_ns);
 }
 
-/* --- the listed alerts --- */
+/* --- The view --- */
 
+/* Returns whether an alert of an incident is open in the listing `ctx`. */
 static bool is_alert_open(void *ctx, const struct kap_incident_alert *p)
 {
     const struct kap_listed_alert *a = kap_listing_find(ctx, kap_sym_str(p->topic), p->id);
@@ -31,7 +33,7 @@ void incident_view_init(const struct kap_api *api, struct kap_arena *arena, stru
 {
     const struct kap_alert_query every = { .state = KAP_STR("free,taken,ended,silenced") };
     *ret = (struct incident_view){ .nincidents = 0 };
-    (void)alert_select(api, &every, arena, &ret->alerts, NULL); /* cannot fail, as the query is right */
+    (void)alert_select(api, &every, arena, &ret->alerts, NULL); /* This cannot fail, because the query is valid. */
     kap_incidents_check(api->incidents, is_alert_open, ret->alerts.listing, ret->alerts.now_ns);
     ret->rows = alert_group_by_incident(&ret->alerts, &ret->nrows);
     ret->incidents = kap_incidents_all(api->incidents, &ret->nincidents);
@@ -61,16 +63,20 @@ bool incident_is_open(const struct incident_view *v, const struct kap_incident *
     return row && row->items[0].state != KAP_ALERT_ENDED;
 }
 
-/* --- who took them --- */
+/* --- Users who acknowledged the alerts --- */
 
+/* The distinct users who have acknowledged alerts of an incident. */
 struct people {
     struct person {
         struct kap_str name, note;
+        /* When the user first acknowledged one. */
         int64_t since_ns;
     } v[PEOPLE_MAX];
     size_t n;
 };
 
+/* Adds a user, or updates the entry with an earlier time or a new note. Does nothing if `since_ns` is 0, which means
+ * that the alert was not acknowledged, or if there is no space for another user. */
 static void add_person(struct people *p, struct kap_str name, struct kap_str note, int64_t since_ns)
 {
     size_t i = 0;
@@ -90,6 +96,7 @@ static int compare_people(const void *x, const void *y)
     return (a->since_ns > b->since_ns) - (a->since_ns < b->since_ns);
 }
 
+/* Collects the users from the incident's ended alerts and from its listed ones, the earliest first. */
 static void find_people(const struct incident_view *v, const struct kap_incident *in, struct people *ret)
 {
     const struct alert_row *row = incident_find_row(v, in);
@@ -101,7 +108,7 @@ static void find_people(const struct incident_view *v, const struct kap_incident
     qsort(ret->v, ret->n, sizeof *ret->v, compare_people);
 }
 
-/* --- the incident --- */
+/* --- The summary --- */
 
 void incident_write_summary(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
 {
@@ -138,14 +145,18 @@ void incident_write_summary(const struct incident_view *v, const struct kap_inci
     kap_json_array_end(j);
 }
 
-/* --- its timeline --- */
+/* --- The timeline --- */
 
-struct transition { /* alerts that began or ended together */
+/* The beginning or the end of one alert. */
+struct transition {
     int64_t time_ns;
-    enum kap_level level; /* OK: they ended */
+    /* The alert's highest level for a beginning, and KAP_LEVEL_OK for an end. */
+    enum kap_level level;
+    /* The alert's event ID. */
     struct kap_str id;
 };
 
+/* Orders transitions by time. At the same time, beginnings come before ends. */
 static int compare_transitions(const void *x, const void *y)
 {
     const struct transition *a = x, *b = y;
@@ -155,6 +166,7 @@ static int compare_transitions(const void *x, const void *y)
     return a_ends != b_ends ? (a_ends ? 1 : -1) : kap_str_cmp(a->id, b->id);
 }
 
+/* Writes one line of the timeline for `n` transitions, which are all beginnings or all ends. */
 static void write_timeline_line(const struct transition *v, size_t n, struct kap_json *j)
 {
     enum kap_level level = KAP_LEVEL_OK;
@@ -173,7 +185,8 @@ static void write_timeline_line(const struct transition *v, size_t n, struct kap
     kap_json_object_end(j);
 }
 
-/* Those that begin or end within a minute, from the first one on. */
+/* Returns how many transitions share a line with `v[0]`: the consecutive ones of the same kind within LINE_SPAN_NS of
+ * it. */
 static size_t count_together(const struct transition *v, size_t n)
 {
     size_t i = 1;
@@ -221,19 +234,24 @@ void incident_write_timeline(const struct incident_view *v, const struct kap_inc
     kap_json_array_end(j);
 }
 
-/* --- how it developed --- */
+/* --- The curve --- */
 
 struct curve {
+    /* The time of the first point, and the distance between points. */
     int64_t from_ns, step_ns;
-    int64_t changes[CURVE_POINTS + 1]; /* since the point before */
+    /* For each point, the change in the number of open alerts since the point before. The extra last element collects
+     * changes after the end of the curve. */
+    int64_t changes[CURVE_POINTS + 1];
 };
 
+/* Adds a change to the first point at or after its time. */
 static void add_change(struct curve *c, int64_t time_ns, int64_t change)
 {
     const int64_t i = (time_ns - c->from_ns + c->step_ns - 1) / c->step_ns;
     c->changes[KAP_MIN(KAP_MAX(i, 0), (int64_t)CURVE_POINTS)] += change;
 }
 
+/* The curve begins a tenth of the incident's duration before the incident, and covers at least a minute. */
 void incident_write_curve(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
 {
     const int64_t to_ns = KAP_MAX(in->ended_ns ? in->ended_ns : v->alerts.now_ns, in->begun_ns);

@@ -1,3 +1,6 @@
+/* Counts the messages that were sent about each incident (incident_sent.h). It first copies the deliveries from the
+ * history. Then it assigns each to the incident that its alert belonged to at that time, and sums them up by incident
+ * and handler. */
 #include "api/console/incident_sent.h"
 
 #include "api/v1/merged_list.h"
@@ -8,16 +11,22 @@
 #include "alerts/incidents/incidents.h"
 #include "history/history.h"
 
-enum { DELIVERIES_MAX = 100000 }; /* notifications that are looked at, the latest ones */
+enum { DELIVERIES_MAX = 100000 }; /* At most this many of the latest deliveries are read. */
 
+/* One delivery from the history: an event that was sent to a handler, or given up. */
 struct notification {
+    /* The event ID. */
     struct kap_str event;
     const struct kap_sym *topic, *handler;
+    /* The kind of the handler. */
     const char *kind;
+    /* The time of the event's data, and when the last attempt ended. */
     int64_t time_ns, ended_ns;
+    /* The delivery succeeded. */
     bool is_sent;
 };
 
+/* The deliveries that have been read, newest first. */
 struct notification_list {
     struct kap_arena *arena;
     struct notification *v;
@@ -38,13 +47,19 @@ static bool copy_delivery(void *ctx, const struct kap_recorded_delivery *d)
     return r->n < DELIVERIES_MAX;
 }
 
-struct entry { /* of an incident and a handler */
+/* The counts for one incident and one handler. */
+struct entry {
+    /* The latest delivery, which supplies the topic, the handler and its kind. */
     const struct notification *latest;
+    /* The ID of the incident. */
     char incident[KAP_INCIDENT_ID_LEN + 1];
-    int64_t first_ns, last_ns; /* those that were sent */
+    /* When the first and the last successful delivery ended. */
+    int64_t first_ns, last_ns;
+    /* Number of messages sent, of alerts in them, and of deliveries that were given up. */
     size_t messages, alerts, failed;
 };
 
+/* Returns the entry for the incident and the delivery's handler, which is created on first use. */
 static struct entry *ensure_entry(struct kap_map *all, struct kap_arena *arena, const struct kap_incident *in,
                                   const struct notification *n)
 {
@@ -60,7 +75,8 @@ static struct entry *ensure_entry(struct kap_map *all, struct kap_arena *arena, 
     return e;
 }
 
-/* The newest are first. Alerts of one message have the same time. */
+/* Adds a delivery to an entry. Deliveries come newest first, and consecutive ones that ended at the same time were one
+ * message. */
 static void count_notification(struct entry *e, const struct notification *n)
 {
     e->failed += !n->is_sent;
@@ -72,7 +88,8 @@ static void count_notification(struct entry *e, const struct notification *n)
     e->last_ns = e->last_ns ? e->last_ns : n->ended_ns;
 }
 
-/* As the handler is defined now, else as its kind usually is. */
+/* Returns whom a handler notifies: "people", "on-call" or "programs". This follows from the handler's current delivery
+ * rule, or from the default of its kind if the handler was deleted. */
 static const char *get_audience(const struct kap_api *api, const struct notification *n)
 {
     struct kap_handler *h = kap_topics_find_handler(api->topics, kap_sym_str(n->topic), kap_sym_str(n->handler));
@@ -123,7 +140,7 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
     void *e;
     kap_merged_list_cover_absent(api, rq, &q);
     kap_history_read(api->history, &q, &r, NULL, copy_delivery);
-    kap_incidents_lock(api->incidents); /* not while the history is read, which may take long */
+    kap_incidents_lock(api->incidents); /* Lock only after the history has been read, which may take long. */
     const struct kap_incident *wanted = incident_id.n ? kap_incidents_find(api->incidents, incident_id) : NULL;
     for (size_t i = 0; i < r.n; i++) {
         const struct kap_incident *in = kap_incidents_at(api->incidents, r.v[i].event, r.v[i].time_ns);

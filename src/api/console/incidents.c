@@ -1,5 +1,12 @@
-/* /alerts/incidents: alerts that belong together, as one incident with a name. /alerts/report: what happened lately, for
- * who comes on duty. */
+/* The routes for incidents. An incident is a named group of alerts that probably have one cause
+ * (alerts/incidents/incidents.h).
+ *
+ * - GET /alerts/incidents lists the open incidents, and those that ended within the duration "last".
+ * - GET /alerts/incidents/ID shows one, with its timeline and its notifications.
+ * - GET /alerts/report summarizes the last hours, for a user who comes on duty.
+ *
+ * The incidents are read locally (incident_json.h). Each member knows only the notifications that it delivered, so
+ * these are collected from all members (incident_sent.h). The routes run in the `http call` pool. */
 #include "api/v1/merged_list.h"
 #include "api/v1/resource.h"
 #include "api/console/incident_json.h"
@@ -11,13 +18,17 @@
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 
+/* The default number of incidents on a page, and the most entries in "sent". */
 enum { DEFAULT_LIMIT = 100, SENT_MAX = 100000 };
+
+/* The period of a report without the parameter "last". */
 #define DEFAULT_LAST_NS (12 * KAP_HOUR)
 #define LAST_MAX_NS (7 * 24 * KAP_HOUR)
 
-/* --- parameters --- */
+/* --- Parameters --- */
 
-/* False: answered. */
+/* Reads the duration "last", or uses `default_ns` if it is absent. Responds with 400 and returns false if it is invalid
+ * or too long. */
 static bool read_last(struct kap_request *rq, int64_t default_ns, int64_t *ret)
 {
     const struct kap_str last = kap_request_query(rq, "last");
@@ -33,8 +44,9 @@ static bool read_last(struct kap_request *rq, int64_t default_ns, int64_t *ret)
     return false;
 }
 
-/* --- the list --- */
+/* --- The list --- */
 
+/* Handles GET /alerts/incidents. The incident that began last comes first. */
 static void list_incidents(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -66,14 +78,15 @@ static void list_incidents(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-/* --- notifications, of which each member knows its own --- */
+/* --- Notifications of all members --- */
 
 static void add_number(json_t *object, const char *key, json_int_t n)
 {
     json_object_set_new(object, key, json_integer(kap_json_get_int(object, key) + n));
 }
 
-/* A request of another member is answered with the notifications of this one alone. */
+/* Responds to a request from another member with only this member's notifications. An empty `incident_id` stands for
+ * all incidents. */
 static void reply_local_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns,
                              struct kap_str incident_id)
 {
@@ -83,7 +96,7 @@ static void reply_local_sent(const struct kap_api *api, struct kap_request *rq, 
     json_decref(response);
 }
 
-/* Adds "sent", the list of all members. */
+/* Adds the member "sent" to the response: the counts of notifications by incident and handler, from all members. */
 static void gather_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str incident_id,
                         json_t *response)
 {
@@ -97,7 +110,8 @@ static void gather_sent(const struct kap_api *api, struct kap_request *rq, int64
     json_object_del(response, "total");
 }
 
-/* Messages to people, calls of services with incidents, and notifications that failed. */
+/* Adds one entry of "sent" to the counters of `totals`: "messages" (to people), "pages" (to on-call services) and
+ * "failed". */
 static void count_sent(json_t *totals, const json_t *entry)
 {
     const char *receiver = json_string_value(json_object_get(entry, "to"));
@@ -108,8 +122,10 @@ static void count_sent(json_t *totals, const json_t *entry)
     add_number(totals, "failed", kap_json_get_int(entry, "failed"));
 }
 
-/* --- one --- */
+/* --- A single incident --- */
 
+/* Sets `*ret` to the JSON object of the incident, which the caller owns, and `*begun_ns` to its beginning. Returns
+ * false if no incident has this ID. */
 static bool describe_incident(const struct kap_api *api, struct kap_request *rq, struct kap_str id, json_t **ret,
                               int64_t *begun_ns)
 {
@@ -135,6 +151,7 @@ static bool describe_incident(const struct kap_api *api, struct kap_request *rq,
     return in;
 }
 
+/* Handles GET /alerts/incidents/ID. */
 static void show_incident(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -157,8 +174,9 @@ static void show_incident(void *ctx, struct kap_request *rq)
     json_decref(response);
 }
 
-/* --- the report --- */
+/* --- The report --- */
 
+/* A count of the silences that expire after `now_ns` and by `until_ns`. Acknowledgements do not count. */
 struct expiring_silences {
     int64_t now_ns, until_ns;
     size_t n;
@@ -170,7 +188,8 @@ static void count_expiring(void *ctx, const struct kap_silence *s)
     e->n += !s->is_acknowledgement && s->expires_ns > e->now_ns && s->expires_ns <= e->until_ns;
 }
 
-/* Returns the incidents by their ID, to which the notifications are added. */
+/* Adds the arrays "open" and "ended" (since `from_ns`) to the response. Returns an object that maps the IDs to the same
+ * JSON objects, so that the counts of notifications can be added to them. The caller owns it. */
 static json_t *write_incidents(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, json_t *response)
 {
     struct incident_view v;
@@ -196,7 +215,8 @@ static json_t *write_incidents(const struct kap_api *api, struct kap_request *rq
     return by_id;
 }
 
-/* An incident may have had another ID at the member that reports the notification. */
+/* Returns the object in `by_id` that an entry of "sent" belongs to, or NULL. The member that reported the entry may
+ * know the incident by an ID that it had before it was merged into another one. */
 static json_t *find_incident_object(const struct kap_api *api, const json_t *by_id, const json_t *entry)
 {
     const char *id = json_string_value(json_object_get(entry, "incident"));
@@ -210,6 +230,8 @@ static json_t *find_incident_object(const struct kap_api *api, const json_t *by_
     return object;
 }
 
+/* Handles GET /alerts/report: the incidents and notifications of the period "last", and the number of silences that
+ * expire within an equally long time from now. */
 static void show_report(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,4 +1,7 @@
-/* /alerts/inhibitions: lists, defines and deletes inhibitions by labels. */
+/* The routes /alerts/inhibitions and /alerts/inhibitions/ID, which list, show, define and delete inhibitions. An
+ * inhibition is a rule by which an open alert mutes the notifications of other alerts, which are chosen by their
+ * labels. The rules are stored as JSON definitions (config/definitions/inhibitions.h). The routes run in the `http
+ * call` pool. */
 #include "config/definitions/inhibitions.h"
 
 #include "api/console/routes.h"
@@ -6,6 +9,7 @@
 #include "api/v1/validation.h"
 #include "base/mem.h"
 
+/* Returns a new JSON object with the ID and the members of the stored definition. */
 static json_t *make_entry(struct kap_str id, struct kap_str stored)
 {
     json_t *entry = json_pack("{s:s%}", "id", id.p, id.n);
@@ -13,6 +17,7 @@ static json_t *make_entry(struct kap_str id, struct kap_str stored)
     return entry;
 }
 
+/* Responds with 200 and the tree as indented JSON. */
 static void reply_with(struct kap_request *rq, const json_t *tree)
 {
     KAP_AUTO_FREE char *text = json_dumps(tree, JSON_INDENT(4));
@@ -38,6 +43,7 @@ static void list_inhibitions(void *ctx, struct kap_request *rq)
     json_decref(response);
 }
 
+/* Responds with one inhibition, and with the findings of its validation. */
 static void show_inhibition(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -54,6 +60,7 @@ static void show_inhibition(void *ctx, struct kap_request *rq)
     json_decref(entry);
 }
 
+/* Creates or replaces an inhibition, and responds with what was stored. */
 static void put_inhibition(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,4 +1,11 @@
-/* /oncall: who is on call; people, schedules and overrides. */
+/* The routes below /oncall, which show who is on call and manage the three kinds of definitions behind that
+ * (oncall/oncall.h):
+ *
+ * - /oncall/people: people with their *contacts*, which are the handlers that reach them.
+ * - /oncall/schedules: who is on call when. A schedule also has ID/shifts, and ID.ics for calendar programs.
+ * - /oncall/overrides: temporary replacements in a schedule.
+ *
+ * POST /oncall/test/PERSON sends a test message to each contact of a person. The routes run in the `http call` pool. */
 #include "oncall/oncall.h"
 
 #include "api/v1/access.h"
@@ -13,8 +20,10 @@
 #include "api/console/handler_test.h"
 #include "api/console/routes.h"
 
+/* The path segment of each kind of definition, indexed by enum kap_oncall_kind. */
 static const char *const kind_paths[KAP_ONCALL_KINDS] = { "people", "schedules", "overrides" };
 
+/* Handles GET /oncall. */
 static void show_overview(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -24,7 +33,8 @@ static void show_overview(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-/* "/oncall/people/ann": the kind and "ann". False: answered. */
+/* Splits the path /oncall/KIND/ID/REST; "/oncall/people/ann" gives the kind for people and the ID "ann". Missing parts
+ * are empty. Responds with 404 and returns false for an unknown kind. */
 static bool parse_path(struct kap_request *rq, enum kap_oncall_kind *kind, struct kap_str *id, struct kap_str *rest)
 {
     struct kap_str raw = kap_path_get_raw_tail(rq);
@@ -40,7 +50,8 @@ static bool parse_path(struct kap_request *rq, enum kap_oncall_kind *kind, struc
     return false;
 }
 
-/* Options may contain the keys of services, and the address of a calendar is often its only protection. */
+/* Empties the options of contacts and hides the address of a calendar, for users who may only read. Options may contain
+ * the keys of services, and the address of a calendar is often its only protection. */
 static void hide_secrets(json_t *definition)
 {
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
@@ -71,6 +82,7 @@ static void show_definition(const struct kap_api *api, struct kap_request *rq, e
     kap_reply_body(rq, 200, NULL);
 }
 
+/* Responds with the shifts of a schedule between "from" and "to", which default to now and 14 days after "from". */
 static void show_shifts(const struct kap_api *api, struct kap_request *rq, struct kap_str schedule)
 {
     const int64_t day_ns = 24 * KAP_HOUR, max_range_ns = 366 * day_ns;
@@ -106,6 +118,7 @@ static void show_calendar(const struct kap_api *api, struct kap_request *rq, str
         kap_reply_failure(rq, err.status, &err);
 }
 
+/* Handles GET /oncall/KIND/ID, with the two special paths of a schedule. */
 static void show_resource(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -123,7 +136,7 @@ static void show_resource(void *ctx, struct kap_request *rq)
     }
 }
 
-/* The user who is logged in makes an override, unless the request names one. */
+/* Records the user who is logged in as the author ("by") of an override, unless the request names one. */
 static void add_author(struct kap_request *rq, json_t *json)
 {
     const struct kap_str user = kap_request_user(rq);
@@ -131,12 +144,14 @@ static void add_author(struct kap_request *rq, json_t *json)
         json_object_set_new(json, "by", json_stringn(user.p, user.n));
 }
 
+/* Stores a definition, and responds with its ID. The response also has the findings of validation for a person or a
+ * schedule, and the problems of a schedule. */
 static void store_definition(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, json_t *json)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 };
     struct kap_error err;
     struct kap_json j;
-    kap_on_call_normalize_keys(json); /* add_author() looks for "by" */
+    kap_on_call_normalize_keys(json); /* Normalizes the case of the keys, as add_author() looks for "by". */
     if (kind == KAP_ONCALL_OVERRIDE)
         add_author(rq, json);
     if (kap_oncall_put(api->oncall, kind, json, kap_api_get_access(api, rq), &id, &err) != KAP_OK) {
@@ -179,6 +194,7 @@ static void delete_definition(const struct kap_api *api, struct kap_request *rq,
         kap_reply_failure(rq, err.status, &err);
 }
 
+/* Handles POST /oncall/KIND. */
 static void handle_define(void *ctx, struct kap_request *rq)
 {
     enum kap_oncall_kind kind;
@@ -187,6 +203,7 @@ static void handle_define(void *ctx, struct kap_request *rq)
         define_from_body(ctx, rq, kind);
 }
 
+/* Handles DELETE /oncall/KIND/ID. */
 static void handle_delete(void *ctx, struct kap_request *rq)
 {
     enum kap_oncall_kind kind;
@@ -195,7 +212,8 @@ static void handle_delete(void *ctx, struct kap_request *rq)
         delete_definition(ctx, rq, kind, id);
 }
 
-/* Overrides have routes of their own, because responders may change only these. */
+/* Handles POST /oncall/overrides. Overrides have routes of their own, because responders (users who may only react to
+ * alerts) may change them, but not people or schedules. */
 static void define_override(void *ctx, struct kap_request *rq)
 {
     define_from_body(ctx, rq, KAP_ONCALL_OVERRIDE);
@@ -207,8 +225,9 @@ static void delete_override(void *ctx, struct kap_request *rq)
     delete_definition(ctx, rq, KAP_ONCALL_OVERRIDE, kap_path_cut_segment(rq, &raw, NULL));
 }
 
-/* ---- a test message to each contact of a person ---- */
+/* --- Testing the contacts of a person --- */
 
+/* The IDs of a person's contacts, copied so that the messages can be sent after the lookup. */
 struct contact_ids {
     struct kap_arena *arena;
     struct kap_str ids[16];
@@ -222,6 +241,8 @@ static void note_contact(void *ctx, struct kap_str contact)
         t->ids[t->n++] = kap_arena_str(t->arena, contact);
 }
 
+/* Handles POST /oncall/test/PERSON, and responds with the result for each contact. A contact is a handler without a
+ * topic. */
 static void test_contacts(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,4 +1,6 @@
-/* GET /alerts/receivers: who gets what. It lists each handler and contact with its conditions and its destination, without secrets. */
+/* GET /alerts/receivers: an overview of who gets which alerts. A *receiver* is a handler of a topic, or a contact of an
+ * on-call person. Each is listed with its conditions and its destination, without secrets. Users who may only read do
+ * not see destinations. The route runs in the `http call` pool. */
 #include "alerts/notify/destination.h"
 #include "alerts/notify/service.h"
 #include "alerts/state/topics.h"
@@ -10,11 +12,14 @@
 #include "oncall/oncall.h"
 
 struct receiver {
-    struct kap_str topic, id; /* A contact has no topic. */
+    /* The topic and the ID of the handler. A contact has an empty topic. */
+    struct kap_str topic, id;
+    /* The expression that events must match; empty if there is none. */
     struct kap_str match;
 };
 
-/* The names are collected first, because the callbacks run under the locks of the topics and of the people. */
+/* All receivers. They are collected first and written later, because the collecting callbacks run under the locks of
+ * the topics and of the people. */
 struct receivers {
     struct kap_arena *arena;
     struct receiver *v;
@@ -29,6 +34,7 @@ static void add_handler(void *ctx, struct kap_str topic, struct kap_str id, cons
                                           KAP_STR("") };
 }
 
+/* Adds the handlers of all topics, and then looks up their match expressions. */
 static void add_handlers(struct receivers *all, struct kap_topics *topics)
 {
     const size_t first = all->n;
@@ -38,7 +44,7 @@ static void add_handlers(struct receivers *all, struct kap_topics *topics)
         struct kap_json j;
         kap_json_tree_init(&j, &tree);
         (void)kap_topics_handler_json(topics, all->v[i].topic, all->v[i].id, &j, NULL);
-        json_t *definition = kap_json_tree_done(&j); /* A handler in a script has none. */
+        json_t *definition = kap_json_tree_done(&j); /* A handler in a script has no definition. */
         all->v[i].match = kap_arena_str(all->arena, kap_json_get_str(definition, "match"));
         json_decref(definition);
     }
@@ -49,6 +55,7 @@ static void add_contact(void *ctx, struct kap_str id)
     add_handler(ctx, KAP_STR(""), id, NULL);
 }
 
+/* Adds the contacts of a person, with the match expressions from the person's definition. */
 static void add_contacts(struct receivers *all, struct kap_oncall *oncall, struct kap_str person)
 {
     const size_t first = all->n;
@@ -60,7 +67,8 @@ static void add_contacts(struct receivers *all, struct kap_oncall *oncall, struc
     json_decref(definition);
 }
 
-/* Of a URL only the host is shown, as the path of a webhook is its secret. */
+/* Writes the value of an option that names a destination, unless it is empty or secret. An HTTP URL is reduced to its
+ * host, because the path of a webhook is its secret. */
 static void write_address(struct kap_json *j, const struct kap_prop *p, struct kap_str text)
 {
     if (kap_url_is_http(text))
@@ -69,6 +77,8 @@ static void write_address(struct kap_json *j, const struct kap_prop *p, struct k
         kap_json_str(j, text);
 }
 
+/* Writes where a handler sends: the "section" and "element" of the configuration that it uses, and in "to" the options
+ * that name a destination, such as a channel or mail addresses. */
 static void write_destination(struct kap_json *j, const struct kap_handler *h)
 {
     const struct kap_str element = kap_service_get_name(h->type, h->options);
@@ -91,6 +101,7 @@ static void write_destination(struct kap_json *j, const struct kap_handler *h)
     kap_json_array_end(j);
 }
 
+/* Writes one receiver, or nothing if it was deleted since it was collected. */
 static void write_receiver(struct kap_json *j, struct kap_topics *topics, const struct receiver *r,
                            bool shows_destination)
 {

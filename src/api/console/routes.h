@@ -1,4 +1,8 @@
-/* Routes of the API of the console. They get the struct kap_api as context. */
+/* The HTTP route tables of the console's JSON API: alerts, silences, incidents, deliveries, on-call schedules, sessions
+ * and more. The web page and the command-line clients call these routes.
+ *
+ * Each table is defined at the end of the file of this folder that implements it, and ends with an empty entry.
+ * server/routes.c registers the tables, with the struct kap_api as the context of every route function. */
 #ifndef KAP_API_CONSOLE_ROUTES_H
 #define KAP_API_CONSOLE_ROUTES_H
 

@@ -1,3 +1,5 @@
+/* Adds the stored texts of notifications to a JSON list of deliveries (sent_texts.h). It indexes the deliveries in a
+ * map, and then reads the texts from the history, newest first, until each delivery has one. */
 #include "api/console/sent_texts.h"
 
 #include "alerts/notify/sent_content.h"
@@ -8,12 +10,16 @@
 #include "base/text.h"
 #include "history/history.h"
 
-struct delivery_index { /* that have no text yet */
+/* The deliveries that have no text yet. */
+struct delivery_index {
+    /* Maps a key from make_key() to the delivery's JSON object. */
     struct kap_map *all;
+    /* The buffer of make_key(). */
     struct kap_buf key;
 };
 
-/* What has ended is found by the time of that, all else by that of its event. */
+/* Returns the key of a delivery, which is valid until the next call. `time_ns` is when the delivery ended, or the time
+ * of its event if it is still pending. */
 static struct kap_str make_key(struct delivery_index *r, struct kap_str topic, struct kap_str event,
                                struct kap_str handler, bool ended, int64_t time_ns)
 {
@@ -27,6 +33,7 @@ static struct kap_str make_key(struct delivery_index *r, struct kap_str topic, s
     return kap_buf_str(&r->key);
 }
 
+/* Sets a member of the object to the text, made valid UTF-8. */
 static void set_text(json_t *row, const char *key, struct kap_str s)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 };
@@ -34,6 +41,8 @@ static void set_text(json_t *row, const char *key, struct kap_str s)
     json_object_set_new(row, key, json_stringn(valid.n ? valid.p : "", valid.n));
 }
 
+/* Adds a text from the history to the pending and the ended delivery that it matches. Returns false, which stops the
+ * reading, once all deliveries have a text. */
 static bool attach_text(void *ctx, const struct kap_history_message *t)
 {
     struct delivery_index *r = ctx;
@@ -68,7 +77,7 @@ void kap_sent_texts_add(const struct kap_api *api, const struct kap_history_quer
                                    kap_json_get_str(row, "handler"), ended, time_ns),
                           row);
         if (!ended)
-            wanted.from_ns = 0; /* it may have been tried for days */
+            wanted.from_ns = 0; /* A pending delivery may have been retried for days. */
     }
     if (kap_map_len(r.all))
         kap_history_read_messages(api->history, &wanted, attach_text, &r);

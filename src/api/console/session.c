@@ -1,4 +1,12 @@
-/* Signing in with a cookie, for pages: POST /login, POST /logout, GET /me. Users change their password by POST /me/password. */
+/* The routes for logging in to the console, and for the user's own account:
+ *
+ * - POST /login checks a name and a password, and sets a session cookie (config/definitions/sessions.h).
+ * - POST /logout ends the session.
+ * - GET /me shows who is logged in, and with which permissions.
+ * - POST /me/password changes the user's password.
+ *
+ * The two routes that check a password start on the connection's thread and must not block there. They leave the check
+ * and the response to a thread for password checks (kap_request_check_password()). */
 #include "api/v1/resource.h"
 #include "base/actor.h"
 #include "base/duration.h"
@@ -15,9 +23,8 @@
 
 #include <jansson.h>
 
+/* How long a session and its cookie are valid. */
 #define SESSION_LIFETIME_NS (7 * 24 * KAP_HOUR)
-
-/* --- the calls --- */
 
 static const struct kap_config_http *get_http_config(const struct kap_api *api)
 {
@@ -48,6 +55,8 @@ static void write_server(const struct kap_api *api, struct kap_json *j)
     kap_json_object_end(j);
 }
 
+/* Responds with the request's user and permissions. Only a user who may read also gets the server's IDs, name and
+ * version. */
 static void reply_user_info(const struct kap_api *api, struct kap_request *rq)
 {
     static const char *const logins[] = { [KAP_LOGIN_NONE] = "",
@@ -77,6 +86,7 @@ static void reply_user_info(const struct kap_api *api, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
+/* Handles GET /me. Wrong credentials give 401, but missing ones do not. */
 static void show_me(void *ctx, struct kap_request *rq)
 {
     if (kap_request_refusal(rq))
@@ -85,7 +95,8 @@ static void show_me(void *ctx, struct kap_request *rq)
         reply_user_info(ctx, rq);
 }
 
-/* "name=..": an empty value takes it away. */
+/* Sets the session cookie; an empty value with a lifetime of 0 deletes it. The cookie is marked Secure if the server
+ * uses HTTPS or the console's configured URL does. */
 static void set_cookie(const struct kap_api *api, struct kap_request *rq, const char *value, int64_t lifetime_ns)
 {
     const struct kap_config_http *http = get_http_config(api);
@@ -96,6 +107,7 @@ static void set_cookie(const struct kap_api *api, struct kap_request *rq, const 
                                           value, (long long)(lifetime_ns / KAP_S), secure ? "; Secure" : ""));
 }
 
+/* Begins a session for a user whose password was right, sets its cookie, and responds as GET /me does. */
 static void begin_session(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
 {
     const int64_t now_s = kap_clock_wall(api->clock) / KAP_S;
@@ -113,11 +125,15 @@ static void begin_session(const struct kap_api *api, struct kap_request *rq, str
     }
 }
 
+/* The credentials of a request, for the thread that checks them. `new_password` is set only for a change of the
+ * password. */
 struct credentials {
     const struct kap_api *api;
     struct kap_str name, password, new_password;
 };
 
+/* Checks the password of a login and responds. Runs on a thread for password checks, and returns whether the password
+ * was right. */
 static bool check_password(struct kap_request *rq)
 {
     const struct credentials *t = kap_request_data(rq);
@@ -131,12 +147,13 @@ static bool check_password(struct kap_request *rq)
     return is_correct;
 }
 
-/* "": it has none that is a text. */
+/* Returns a copy of a string member in the arena, or "" if the member is missing or not a string. */
 static struct kap_str copy_json_string(const json_t *json, const char *key, struct kap_arena *arena)
 {
     return kap_arena_str(arena, kap_json_get_str(json, key));
 }
 
+/* Handles POST /login. If authentication is disabled, it only responds as GET /me does. */
 static void login(void *ctx, struct kap_request *rq)
 {
     struct kap_arena *arena = kap_request_arena(rq);
@@ -163,13 +180,14 @@ static void logout(void *ctx, struct kap_request *rq)
     kap_reply(rq, 204);
 }
 
-/* The change ends all sessions of the user, so that of the request is replaced. */
+/* Stores the new password and responds. The change ends all sessions of the user, so a request that came with a session
+ * gets a new one. */
 static void store_password(struct kap_request *rq, const struct credentials *t)
 {
     char address[INET6_ADDRSTRLEN];
     const struct kap_actor actor = { t->name, kap_str(kap_request_peer(rq, address)) };
     struct kap_error err;
-    kap_actor_set(&actor); /* The audit does not watch the threads for passwords. */
+    kap_actor_set(&actor); /* Names the user for the audit log, which does not watch this thread. */
     const enum kap_status st = kap_users_update(t->api->users, t->name,
                                                 &(struct kap_user_change){ .password = t->new_password }, &err);
     kap_actor_set(NULL);
@@ -181,6 +199,8 @@ static void store_password(struct kap_request *rq, const struct credentials *t)
         reply_user_info(t->api, rq);
 }
 
+/* Checks the current password, and stores the new one if it is right. The current one may be left out if the request
+ * itself was authenticated by password. Runs on a thread for password checks. */
 static bool check_current_password(struct kap_request *rq)
 {
     const struct credentials *t = kap_request_data(rq);
@@ -195,6 +215,7 @@ static bool check_current_password(struct kap_request *rq)
     return is_correct;
 }
 
+/* Handles POST /me/password. */
 static void change_password(void *ctx, struct kap_request *rq)
 {
     struct kap_arena *arena = kap_request_arena(rq);

@@ -1,4 +1,9 @@
-/* Silences as people look through them: a page of those that are not over, the one that ends first before the others. */
+/* GET /alerts/silences?limit=N: one page of the silences that have not expired, as the console shows them
+ * (silence_list_page() in silence_preview.h). The silence that expires first comes first, and acknowledgements are left
+ * out.
+ *
+ * The registry of silences is read twice. The first pass collects the IDs for sorting, and the second writes the JSON
+ * of only those on the page, with the number of open alerts that each matches. */
 #include "api/console/silence_preview.h"
 
 #include "alerts/silences/silences.h"
@@ -10,29 +15,39 @@
 
 #include <strings.h>
 
+/* One silence that passes the filter. */
 struct entry {
     struct kap_str id;
+    /* When the silence expires. */
     int64_t end_ns;
+    /* The silence as JSON. It stays empty unless the silence is on the page. */
     struct kap_buf json;
 };
 
+/* The state of one request. */
 struct page {
     struct kap_arena *arena;
+    /* The text to search for; "" matches all. */
     const char *filter;
+    /* All open alerts. */
     const struct alert_selection *open;
     int64_t now_ns;
+    /* The entries of all pages. */
     struct entry *entries;
     size_t n, cap;
-    struct kap_map *shown; /* entries by ID */
+    /* Maps an ID to its entry, for the silences on the requested page. */
+    struct kap_map *shown;
 };
 
+/* Appends the prefix, the value and a space, unless the value is empty. */
 static void add_term(struct kap_buf *b, const char *prefix, struct kap_str value)
 {
     if (value.n)
         kap_buf_addf(b, "%s%.*s ", prefix, KAP_STR_ARG(value));
 }
 
-/* What people read of it, and may look for. */
+/* Returns whether the text of a silence contains `filter`, ignoring case. The text has what users see of it: its
+ * conditions as NAME=VALUE, its event IDs, its comment and its author. */
 static bool contains_text(const struct kap_silence *s, const char *filter)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -49,6 +64,7 @@ static bool contains_text(const struct kap_silence *s, const char *filter)
     return b.n && strcasestr(b.p, filter);
 }
 
+/* First pass: adds an entry for a silence that belongs in the list. */
 static void collect_silence(void *ctx, const struct kap_silence *s)
 {
     struct page *p = ctx;
@@ -58,6 +74,7 @@ static void collect_silence(void *ctx, const struct kap_silence *s)
     p->entries[p->n++] = (struct entry){ .id = kap_arena_str(p->arena, s->id), .end_ns = s->expires_ns };
 }
 
+/* Second pass: writes the JSON of a silence that is on the page. */
 static void render_silence(void *ctx, const struct kap_silence *s)
 {
     const struct page *p = ctx;
@@ -109,7 +126,7 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
     kap_json_key(&j, "silences");
     kap_json_array(&j);
     for (size_t i = from; i < to; i++) {
-        if (p.entries[i].json.n) /* it is still there */
+        if (p.entries[i].json.n) /* The JSON is empty if the silence was deleted between the passes. */
             kap_json_raw(&j, kap_buf_str(&p.entries[i].json));
         kap_buf_done(&p.entries[i].json);
     }

@@ -1,3 +1,7 @@
+/* Matches a silence against alerts, and previews a silence that is not stored yet (silence_preview.h). The preview
+ * lists the open alerts that the silence matches, and those that it matches except for their level ("loud" in the
+ * response). It also counts the notifications of the last day that the silence would have prevented ("kept-back"), from
+ * the history of all members. */
 #include "api/console/silence_preview.h"
 
 #include "api/v1/fan_out.h"
@@ -8,15 +12,19 @@
 #include "base/mem.h"
 #include "history/history.h"
 
+/* The most alerts in each of the preview's two lists of open alerts. */
 enum { OPEN_SHOWN_MAX = 200 };
 
 const struct kap_alert_query silence_all_open = { .state = { "free,taken,silenced",
                                                              sizeof "free,taken,silenced" - 1 } };
 
-/* --- one silence, one alert --- */
+/* --- Matching a silence against an alert --- */
 
+/* How well a silence matches an alert. A better match has a higher value. */
 enum match { MATCH_NONE, MATCH_EXCEPT_LEVEL, MATCH_FULL };
 
+/* Matches a silence that lists its alerts, each with the highest level that it silences, against one topic of an
+ * alert. */
 static enum match match_named_alert(const struct kap_silence *s, const struct kap_listed_alert *a,
                                     const struct kap_sym *topic)
 {
@@ -26,6 +34,7 @@ static enum match match_named_alert(const struct kap_silence *s, const struct ka
     return MATCH_NONE;
 }
 
+/* Returns the best match of the silence in any topic of the alert. */
 static enum match match_alert(const struct kap_silence *s, const struct kap_listed_alert *a)
 {
     enum match best = MATCH_NONE;
@@ -48,7 +57,7 @@ size_t silence_count_hits(const struct kap_silence *s, const struct alert_select
     return n;
 }
 
-/* --- until they are OK --- */
+/* --- Silences that last until their alerts are OK --- */
 
 enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_silence *s, json_t *json,
                                     struct kap_arena *arena, struct kap_error *err)
@@ -72,9 +81,9 @@ enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_
     return KAP_OK;
 }
 
-/* --- the preview --- */
+/* --- Open alerts in the preview --- */
 
-/* The newest and worst first, as in the list. */
+/* Orders alerts as the alert list does: the highest level first, and then the latest. */
 static int compare_items(const void *x, const void *y)
 {
     const struct alert_item *a = x, *b = y;
@@ -85,6 +94,8 @@ static int compare_items(const void *x, const void *y)
     return kap_str_cmp(a->alert->id, b->alert->id);
 }
 
+/* Writes the open alerts with exactly this kind of match as an array under `rows_key`, and their full number under
+ * `count_key`. */
 static void write_rows(const struct kap_silence *s, struct alert_selection *open, enum match match,
                        const char *count_key, const char *rows_key, struct kap_json *j)
 {
@@ -109,17 +120,23 @@ static size_t count_matches(const struct kap_silence *s, const struct alert_sele
     return n;
 }
 
-/* --- what it would have kept back in the last day --- */
+/* --- Notifications of the last day that the silence would have prevented --- */
 
+/* The number of half hours in the day's histogram, and the most alerts that are listed with it. */
 enum { HALF_HOURS = 48, PREVENTED_SHOWN_MAX = 20 };
 
+/* Counts of the notifications that a silence would have prevented. */
 struct prevented {
     const struct kap_silence *silence;
+    /* The beginning of the day that is examined. */
     int64_t from_ns;
+    /* Number of notifications: in total, by level, and by half hour. */
     size_t count, levels[KAP_LEVEL_CRITICAL + 1], half_hours[HALF_HOURS];
-    json_t *alerts; /* by "topic\nid" */
+    /* The alerts that the silence matches, each with its "count" of notifications, under the key "topic\nid". */
+    json_t *alerts;
 };
 
+/* Counts a delivery if it was sent, is about one of the matched alerts, and has a level that the silence covers. */
 static bool count_prevented(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct prevented *k = ctx;
@@ -136,7 +153,8 @@ static bool count_prevented(void *ctx, const struct kap_recorded_delivery *d)
     return true;
 }
 
-/* Which alerts of the last day it is about: their tags stand with the changes of their levels. */
+/* Adds the alert of a level change to `alerts` if the silence matches it at any level. This needs its own pass over the
+ * history, because level changes have the tags and deliveries do not. */
 static bool collect_matching_alert(void *ctx, const struct kap_recorded_change *c)
 {
     struct prevented *k = ctx;
@@ -152,7 +170,7 @@ static bool collect_matching_alert(void *ctx, const struct kap_recorded_change *
     return true;
 }
 
-/* What another member has delivered; each knows its own. */
+/* Adds the counts from the response of another member. Each member counts the deliveries that it has made. */
 static void add_member_counts(struct prevented *k, const json_t *theirs)
 {
     const json_t *levels = json_object_get(theirs, "levels"), *halves = json_object_get(theirs, "half-hours"), *v;
@@ -177,6 +195,7 @@ static void add_member_counts(struct prevented *k, const json_t *theirs)
     }
 }
 
+/* Sends the same request to the other members, and adds their counts. */
 static void add_other_members(const struct kap_api *api, struct kap_request *rq, struct prevented *k)
 {
     KAP_AUTO_RESPONSES struct kap_member_responses all = kap_fan_out(
@@ -192,6 +211,7 @@ static int compare_counts(const void *x, const void *y)
     return (a < b) - (a > b);
 }
 
+/* Writes "alerts": the alerts with the most prevented notifications. */
 static void write_top_alerts(const struct prevented *k, struct kap_json *j)
 {
     KAP_AUTO_FREE json_t **v = KAP_ARRAY(json_t *, json_object_size(k->alerts) + 1);
@@ -214,6 +234,7 @@ static void write_top_alerts(const struct prevented *k, struct kap_json *j)
     kap_json_array_end(j);
 }
 
+/* Counts the prevented notifications on all members, and writes them as "kept-back". */
 static void write_prevented(const struct kap_api *api, struct kap_request *rq, const struct kap_silence *s,
                             struct kap_json *j)
 {
@@ -243,7 +264,7 @@ static void write_prevented(const struct kap_api *api, struct kap_request *rq, c
     json_decref(k.alerts);
 }
 
-/* Its end does not matter here. */
+/* Adds a duration to a definition without an end, to make it valid. The end does not affect the preview. */
 static void add_default_duration(json_t *json)
 {
     if (json_is_object(json) && !json_object_get(json, "expires") && !json_object_get(json, "duration"))

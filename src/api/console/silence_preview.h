@@ -1,5 +1,8 @@
-/* What a silence hits: for its preview, for the list of those that are there, and to name the alerts of one that is to hold until these
- * are OK. Threads: those of routes that may wait. */
+/* Finds the alerts that a silence matches, which are its *hits*. The routes of silences.c use this to preview a silence
+ * before it is created, to show a count with each listed silence, and to name the alerts of a silence that is to last
+ * until they are OK.
+ *
+ * Threads: use it only on HTTP threads that may block. */
 #ifndef KAP_API_CONSOLE_SILENCE_PREVIEW_H
 #define KAP_API_CONSOLE_SILENCE_PREVIEW_H
 
@@ -7,15 +10,21 @@
 
 #include <jansson.h>
 
+/* The query for alert_select() that selects all open alerts, including acknowledged and silenced ones. */
 extern const struct kap_alert_query silence_all_open;
 
-/* How many open alerts it is about. */
+/* Returns how many alerts of the selection the silence matches. It does not matter whether the silence is active at
+ * present. */
 size_t silence_count_hits(const struct kap_silence *s, const struct alert_selection *open);
-/* Adds "alerts" to the definition: what it is about now. KAP_ESTATE: nothing. */
+/* Sets "alerts" in `json`, the definition of `s`, to the open alerts that `s` matches now. Returns KAP_ESTATE if there
+ * are none, and KAP_ELIMIT if there are more than a silence can list. */
 enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_silence *s, json_t *json,
                                     struct kap_arena *arena, struct kap_error *err);
+/* Responds with what the silence defined by `json` would do, without storing it: which open alerts it matches, and
+ * which notifications of the last day it would have prevented. May add a duration to `json`. */
 void silence_reply_preview(const struct kap_api *api, struct kap_request *rq, json_t *json);
-/* Answers with offset, limit and filter of the request. silence_list.c */
+/* Responds with the page of unexpired silences that the request's "offset", "limit" and "filter" ask for. Implemented
+ * in silence_list.c. */
 void silence_list_page(const struct kap_api *api, struct kap_request *rq);
 
 #endif

@@ -1,4 +1,6 @@
-/* /alerts/silences: made, listed, taken away; and what one would hit before it is made (silence_preview.c). */
+/* The routes /alerts/silences, which list, create and delete silences. A silence keeps matching events from being sent
+ * to handlers for a time (alerts/silences/silence.h). POST with preview=true stores nothing, and shows which alerts the
+ * silence would match (silence_preview.c). The routes run in the `http call` pool. */
 #include "api/console/silence_preview.h"
 
 #include "alerts/silences/silences.h"
@@ -12,11 +14,13 @@
 #include "config/definitions/silences.h"
 #include "api/console/routes.h"
 
-/* --- the list --- */
+/* --- Listing --- */
 
+/* The list of silences while it is written. */
 struct listing {
     struct kap_json *j;
-    struct alert_selection *open; /* all open alerts; NULL: hits are not asked for */
+    /* All open alerts, for counting those that a silence matches. NULL unless the request has hits=true. */
+    struct alert_selection *open;
     int64_t now_ns;
 };
 
@@ -36,6 +40,8 @@ static void list_silence(void *ctx, const struct kap_silence *s)
     kap_json_object_end(l->j);
 }
 
+/* Handles GET /alerts/silences. It lists all silences, including expired ones and acknowledgements. With the parameter
+ * "limit", silence_list.c responds with one page instead. */
 static void list_silences(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -68,9 +74,9 @@ static void list_silences(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-/* --- making one --- */
+/* --- Creating and deleting --- */
 
-/* The author is the user who is logged in, unless the request names one. */
+/* Makes the user who is logged in the author, unless the request names one. */
 static void add_author(struct kap_request *rq, json_t *json)
 {
     const struct kap_str user = kap_request_user(rq);
@@ -78,6 +84,7 @@ static void add_author(struct kap_request *rq, json_t *json)
         json_object_set_new(json, "author", json_stringn(user.p, user.n));
 }
 
+/* Returns whether the definition restricts the alerts in any way besides "filter". */
 static bool has_other_condition(const json_t *json)
 {
     static const char *const keys[] = { "topic", "event", "tags", "levels", "matchers", "alerts" };
@@ -89,7 +96,8 @@ static bool has_other_condition(const json_t *json)
     return false;
 }
 
-/* Replaces "filter" by matchers, which is how a silence is stored. */
+/* Replaces "filter" in the definition by matchers, which is how a silence is stored. Rejects a filter that matches all
+ * alerts without its tags, unless the definition has another condition. */
 static enum kap_status expand_filter(json_t *json, struct kap_error *err)
 {
     const json_t *text = json_object_get(json, "filter");
@@ -113,7 +121,8 @@ static enum kap_status expand_filter(json_t *json, struct kap_error *err)
     return st;
 }
 
-/* A duration counts from now if the start has passed. With a wrong date that would silence the present. */
+/* Rejects a silence that has a start, and whose intended end is in the past. A duration counts from now if the start
+ * has passed, so a mistyped date would otherwise silence the present. */
 static enum kap_status check_range(const struct kap_silence *s, const json_t *json, int64_t now_ns,
                                    struct kap_error *err)
 {
@@ -128,6 +137,8 @@ static enum kap_status check_range(const struct kap_silence *s, const json_t *js
     return kap_fail(err, KAP_EINVAL, "silence: its end, %s, is in the past", end.p);
 }
 
+/* Parses and checks a new silence. If it is to last until its alerts are OK and does not list them, the open alerts
+ * that it matches are first added to `json`. */
 static enum kap_status make_silence(const struct kap_api *api, json_t *json, struct kap_arena *arena,
                                     struct kap_silence *ret, struct kap_error *err)
 {
@@ -145,6 +156,7 @@ static enum kap_status make_silence(const struct kap_api *api, json_t *json, str
     return kap_silence_make(json, now_ns, ret, err);
 }
 
+/* Stores the silence that `json` defines, and responds with it. */
 static void store_and_reply(const struct kap_api *api, struct kap_request *rq, json_t *json)
 {
     struct kap_silence s;
@@ -168,6 +180,7 @@ static void store_and_reply(const struct kap_api *api, struct kap_request *rq, j
     kap_reply_body(rq, 200, NULL);
 }
 
+/* Handles POST /alerts/silences, with or without a preview. */
 static void create_silence(void *ctx, struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);

@@ -1,4 +1,9 @@
-/* /watching: which tasks watch the series with these tags, whether or not they have ever alerted. */
+/* GET /watching?filter=..: lists the running tasks that watch series whose tags match the filter, whether or not they
+ * have ever alerted. It answers questions such as "which rules cover host=web1?". A task *watches* a series if it has a
+ * group with those tags (stream/engine/watched_series.h).
+ *
+ * Tasks that do not run here are looked up on the other members. The route runs in the `http call` pool and may
+ * wait. */
 #include "api/v1/fan_out.h"
 #include "api/console/alert_select.h"
 #include "api/v1/proxy_rpc.h"
@@ -16,22 +21,30 @@
 
 enum { DEFAULT_LIMIT = 50 };
 
+/* One task in the response. */
 struct row {
     struct kap_str id;
+    /* Number of matching series that the task watches. */
     size_t series;
+    /* Number of the task's open alerts with matching tags, by level. */
     size_t open[KAP_LEVEL_CRITICAL + 1];
 };
 
+/* The state of one request. */
 struct watching {
     const struct kap_api *api;
     struct kap_arena *arena;
     struct kap_alert_filter *filter;
-    struct kap_str task, node; /* "": any */
+    /* The only task and the only node to look at; empty for any. */
+    struct kap_str task, node;
+    /* Maps a task ID to its row. */
     struct kap_map *by_id;
     struct row **rows;
     size_t n, cap;
 };
 
+/* Returns whether the tags match the filter. Filters apply to alerts, so this passes an alert that has nothing but the
+ * tags. */
 static bool matches_tags(void *ctx, const struct kap_tags *tags)
 {
     const struct watching *w = ctx;
@@ -40,7 +53,7 @@ static bool matches_tags(void *ctx, const struct kap_tags *tags)
         w->filter, &(struct kap_listed_alert){ .id = none, .task = none, .message = none, .tags = tags });
 }
 
-/* Several members may run it. */
+/* Adds a task with its number of series. If several members run the task, the highest number is kept. */
 static void add_task(struct watching *w, struct kap_str id, size_t series)
 {
     struct row *r = kap_map_get(w->by_id, id);
@@ -54,6 +67,7 @@ static void add_task(struct watching *w, struct kap_str id, size_t series)
     r->series = KAP_MAX(r->series, series);
 }
 
+/* Adds a task that runs on this member, if it watches any matching series. */
 static void add_local_task(void *ctx, struct kap_str id)
 {
     struct watching *w = ctx;
@@ -64,7 +78,7 @@ static void add_local_task(void *ctx, struct kap_str id)
         add_task(w, id, series);
 }
 
-/* --- tasks that run at other members --- */
+/* --- Tasks on other members --- */
 
 static void add_parameter(struct kap_buf *target, const char *name, struct kap_str value)
 {
@@ -72,6 +86,8 @@ static void add_parameter(struct kap_buf *target, const char *name, struct kap_s
     kap_url_escape(target, value);
 }
 
+/* Adds the tasks that the other members report. Does nothing if no task runs only elsewhere, or if the request itself
+ * came from a member. */
 static void add_remote_tasks(struct watching *w, struct kap_request *rq)
 {
     struct kap_str *elsewhere;
@@ -95,7 +111,7 @@ static void add_remote_tasks(struct watching *w, struct kap_request *rq)
     }
 }
 
-/* --- the list --- */
+/* --- The response --- */
 
 static void count_open_alerts(struct watching *w)
 {
@@ -111,7 +127,7 @@ static void count_open_alerts(struct watching *w)
     alert_select_done(&s);
 }
 
-/* Those that alert, the worst first; then those that watch most. */
+/* Orders tasks by their open alerts, the highest level first, and then by their number of series. */
 static int compare_rows(const void *x, const void *y)
 {
     const struct row *a = *(struct row *const *)x, *b = *(struct row *const *)y;
@@ -134,6 +150,7 @@ static void write_row(struct kap_json *j, const struct row *r)
     kap_json_object_end(j);
 }
 
+/* Handles GET /watching. */
 static void list_watching(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,4 +1,6 @@
-/* The queues of writes whose bodies are not read yet: see admission.h. */
+/* Queues HTTP writes of points, with their bodies unread, while the server cannot process them. admission.h explains
+ * the purpose. A pass is one round of the connection thread over its ready connections. A write is pending from the end
+ * of its body until the request ends, and a reader is a write whose body is being read. */
 #include "api/http/admission.h"
 
 #include "api/http/request.h"
@@ -8,34 +10,53 @@
 
 #include <assert.h>
 
-#define MAX_QUEUED_NS (2500 * KAP_MS) /* The rest of a write's 4 s is for its processing. */
-#define MIN_QUEUED_NS (500 * KAP_MS)  /* after the listen queue, as a pause of the process is no overload */
+/* A write that is queued for longer is refused. Each write gets its response within 4 s, and the rest of that time is
+ * for processing. */
+#define MAX_QUEUED_NS (2500 * KAP_MS)
+/* A write may be queued for at least this long, however long it has waited in the listen queue. That wait may come from
+ * a pause of the process, which is no overload. */
+#define MIN_QUEUED_NS (500 * KAP_MS)
+/* New writes are queued once the current pass has taken this long. */
 #define MAX_PASS_NS (50 * KAP_MS)
+/* A database counts as slow while one of its writes has been pending for this long. */
 #define SLOW_NS KAP_S
-/* A client that closes its connection while it waits for so long has given up, and will repeat its write. */
+/* A client that has closed its connection, and whose write has been queued for this long, has given up and will retry.
+ * Its write is refused. */
 #define CLIENT_LEFT_NS (200 * KAP_MS)
-/* These sizes do not limit the number of hosts: a pending write usually ends within milliseconds. */
+/* These limits do not restrict the number of writing hosts, because a pending write usually ends within
+ * milliseconds. */
 enum {
-    MAX_READERS = 8,                /* bodies in a pass */
-    MAX_ACCEPTS = 10,               /* the connections that libmicrohttpd accepts in a pass */
-    MAX_PENDING_BYTES = 4 << 20,    /* 250 usual writes of Telegraf, or 12 full batches */
-    SLOW_PENDING_BYTES = 256 << 10, /* the same while a write has been pending for SLOW_NS */
+    /* The most bodies that are read in one pass. */
+    MAX_READERS = 8,
+    /* The most connections that libmicrohttpd accepts in one pass. */
+    MAX_ACCEPTS = 10,
+    /* The limit for a database's pending writes: 250 typical writes of Telegraf, or 12 full batches. */
+    MAX_PENDING_BYTES = 4 << 20,
+    /* The same limit while the database is slow. */
+    SLOW_PENDING_BYTES = 256 << 10,
 };
 
-struct kap_admission_queue { /* exists while its database has writes */
+/* The writes of one database. The queue exists as long as there are any. */
+struct kap_admission_queue {
     LIST_ENTRY(kap_admission_queue) link;
-    TAILQ_HEAD(request_list, kap_request) queued, pending; /* the oldest first */
+    /* Both lists have the oldest write first. */
+    TAILQ_HEAD(request_list, kap_request) queued, pending;
+    /* The total size of the pending writes, and the number of requests that refer to this queue. */
     size_t pending_bytes, tickets;
+    /* Length of `database`, which is not null-terminated. */
     size_t n;
     char database[];
 };
 
 struct kap_admission {
     LIST_HEAD(queue_list, kap_admission_queue) queues;
+    /* The number of the current pass. */
     uint64_t pass;
     int64_t pass_began_ns;
-    unsigned readers, previous_readers; /* unfinished bodies with data in this pass, and in the previous one */
-    unsigned accepted;                  /* connections in this pass */
+    /* Number of unfinished bodies that had data in this pass, and in the previous one. */
+    unsigned readers, previous_readers;
+    /* Number of connections accepted in this pass. */
+    unsigned accepted;
 };
 
 struct kap_admission *kap_admission_new(void)
@@ -51,6 +72,7 @@ void kap_admission_free(struct kap_admission *a)
     kap_free(a);
 }
 
+/* Returns the queue of the database, and creates it if necessary. */
 static struct kap_admission_queue *get_queue(struct kap_admission *a, struct kap_str database)
 {
     struct kap_admission_queue *q = LIST_FIRST(&a->queues);
@@ -67,6 +89,7 @@ static struct kap_admission_queue *get_queue(struct kap_admission *a, struct kap
     return q;
 }
 
+/* Returns whether the database's pending writes are below their limit, so that another may be admitted. */
 static bool has_capacity(const struct kap_admission_queue *q, int64_t now_ns)
 {
     const struct kap_request *oldest = TAILQ_FIRST(&q->pending);
@@ -74,7 +97,8 @@ static bool has_capacity(const struct kap_admission_queue *q, int64_t now_ns)
            q->pending_bytes < (now_ns - oldest->ticket.since_ns < SLOW_NS ? MAX_PENDING_BYTES : SLOW_PENDING_BYTES);
 }
 
-/* A client that sends slowly has no data in most passes, and so holds up no other. */
+/* Counts the write as a reader of this pass, at most once. A client that sends slowly has no data in most passes, and
+ * so delays no other. */
 static void count_reader(struct kap_admission *a, struct kap_admission_ticket *t)
 {
     a->readers += t->pass != a->pass;
@@ -87,8 +111,10 @@ static void uncount_reader(struct kap_request *rq)
     a->readers -= rq->ticket.pass == a->pass;
 }
 
-/* ---- requests ---- */
+/* --- Requests --- */
 
+/* Admits a write at its first piece, or else queues and suspends it. Writes of InfluxDB subscriptions, which are never
+ * retried, are always admitted, and so are writes during a shutdown. */
 static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
@@ -102,7 +128,8 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
         kap_request_is_stopping(rq))
         return;
     rq->ticket.stage = KAP_ADMISSION_QUEUED;
-    /* The client's time limit has run meanwhile. It would miss a late 204, and its repetition would count again. */
+    /* Time in the listen queue counts as time queued, because the client's timeout has been running. The client would
+     * miss a late 204 and retry, and its points would count twice. */
     const int64_t waited_ns = KAP_MIN(delay_ns, MAX_QUEUED_NS - MIN_QUEUED_NS);
     rq->start_mono -= waited_ns;
     rq->ticket.since_ns = now_ns - waited_ns;
@@ -139,7 +166,7 @@ void kap_admission_end_request(struct kap_request *rq)
     struct kap_admission_queue *q = rq->ticket.queue;
     if (!q)
         return;
-    assert(rq->ticket.stage != KAP_ADMISSION_QUEUED); /* A suspended request does not end. */
+    assert(rq->ticket.stage != KAP_ADMISSION_QUEUED); /* A queued request is suspended, and so cannot end. */
     if (rq->ticket.stage == KAP_ADMISSION_READING)
         uncount_reader(rq);
     if (rq->ticket.stage == KAP_ADMISSION_PENDING)
@@ -151,7 +178,7 @@ void kap_admission_end_request(struct kap_request *rq)
     kap_free(q);
 }
 
-/* ---- passes ---- */
+/* --- Passes --- */
 
 static void resume_write(struct kap_request *rq)
 {
@@ -161,8 +188,9 @@ static void resume_write(struct kap_request *rq)
     kap_request_resume(rq);
 }
 
-/* Each queue with room gets at least one place in a pass, so that long bodies do not shut out short ones. It gets no more while
- * connections wait in the listen queue, where they cannot be refused. */
+/* Admits or refuses the queued writes of one database, oldest first. A queue with capacity admits at least one write in
+ * each pass, so that long bodies for other databases cannot starve it. It admits no more while connections wait in the
+ * listen queue, where they cannot be refused; a pass that has accepted the maximum indicates that. */
 static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);

@@ -1,9 +1,13 @@
-/* Decides when the body of a write is read. A write that cannot be processed soon waits in a queue of its database, with its
- * body still in the socket. If its turn does not come in time, it is refused without being unpacked or parsed.
+/* Admission control for HTTP writes of points: it decides when the body of a write is read. A write that cannot be
+ * processed soon waits in a queue for its database, with its body still in the socket. If it is not admitted in time,
+ * it is refused without being decompressed or parsed, so that an overloaded server spends little on it.
  *
- * A write waits while earlier ones of its database wait for the tasks or the cluster, or while its thread is busy with other
- * bodies. A *pass* is one round of that thread over its ready connections. Short passes keep the listen queue empty.
- * Threads: each connection thread has its own, and is its only user. */
+ * A write is pending from the end of its body until the request ends; meanwhile it waits for the tasks or the cluster.
+ * A pass is one round of a connection thread over its ready connections. A write is queued while its database has too
+ * many pending bytes, or while its thread is busy with other bodies. The latter keeps passes short, so that the
+ * kernel's listen queue stays empty.
+ *
+ * Each connection thread (http_thread.h) has its own struct kap_admission, and is its only user. */
 #ifndef KAP_API_HTTP_ADMISSION_H
 #define KAP_API_HTTP_ADMISSION_H
 
@@ -15,32 +19,46 @@
 struct kap_admission;
 struct kap_request;
 
-struct kap_admission_ticket { /* of a request; zero at first */
+/* The admission state of one request. It is initially zero. */
+struct kap_admission_ticket {
     enum {
+        /* The request is no write, or its body has not begun. */
         KAP_ADMISSION_NONE,
+        /* The request is suspended, with its body unread. */
         KAP_ADMISSION_QUEUED,
+        /* The write is admitted, and its body is being read. */
         KAP_ADMISSION_READING,
+        /* The body is complete, and the request has not ended. */
         KAP_ADMISSION_PENDING,
+        /* The body is discarded, and the response is 503. */
         KAP_ADMISSION_REFUSED
     } stage;
     struct kap_admission_queue *queue;
+    /* Links the request into the queue's list of queued or of pending writes. */
     TAILQ_ENTRY(kap_request) link;
-    uint64_t pass;     /* the latest one in which a piece of its body was read */
-    int64_t since_ns;  /* monotonic: when it was queued, or became pending */
-    int64_t queued_ns; /* how long it was queued */
-    size_t bytes;      /* of its text, while it is pending */
+    /* The latest pass in which a piece of the body was read. */
+    uint64_t pass;
+    /* When the write was queued or became pending, by the monotonic clock. */
+    int64_t since_ns;
+    /* How long the write was queued. */
+    int64_t queued_ns;
+    /* The size of the decompressed body, once the write is pending. */
+    size_t bytes;
 };
 
 struct kap_admission *kap_admission_new(void);
-void kap_admission_free(struct kap_admission *a); /* All requests have ended. */
+void kap_admission_free(struct kap_admission *a); /* All requests must have ended. */
 void kap_admission_begin_pass(struct kap_admission *a);
-void kap_admission_count_connection(struct kap_admission *a); /* a new one */
-/* Resumes the writes that are admitted or refused now. True: others are still queued, so call it again soon. */
+void kap_admission_count_connection(struct kap_admission *a); /* Counts a connection that was accepted in this pass. */
+/* Ends a pass, and resumes the queued writes that are now admitted or refused. Returns true if others are still queued,
+ * in which case the next pass must follow soon. */
 bool kap_admission_end_pass(struct kap_admission *a);
 
-/* Before each piece of a write's body. False: the request is suspended, and the piece must stay unread. */
+/* Call this before each piece of a write's body. Returns false if the write was queued: the request is then suspended,
+ * and the piece must stay unread. */
 bool kap_admission_admit_piece(struct kap_request *rq);
-/* For any request. A write is *pending* from the end of its body to its own end. */
+/* Call these when the body of any request is complete, and when the request ends. They do nothing for a request that is
+ * no write. */
 void kap_admission_end_body(struct kap_request *rq);
 void kap_admission_end_request(struct kap_request *rq);
 

@@ -1,3 +1,5 @@
+/* The access check of the HTTP server (auth.h). For each request, check_access() reads the credentials, identifies the
+ * caller, and compares the caller's permissions with the KAP_FOR_* flags of the route. */
 #include "api/http/auth.h"
 
 #include "api/http/jwt.h"
@@ -11,37 +13,45 @@
 #include <stdatomic.h>
 #include <strings.h>
 
+/* The user name with which an InfluxDB subscription sends its token as the password. */
 #define SUBSCRIBER "~subscriber"
 #define MAX_BASIC_BYTES 4096
 
 struct kap_auth {
     struct kap_users *users;
-    _Atomic(const struct kap_str *) secret; /* borrowed */
+    /* The borrowed secret that verifies JSON web tokens. */
+    _Atomic(const struct kap_str *) secret;
     const struct kap_clock *clock;
-    struct kap_sso *sso; /* NULL: it is not enabled */
+    /* NULL unless single sign-on is enabled. */
+    struct kap_sso *sso;
+    /* The configuration makes some users of single sign-on admins. */
     bool has_sso_admins;
 };
 
-/* Who asks, once it is known. */
+/* The result of authentication: who sent the request. */
 struct caller {
     struct kap_str name;
-    struct kap_str subscription_db; /* a subscription's */
+    /* For a subscription, the database to which it may write. */
+    struct kap_str subscription_db;
+    /* The caller is an InfluxDB subscription, not a user. */
     bool is_subscription;
     struct kap_user user;
     struct kap_login login;
-    const char *refusal; /* why no user is logged in; else NULL */
+    /* Why authentication failed, or NULL if it has not. */
+    const char *refusal;
 };
 
-/* --- credentials --- */
+/* --- Reading credentials --- */
 
+/* The kind of credentials. BEARER is a JSON web token, and NAMED_TOKEN an API token that this server has issued. */
 enum method { NO_CREDENTIALS, PASSWORD, BEARER, NAMED_TOKEN, SUBSCRIPTION };
 
 struct credentials {
     enum method method;
-    struct kap_str name, secret; /* of a bearer: secret is the token */
+    struct kap_str name, secret; /* The user's name and password. For a token, `secret` is the token. */
 };
 
-/* "dXNlcjpwYXNz" as user and password; false: no basic credentials. */
+/* Decodes the base64 text of basic authentication into user and password. Returns false if it is malformed. */
 static bool read_basic(struct kap_request *rq, const char *text, struct credentials *ret)
 {
     KAP_AUTO_BUF struct kap_buf plain = { 0 };
@@ -57,7 +67,8 @@ static bool read_basic(struct kap_request *rq, const char *text, struct credenti
     return true;
 }
 
-/* Clients of InfluxDB 2 and 3 have a token, which for a server of users is USER:PASSWORD, as at InfluxDB 1.8. */
+/* Classifies the token of a "Bearer" or "Token" header. Clients of InfluxDB 2 and 3 can only send a token, so
+ * USER:PASSWORD is accepted as one, as by InfluxDB 1.8. */
 static struct credentials read_token(struct kap_str token)
 {
     const char *colon = memchr(token.p, ':', token.n);
@@ -86,6 +97,7 @@ static struct credentials read_credentials(struct kap_request *rq)
 
 static enum kap_access refuse(struct kap_request *rq, int status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* Sets an error response, and returns KAP_ACCESS_REFUSED. */
 static enum kap_access refuse(struct kap_request *rq, int status, const char *fmt, ...)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -97,13 +109,15 @@ static enum kap_access refuse(struct kap_request *rq, int status, const char *fm
     return KAP_ACCESS_REFUSED;
 }
 
+/* Records in `ret` why authentication failed, and returns KAP_ACCESS_REFUSED. It sets no response, because the request
+ * may still continue with a session or without a login. */
 static enum kap_access fail_login(struct kap_request *rq, const char *text, struct caller *ret)
 {
     ret->refusal = kap_arena_str(kap_request_arena(rq), kap_str(text)).p;
     return KAP_ACCESS_REFUSED;
 }
 
-/* --- who --- */
+/* --- Authentication --- */
 
 static enum kap_access find_user(struct kap_auth *a, struct kap_request *rq, struct kap_str name, struct caller *ret)
 {
@@ -115,6 +129,8 @@ static enum kap_access find_user(struct kap_auth *a, struct kap_request *rq, str
     return fail_login(rq, err.msg, ret);
 }
 
+/* Verifies a user's password. One that was verified before is accepted at once. Any other needs a slow hash, so the
+ * check is deferred unless `may_wait` is set. */
 static enum kap_access verify_password(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
                                        bool may_wait, struct caller *ret)
 {
@@ -187,8 +203,10 @@ static enum kap_access verify_credentials(struct kap_auth *a, struct kap_request
     return fail_login(rq, "unable to parse authentication credentials", ret);
 }
 
-/* A named token decides alone. Other credentials may be those of a proxy with users of its own, so they yield to the user that
- * it names; and, unless they are right at once, to a session. With a session, a stored user can work behind the proxy. */
+/* Determines who sent the request. A named token decides alone. Other credentials may belong to a proxy that has users
+ * of its own, so two things take precedence over them:
+ * - A session cookie, unless the credentials are found to be right. This lets a stored user work behind such a proxy.
+ * - Without a session, the user whom the proxy names by single sign-on. */
 static enum kap_access identify_caller(struct kap_auth *a, struct kap_request *rq, bool may_wait, struct caller *ret)
 {
     const struct credentials c = read_credentials(rq);
@@ -214,7 +232,7 @@ static enum kap_access identify_caller(struct kap_auth *a, struct kap_request *r
     return ret->refusal && sso_status == KAP_EDENIED ? fail_login(rq, err.msg, ret) : access;
 }
 
-/* --- whether --- */
+/* --- Authorization --- */
 
 static bool is_below(struct kap_str path, const char *at)
 {
@@ -222,7 +240,7 @@ static bool is_below(struct kap_str path, const char *at)
     return path.n >= n && memcmp(path.p, at, n) == 0 && (path.n == n || path.p[n] == '/');
 }
 
-/* "/write" stands at the root as well. */
+/* Returns the request's path without KAP_HTTP_BASE. Some paths, such as "/write", also exist without that prefix. */
 static struct kap_str get_resource_path(const struct kap_request *rq)
 {
     const struct kap_str path = kap_request_path(rq);
@@ -230,6 +248,7 @@ static struct kap_str get_resource_path(const struct kap_request *rq)
     return is_below(path, KAP_HTTP_BASE) ? kap_strn(path.p + base, path.n - base) : path;
 }
 
+/* Returns the word for the method's privilege in error messages. */
 static const char *get_privilege_name(const char *method)
 {
     return strcmp(method, "GET") == 0 ? "read" : strcmp(method, "DELETE") == 0 ? "delete" : "write";
@@ -241,6 +260,7 @@ static bool only_reads(const struct kap_request *rq)
     return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 || kap_request_flags(rq) & KAP_FOR_READERS;
 }
 
+/* Returns whether the caller's permissions satisfy the flags of the request's route. */
 static bool may_call(const struct kap_request *rq, const struct caller *c)
 {
     const unsigned route = kap_request_flags(rq), has = kap_user_expand_permissions(&c->user);
@@ -257,6 +277,7 @@ static bool may_call(const struct kap_request *rq, const struct caller *c)
            ((route & KAP_FOR_API) && has & KAP_PERMIT_READ && only_reads(rq));
 }
 
+/* Responds with 403 and a message that says what the caller lacks. */
 static enum kap_access refuse_route(struct kap_request *rq, const struct caller *c)
 {
     const struct kap_str path = kap_request_path(rq), token = c->login.token;
@@ -274,6 +295,7 @@ static enum kap_access refuse_route(struct kap_request *rq, const struct caller 
                   get_privilege_name(kap_request_method(rq)), KAP_STR_ARG(path));
 }
 
+/* Refuses the request unless the caller may call its route. A subscription is limited to its database. */
 static enum kap_access authorize(struct kap_request *rq, const struct caller *c)
 {
     if (!may_call(rq, c))
@@ -283,18 +305,21 @@ static enum kap_access authorize(struct kap_request *rq, const struct caller *c)
     return KAP_ACCESS_GRANTED;
 }
 
-/* --- the gate --- */
+/* --- The access check --- */
 
+/* Returns whether this is a POST /users from this machine while there is no admin, which needs no credentials. */
 static bool makes_first_admin(struct kap_auth *a, struct kap_request *rq)
 {
     return strcmp(kap_request_method(rq), "POST") == 0 && kap_str_is(get_resource_path(rq), "/users") &&
            kap_request_is_local(rq) && !a->has_sso_admins && !kap_users_has_admin(a->users);
 }
 
+/* Handles a failed authentication. It responds with 401, except that a KAP_FOR_LOGIN route continues without a user. */
 static enum kap_access refuse_credentials(struct kap_request *rq, const char *why)
 {
     kap_httpd_stats(kap_request_server(rq))->auth_failed++;
-    /* Calendar programs log in only when they are asked to. Elsewhere a browser would show its own dialog over the page. */
+    /* Calendar programs send credentials only after this challenge. It is omitted elsewhere, because a browser would
+     * show its own login dialog over the page. */
     if (kap_str_has_prefix(get_resource_path(rq), KAP_STR("/oncall/")) &&
         kap_str_has_suffix(get_resource_path(rq), KAP_STR(".ics")))
         kap_reply_header(rq, "WWW-Authenticate", "Basic realm=\"Kapacitor\", charset=\"UTF-8\"");
@@ -321,7 +346,8 @@ static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_
     const enum kap_access access = identify_caller(a, rq, may_wait, &c);
     if (c.refusal)
         return refuse_credentials(rq, c.refusal);
-    if (access != KAP_ACCESS_GRANTED || c.login.kind == KAP_LOGIN_NONE) /* The route needs no login. */
+    /* The check is deferred, or the route needs no login. */
+    if (access != KAP_ACCESS_GRANTED || c.login.kind == KAP_LOGIN_NONE)
         return access;
     c.login.permissions = c.user.permissions;
     kap_request_set_user(rq, c.name, c.user.admin, &c.login);

@@ -1,29 +1,33 @@
-/* Authentication and permissions: basic authentication, the parameters `u` and `p`, named tokens, JSON web tokens, tokens of
- * subscriptions (user "~subscriber"), the cookie of a session (api/http/cookie.h) and single sign-on (api/http/sso.h),
- * with the reference's messages.
- * It runs before the routes of the HTTP server.
+/* The access check of the HTTP server, which authenticates each request and checks its permissions before the route's
+ * handler runs. It accepts basic authentication, the parameters `u` and `p`, named tokens, JSON web tokens, tokens of
+ * InfluxDB subscriptions (user "~subscriber"), session cookies (api/http/cookie.h) and single sign-on (api/http/sso.h).
+ * Its error messages match Kapacitor 1.5.7.
  *
- * As long as there is no admin, one can be created without credentials from this machine, by POST /users. Requests
- * of web pages and proxies cannot do this, as they may come from elsewhere.
- * Ownership: users and secrets are borrowed, also the previous ones. Threads: all. */
+ * As long as there is no admin, a client on this machine can create one without credentials, by POST /users. Requests
+ * from web pages and proxies cannot, because they may originate elsewhere.
+ *
+ * All functions are thread-safe. The users and the shared secret are borrowed. */
 #ifndef KAP_API_HTTP_AUTH_H
 #define KAP_API_HTTP_AUTH_H
 
 #include "api/http/httpd.h"
 #include "base/clock.h"
 
-struct kap_users; /* config/definitions/users.h */
+struct kap_users; /* Defined in config/definitions/users.h. */
 struct kap_auth;
 struct kap_config;
 
-/* Owned; must outlive the server. */
+/* Creates the access check. `shared_secret` verifies JSON web tokens. The caller frees the result, after the HTTP
+ * server. */
 struct kap_auth *kap_auth_new(struct kap_users *users, const struct kap_str *shared_secret,
                               const struct kap_clock *clock);
-/* From now on tokens are signed with this secret. */
+/* Replaces the secret that verifies JSON web tokens. Previous secrets must stay valid, because other threads may still
+ * be using them. */
 void kap_auth_set_secret(struct kap_auth *a, const struct kap_str *shared_secret);
-void kap_auth_free(struct kap_auth *a); /* NULL is fine */
-/* Both before the server starts. */
+void kap_auth_free(struct kap_auth *a); /* Accepts NULL. */
+/* Enables single sign-on if the configuration has it. Call it before the server starts. */
 void kap_auth_configure_sso(struct kap_auth *a, const struct kap_config *config);
+/* Makes `a` the access check of the server. Call it before the server starts. */
 void kap_auth_install(struct kap_auth *a, struct kap_httpd *h);
 
 #endif

@@ -1,21 +1,30 @@
+/* Manages the memory of HTTP request bodies (bodies.h): a small free list of buffers, and two budgets. The first
+ * ORDINARY_BYTES of each request are charged to the ordinary budget, and the rest to the large one. */
 #include "api/http/bodies.h"
 
 #include "base/mem.h"
 #include "base/lock.h"
 
+/* The length of the free list, and the range of buffer sizes that it accepts. */
 enum { FREE_LIST_MAX = 4, MIN_REUSED_BYTES = 64 << 10, MAX_REUSED_BYTES = 2 << 20 };
 
-#define ORDINARY_BYTES ((size_t)16 << 20)   /* that each request may have */
-#define ORDINARY_BUDGET ((size_t)768 << 20) /* all of these: 48 requests that need all of it, thousands of usual ones */
-#define LARGE_BUDGET ((size_t)192 << 20)    /* what requests have beyond them */
+#define ORDINARY_BYTES ((size_t)16 << 20) /* The part of each request that is charged to the ordinary budget. */
+/* Enough for 48 requests of ORDINARY_BYTES, or thousands of typical ones. */
+#define ORDINARY_BUDGET ((size_t)768 << 20)
+#define LARGE_BUDGET ((size_t)192 << 20) /* For what all requests use beyond ORDINARY_BYTES each. */
 
 struct kap_bodies {
+    /* Protects all fields. */
     kap_mutex lock;
     struct kap_buf free_list[FREE_LIST_MAX];
     unsigned nfree;
-    bool was_reused; /* a spare one, since the last look */
+    /* A buffer was taken from the free list since the last kap_bodies_tidy(). */
+    bool was_reused;
+    /* The bytes that are charged to each budget. */
     size_t ordinary_bytes, large_bytes;
-    size_t ordinary_budget, large_budget; /* On a small machine each is an eighth of its memory. */
+    /* The limits. On a small machine each is lowered to about an eighth of the memory. */
+    size_t ordinary_budget, large_budget;
+    /* One request has been allowed to exceed the large budget. */
     bool has_exempt_request;
 };
 
@@ -42,7 +51,7 @@ void kap_bodies_free(struct kap_bodies *b)
     kap_free(b);
 }
 
-/* --- buffers --- */
+/* --- The free list --- */
 
 void kap_bodies_reuse_buffer(struct kap_bodies *b, struct kap_buf *body)
 {
@@ -85,14 +94,15 @@ bool kap_bodies_tidy(struct kap_bodies *b)
     return left;
 }
 
-/* --- the budget --- */
+/* --- The budgets --- */
 
 static size_t ordinary_part(size_t bytes)
 {
     return KAP_MIN(bytes, ORDINARY_BYTES);
 }
 
-/* With the lock held. */
+/* Returns whether the request's charge may change to these ordinary and large parts. If only the large budget is too
+ * small, the request becomes the one that may exceed it, unless another already is. The caller holds the lock. */
 static bool check_budgets(struct kap_bodies *b, struct kap_body_share *share, size_t ordinary, size_t large)
 {
     if (ordinary > ordinary_part(share->bytes) &&
@@ -104,7 +114,7 @@ static bool check_budgets(struct kap_bodies *b, struct kap_body_share *share, si
     if (b->has_exempt_request)
         return false;
     b->has_exempt_request = share->may_exceed_budget = true;
-    b->large_bytes -= old_large; /* its part does not count against others */
+    b->large_bytes -= old_large; /* From here on, this request does not count against the large budget of the others. */
     return true;
 }
 

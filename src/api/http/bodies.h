@@ -1,10 +1,12 @@
-/* Memory of requests' bodies. Buffers are kept for the next bodies as long as they come; and one budget holds for all bodies
- * that are under way, with what was made of them already: points take several times the memory of their packed text.
+/* Manages the HTTP server's memory for request bodies. It keeps a few buffers for reuse while bodies keep arriving. It
+ * also limits the memory of all bodies in progress, including what has been made from them: parsed points take several
+ * times the memory of their compressed text.
  *
- * Every request may have ORDINARY_BYTES, which writes of Telegraf and of InfluxDB's subscriptions stay below. What goes beyond
- * comes from one budget, and one request at a time may exceed it, so that the largest body that the configuration allows arrives
- * when it is tried again.
- * Threads: all. */
+ * The first 16 MiB of each request are charged to the ordinary budget; writes of Telegraf and of InfluxDB subscriptions
+ * stay below that. The rest is charged to the large budget. One request at a time may exceed the large budget, so that
+ * the largest body that the configuration allows succeeds when it is retried.
+ *
+ * All functions are thread-safe. */
 #ifndef KAP_API_HTTP_BODIES_H
 #define KAP_API_HTTP_BODIES_H
 
@@ -14,22 +16,27 @@
 
 struct kap_bodies;
 
-struct kap_body_share { /* of one request; zero at first */
+struct kap_body_share { /* The memory that is charged to one request. It is initially zero. */
     size_t bytes;
-    bool may_exceed_budget; /* the one that may exceed the budget */
+    bool may_exceed_budget; /* This is the one request that may exceed the large budget. */
 };
 
-struct kap_bodies *kap_bodies_new(size_t memory_bytes); /* owned; the memory is that of the process */
+/* Creates the manager, which the caller frees. `memory_bytes` is the memory available to the process, from which the
+ * budgets are derived. */
+struct kap_bodies *kap_bodies_new(size_t memory_bytes);
 void kap_bodies_free(struct kap_bodies *b);
 
-/* A buffer of an earlier body for an empty one, if there is one. */
+/* Gives the empty `body` a buffer from an earlier request, if one is available. */
 void kap_bodies_reuse_buffer(struct kap_bodies *b, struct kap_buf *body);
-/* Returns a buffer. True: it is kept, and the caller has to call kap_bodies_tidy() later. */
+/* Takes the buffer out of `body`, and frees it or keeps it for reuse. Returns true if it is kept, in which case the
+ * caller must call kap_bodies_tidy() later. */
 bool kap_bodies_release_buffer(struct kap_bodies *b, struct kap_buf *body);
-/* Frees the buffers when none was taken since the last call. True: some are left, to be looked at again. */
+/* Frees the kept buffers if none was reused since the previous call. Returns true if some remain, in which case it must
+ * be called again. */
 bool kap_bodies_tidy(struct kap_bodies *b);
 
-/* A request holds so many bytes from now on; 0 at its end. False: there is no room, the share is as it was. */
+/* Sets the memory that is charged to a request to `bytes`, which must be 0 when the request ends. Returns false, and
+ * changes nothing, if a budget would be exceeded. */
 bool kap_bodies_set_charge(struct kap_bodies *b, struct kap_body_share *share, size_t bytes);
 
 #endif

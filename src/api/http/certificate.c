@@ -1,3 +1,5 @@
+/* Loads the server's HTTPS certificate with GnuTLS, and publishes it to handshakes through an atomic pointer
+ * (certificate.h). */
 #include "api/http/certificate.h"
 
 #include "base/buf.h"
@@ -14,7 +16,8 @@ struct kap_certificate {
     gnutls_pcert_st chain[MAX_CHAIN];
     unsigned n;
     gnutls_privkey_t key;
-    struct kap_certificate *previous; /* keeps it reachable */
+    /* The certificate that this one replaced. It is never freed, and this pointer keeps it reachable. */
+    struct kap_certificate *previous;
 };
 
 static _Atomic(struct kap_certificate *) current;
@@ -35,7 +38,8 @@ static enum kap_status read_pem(const char *path, struct kap_buf *out, struct ka
                : kap_fail(err, KAP_EINVAL, "HTTPS certificate or key %s is empty or too large", path);
 }
 
-/* Do they belong together? The library checks it for credentials only. */
+/* Checks that the certificate and key belong together, and returns a GnuTLS status. The library checks that only when
+ * it builds credentials, so temporary ones are built. */
 static int check_key_pair(const gnutls_datum_t *certificate, const gnutls_datum_t *key)
 {
     gnutls_certificate_credentials_t credentials;

@@ -1,3 +1,5 @@
+/* The watchdog that shuts down stalled and half-closed HTTP connections (connections.h). Its thread learns of hang-ups
+ * through an epoll instance of its own, and periodically checks each connection against the timeout of its stage. */
 #include "api/http/connections.h"
 
 #include "api/http/request.h"
@@ -18,27 +20,36 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define MIN_CHECK_MS 100   /* between two looks at all connections */
-#define FAST_CHECK_MS 1000 /* while a request does not get on */
-#define SLOW_CHECK_MS 5000 /* while connections are open */
+#define MIN_CHECK_MS 100   /* The shortest interval between two checks of all connections. */
+#define FAST_CHECK_MS 1000 /* The interval while a request is incomplete or a client has hung up. */
+#define SLOW_CHECK_MS 5000 /* The interval while any other connections are open. */
 
 struct kap_connection {
     struct kap_connections *watchdog;
     int fd;
-    int64_t accept_delay_ns;  /* see kap_connection_take_accept_delay() */
-    _Atomic int64_t since_ns; /* in this stage, or of the last piece */
+    /* Time spent in the listen queue, until kap_connection_take_accept_delay() clears it. */
+    int64_t accept_delay_ns;
+    /* When the stage began or the last piece of the body arrived, by the monotonic clock. */
+    _Atomic int64_t since_ns;
     _Atomic enum kap_connection_stage stage;
-    struct kap_request *rq; /* the rest is guarded by the lock */
+    /* The request whose response is being streamed, or NULL. The watchdog's lock protects this field and those
+     * below. */
+    struct kap_request *rq;
+    /* `is_hung_up` is set when epoll reports a hang-up, and `is_shut_down` once the socket has been shut down. */
     bool is_hung_up, is_shut_down;
     struct kap_connection *next, *prev;
 };
 
 struct kap_connections {
     struct kap_connection_limits limits;
+    /* `epoll` reports hang-ups, and `wake` is an eventfd that wakes the thread. */
     int epoll, wake;
     pthread_t thread;
-    kap_mutex lock; /* of all below */
+    /* Protects all fields below. */
+    kap_mutex lock;
+    /* The list of all `n` connections. */
     struct kap_connection *first;
+    /* The same connections, indexed by file descriptor. */
     struct kap_connection **by_fd;
     size_t nby_fd, n;
     bool is_stopping;
@@ -49,7 +60,7 @@ static int64_t now_ns(void)
     return kap_clock_mono(&kap_clock_system);
 }
 
-/* --- what is wrong with a connection --- */
+/* --- Checking one connection --- */
 
 bool kap_connection_is_hung_up(const struct kap_connection *c)
 {
@@ -57,7 +68,8 @@ bool kap_connection_is_hung_up(const struct kap_connection *c)
     return poll(&p, 1, 0) == 1 && (p.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
 }
 
-/* The mark may be of an earlier connection with the same descriptor. */
+/* Returns whether the client has hung up and all its data has been read. It polls the socket again, because
+ * `is_hung_up` may have been set for an earlier connection with the same descriptor. */
 static bool peer_is_gone(struct kap_connection *c)
 {
     int unread = 0;
@@ -77,6 +89,7 @@ static bool took_too_long(const struct kap_connection_limits *l, enum kap_connec
     return false;
 }
 
+/* Shuts the socket down, and ends the response that is being streamed on it, if any. */
 static void shut_down_connection(struct kap_connection *c, enum kap_connection_stage stage)
 {
     c->is_shut_down = true;
@@ -85,7 +98,8 @@ static void shut_down_connection(struct kap_connection *c, enum kap_connection_s
         kap_request_abandon(c->rq);
 }
 
-/* Returns whether the connection should be looked at again soon. */
+/* Shuts the connection down if it has timed out or its client is gone. Returns whether it should be checked again
+ * soon. */
 static bool check_connection(struct kap_connection *c, int64_t now)
 {
     const struct kap_connection_limits *l = &c->watchdog->limits;
@@ -99,7 +113,7 @@ static bool check_connection(struct kap_connection *c, int64_t now)
     return c->is_hung_up || stage == KAP_CONNECTION_HEAD || stage == KAP_CONNECTION_BODY;
 }
 
-/* --- the thread --- */
+/* --- The watchdog's thread --- */
 
 static void note_hang_ups(struct kap_connections *w, const struct epoll_event *events, int n)
 {
@@ -113,6 +127,8 @@ static void note_hang_ups(struct kap_connections *w, const struct epoll_event *e
     }
 }
 
+/* Checks all connections, with the lock held. Returns the milliseconds until the next check, or -1 if there are no
+ * connections. */
 static int check_all_connections(struct kap_connections *w)
 {
     const int64_t now = now_ns();
@@ -122,7 +138,8 @@ static int check_all_connections(struct kap_connections *w)
     return soon ? FAST_CHECK_MS : w->first ? SLOW_CHECK_MS : -1;
 }
 
-/* Thousands of clients may hang up in a second, so the list is not read for each. */
+/* The thread's main loop. Thousands of clients may hang up in a second, so the list is checked at most once in
+ * MIN_CHECK_MS, and not for each event. */
 static void *run_watchdog(void *arg)
 {
     struct kap_connections *w = arg;
@@ -205,7 +222,7 @@ size_t kap_connections_count(struct kap_connections *w)
     return n;
 }
 
-/* --- connections --- */
+/* --- Registering connections --- */
 
 static void index_fd(struct kap_connections *w, struct kap_connection *c)
 {
@@ -217,7 +234,8 @@ static void index_fd(struct kap_connections *w, struct kap_connection *c)
     w->by_fd[c->fd] = c;
 }
 
-/* Nothing was read yet, so the latest data arrived while the connection was in the listen queue. */
+/* Returns the nanoseconds that a new connection has waited in the listen queue. Nothing has been read yet, so its
+ * latest data arrived while it was there, and the age of that data is the wait. */
 static int64_t read_accept_delay(int fd)
 {
     struct tcp_info info = { 0 };
@@ -246,9 +264,9 @@ struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
         w->first->prev = c;
     w->first = c;
     const bool is_first = w->n++ == 0;
-    /* the library's own epoll has it as well */
+    /* The socket is in the library's epoll instance as well. This one only reports hang-ups. */
     if (!add_fd(w, fd, EPOLLRDHUP | EPOLLET))
-        c->is_hung_up = true; /* looked at every second instead */
+        c->is_hung_up = true; /* Without epoll the connection is polled every second instead. */
     kap_unlock(&w->lock);
     if (is_first)
         wake_watchdog(w);

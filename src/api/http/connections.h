@@ -1,12 +1,13 @@
-/* Closes connections that libmicrohttpd would keep open too long. The library watches its sockets edge-triggered:
- * if the last data and the end of the stream arrive together, it sees one event. A client that sends half a request
- * and closes would keep its socket until the idle timeout, and a client that sends a byte now and then for ever. A
- * thread here notices closed connections, checks requests that make no progress, and shuts such sockets down, which
- * the library then notices.
+/* A watchdog that closes HTTP connections which libmicrohttpd would keep open too long. The library polls its sockets
+ * edge-triggered, so it sees only one event if the last data and the end of the stream arrive together. A client that
+ * sends half a request and closes would then keep its socket until the idle timeout. A client that sends a byte now and
+ * then would keep it for ever. The watchdog's thread detects closed and stalled connections, and shuts their sockets
+ * down, which the library then notices.
  *
- * A peer that closes only its sending side after a complete request gets its answer, except for an endless one.
- * Ownership: connections belong to the watch; each is returned with kap_connection_close() before its socket is
- * closed. Threads: all. */
+ * A client that closes only its sending side after a complete request still gets its response, unless that is an
+ * endless stream.
+ *
+ * httpd.c registers each connection and reports its stages. All functions are thread-safe. */
 #ifndef KAP_API_HTTP_CONNECTIONS_H
 #define KAP_API_HTTP_CONNECTIONS_H
 
@@ -20,38 +21,46 @@ struct kap_connections;
 struct kap_connection;
 struct kap_request;
 
-/* What the server waits for. */
+/* What the server is waiting for on a connection. */
 enum kap_connection_stage {
-    KAP_CONNECTION_IDLE,   /* for the first line of a request */
-    KAP_CONNECTION_HEAD,   /* for the end of the headers */
-    KAP_CONNECTION_BODY,   /* for more of the body */
-    KAP_CONNECTION_BUSY,   /* for nothing: the request is whole */
-    KAP_CONNECTION_STREAM, /* for nothing: an answer without an end is under way */
+    KAP_CONNECTION_IDLE,   /* Waiting for the first line of a request. */
+    KAP_CONNECTION_HEAD,   /* Waiting for the end of the headers. */
+    KAP_CONNECTION_BODY,   /* Waiting for more of the body. */
+    KAP_CONNECTION_BUSY,   /* The client is waiting for the server, so no timeout applies. */
+    KAP_CONNECTION_STREAM, /* A streamed response, which may be endless, is being sent. */
 };
 
+/* The timeouts after which a connection is shut down. */
 struct kap_connection_limits {
-    int64_t idle_ns;    /* for one line */
-    int64_t head_ns;    /* for all headers */
-    int64_t silence_ns; /* between two pieces of a body */
-    int64_t hung_up_ns; /* after the peer hung up */
+    int64_t idle_ns;    /* For the first line of a request. */
+    int64_t head_ns;    /* For all headers together. */
+    int64_t silence_ns; /* Between two pieces of a body. */
+    int64_t hung_up_ns; /* Without progress, once the client has hung up. */
 };
 
-/* Owned. */
+/* Creates the watchdog, which tracks all open connections, and starts its thread. The caller frees the result. */
 enum kap_status kap_connections_new(const struct kap_connection_limits *limits, struct kap_connections **ret,
                                     struct kap_error *err);
-void kap_connections_free(struct kap_connections *w); /* NULL is fine; all connections must be closed */
+void kap_connections_free(struct kap_connections *w); /* All connections must have been closed. Accepts NULL. */
+/* Returns the number of open connections. */
 size_t kap_connections_count(struct kap_connections *w);
 
+/* Starts watching an accepted socket. The watchdog owns the result. */
 struct kap_connection *kap_connection_open(struct kap_connections *w, int fd);
+/* Stops watching the connection and frees `c`. Call it before the socket is closed. */
 void kap_connection_close(struct kap_connection *c);
-bool kap_connection_is_hung_up(const struct kap_connection *c);       /* the peer sends nothing more */
-int64_t kap_connection_get_stage_age(const struct kap_connection *c); /* in nanoseconds */
-/* How long it has waited in the listen queue; 0 after the first call. On the connection's thread. */
+/* Returns whether the client has closed the connection, or its sending side. */
+bool kap_connection_is_hung_up(const struct kap_connection *c);
+/* Returns the nanoseconds since the last kap_connection_set_stage(), or since the connection was opened. */
+int64_t kap_connection_get_stage_age(const struct kap_connection *c);
+/* Returns the nanoseconds that the connection has waited in the kernel's listen queue, and 0 on all later calls. Call
+ * it on the connection's thread. */
 int64_t kap_connection_take_accept_delay(struct kap_connection *c);
-/* Sends these bytes (NULL: nothing) and closes, before the library can answer. */
+/* Sends the string `bytes`, unless it is NULL, and shuts the socket down before the library can respond. */
 void kap_connection_refuse(struct kap_connection *c, const char *bytes);
-/* Also for every piece that arrives. `rq`: whose stream is abandoned when its peer hangs up; borrowed until the stage
- * is another. NULL `c` is fine. */
+/* Sets the stage and restarts its timeout. Call it for every piece of a body too. For KAP_CONNECTION_STREAM, `rq` is
+ * the request whose stream is ended if the client hangs up; it is borrowed until the stage changes. Does nothing if `c`
+ * is NULL. */
 void kap_connection_set_stage(struct kap_connection *c, enum kap_connection_stage stage, struct kap_request *rq);
 
 #endif

@@ -1,3 +1,4 @@
+/* Parses the Cookie header of a request ("a=1; b=2"), and looks up the user of its session cookie (cookie.h). */
 #include "api/http/cookie.h"
 
 #include "base/duration.h"

@@ -1,3 +1,5 @@
+/* Creates the first admin user from the configuration (first_admin.h). If none is configured although authentication
+ * needs one, it logs how to create one by hand. */
 #include "api/http/first_admin.h"
 
 #include "base/actor.h"

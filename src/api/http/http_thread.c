@@ -1,3 +1,5 @@
+/* The event loop of an HTTP connection thread (http_thread.h). In each pass libmicrohttpd serves the ready sockets, the
+ * periodic callbacks (watches) run, and queued writes are admitted (admission.h). Then the thread waits in poll(). */
 #include "api/http/http_thread.h"
 
 #include "api/http/admission.h"
@@ -14,11 +16,18 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+/* The interval of the watches, and the longest sleep while there are watches or queued writes. */
 enum { WATCH_MS = 200 };
 
-/* Agents keep their connections, and write every few seconds. To wake all threads and members for each such write costs more than
- * its points. So a thread with many connections reads them once in a period, unless a client is in a hurry: one that has just
- * connected, sends a large body, or sends one request after another. */
+/* Small writes are gathered. Agents such as Telegraf keep their connections open and write every few seconds. Waking
+ * threads and cluster members for each such write, and loading each task into the processor's caches, costs more than
+ * processing one host's points.
+ *
+ * So a thread with MANY_CONNECTIONS (32) or more reads its connections only once in PERIOD_NS (100 ms), which delays a
+ * point by up to 0.1 s. The thread does not pause:
+ * - for two periods (0.2 s) after it has read from a client that is new, sends a large body, or was idle for less than
+ *   AGENT_IDLE_NS (0.9 s), as when it sends one request after another;
+ * - while writes are queued for admission. */
 #define PERIOD_NS (100 * KAP_MS)
 #define AGENT_IDLE_NS (900 * KAP_MS)
 enum { MANY_CONNECTIONS = 32 };
@@ -26,17 +35,21 @@ enum { MANY_CONNECTIONS = 32 };
 struct kap_http_thread {
     struct MHD_Daemon *daemon;
     pthread_t thread;
+    /* An eventfd that interrupts the thread's poll(). */
     int wake;
     _Atomic bool is_stopping;
+    /* The list of active watches, and when they were last called. */
     struct kap_http_watch *watches;
     int64_t watched_ns;
+    /* The end of the current pause, or 0, and the time before which no pause may begin. Both use the monotonic
+     * clock. */
     int64_t pause_until_ns, no_pause_until_ns;
     struct kap_admission *admission;
 };
 
 static _Thread_local struct kap_http_thread *current;
 
-/* For poll(). */
+/* Returns the milliseconds until the library must run again, or -1 if it has no timeout, as poll() expects them. */
 static int get_timeout_ms(struct MHD_Daemon *daemon)
 {
     MHD_UNSIGNED_LONG_LONG ms;
@@ -45,7 +58,7 @@ static int get_timeout_ms(struct MHD_Daemon *daemon)
     return ms < INT_MAX ? (int)ms : INT_MAX;
 }
 
-/* The library only wakes threads of its own. */
+/* Interrupts the thread's poll(). The library only wakes threads that it runs itself. */
 static void wake_thread(struct kap_http_thread *t)
 {
     const uint64_t one = 1;
@@ -60,10 +73,12 @@ void kap_http_thread_note_client(int64_t idle_ns)
         t->no_pause_until_ns = now_ns + 2 * PERIOD_NS;
         t->pause_until_ns = 0;
     } else if (now_ns >= t->no_pause_until_ns) {
-        t->pause_until_ns = now_ns - now_ns % PERIOD_NS + PERIOD_NS; /* All threads wake together. */
+        /* Pauses end at multiples of the period, so that all threads wake together. */
+        t->pause_until_ns = now_ns - now_ns % PERIOD_NS + PERIOD_NS;
     }
 }
 
+/* Returns for how many more milliseconds the thread should leave its sockets unread to gather writes, or 0. */
 static int compute_pause_ms(const struct kap_http_thread *t)
 {
     const int64_t left_ns = t->pause_until_ns ? t->pause_until_ns - kap_clock_mono(&kap_clock_system) : 0;
@@ -73,6 +88,8 @@ static int compute_pause_ms(const struct kap_http_thread *t)
     return (int)(left_ns / KAP_MS) + 1;
 }
 
+/* Sleeps until a socket is ready, a timeout is due or the thread is woken. `library_fd` is the library's epoll
+ * descriptor, which is ignored during a pause. */
 static void wait_for_work(struct kap_http_thread *t, int library_fd, bool has_queued_writes)
 {
     struct pollfd fds[] = { { .fd = library_fd, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
@@ -108,7 +125,8 @@ void kap_http_watch_end(struct kap_http_watch *w)
     w->at = NULL;
 }
 
-/* Requests end only within MHD_run(), so the list does not change meanwhile. */
+/* Calls all watches if their interval has passed. Requests end only within MHD_run(), so the list does not change
+ * during these calls. */
 static void call_watches(struct kap_http_thread *t)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);

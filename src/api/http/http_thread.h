@@ -1,8 +1,9 @@
-/* A thread that serves HTTP connections: libmicrohttpd's work, called by us.
+/* A connection thread of the HTTP server. It runs the event loop of one libmicrohttpd daemon, admits queued writes
+ * (admission.h), and makes periodic calls for requests. httpd.c starts one or more of these threads.
  *
- * The library could run the thread by itself. But when exactly as many sockets are ready as it takes at a time (128 in
- * 0.9.75), it asks for more before it serves them, and waits: until another socket is ready, or one has been idle for
- * too long. Here it is only called when there is something to do, and then it never waits. */
+ * The library could run a thread by itself. But when exactly as many sockets are ready as it fetches at a time (128 in
+ * 0.9.75), it polls for more before it serves them, and blocks until another socket is ready or one times out. Here our
+ * own loop does the waiting, and the library never blocks. */
 #ifndef KAP_API_HTTP_HTTP_THREAD_H
 #define KAP_API_HTTP_HTTP_THREAD_H
 
@@ -12,29 +13,34 @@
 
 struct kap_http_thread;
 
-/* Takes over `daemon`, which has epoll and no thread of its own, also when it fails (KAP_EIO). */
+/* Starts a thread for `daemon`, which must use epoll and have no thread of its own. Takes ownership of `daemon`, even
+ * on failure (KAP_EIO). */
 enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, struct kap_http_thread **ret, struct kap_error *err);
 
-/* Ends the thread and closes its connections, none of which may be suspended. */
+/* Stops the thread, closes its connections and frees `t`. No connection may be suspended. */
 void kap_http_thread_stop(struct kap_http_thread *t);
 
-/* The one that calls; NULL on any other thread. */
+/* Returns the calling connection thread, or NULL on any other thread. */
 struct kap_http_thread *kap_http_thread_current(void);
 
-/* On the thread itself: a client sends something, and had been silent for `idle_ns`. See http_thread.c. */
+/* Reports that a client has sent data after being idle for `idle_ns`; pass 0 for a new connection or a large body.
+ * After a long idle time a busy thread may pause for up to 100 ms to gather small writes, and a short one prevents such
+ * pauses (http_thread.c). Call it on the connection thread. */
 void kap_http_thread_note_client(int64_t idle_ns);
 
-/* Any thread: MHD_resume_connection() for a connection of `t`. */
+/* Resumes a suspended connection of `t`, and wakes the thread. Any thread may call it. */
 void kap_http_thread_resume(struct kap_http_thread *t, struct MHD_Connection *conn);
 
-/* A function that the thread calls at intervals. Both functions are for the thread itself. */
+/* A callback that the thread calls about every 200 ms, from kap_http_watch_begin() until kap_http_watch_end(). Call
+ * both functions on that thread. */
 struct kap_http_watch {
     void (*fn)(void *ctx);
     void *ctx;
-    struct kap_http_watch *next, **at; /* at NULL: it is not called */
+    /* List links. `at` is the pointer that points to this watch, or NULL while the watch is inactive. */
+    struct kap_http_watch *next, **at;
 };
 void kap_http_watch_begin(struct kap_http_thread *t, struct kap_http_watch *w);
-void kap_http_watch_end(struct kap_http_watch *w); /* one that has not begun is fine */
+void kap_http_watch_end(struct kap_http_watch *w); /* Does nothing if the watch is inactive. */
 
 struct kap_admission *kap_http_thread_get_admission(const struct kap_http_thread *t);
 

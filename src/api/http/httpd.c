@@ -1,4 +1,10 @@
-/* The server: routes, threads, start and stop. Requests are request.c. */
+/* The core of the HTTP server (httpd.h): routing, thread pools, the callbacks of libmicrohttpd ("the library"), start
+ * and stop. request.c parses requests and builds responses.
+ *
+ * For each request a connection thread calls on_request_begin(), then handle_request() several times, and finally
+ * on_request_end(). The headers determine the route and are the input of the access check. When the body is complete,
+ * the route's handler runs, either inline or in a pool. While another thread works on a request, its connection is
+ * suspended. */
 #include "api/http/httpd.h"
 
 #include "api/http/certificate.h"
@@ -26,10 +32,11 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Bounds the request line and headers as well. The library writes to all of it, so that 10,000 connections cost ten
- * thousand times this; above 32 KiB it maps the memory, so that it goes back to the system. */
+/* The library's buffer for each connection, which also limits the request line and headers. The library touches all of
+ * it, so 10,000 connections cost 10,000 times this size. Above 32 KiB it uses mmap(), so that the memory returns to the
+ * system. */
 #define CONNECTION_MEMORY_BYTES 36864
-/* Of that as much as can be had for a body: fewer calls of the kernel. */
+/* The library reads a body into as much of that buffer as possible, which saves system calls. */
 #define READ_AT_ONCE_BYTES CONNECTION_MEMORY_BYTES
 #define IDLE_SECONDS 300
 
@@ -38,57 +45,68 @@ static const char too_long_response[] =
     "HTTP/1.1 414 URI Too Long\r\nContent-Type: application/json; charset=utf-8\r\nConnection: close\r\n\r\n"
     "{\n    \"error\": \"the path with its parameters is too long, the limit is 16384 bytes and 256 parameters\"\n}";
 
-/* The request line and the headers arrive at once, except from clients that are slow on purpose; a body may arrive
- * over a slow connection. */
+/* The timeouts for stalled connections. The request line and headers arrive at once, except from clients that are slow
+ * on purpose. A body may arrive over a slow link. */
 static const struct kap_connection_limits connection_limits = {
     .idle_ns = (IDLE_SECONDS + 15) * KAP_S, .head_ns = 20 * KAP_S, .silence_ns = 60 * KAP_S, .hung_up_ns = 2 * KAP_S
 };
+
+/* The size of the pool for KAP_ROUTE_WAITS handlers. */
 enum { WAITING_POOL_THREADS = 64 };
-enum { LISTEN_QUEUE = 65535 }; /* All hosts may connect at once. The kernel lowers it to net.core.somaxconn. */
+enum { LISTEN_QUEUE = 65535 }; /* All hosts may connect at once. The kernel lowers this to net.core.somaxconn. */
 
 struct route_entry {
     const struct kap_route *route;
     void *ctx;
-    char *pattern; /* whole */
+    char *pattern; /* The full path, including KAP_HTTP_BASE where it applies. Its length is `n`. */
     size_t n;
-    bool is_prefix; /* takes what is below it */
+    bool is_prefix; /* The pattern also matches all paths below it. */
 };
 
 struct kap_httpd {
     struct kap_httpd_options options;
+    /* Owned copies of the strings in `options`. */
     char *address, *version, *certificate, *key, *tls_priorities;
     struct route_entry *routes;
     size_t nroutes, routes_cap;
+    /* The optional callbacks from httpd.h, each followed by its context. */
     kap_access_check_fn access_check;
     void *access_check_ctx;
     kap_warning_fn get_warning;
     void *warning_ctx;
     void (*on_overload)(void *ctx, struct kap_str database);
     void *overload_ctx;
-    struct kap_httpd_watcher watcher; /* before NULL: there is none */
+    /* There is no watcher if its `before` is NULL. */
+    struct kap_httpd_watcher watcher;
     struct kap_http_thread **threads;
     unsigned nthreads;
     struct kap_connections *connections;
     int listener;
     uint16_t port;
     struct kap_httpd_stats stats;
-    /* Calls that this server answers by itself, calls that wait for others (services, InfluxDB, members, UDFs), and the
-     * probes of load balancers. Each kind has its own threads, so that none delays another. */
+    /* The pools for handlers that need only this server, for those that wait for others (services, InfluxDB, members,
+     * UDFs), and for the health checks of load balancers. Each kind has its own threads, so that none delays
+     * another. */
     struct kap_pool *own_calls, *waiting_calls, *probes;
+    /* The timer that frees unused body buffers. */
     struct kap_timer tidy_timer;
     struct kap_password_checks *password_checks;
     struct kap_bodies *bodies;
-    kap_mutex lock; /* of the three below */
+    /* Protects `nactive` and `active`. `idle` is signalled when no request is left. */
+    kap_mutex lock;
     pthread_cond_t idle;
     size_t nactive;
-    struct kap_request *active; /* every request that is under way */
+    /* The list of all requests in progress. */
+    struct kap_request *active;
     _Atomic bool is_stopping;
-    _Atomic size_t nsuspended; /* by kap_request_suspend() */
+    /* Number of requests that kap_request_suspend() has suspended. */
+    _Atomic size_t nsuspended;
 };
 
-/* --- set up --- */
+/* --- Setup --- */
 
-/* On two processors one thread receives while a worker has the other: with a second one each point costs half as much again. */
+/* Returns the default number of connection threads. With two processors, one receives while the other runs tasks; a
+ * second connection thread would make each point cost 50% more. */
 static unsigned get_default_threads(void)
 {
     return kap_count_processors() > 2 ? 2 : 1;
@@ -188,9 +206,9 @@ size_t kap_httpd_connections(const struct kap_httpd *h)
     return h->connections ? kap_connections_count(h->connections) : 0;
 }
 
-/* --- routes --- */
+/* --- Routing --- */
 
-/* NULL: none fits. */
+/* Returns the route with the longest pattern that matches, or NULL. */
 static const struct route_entry *find_route(const struct kap_httpd *h, const char *method, struct kap_str path)
 {
     const struct route_entry *best = NULL;
@@ -206,7 +224,7 @@ static const struct route_entry *find_route(const struct kap_httpd *h, const cha
     return best;
 }
 
-/* NULL: nobody asks for a page. */
+/* Returns the KAP_ROUTE_NO_PAGE route if a browser requests an HTML page outside the API, or else NULL. */
 static const struct route_entry *find_fallback_route(const struct kap_httpd *h, const struct kap_request *rq)
 {
     const char *accept = kap_request_header(rq, "Accept");
@@ -219,7 +237,7 @@ static const struct route_entry *find_fallback_route(const struct kap_httpd *h, 
     return i < h->nroutes ? &h->routes[i] : NULL;
 }
 
-/* Whatever the method. */
+/* The method is ignored, so that the secret is also hidden for a request with the wrong method. */
 const char *kap_httpd_find_secret_prefix(const struct kap_httpd *h, struct kap_str path)
 {
     const char *found = NULL;
@@ -248,7 +266,7 @@ void kap_httpd_route_request(struct kap_request *rq)
     rq->body.max = rq->max_body;
 }
 
-/* --- bodies --- */
+/* --- Body buffers --- */
 
 struct kap_bodies *kap_httpd_bodies(struct kap_httpd *h)
 {
@@ -266,6 +284,7 @@ static int64_t tidy_bodies(void *bodies)
     return kap_bodies_tidy(bodies) ? KAP_S : KAP_TIMER_IDLE;
 }
 
+/* Returns the monotonic time that lies `wait_ns` ahead. */
 static struct timespec make_deadline(int64_t wait_ns)
 {
     struct timespec ts;
@@ -279,10 +298,11 @@ static struct timespec make_deadline(int64_t wait_ns)
     return ts;
 }
 
-/* --- threads that may wait --- */
+/* --- Running handlers --- */
 
 static void run_call(void *arg);
 
+/* Passes a suspended request to the pool for its kind of route. */
 static void pass_to_pool(struct kap_request *rq)
 {
     const struct kap_httpd *h = rq->server;
@@ -293,9 +313,10 @@ static void pass_to_pool(struct kap_request *rq)
                  run_call, rq);
 }
 
+/* Calls the route's handler, unless the route is strict and the request has unknown parameters. */
 static void run_route(struct kap_request *rq)
 {
-    /* The pattern stands for the path, which may contain a secret. */
+    /* The thread's activity is labelled with the pattern, because the path may contain a secret. */
     KAP_WORK_ON(work, KAP_WORK_REQUEST,
                 { kap_str(rq->route->method), kap_str(rq->route->pattern + strspn(rq->route->pattern, "/")) });
     kap_request_find_unknown(rq);
@@ -311,6 +332,7 @@ static void reply_not_ready(struct kap_request *rq, const char *hanging)
     kap_reply_body(rq, 503, NULL);
 }
 
+/* Asks the warning callback for a text to add to the response, unless the request only reads. */
 static void add_warning(const struct kap_httpd *h, struct kap_request *rq)
 {
     char text[512];
@@ -319,6 +341,8 @@ static void add_warning(const struct kap_httpd *h, struct kap_request *rq)
         rq->warning = kap_arena_strdup(kap_request_arena(rq), text);
 }
 
+/* The job of a pool thread. It runs the route's handler and resumes the request, or runs the function of
+ * kap_request_run_in_pool(), which does its own resuming. */
 static void run_call(void *arg)
 {
     struct kap_request *rq = arg;
@@ -327,7 +351,7 @@ static void run_call(void *arg)
     if (w.before)
         w.before(w.ctx, rq);
     if (later)
-        rq->pool_fn(rq->route_ctx, rq); /* the request may be gone afterwards */
+        rq->pool_fn(rq->route_ctx, rq); /* The request may have been freed when this returns. */
     else
         run_route(rq);
     if (w.before)
@@ -358,8 +382,9 @@ void kap_request_resume(struct kap_request *rq)
     h->nsuspended--;
 }
 
-/* --- libmicrohttpd's callbacks --- */
+/* --- Callbacks of libmicrohttpd --- */
 
+/* Registers a new connection with the watchdog (connections.h), or unregisters a closed one. */
 static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **socket_ctx,
                                  enum MHD_ConnectionNotificationCode what)
 {
@@ -376,7 +401,8 @@ static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **
     *socket_ctx = info ? kap_connection_open(h->connections, info->connect_fd) : NULL;
 }
 
-/* The library would find out while it parses, have no memory left for its answer, and leave the client waiting. */
+/* Returns whether the URI has too many bytes or parameters. This is checked first, because the library would run out of
+ * memory while parsing it, have none left for an error response, and leave the client waiting. */
 static bool is_too_long(const char *uri)
 {
     size_t parameters = 0;
@@ -385,6 +411,7 @@ static bool is_too_long(const char *uri)
     return parameters > KAP_QUERY_MAX || strlen(uri) > MAX_URI_BYTES;
 }
 
+/* Creates the request when its first line has arrived. The library passes the result to the later callbacks. */
 static void *on_request_begin(void *ctx, const char *uri, struct MHD_Connection *conn)
 {
     struct kap_httpd *h = ctx;
@@ -406,7 +433,8 @@ static void *on_request_begin(void *ctx, const char *uri, struct MHD_Connection 
     return rq;
 }
 
-/* Writers may also call /query, which takes no large bodies. */
+/* Returns whether the request writes points. KAP_FOR_WRITERS alone is not enough, because writers may also call /query,
+ * which takes no large bodies. */
 static bool is_write(const struct kap_request *rq)
 {
     const unsigned write = KAP_FOR_WRITERS | KAP_ROUTE_LARGE;
@@ -418,7 +446,8 @@ static bool is_accepted_write(const struct kap_request *rq)
     return is_write(rq) && rq->status / 100 == 2;
 }
 
-/* A client without the right to write must not suspend a deadman. */
+/* Only authorized writes are reported. A report suspends deadman alerts, which a client without the right to write must
+ * not be able to cause. */
 void kap_request_report_overload(const struct kap_request *rq)
 {
     const struct kap_httpd *h = rq->server;
@@ -453,6 +482,7 @@ static void on_request_end(void *ctx, struct MHD_Connection *conn, void **con_cl
     kap_request_free(rq);
 }
 
+/* Counts an error status, and passes the response to the library. */
 static enum MHD_Result send_response(struct kap_request *rq)
 {
     struct kap_httpd_stats *st = &rq->server->stats;
@@ -463,9 +493,10 @@ static enum MHD_Result send_response(struct kap_request *rq)
     return kap_request_send_response(rq);
 }
 
-/* --- the gate --- */
+/* --- The access check --- */
 
-/* Returns whether it is decided. */
+/* Runs the access check, and stores its result in the request. Returns false if the check is deferred because it must
+ * verify a password. */
 static bool run_access_check(struct kap_request *rq, bool may_wait)
 {
     struct kap_httpd *h = rq->server;
@@ -479,20 +510,23 @@ static bool run_access_check(struct kap_request *rq, bool may_wait)
     return access != KAP_ACCESS_DEFERRED;
 }
 
-/* --- passwords --- */
+/* --- Password checks --- */
 
 static struct kap_request *get_request_of_check(struct kap_password_check *g)
 {
     return (struct kap_request *)(void *)((char *)g - offsetof(struct kap_request, password_check));
 }
 
+/* Resumes the request when its password check has finished. If the check was refused without being run, it sets the
+ * error response first. */
 static void on_password_checked(struct kap_password_check *g, enum kap_password_check_result result)
 {
     struct kap_request *rq = get_request_of_check(g);
     if (result == KAP_PASSWORD_CHECK_REFUSED) {
         const bool is_stopping = rq->server->is_stopping;
         kap_reply_header(rq, "Retry-After", "5");
-        /* Telegraf's output for InfluxDB 1 drops its batch at every 4xx. */
+        /* Writers get 503 instead of 429, because Telegraf's output for InfluxDB 1 drops its batch after any 4xx
+         * status. */
         const bool writes = rq->route && rq->route->flags & KAP_FOR_WRITERS;
         kap_reply_error(rq, is_stopping || writes ? 503 : 429,
                         is_stopping ? "the server is stopping" : "too many wrong passwords: try again");
@@ -501,7 +535,8 @@ static void on_password_checked(struct kap_password_check *g, enum kap_password_
     kap_request_resume(rq);
 }
 
-/* Checks are counted by address and name: guesses from another address delay no one else. */
+/* Suspends the request, and queues `check` for a password thread. Failures are counted by address and user name
+ * together, so that wrong passwords from one address delay nobody at another. */
 static void queue_password_check(struct kap_request *rq, struct kap_str name,
                                  bool (*check)(struct kap_password_check *g))
 {
@@ -515,6 +550,8 @@ static void queue_password_check(struct kap_request *rq, struct kap_str name,
     kap_password_checks_add(rq->server->password_checks, &rq->password_check);
 }
 
+/* Runs the check that a handler has passed to kap_request_check_password(). After a wrong password the body is freed,
+ * because the response is delayed. */
 static bool run_route_password_check(struct kap_password_check *g)
 {
     struct kap_request *rq = get_request_of_check(g);
@@ -530,6 +567,7 @@ void kap_request_check_password(struct kap_request *rq, struct kap_str name, boo
     queue_password_check(rq, name, run_route_password_check);
 }
 
+/* Repeats a deferred access check on a password thread. Returns false if the password was wrong. */
 static bool run_deferred_access_check(struct kap_password_check *g)
 {
     struct kap_request *rq = get_request_of_check(g);
@@ -545,7 +583,8 @@ static void defer_access_check(struct kap_request *rq)
     queue_password_check(rq, rq->tried_name, run_deferred_access_check);
 }
 
-/* Before authentication: another site's page must not use the rights of the user who has it open. */
+/* Refuses the request and returns false if it comes from a web page that may not call this server (origin.h). This
+ * precedes authentication, because another site's page must not use the rights of the user who has it open. */
 static bool check_origin(struct kap_request *rq)
 {
     const struct kap_origins *origins = rq->server->options.origins;
@@ -570,7 +609,9 @@ static bool check_origin(struct kap_request *rq)
     return false;
 }
 
-/* Headers are there, the body is not. Answering now closes the connection. */
+/* Routes the request and checks its access when the headers have arrived. Errors are normally sent only after the body,
+ * because responding at this point closes the connection. The exception is a body that is too large even to be read and
+ * discarded. */
 static enum MHD_Result on_headers_complete(struct kap_request *rq, const char *url, const char *method,
                                            const char *protocol)
 {
@@ -593,6 +634,8 @@ static enum MHD_Result on_headers_complete(struct kap_request *rq, const char *u
     return MHD_YES;
 }
 
+/* Acts on a complete request: it starts a deferred access check, responds with an error, runs an inline handler, or
+ * passes the request to a pool. */
 static enum MHD_Result on_body_complete(struct kap_request *rq)
 {
     int status;
@@ -615,7 +658,8 @@ static enum MHD_Result on_body_complete(struct kap_request *rq)
         kap_reply_text(rq, status, "%s", body_error);
     else if (body_error)
         kap_reply_error(rq, status, "%s", body_error);
-    else if (rq->route->flags & KAP_ROUTE_PROBE && hanging) /* The thread of probes may wait for the one that hangs. */
+    /* The health check fails at once, because its handler might block on the thread that hangs. */
+    else if (rq->route->flags & KAP_ROUTE_PROBE && hanging)
         reply_not_ready(rq, hanging);
     else if (rq->route->flags & KAP_ROUTE_INLINE)
         run_route(rq);
@@ -623,10 +667,12 @@ static enum MHD_Result on_body_complete(struct kap_request *rq)
         kap_request_suspend(rq);
         pass_to_pool(rq);
     }
-    /* a suspended request is another thread's now */
+    /* A suspended request belongs to another thread. */
     return rq->suspended ? MHD_YES : send_response(rq);
 }
 
+/* The library's main callback. It is called after the headers, for each piece of the body (`*n` > 0), at the end of the
+ * body, and again after the request is resumed. Leaving `*n` unchanged leaves the piece unread. */
 static enum MHD_Result handle_request(void *ctx, struct MHD_Connection *conn, const char *url, const char *method,
                                       const char *protocol, const char *data, size_t *n, void **con_cls)
 {
@@ -662,8 +708,9 @@ static void log_library_message(void *ctx, const char *fmt, va_list ap)
     kap_log(KAP_LOG_DEBUG, "http", "connection", kap_kv_n("err", kap_str_trim(kap_buf_str(&b))));
 }
 
-/* --- start and stop --- */
+/* --- Start and stop --- */
 
+/* Returns a listening socket for the address, or -1 with errno set. */
 static int listen_at(const struct addrinfo *ai)
 {
     const int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -683,7 +730,7 @@ static int listen_at(const struct addrinfo *ai)
 
 static uint16_t get_bound_port(int fd)
 {
-    struct sockaddr_in6 sa = { 0 }; /* the port stands in the same place in an IPv4 address */
+    struct sockaddr_in6 sa = { 0 }; /* The port has the same offset in an IPv4 address. */
     socklen_t n = sizeof sa;
     return getsockname(fd, (struct sockaddr *)&sa, &n) == 0 ? ntohs(sa.sin6_port) : 0;
 }
@@ -698,6 +745,7 @@ static bool is_on_loopback(int fd)
     return kap_gossip_addr_is_loopback(&address);
 }
 
+/* Logs a warning and raises a problem if other machines can use the API without authentication. */
 static void warn_of_open_access(const struct kap_httpd *h)
 {
     if (h->access_check || is_on_loopback(h->listener))
@@ -708,7 +756,7 @@ static void warn_of_open_access(const struct kap_httpd *h)
     kap_problem_raise(KAP_PROBLEM_API_IS_OPEN, KAP_STR(""), "%s", text);
 }
 
-/* "host:port", "[v6]:port", ":port". */
+/* Opens the listening socket for the configured address: "host:port", "[v6]:port" or ":port". */
 static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
 {
     const struct kap_address a = kap_address_split(kap_str(h->address));
@@ -725,7 +773,8 @@ static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
         h->listener = listen_at(ai);
     int error = errno;
     freeaddrinfo(list);
-    if (h->listener < 0 && *name == '\0' && error == EAFNOSUPPORT) { /* no IPv6 here */
+    /* The machine has no IPv6, so listen on all IPv4 addresses. */
+    if (h->listener < 0 && *name == '\0' && error == EAFNOSUPPORT) {
         struct sockaddr_in any = { .sin_family = AF_INET, .sin_port = htons((uint16_t)strtoul(a.port.p, NULL, 10)) };
         const struct addrinfo ai = { .ai_family = AF_INET,
                                      .ai_addr = (struct sockaddr *)&any,
@@ -740,7 +789,7 @@ static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
     return KAP_OK;
 }
 
-/* No new connections once it stops. */
+/* Rejects new connections once the server is stopping. */
 static enum MHD_Result should_accept(void *ctx, const struct sockaddr *address, socklen_t n)
 {
     const struct kap_httpd *h = ctx;
@@ -757,7 +806,7 @@ enum kap_status kap_httpd_reload_certificate(struct kap_httpd *h, struct kap_err
     return KAP_OK;
 }
 
-/* `listener` is the daemon's from then on. */
+/* Creates the library's daemon for one connection thread. The daemon takes ownership of `listener`. */
 static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
 {
     struct MHD_OptionItem tls[3] = { { MHD_OPTION_END, 0, NULL } };
@@ -781,8 +830,8 @@ static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
         MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
 }
 
-/* All accept from one socket, each by a descriptor of its own, which the library closes (in most cases where it fails,
- * too, so it is never closed here). */
+/* Starts one connection thread. All threads accept from the same socket, each through its own descriptor. The library
+ * closes that descriptor, in most cases even if it fails to start, so it is never closed here. */
 static enum kap_status start_thread(struct kap_httpd *h, struct kap_error *err)
 {
     const int listener = fcntl(h->listener, F_DUPFD_CLOEXEC, 0);
@@ -812,7 +861,7 @@ enum kap_status kap_httpd_start(struct kap_httpd *h, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Streams end when they are asked for more after `is_stopping`. */
+/* Wakes all streamed responses, which then see `is_stopping` and end. The caller holds the lock. */
 static void wake_streams(struct kap_httpd *h)
 {
     for (struct kap_request *rq = h->active; rq; rq = rq->next_active) {
@@ -844,8 +893,8 @@ void kap_httpd_stop(struct kap_httpd *h, int64_t timeout_ns)
     wake_streams(h);
     wait_idle(h, timeout_ns);
     kap_unlock(&h->lock);
-    /* The library must not stop over a suspended connection, so these are waited for without a limit: what
-     * answers them (workers, the engine, other members) always comes to an end. */
+    /* The library must not be stopped while a connection is suspended, so this wait has no limit. Whatever such a
+     * request waits for (a pool, the engine, another member) always finishes. */
     while (h->nsuspended > 0)
         kap_sleep(1000000);
     while (h->nthreads > 0)

@@ -1,3 +1,5 @@
+/* Verifies JSON web tokens (jwt.h). A token is HEADER.CLAIMS.SIGNATURE, each part in base64url, and the signature is an
+ * HMAC of the first two parts. */
 #include "api/http/jwt.h"
 
 #include "base/base64.h"
@@ -11,6 +13,7 @@
 
 #define MAX_TOKEN_BYTES 16384
 
+/* Decodes a JSON object from base64url. Returns NULL if the text is anything else. */
 static json_t *decode_json(struct kap_str s)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -21,13 +24,15 @@ static json_t *decode_json(struct kap_str s)
     return NULL;
 }
 
-/* --- the parts --- */
+/* --- The parts of a token --- */
 
 struct token {
-    struct kap_str signed_part, signature; /* in the text */
+    /* Slices of the token's text: HEADER.CLAIMS, and the signature, which is still encoded. */
+    struct kap_str signed_part, signature;
     json_t *header, *claims;
 };
 
+/* Splits the text, and decodes its header and claims. The caller releases those two, even after an error. */
 static enum kap_status split_token(struct kap_str text, struct token *t, struct kap_error *err)
 {
     const char *dot = memchr(text.p, '.', text.n);
@@ -68,7 +73,7 @@ static enum kap_status check_signature(const struct token *t, struct kap_str sec
                : kap_fail(err, KAP_EINVAL, "invalid token: signature is invalid");
 }
 
-/* Seconds since the epoch; 0: not there, or no number. */
+/* Returns a claim that is a time in seconds since 1970, or 0 if it is missing or not a number. */
 static double get_time_claim(const json_t *claims, const char *name)
 {
     const json_t *v = json_object_get(claims, name);

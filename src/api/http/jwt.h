@@ -1,4 +1,5 @@
-/* JSON web tokens (RFC 7519) signed with a shared secret: HS256, HS384 and HS512 (RFC 7518, 3.2). Threads: all. */
+/* Verifies JSON web tokens (RFC 7519), with which API clients can authenticate. A token must be signed with the shared
+ * secret, by HS256, HS384 or HS512 (RFC 7518, section 3.2). The function is thread-safe. */
 #ifndef KAP_API_HTTP_JWT_H
 #define KAP_API_HTTP_JWT_H
 
@@ -8,8 +9,9 @@
 
 #include <stdint.h>
 
-/* The `username` of a token whose signature is good and which has not expired; copied into the arena. A token
- * without an end ("exp") is refused, and any is when the secret is empty. The messages are the reference's. */
+/* Verifies the token's signature and times, and stores its claim "username" in `*ret`, allocated in `arena`. A token
+ * without an expiry ("exp") is refused, and so is every token if the secret is empty. The error messages match
+ * Kapacitor 1.5.7. */
 enum kap_status kap_jwt_verify(struct kap_str token, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
                                struct kap_str *ret, struct kap_error *err);
 

@@ -1,3 +1,6 @@
+/* Protects the HTTP server from requests that foreign web pages make through a user's browser, by cross-site request
+ * forgery or DNS rebinding. origin.h states the rules. They use only the request's headers, and the names by which this
+ * server is known. */
 #include "api/http/origin.h"
 
 #include "base/address.h"
@@ -13,23 +16,23 @@
 
 enum { NAME_BYTES = 256 };
 
-/* "https://Example.org:443/x" in parts; the port is empty where it is the scheme's usual one. */
+/* The parts of a URL like "https://Example.org:443/x". The port is empty if it is the scheme's default. */
 struct origin {
-    struct kap_str scheme, host, port; /* no scheme: any */
+    struct kap_str scheme, host, port; /* In a configured origin, an empty scheme matches any. */
 };
 
 struct kap_origins {
-    struct origin *known; /* allowed ones and that of console-url */
+    struct origin *known; /* The configured origins: the allowed ones, and those of console-url. */
     size_t nknown, known_cap;
-    bool allows_any_page; /* page */
+    bool allows_any_page; /* The configuration has "*", which allows every page. */
     char *hostname;
-    char machine_name[NAME_BYTES]; /* its name */
-    struct __res_state resolver;   /* for its search domains */
+    char machine_name[NAME_BYTES]; /* The result of gethostname(). `hostname` is the configured name. */
+    struct __res_state resolver;   /* Used only for its list of search domains. */
     bool (*is_member)(void *ctx, struct kap_str address);
     void *ctx;
 };
 
-/* --- names --- */
+/* --- Parsing and comparing origins --- */
 
 static bool equal_nocase(struct kap_str a, struct kap_str b)
 {
@@ -42,7 +45,7 @@ static bool is_default_port(struct kap_str scheme, struct kap_str port)
            (kap_str_is_nocase(scheme, "https") && kap_str_is(port, "443"));
 }
 
-/* The dot at the end of a full name is left out. */
+/* Splits "host:port", in which the port is optional. A trailing dot of the host is removed. */
 static void split_port(struct kap_str address, struct kap_str *ret_host, struct kap_str *ret_port)
 {
     const struct kap_address a = kap_address_split_optional(address);
@@ -62,6 +65,8 @@ static struct origin read_origin(struct kap_str url)
     return o;
 }
 
+/* Returns whether `o` matches a configured origin. One that has neither scheme nor port matches any port of its
+ * host. */
 static bool matches_origin(const struct origin *known, const struct origin *o)
 {
     return equal_nocase(known->host, o->host) &&
@@ -69,7 +74,7 @@ static bool matches_origin(const struct origin *known, const struct origin *o)
                                  : equal_nocase(known->scheme, o->scheme) && kap_str_eq(known->port, o->port));
 }
 
-/* --- life --- */
+/* --- Creation --- */
 
 static void add_known(struct kap_origins *o, struct kap_str url)
 {
@@ -93,7 +98,7 @@ struct kap_origins *kap_origins_new(const struct kap_origins_options *options)
     o->hostname = kap_strndup(options->hostname.p, options->hostname.n);
     if (gethostname(o->machine_name, sizeof o->machine_name - 1) != 0)
         o->machine_name[0] = '\0';
-    (void)res_ninit(&o->resolver); /* reads resolv.conf; without one there are no domains */
+    (void)res_ninit(&o->resolver); /* Reads resolv.conf. Without that file there are no search domains. */
     o->is_member = options->is_member;
     o->ctx = options->ctx;
     return o;
@@ -109,7 +114,7 @@ void kap_origins_free(struct kap_origins *o)
     kap_free(o);
 }
 
-/* --- whose page --- */
+/* --- Checking the page's origin --- */
 
 static bool is_known(const struct kap_origins *o, const char *origin)
 {
@@ -120,12 +125,13 @@ static bool is_known(const struct kap_origins *o, const char *origin)
     return found && from.host.n > 0;
 }
 
+/* Returns whether `address` is the host or API address of a cluster member. */
 static bool is_member_address(const struct kap_origins *o, struct kap_str address)
 {
     return o->is_member && address.n > 0 && o->is_member(o->ctx, address);
 }
 
-/* "http://host:9092" -> "host:9092" */
+/* Returns "host:9092" for "http://host:9092", or an empty string if `origin` is not just a scheme and an address. */
 static struct kap_str get_authority(const char *origin)
 {
     const struct kap_url url = kap_url_split(kap_str(origin));
@@ -137,7 +143,8 @@ bool kap_origins_may_read(const struct kap_origins *o, const char *origin)
     return is_known(o, origin) || is_member_address(o, get_authority(origin));
 }
 
-/* The page was read from where the request goes, by the same name or by that of this server. */
+/* Returns whether the page was loaded from this server. Its origin must have the port of the Host header, and either
+ * that host or the configured hostname. */
 static bool is_of_this_server(const struct kap_origins *o, const struct kap_browser_call *c)
 {
     const struct origin from = read_origin(kap_str(c->origin));
@@ -148,7 +155,7 @@ static bool is_of_this_server(const struct kap_origins *o, const struct kap_brow
            (equal_nocase(from.host, host) || equal_nocase(from.host, kap_str(o->hostname)));
 }
 
-/* A page sends such a request to another origin only after a preflight. */
+/* Returns whether a browser would send this modifying request to another origin only after a preflight request. */
 static bool needs_preflight(const struct kap_browser_call *c)
 {
     const char *type = c->content_type ? c->content_type : "";
@@ -156,7 +163,8 @@ static bool needs_preflight(const struct kap_browser_call *c)
            kap_str_is_nocase(kap_str_trim(kap_strn(type, strcspn(type, ";"))), "application/json");
 }
 
-/* Browsers send Sec-Fetch-Site to HTTPS and to this machine only. */
+/* Returns whether the page may send a request that changes something. Sec-Fetch-Site decides for an origin that is not
+ * configured. Browsers send that header only to HTTPS and local addresses, so Origin is the fallback. */
 static bool may_change(const struct kap_origins *o, const struct kap_browser_call *c)
 {
     if (c->origin && is_known(o, c->origin))
@@ -166,7 +174,7 @@ static bool may_change(const struct kap_origins *o, const struct kap_browser_cal
     return !c->origin || is_of_this_server(o, c) || (c->forwarded_for && (c->for_proxied_pages || needs_preflight(c)));
 }
 
-/* --- which server --- */
+/* --- Checking the Host header --- */
 
 static bool is_ip(struct kap_str host)
 {
@@ -179,16 +187,18 @@ static bool is_ip(struct kap_str host)
     return inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1;
 }
 
+/* Returns whether `host` is a subdomain of `domain`. */
 static bool is_subdomain(struct kap_str host, struct kap_str domain)
 {
-    while (domain.n && domain.p[domain.n - 1] == '.') /* "search ." names no domain */
+    while (domain.n && domain.p[domain.n - 1] == '.') /* The line "search ." in resolv.conf names no domain. */
         domain.n--;
     return domain.n > 0 && host.n > domain.n + 1 && host.p[host.n - domain.n - 1] == '.' &&
            equal_nocase(kap_strn(host.p + host.n - domain.n, domain.n), domain);
 }
 
-/* Names that cannot be registered outside of this network: below a search domain of the resolver, below a private
- * top-level domain (RFC 6762 with appendix G, RFC 8375), or below that of services in Kubernetes. */
+/* Returns whether `host` is a name that nobody outside this network can register. Such a name is below a search domain
+ * of the resolver, below a private top-level domain (RFC 6762 with appendix G, RFC 8375), or below the domain of
+ * services in Kubernetes. */
 static bool is_of_this_network(const struct kap_origins *o, struct kap_str host)
 {
     static const char *const private[] = { "corp",  "home",      "home.arpa",   "internal", "intranet", "lan",
@@ -201,7 +211,8 @@ static bool is_of_this_network(const struct kap_origins *o, struct kap_str host)
     return found;
 }
 
-/* A name without a dot is local (a container's, an upstream's of nginx): it cannot be pointed here from outside. */
+/* Returns whether the Host header has a name that browsers may use for this server. A name without a dot, such as that
+ * of a container or an nginx upstream, is local, and an outsider cannot point it here. */
 static bool is_our_name(const struct kap_origins *o, const char *header)
 {
     struct kap_str host, port;
@@ -215,21 +226,24 @@ static bool is_our_name(const struct kap_origins *o, const char *header)
     return ours;
 }
 
-/* A page that asks the address it came from sends no Origin with a GET, and over plain HTTP no Sec-Fetch-Site, but always a
- * language. So does fetch() of Node.js, which sends Sec-Fetch-Mode alone: no browser does that. */
+/* Returns whether a browser sent the request. A page that calls its own origin sends no Origin with a GET, and no
+ * Sec-Fetch-Site over plain HTTP, but always Accept-Language. The fetch() of Node.js sends a language too, but with
+ * Sec-Fetch-Mode and no Sec-Fetch-Site, which no browser does. */
 static bool is_browser(const struct kap_browser_call *c)
 {
     return c->origin || c->site || (c->language && !c->mode);
 }
 
-/* Each browser sends "Connection: keep-alive", and no script can change that; proxies do not forward it. */
+/* Returns whether a proxy forwarded the request. A script could set X-Forwarded-For itself. But every browser sends
+ * "Connection: keep-alive", which no script can change and proxies do not forward. */
 static bool came_through_proxy(const struct kap_browser_call *c)
 {
     return c->forwarded_for && !(c->connection && strcasestr(c->connection, "keep-alive"));
 }
 
-/* May a page have sent this to a foreign name that is pointed at this server? Not with Sec-Fetch-Site: over TLS the certificate
- * would not fit. Not through Chronograf, which calls the server by a name of its own configuration: that is not the page's. */
+/* Returns whether a page may have sent the request to a foreign name that points to this server (DNS rebinding). That
+ * is ruled out with Sec-Fetch-Site, because over TLS the certificate would not match. It is also ruled out for a proxy
+ * like Chronograf, which calls the server by a name from its own configuration instead of the page's. */
 static bool may_be_rebound(const struct kap_origins *o, const struct kap_browser_call *c)
 {
     if (c->site || (c->host && is_our_name(o, c->host)))

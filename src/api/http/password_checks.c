@@ -1,3 +1,6 @@
+/* Runs password checks on threads of their own, and delays the results of wrong passwords (password_checks.h). A client
+ * is one user name at one address. All unfinished checks are in one list, newest first. Each thread repeatedly reports
+ * a result that is due, or else runs the newest check whose client has a free slot. */
 #include "api/http/password_checks.h"
 
 #include "base/clock.h"
@@ -10,33 +13,46 @@
 #include <sys/resource.h>
 
 enum {
-    UNDELAYED_FAILURES = 2, /* wrong passwords that are answered without a pause: people mistype */
-    SLOTS_PER_CLIENT = 3,   /* of one user from one address that are checked, or wait for their answer, at one time */
-    MAX_CLIENTS = 10000,    /* that are remembered */
+    /* Number of wrong passwords that get their response without a delay, because people mistype. */
+    UNDELAYED_FAILURES = 2,
+    /* The most checks of one client that may be running or delayed at once. */
+    SLOTS_PER_CLIENT = 3,
+    /* The most clients whose failures are remembered. */
+    MAX_CLIENTS = 10000,
     THREADS_MAX = 8,
 };
-#define LONGEST_PAUSE_NS (3 * KAP_S) /* clients wait 5 s and more, and are to see that their password is wrong */
+
+/* The longest delay. Clients time out after 5 s or more, and should still learn that their password is wrong. */
+#define LONGEST_PAUSE_NS (3 * KAP_S)
+/* A check that has not started after this time is refused. */
 #define MAX_QUEUED_NS (15 * KAP_S)
+/* A client's failures are forgotten this long after its last one. */
 #define FORGET_NS (15 * KAP_MINUTE)
 
-/* Unfinished password checks of one user from one address. */
+/* Counts the unfinished checks of one client. */
 struct kap_password_client {
-    unsigned nchecks, nbusy; /* busy: checked now, or waiting for the answer */
+    unsigned nchecks, nbusy; /* All of its checks, and those that occupy a slot because they are running or delayed. */
 };
 
+/* The number of a client's consecutive wrong passwords, and the time of the last one. */
 struct failures {
     unsigned n;
     int64_t last_ns;
 };
 
 struct kap_password_checks {
+    /* Protects the list, the maps and the flags. */
     kap_mutex lock;
     pthread_cond_t changed;
     pthread_t threads[THREADS_MAX];
     unsigned nthreads;
-    struct kap_password_check *first; /* the latest one */
-    struct kap_map *clients;          /* by `who` */
-    struct kap_map *failures;         /* likewise */
+    /* The list of unfinished checks, newest first. */
+    struct kap_password_check *first;
+    /* Maps `client_key` to struct kap_password_client. */
+    struct kap_map *clients;
+    /* Maps `client_key` to struct failures. */
+    struct kap_map *failures;
+    /* `is_ending` makes all checks finish at once, and `is_stopped` makes the threads exit. */
     bool is_ending, is_stopped;
 };
 
@@ -51,8 +67,9 @@ static int64_t now_ns(void)
     return kap_clock_system.mono_ns(NULL);
 }
 
-/* --- what is remembered; with the lock held --- */
+/* --- Counting failures (with the lock held) --- */
 
+/* Makes space in a full map of failures by removing an expired entry, if there is one. */
 static void forget_old_failures(struct kap_password_checks *all, int64_t now)
 {
     struct kap_str client_key;
@@ -67,14 +84,14 @@ static void forget_old_failures(struct kap_password_checks *all, int64_t now)
     }
 }
 
-/* Returns how long its answer waits. */
+/* Counts a wrong password of the client, and returns by how long its response is delayed. */
 static int64_t count_failure(struct kap_password_checks *all, const char *client_key)
 {
     const int64_t now = now_ns();
     struct failures *f = kap_map_get(all->failures, kap_str(client_key));
     if (!f) {
         forget_old_failures(all, now);
-        if (kap_map_len(all->failures) >= MAX_CLIENTS) /* of a client that tries names */
+        if (kap_map_len(all->failures) >= MAX_CLIENTS) /* The map is full, as when an attacker tries many names. */
             return LONGEST_PAUSE_NS;
         f = KAP_NEW(struct failures);
         kap_map_put(all->failures, kap_str(client_key), f);
@@ -84,7 +101,7 @@ static int64_t count_failure(struct kap_password_checks *all, const char *client
     return kap_password_check_pause_ns(f->n);
 }
 
-/* --- whose turn it is; with the lock held --- */
+/* --- Scheduling checks (with the lock held) --- */
 
 static void link_check(struct kap_password_checks *all, struct kap_password_check *g)
 {
@@ -109,7 +126,8 @@ static void unlink_check(struct kap_password_checks *all, const struct kap_passw
         kap_free(kap_map_del(all->clients, kap_str(g->client_key)));
 }
 
-/* One that is to be answered now. NULL: none, *ret_until_ns says until when. */
+/* Returns a check whose result must be reported now, because its delay or its time in the queue is over. Otherwise
+ * returns NULL, and stores when the next one is due. */
 static struct kap_password_check *find_due(struct kap_password_checks *all, int64_t *ret_until_ns)
 {
     const int64_t now = now_ns();
@@ -124,7 +142,8 @@ static struct kap_password_check *find_due(struct kap_password_checks *all, int6
     return NULL;
 }
 
-/* The next one to check, which has its turn from now on. NULL: none. */
+/* Marks the newest queued check whose client has a free slot as running, and returns it. Returns NULL if there is
+ * none. */
 static struct kap_password_check *claim_next_check(struct kap_password_checks *all)
 {
     struct kap_password_check *g = all->is_ending ? NULL : all->first;
@@ -137,7 +156,8 @@ static struct kap_password_check *claim_next_check(struct kap_password_checks *a
     return g;
 }
 
-/* Lets go of the lock for the check itself. */
+/* Runs a check. A right password is reported at once, and a wrong one is delayed. The lock is released during the
+ * callbacks. */
 static void run_check(struct kap_password_checks *all, struct kap_password_check *g)
 {
     kap_unlock(&all->lock);
@@ -156,8 +176,9 @@ static void run_check(struct kap_password_checks *all, struct kap_password_check
     pthread_cond_broadcast(&all->changed);
 }
 
-/* The turn of `g` goes to one that waits already. Otherwise a client that gets its answer and guesses again at once would
- * always be the latest, and the right user would never have a turn. */
+/* Reports a check that is due as wrong or refused. Its slot goes to a waiting check before the result is reported.
+ * Otherwise an attacker who tries again at once would always have the newest check, and the real user would never get a
+ * slot. */
 static void finish_check(struct kap_password_checks *all, struct kap_password_check *g)
 {
     const enum kap_password_check_result result = g->state == KAP_PASSWORD_CHECK_DELAYED ? KAP_PASSWORD_CHECK_WRONG
@@ -175,7 +196,8 @@ static void finish_check(struct kap_password_checks *all, struct kap_password_ch
 static void *run_password_thread(void *arg)
 {
     struct kap_password_checks *all = arg;
-    (void)setpriority(PRIO_PROCESS, 0, 10); /* of this thread: who guesses does not slow the tasks down */
+    /* Lowers the priority of this thread only, so that password guessing does not slow down the tasks. */
+    (void)setpriority(PRIO_PROCESS, 0, 10);
     kap_lock(&all->lock);
     while (!all->is_stopped) {
         int64_t until_ns;
@@ -193,7 +215,7 @@ static void *run_password_thread(void *arg)
     return NULL;
 }
 
-/* --- life --- */
+/* --- Public functions --- */
 
 enum kap_status kap_password_checks_new(unsigned threads, struct kap_password_checks **ret, struct kap_error *err)
 {
@@ -244,7 +266,7 @@ void kap_password_checks_free(struct kap_password_checks *all)
     for (size_t i = 0; kap_map_next(all->failures, &i, NULL, &f);)
         kap_free(f);
     kap_map_free(all->failures);
-    kap_map_free(all->clients); /* empty: all are done */
+    kap_map_free(all->clients); /* The map is empty, because all checks are done. */
     kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->changed);
     kap_free(all);

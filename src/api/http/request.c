@@ -1,4 +1,6 @@
-/* Requests: parameters and answers. Bodies are request_body.c, the access log request_log.c, routes and threads httpd.c. */
+/* Creates HTTP requests, implements the accessors through which route handlers read them and set a response (httpd.h),
+ * and passes the response to libmicrohttpd. request.h has the struct. Bodies are in request_body.c, the access log in
+ * request_log.c, and routing and threads in httpd.c. */
 #include "api/http/request.h"
 
 #include "api/http/origin.h"
@@ -119,7 +121,7 @@ void kap_request_parse(struct kap_request *rq, const char *url, const char *meth
         rq->is_gzipped = true;
 }
 
-/* --- what handlers read --- */
+/* --- Reading the request --- */
 
 const char *kap_request_peer(const struct kap_request *rq, char out[INET6_ADDRSTRLEN])
 {
@@ -170,9 +172,10 @@ struct kap_str kap_request_body(const struct kap_request *rq)
     return kap_buf_str(&rq->body);
 }
 
-/* A route names its parameters, so that the description of the API can be held against them. */
-__attribute__((unused)) static bool is_listed_parameter(const struct kap_route *route,
-                                                        const char *name) /* in assertions */
+/* Returns whether the route lists this query parameter. Handlers may read only listed ones, so that the API's
+ * description can be checked against the routes. The credentials `u` and `p` are always allowed. Used only in
+ * assertions. */
+__attribute__((unused)) static bool is_listed_parameter(const struct kap_route *route, const char *name)
 {
     return route == NULL || (route->query && *route->query == '*') || strcmp(name, "u") == 0 ||
            strcmp(name, "p") == 0 || kap_name_is_among(route->query, kap_str(name));
@@ -232,6 +235,7 @@ const char *kap_request_header(const struct kap_request *rq, const char *name)
     return MHD_lookup_connection_value(rq->conn, MHD_HEADER_KIND, name);
 }
 
+/* The callback for each header. Sets the bool at `ctx` if the header is one that browsers or proxies add. */
 static enum MHD_Result detect_relay_header(void *ctx, enum MHD_ValueKind kind, const char *name, const char *value)
 {
     static const char *const names[] = { "X-Forwarded-", "Forwarded", "Origin", "Sec-Fetch-", "X-Real-IP", "Via" };
@@ -354,7 +358,7 @@ void *kap_request_data(const struct kap_request *rq)
     return rq->data;
 }
 
-/* --- what handlers answer --- */
+/* --- Setting the response --- */
 
 void kap_reply(struct kap_request *rq, int status)
 {
@@ -432,13 +436,15 @@ void kap_reply_stream(struct kap_request *rq, int status, const struct kap_strea
     kap_reply_body(rq, status, stream->content_type);
 }
 
-/* --- to libmicrohttpd --- */
+/* --- Sending the response --- */
 
+/* The callback by which libmicrohttpd reads a streamed response. If the stream has no data, the connection is suspended
+ * until kap_stream_wake(). A wake-up that arrives during read() causes another read, so that it is not lost. */
 static ssize_t read_stream(void *ctx, uint64_t pos, char *buf, size_t max)
 {
     struct kap_request *rq = ctx;
     for (;;) {
-        /* The lock is not held over read(): those who wake it may hold locks that read() takes. */
+        /* The lock is not held during read(), because callers of kap_stream_wake() may hold locks that read() takes. */
         kap_lock(&rq->stream_lock);
         rq->stream_woken = false;
         kap_unlock(&rq->stream_lock);
@@ -492,7 +498,8 @@ static bool should_compress(const struct kap_request *rq)
            !(rq->route && rq->route->flags & KAP_ROUTE_NO_GZIP);
 }
 
-/* Without an Access-Control-Allow-Origin browsers keep the answer from the page, and take a preflight as refused. */
+/* Adds the CORS headers if the request has an Origin. Only permitted origins get Access-Control-Allow-Origin. Without
+ * it a browser hides the response from the page, and treats a preflight request as refused. */
 static void add_cors(const struct kap_request *rq, struct MHD_Response *response)
 {
     const char *origin = kap_request_header(rq, "Origin");
@@ -519,7 +526,8 @@ enum MHD_Result kap_request_send_response(struct kap_request *rq)
     struct MHD_Response *response;
     if (rq->has_stream) {
         const uint64_t size = rq->stream.size == UINT64_MAX ? MHD_SIZE_UNKNOWN : rq->stream.size;
-        const size_t part = rq->stream.size == UINT64_MAX ? 16384 : 131072; /* few calls for what is there already */
+        /* Data of a known size already exists, so larger pieces save calls. */
+        const size_t part = rq->stream.size == UINT64_MAX ? 16384 : 131072;
         response = MHD_create_response_from_callback(size, part, read_stream, rq, NULL);
     } else {
         const size_t n = rq->out.n;

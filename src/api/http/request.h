@@ -1,4 +1,8 @@
-/* The inside of a request, shared by the files of the HTTP server. */
+/* The internals of an HTTP request, shared by the files of the HTTP server. Route handlers use only the accessors in
+ * httpd.h.
+ *
+ * One thread works on a request at a time: its connection thread or, while the request is suspended, a pool or password
+ * thread. A request that another member of the cluster sends by RPC has no connection (api/v1/peer_call.h). */
 #ifndef KAP_API_HTTP_REQUEST_H
 #define KAP_API_HTTP_REQUEST_H
 
@@ -14,8 +18,9 @@
 #include <microhttpd.h>
 #include <netinet/in.h>
 
+/* An alias of KAP_HTTP_BASE, the prefix of the API's paths. */
 #define KAP_HTTP_PREVIEW "/kapacitor/v1preview"
-#define KAP_QUERY_MAX 256 /* parameters of one request that are looked at */
+#define KAP_QUERY_MAX 256 /* The most query parameters that a request may have. */
 
 struct kap_query_pair {
     struct kap_str name, value;
@@ -24,98 +29,151 @@ struct kap_query_pair {
 struct kap_request {
     struct kap_httpd *server;
     struct MHD_Connection *conn;
-    struct kap_http_thread *thread; /* that serves `conn` */
-    const struct kap_route *route;  /* NULL: none fits */
+    /* The connection thread that serves `conn`. */
+    struct kap_http_thread *thread;
+    /* NULL if no route matches. */
+    const struct kap_route *route;
     void *route_ctx;
     struct kap_arena *arena;
     const char *method, *uri, *protocol;
+    /* The decoded path, and the part of it that follows the route's pattern. */
     struct kap_str path, tail;
     struct kap_query_pair *query;
     size_t nquery;
+    /* When the request began, in nanoseconds by the wall clock and by the monotonic clock. */
     int64_t start_wall, start_mono;
     struct kap_str user;
+    /* The result of the checks of origin, credentials and permissions. */
     enum { ACCESS_UNDECIDED, ACCESS_GRANTED, ACCESS_REFUSED } access;
-    bool is_checking_access; /* on a thread for passwords */
+    /* The request is suspended while a password thread runs its access check. */
+    bool is_checking_access;
     struct kap_password_check password_check;
-    bool (*check_password)(struct kap_request *rq); /* see kap_request_check_password() */
-    struct kap_str tried_name;                      /* see kap_request_try_password() */
+    /* The handler's callback from kap_request_check_password(). */
+    bool (*check_password)(struct kap_request *rq);
+    /* The user whose password the deferred access check verifies. */
+    struct kap_str tried_name;
     bool wrong_password;
     bool admin;
     struct kap_login login;
-    struct kap_str only_db; /* see kap_request_restrict() */
-    /* body */
+    /* If this is not empty, it is the only database to which the request may write. */
+    struct kap_str only_db;
+    /* The decompressed body, unless an intake processes it. Its limit is `max_body`. */
     struct kap_buf body;
-    struct kap_body_share share; /* of the memory for bodies */
+    /* What this request has charged to the memory budget for bodies. */
+    struct kap_body_share share;
     size_t max_body;
-    void *intake;            /* of the route; NULL: the body is kept */
-    uint64_t intake_bytes;   /* bytes that it was given */
-    uint64_t received_bytes; /* as sent, packed */
+    /* The state of the route's callbacks that process the body as it arrives (struct kap_intake), or NULL if the body
+     * is buffered. */
+    void *intake;
+    /* Decompressed bytes that were passed to the intake. */
+    uint64_t intake_bytes;
+    /* Bytes of the body received so far, before decompression. */
+    uint64_t received_bytes;
+    /* Why decompression failed, or NULL. */
     const char *unpack_error;
-    bool is_body_refused;          /* for the body */
-    struct kap_unpacker *unpacker; /* while a packed body arrives */
-    /* progress */
+    /* The body is discarded, because the memory budget or admission control has refused it. */
+    bool is_body_refused;
+    /* The decompressor, while a gzip body is arriving. */
+    struct kap_unpacker *unpacker;
+    /* The state of a write in admission control. */
     struct kap_admission_ticket ticket;
-    kap_route_fn pool_fn;        /* instead of the route's; resumes the request itself */
-    void *data;                  /* the handler's */
-    struct kap_http_watch watch; /* see kap_request_watch() */
+    /* The function from kap_request_run_in_pool(), which runs instead of the route's handler and resumes the request
+     * itself. */
+    kap_route_fn pool_fn;
+    /* The handler's pointer from kap_request_set_data(). */
+    void *data;
+    /* The periodic callback from kap_request_watch(). */
+    struct kap_http_watch watch;
+    /* Links in the server's list of requests in progress. */
     struct kap_request *prev_active, *next_active;
-    struct kap_connection *connection; /* NULL: libmicrohttpd knows of none */
-    /* answer */
+    /* The watchdog's record of the connection (connections.h), or NULL if there is none. */
+    struct kap_connection *connection;
+    /* The Content-Type of the response, or NULL for JSON. */
     const char *content_type;
     struct kap_reply_header {
         const char *name, *value;
         struct kap_reply_header *next;
-    } * headers; /* of its own */
+        /* The headers from kap_reply_header(). */
+    } * headers;
+    /* The body of the response, unless it is streamed. */
     struct kap_buf out;
     struct kap_stream stream;
+    /* Protects `stream_woken` and `is_stream_waiting`. */
     kap_mutex stream_lock;
-    pthread_cond_t stream_wakes; /* of an inner request */
+    /* Wakes the thread that reads the stream for another member's request. */
+    pthread_cond_t stream_wakes;
+    /* kap_stream_wake() was called since the stream's latest read() began. */
     bool stream_woken;
-    bool is_from_member; /* of another member (api/v1/peer_call.h): there is no connection */
-    const char *accept;  /* its header, when inner */
-    const char *unknown; /* names that the route does not know, as a sentence; NULL: none */
-    const char *cookie;  /* to be set; NULL: none */
-    const char *refusal; /* see kap_request_set_refusal(); NULL: none */
-    const char *warning; /* see kap_httpd_set_warning_fn(); NULL: none */
+    /* Another member sent the request by RPC, so there is no connection. */
+    bool is_from_member;
+    /* The Accept header of another member's request. */
+    const char *accept;
+    /* A sentence that lists the parameters and JSON members that the route does not know, or NULL. */
+    const char *unknown;
+    /* The value of the response's Set-Cookie header, or NULL. */
+    const char *cookie;
+    /* Why the credentials were refused, if the request continues without a login, or NULL. */
+    const char *refusal;
+    /* A text for the response's X-Kapacitor-Warning header, or NULL. */
+    const char *warning;
     int status;
-    _Atomic bool is_abandoned; /* the peer of a stream hung up */
+    /* The client of a streamed response has hung up. */
+    _Atomic bool is_abandoned;
+    /* `replied` is set once a response is set. `too_large` and `is_gzipped` describe the request's body.
+     * `is_stream_waiting` is set while the connection is suspended until kap_stream_wake(). */
     bool seen_headers, suspended, replied, too_large, is_gzipped, has_stream, is_stream_waiting;
+    /* The value of the response's Request-Id header. */
     kap_uuid id;
 };
 
 const char *kap_httpd_version(const struct kap_httpd *h);
-const struct kap_origins *kap_httpd_origins(const struct kap_httpd *h); /* NULL: there are none */
-/* The pattern of a KAP_FOR_LINKS route that this path is below; NULL: the path contains no secret. */
+/* Returns the rules for calls from web pages, or NULL if there are none. */
+const struct kap_origins *kap_httpd_origins(const struct kap_httpd *h);
+/* Returns the pattern of the KAP_FOR_LINKS route that `path` begins with, in which case the rest of the path is a
+ * secret. Returns NULL if there is no such route. */
 const char *kap_httpd_find_secret_prefix(const struct kap_httpd *h, struct kap_str path);
 struct kap_bodies *kap_httpd_bodies(struct kap_httpd *h);
-void kap_httpd_release_body(struct kap_httpd *h, struct kap_buf *body); /* kap_bodies_release_buffer() */
+/* Frees the buffer of a body or keeps it for reuse, and schedules the cleanup of kept buffers. */
+void kap_httpd_release_body(struct kap_httpd *h, struct kap_buf *body);
 
-/* request.c */
-const char *kap_request_peer(const struct kap_request *rq, char out[INET6_ADDRSTRLEN]); /* its address; "": none */
+/* --- Functions of request.c, request_body.c and request_log.c --- */
+/* Returns the client's IP address, which points into `out`, or "" if it is unknown. */
+const char *kap_request_peer(const struct kap_request *rq, char out[INET6_ADDRSTRLEN]);
 struct kap_cidrs;
+/* Returns whether the client's address is in one of the networks. */
 bool kap_request_comes_from(const struct kap_request *rq, const struct kap_cidrs *networks);
-struct kap_str kap_request_find_database(const struct kap_request *rq); /* of a write, or its bucket; may be "" */
-/* Any thread: ends a stream that has no reader any more. */
+/* Returns the database or bucket that a write names in its query, which may be "". */
+struct kap_str kap_request_find_database(const struct kap_request *rq);
+/* Ends a streamed response whose client is gone. Any thread may call it. */
 void kap_request_abandon(struct kap_request *rq);
 struct kap_request *kap_request_new(struct kap_httpd *h, struct MHD_Connection *conn, const char *uri);
 void kap_request_free(struct kap_request *rq);
-/* Method and path only. */
+/* Sets the method, protocol and path, but not the query parameters. */
 void kap_request_set_path(struct kap_request *rq, const char *url, const char *method, const char *protocol);
-void kap_httpd_route_request(struct kap_request *rq); /* httpd.c: finds the route */
+/* Sets the request's route, if one matches, and the limit for its body (httpd.c). */
+void kap_httpd_route_request(struct kap_request *rq);
+/* Sets the method, protocol, path, query parameters and compression once the headers have arrived. */
 void kap_request_parse(struct kap_request *rq, const char *url, const char *method, const char *protocol);
+/* Returns up to how many bytes a rejected body is read and discarded before the connection is closed instead. */
 uint64_t kap_request_drain_limit(const struct kap_request *rq);
-/* Takes a piece of the body, unpacking it; false: give up on the connection. */
+/* Processes a piece of the body: decompresses it, and buffers it or passes it to the intake. Returns false if the
+ * connection should be closed. */
 bool kap_request_add_body_piece(struct kap_request *rq, const char *data, size_t n);
-/* Frees the body and its share of the memory, while the request waits for its answer. */
+/* Frees the body and releases its memory charge early, while the request waits for its response. */
 void kap_request_drop_body(struct kap_request *rq);
-/* What is wrong with the whole body, NULL if nothing. */
+/* Returns the error message for a complete body that cannot be used, and stores its HTTP status. Returns NULL if the
+ * body is good. */
 const char *kap_request_body_error(struct kap_request *rq, int *ret_status);
-/* Hands the answer to libmicrohttpd. */
+/* Builds the response with all its headers, and queues it in libmicrohttpd. */
 enum MHD_Result kap_request_send_response(struct kap_request *rq);
+/* Writes the request's line of the access log. */
 void kap_request_log(const struct kap_request *rq);
 
-/* unknown_params.c */
-bool kap_name_is_among(const char *names, struct kap_str name); /* with blanks between them; NULL: none */
-void kap_request_find_unknown(struct kap_request *rq);          /* the body is complete */
+/* --- Functions of unknown_params.c --- */
+/* Returns whether `name` is in `names`, a list that is separated by spaces and may be NULL. */
+bool kap_name_is_among(const char *names, struct kap_str name);
+/* Sets `unknown` if the request has parameters or JSON members that its route does not list. The body must be
+ * complete. */
+void kap_request_find_unknown(struct kap_request *rq);
 
 #endif

@@ -1,4 +1,6 @@
-/* The body of a request: received, unpacked, handed to its route piece by piece, within the memory that there is for bodies. */
+/* Receives the body of an HTTP request piece by piece, decompresses it, and charges its memory to the budget for bodies
+ * (bodies.h). The body is either buffered for the route's handler, or passed to the route's intake, a set of callbacks
+ * that process it as it arrives (struct kap_intake). request.h declares the functions. */
 #include "api/http/request.h"
 
 #include "base/gzip.h"
@@ -6,7 +8,8 @@
 
 #include <strings.h>
 
-/* Nothing is passed on before it is known who asks, nor what would have to be unpacked in another way. */
+/* Starts the route's intake, if it has one. The body is buffered instead if access has not been granted yet, or if it
+ * has a Content-Encoding other than gzip. */
 static void begin_intake(struct kap_request *rq)
 {
     const struct kap_intake *intake = rq->route->intake;
@@ -22,7 +25,8 @@ void kap_request_drop_body(struct kap_request *rq)
     (void)kap_bodies_set_charge(kap_httpd_bodies(rq->server), &rq->share, 0);
 }
 
-/* Without room for it the body is given up: its end is waited for, and answered with 503. */
+/* Charges the memory of the body and its intake to the budget. If that is exhausted, the body is discarded: the rest is
+ * read and ignored, and the response is 503. */
 static void charge_body_memory(struct kap_request *rq)
 {
     const size_t intake_bytes = rq->intake && rq->route->intake->get_memory_bytes
@@ -40,6 +44,7 @@ bool kap_request_charge_memory(struct kap_request *rq, size_t bytes)
     return rq->is_from_member || kap_bodies_set_charge(kap_httpd_bodies(rq->server), &rq->share, rq->body.cap + bytes);
 }
 
+/* Passes decompressed data to the intake or appends it to the body, and checks the limits. */
 static void add_text(struct kap_request *rq, struct kap_str text)
 {
     if (rq->intake) {
@@ -54,7 +59,8 @@ static void add_text(struct kap_request *rq, struct kap_str text)
     charge_body_memory(rq);
 }
 
-/* The unpacker has 85 KB, so a request that waits for its response keeps none. */
+/* Decompresses a piece of a gzip body. The decompressor takes 85 KB, so it is freed when the data is complete, and not
+ * kept while the request waits for its response. */
 static void decompress_piece(struct kap_request *rq, struct kap_str compressed)
 {
     char text[32768];
@@ -69,8 +75,8 @@ static void decompress_piece(struct kap_request *rq, struct kap_str compressed)
         kap_unpacker_free(KAP_STEAL(rq->unpacker));
 }
 
-/* A body that is too large is read to its end all the same, up to here: a client that is still sending would
- * not see the answer. */
+/* Even a body that is too large is read to its end, up to this limit, because a client that is still sending would not
+ * see the response. */
 uint64_t kap_request_drain_limit(const struct kap_request *rq)
 {
     return 4 * (uint64_t)rq->max_body + ((uint64_t)256 << 20);
@@ -93,7 +99,8 @@ bool kap_request_add_body_piece(struct kap_request *rq, const char *data, size_t
     return true;
 }
 
-/* Compressed in an unsupported format; snappy is only for remote writes. */
+/* Returns whether the body has an unsupported Content-Encoding. Snappy is accepted for Prometheus remote writes, whose
+ * handler decompresses it. */
 static bool has_unknown_encoding(const struct kap_request *rq)
 {
     static const char *const supported[] = { "", "identity", "gzip", "x-gzip", "snappy" };

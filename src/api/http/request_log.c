@@ -1,4 +1,5 @@
-/* The access log: a line for each request, without passwords. */
+/* The access log of the HTTP server. It writes one line for each request to the server's log, with passwords and secret
+ * links redacted. */
 #include "api/http/request.h"
 
 #include "base/clock.h"
@@ -9,7 +10,7 @@
 
 #include <strings.h>
 
-/* A URL without the passwords that its parameters `p` may carry. */
+/* Returns a copy of the URL in which the value of each parameter `p`, a password, is redacted. */
 static struct kap_str redact_passwords(const struct kap_request *rq, const char *url)
 {
     struct kap_buf out = { 0 };
@@ -27,6 +28,8 @@ static struct kap_str redact_passwords(const struct kap_request *rq, const char 
     return safe;
 }
 
+/* Returns the request's URI for the log. For a route whose path contains a secret, everything after the route's pattern
+ * is redacted. */
 static struct kap_str get_loggable_uri(const struct kap_request *rq)
 {
     const char *secret_prefix = kap_httpd_find_secret_prefix(rq->server, rq->path);

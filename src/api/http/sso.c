@@ -1,4 +1,5 @@
-/* Reads the user and the groups from the headers of a trusted proxy. */
+/* Implements single sign-on (sso.h). It verifies that a request comes from a trusted proxy, reads the user and groups
+ * from its headers, and maps the groups to permissions. */
 #include "api/http/sso.h"
 
 #include "api/http/request.h"
@@ -27,7 +28,8 @@ struct kap_sso *kap_sso_new(const struct kap_config *config)
     s->config = sso;
     s->user_header = http->user_header.p;
     for (size_t i = 0; i < http->trusted_proxies.n; i++)
-        (void)kap_cidrs_add(&s->proxies, http->trusted_proxies.v[i], NULL); /* The configuration has checked them. */
+        /* The values were validated when the configuration was loaded. */
+        (void)kap_cidrs_add(&s->proxies, http->trusted_proxies.v[i], NULL);
     return s;
 }
 
@@ -43,6 +45,7 @@ bool kap_sso_allows_token(const struct kap_sso *s, const struct kap_token *token
     return s && KAP_MAX(now_ns - token->created_ns, 0) < s->config->max_token_ns;
 }
 
+/* The result of searching for a header: its last value, and how often it occurs. */
 struct header {
     const char *name;
     struct kap_str value;
@@ -66,13 +69,15 @@ static struct header find_header(const struct kap_request *rq, const char *name)
     return h;
 }
 
+/* Returns whether `given` is the proxy's secret. The bytes are compared in constant time. */
 static bool is_secret(const struct kap_sso *s, struct kap_str given)
 {
     const struct kap_str secret = kap_str_trim(s->config->secret);
     return given.n == secret.n && CRYPTO_memcmp(given.p, secret.p, secret.n) == 0;
 }
 
-/* Providers have names that stored users cannot have, such as ann+ops@example.org. */
+/* Returns whether the name is valid UTF-8 of limited length, without ASCII control characters. This is more lenient
+ * than for stored users, because identity providers have names such as ann+ops@example.org. */
 static bool is_valid_name(struct kap_str name)
 {
     uint32_t rune;
@@ -84,6 +89,7 @@ static bool is_valid_name(struct kap_str name)
     return name.n <= NAME_BYTES;
 }
 
+/* Returns whether the comma-separated `groups` include one of `wanted`, in which "*" matches every user. */
 static bool has_group(struct kap_str groups, struct kap_strings wanted)
 {
     for (size_t i = 0; i < wanted.n; i++) {

@@ -1,18 +1,23 @@
-/* Parameters and members of a request that its route does not know. They are ignored, as in the reference, so
- * clients of other versions continue to work. But they are named in a header of the answer, and in the error if
- * there is one, as they are usually typing errors. */
+/* Finds the query parameters and JSON members of an HTTP request that its route does not list. They are normally
+ * ignored, as in Kapacitor 1.5.7, so that clients of other versions keep working. But they are usually typing errors,
+ * so the response names them in a warning header, and in its error message if it has one. */
 #include "api/http/request.h"
 #include "base/mem.h"
 
 #include <jansson.h>
 
-#define MAX_LISTED 8 /* the answer's header has its limits */
+#define MAX_LISTED 8 /* The most names that are listed, because the size of a header is limited. */
+/* Longer names are truncated in the message. */
 #define NAME_BYTES 64
 
+/* The state while one request is checked. */
 struct name_check {
     struct kap_request *rq;
+    /* What is being checked ("parameter" or "member"), and the names of that kind that the route lists. */
     const char *kind, **known;
+    /* The length of `known`, and the number of unknown names found. */
     size_t nknown, nunknown;
+    /* The message. */
     struct kap_buf text;
 };
 
@@ -25,6 +30,7 @@ bool kap_name_is_among(const char *names, struct kap_str name)
     return false;
 }
 
+/* Sets `known` from a list of names that is separated by spaces. */
 static void set_known_names(struct name_check *f, const char *names)
 {
     f->known = KAP_ARENA_ARRAY(f->rq->arena, const char *, strlen(names) / 2 + 1);
@@ -33,6 +39,7 @@ static void set_known_names(struct name_check *f, const char *names)
         f->known[f->nknown++] = kap_arena_str(f->rq->arena, kap_strn(at, strcspn(at, " "))).p;
 }
 
+/* Adds an unknown name to the message, and suggests a known name if one is similar. */
 static void report_unknown(struct name_check *f, struct kap_str name)
 {
     if (f->nunknown++ >= MAX_LISTED)
@@ -45,7 +52,8 @@ static void report_unknown(struct name_check *f, struct kap_str name)
         kap_buf_addf(&f->text, ", did you mean \"%s\"?", f->known[near]);
 }
 
-/* Parameters without a value say nothing. */
+/* Reports the query parameters that are not in `names`. Those without a value are ignored, and so are the credentials
+ * `u` and `p`. */
 static void check_query(struct name_check *f, const char *names)
 {
     if (strcmp(names, "*") == 0)
@@ -59,6 +67,7 @@ static void check_query(struct name_check *f, const char *names)
     }
 }
 
+/* Reports the top-level members of the JSON body that are not in `names`. */
 static void check_body(struct name_check *f, const char *names)
 {
     const struct kap_str body = kap_request_body(f->rq);

@@ -1,8 +1,12 @@
+/* Derives from a request what its user's definitions may do with the server's files, programs and configured secrets
+ * (access.h). */
 #include "api/v1/access.h"
 
 #include "alerts/state/topics.h"
 #include "config/definitions/users.h"
 
+/* Returns the configuration section of a kind of handler, whose secrets must be guarded. Returns NULL if that kind is
+ * not configured. */
 static const void *find_config(void *topics, const struct kap_handler_type *type)
 {
     struct kap_handler_env env;

@@ -1,10 +1,14 @@
-/* What the user of a request may do beyond calling its route. Threads: the one that runs the request. */
+/* Finds out what the definitions (tasks, templates, handlers) of a request's user may do on the server: read files, run
+ * programs, and use the secrets of the configuration. Routes pass the result to the checks of lang/pipeline/host.h
+ * before they store a definition. Call it on the thread that runs the request. */
 #ifndef KAP_API_V1_ACCESS_H
 #define KAP_API_V1_ACCESS_H
 
 #include "api/v1/api.h"
 #include "lang/pipeline/host.h"
 
+/* Returns the rights of the request's user. Unless the user may change the configuration, they include a guard that
+ * keeps a handler from sending configured secrets to a URL of the user's choice. */
 struct kap_host_access kap_api_get_access(const struct kap_api *api, const struct kap_request *rq);
 
 #endif

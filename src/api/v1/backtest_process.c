@@ -1,3 +1,6 @@
+/* Runs backtests in child processes, one at a time (backtest_process.h). Each request gets a background thread that
+ * waits for its turn, starts `kapacitord backtest`, and copies the output into a buffer, from which the HTTP server
+ * streams the response. */
 #include "api/v1/backtest_process.h"
 
 #include "base/mem.h"
@@ -12,21 +15,32 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+/* The maximum number of backtests that wait for their turn. */
 #define WAITING_MAX 8
+/* How often a waiting backtest checks whether its client is still connected. */
 #define CLIENT_POLL_NS (200 * INT64_C(1000000))
 
 extern char **environ;
 
+/* One requested backtest, shared by the HTTP response and the background thread. */
 struct run {
-    atomic_uint refs; /* of the request and of the thread */
+    /* The response and the thread hold one reference each. */
+    atomic_uint refs;
+    /* The JSON text for the standard input of the process. */
     char *input;
     size_t ninput;
-    kap_mutex lock;         /* of what follows */
-    struct kap_request *rq; /* NULL: nobody listens any more */
-    struct kap_buf output;  /* lines that were not sent */
+    /* Protects the fields below. */
+    kap_mutex lock;
+    /* The request, or NULL once its response has ended. */
+    struct kap_request *rq;
+    /* Output of the process, buffered for the client. */
+    struct kap_buf output;
+    /* The number of bytes of `output` that have been sent. */
     size_t sent;
+    /* No more output will be added. */
     bool is_finished;
-    pid_t pid; /* 0: it does not run */
+    /* The child process, or 0 while there is none. */
+    pid_t pid;
 };
 
 static struct {
@@ -34,6 +48,8 @@ static struct {
     pthread_cond_t changed;
     bool is_busy;
     unsigned nwaiting;
+    /* Lets one backtest run at a time. `is_busy` is set while one runs, and `changed` is signalled when it ends. `nwaiting`
+ * counts the backtests that wait. `lock` protects both. */
 } turn = { .lock = KAP_MUTEX("v1/backtest_process:turn"), .changed = PTHREAD_COND_INITIALIZER };
 
 static void unref(struct run *r)
@@ -46,8 +62,9 @@ static void unref(struct run *r)
     kap_free(r);
 }
 
-/* --- the answer --- */
+/* --- The response --- */
 
+/* Appends output for the client and wakes the response stream. `is_last` marks the end of the output. */
 static void add_output(struct run *r, struct kap_str text, bool is_last)
 {
     kap_lock(&r->lock);
@@ -58,6 +75,7 @@ static void add_output(struct run *r, struct kap_str text, bool is_last)
     kap_unlock(&r->lock);
 }
 
+/* Copies buffered output to the HTTP server. Returns the number of bytes, 0 if there are none yet, or -1 at the end. */
 static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct run *r = ctx;
@@ -75,6 +93,8 @@ static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
     return ends ? -1 : (int64_t)n;
 }
 
+/* Kills the process if it still runs, and drops the response's reference. Called when the response has ended for any
+ * reason. */
 static void on_response_done(void *ctx)
 {
     struct run *r = ctx;
@@ -94,9 +114,10 @@ static bool has_client(struct run *r)
     return wanted;
 }
 
-/* --- the process --- */
+/* --- The child process --- */
 
-/* The program of this server, also when an upgrade has replaced its file. */
+/* Starts `kapacitord backtest` with `in` and `out` as its standard input and output. Returns 0 or an error number.
+ * /proc/self/exe is this server's own program, even after an upgrade has replaced the file. */
 static int spawn_process(int in, int out, pid_t *pid)
 {
     char program[] = "kapacitord", command[] = "backtest";
@@ -119,7 +140,8 @@ static int spawn_process(int in, int out, pid_t *pid)
     return rc;
 }
 
-/* Its input is read as a whole before it answers. */
+/* Writes the whole input to the pipe `to`. This cannot deadlock, because the process reads all input before it writes
+ * any output. */
 static void write_input(const struct run *r, int to)
 {
     size_t done = 0;
@@ -131,6 +153,7 @@ static void write_input(const struct run *r, int to)
     }
 }
 
+/* Copies the output of the process from the pipe `from` to the response, until the pipe is closed. */
 static void forward_output(struct run *r, int from)
 {
     char piece[16384];
@@ -140,7 +163,8 @@ static void forward_output(struct run *r, int from)
             add_output(r, kap_strn(piece, (size_t)n), false);
 }
 
-/* What its last line did not say. */
+/* Waits for the process to exit. Adds an error line if it has died without reporting a failure itself, as when it was
+ * killed. */
 static void await_exit(struct run *r)
 {
     int status = 0;
@@ -181,8 +205,10 @@ static void run_process(struct run *r)
     close(out[0]);
 }
 
-/* --- turns --- */
+/* --- Running one backtest at a time --- */
 
+/* Waits until no other backtest runs, or until the client has left. Returns true if this backtest got the turn, which
+ * end_turn() must then release. */
 static bool take_turn(struct run *r)
 {
     kap_lock(&turn.lock);
@@ -203,6 +229,7 @@ static void end_turn(void)
     kap_unlock(&turn.lock);
 }
 
+/* The body of the background thread of one backtest. */
 static void run_backtest_thread(void *arg)
 {
     struct run *r = arg;
@@ -214,6 +241,7 @@ static void run_backtest_thread(void *arg)
     unref(r);
 }
 
+/* Counts one more waiting backtest. Returns false if too many are waiting. */
 static bool try_join_queue(void)
 {
     kap_lock(&turn.lock);

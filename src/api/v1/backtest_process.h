@@ -1,13 +1,19 @@
-/* A backtest in a process of its own, whose lines are the answer to a request. One runs at a time; others wait for their turn.
- * Ownership: the process and its thread end with the answer. Threads: any. */
+/* Runs a backtest (a run of a script on past data) in a child process, and streams the output as the response to POST
+ * /backtests. A backtest that needs too much memory or processor time then cannot harm the server.
+ *
+ * One backtest runs at a time, and the others wait for their turn. The process is killed when its response ends, as
+ * when the client disconnects. Thread-safe. */
 #ifndef KAP_API_V1_BACKTEST_PROCESS_H
 #define KAP_API_V1_BACKTEST_PROCESS_H
 
 #include "api/http/httpd.h"
 
-enum { KAP_BACKTEST_FAILED = 3 }; /* the exit code of the process when its last line says why */
+/* The exit code of a backtest process that has failed, and has given the reason in its last line of output. */
+enum { KAP_BACKTEST_FAILED = 3 };
 
-/* Answers with lines of JSON; `input` is copied. Too many that wait: 503. */
+/* Queues a backtest and responds to `rq` with its output, which is lines of JSON. `input` is the JSON text for the
+ * standard input of the process, and is copied. Does not wait for the backtest. Responds with 503 if too many are
+ * waiting. */
 void kap_backtest_respond(struct kap_request *rq, struct kap_str input);
 
 #endif

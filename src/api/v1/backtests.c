@@ -1,4 +1,9 @@
-/* POST /backtests: what a rule would have sent. The rule is a script or a task of this server. */
+/* POST /backtests: runs a rule on past data, to show which notifications it would have sent. The rule is a script in
+ * the request, or a stored task. It can be compared with a second rule.
+ *
+ * This file checks the request, and builds the JSON input of the child process that does the work (backtest_process.h).
+ * The input has the scripts, the time range, the topic handlers and the configuration; tasks/offline/backtest/request.h
+ * shows its format. */
 #include "api/v1/backtest_process.h"
 #include "api/v1/recording.h"
 
@@ -14,22 +19,32 @@
 #include "lang/tick/tick.h"
 #include "tasks/task.h"
 
+/* The length of the time range if the request has no "from". */
 #define DEFAULT_RANGE_NS (24 * KAP_HOUR)
+/* The default of "long": the duration from which the result counts an alert as a long one. */
 #define DEFAULT_LONG "5m"
+/* The maximum number of real alerts that are passed to the process for comparison. */
 #define RAISED_MAX 5000
 
-struct input_builder { /* of the request for the process */
+/* The state of building the input of the backtest process. */
+struct input_builder {
     const struct kap_api *api;
     struct kap_request *rq;
+    /* The body of the HTTP request. */
     const json_t *body;
+    /* The JSON object that is being built. */
     json_t *input;
+    /* The time range of the backtest, set by add_range(). */
     int64_t from_ns, to_ns;
 };
 
-/* --- scripts --- */
+/* --- Scripts --- */
 
-/* A backtest runs no programs and writes no files, but its nodes read files as those of a task do. A script that cannot be
- * evaluated is refused here, because it cannot be checked. False: answered. */
+/* Checks that the script in `from` names no files, unless the user may read files. Responds with an error and returns
+ * false if the check fails.
+ *
+ * A backtest runs no programs and writes no files, but its nodes read files as those of a task do. A script that cannot
+ * be evaluated is refused too, because it cannot be checked. */
 static bool check_file_access(const struct input_builder *m, const json_t *from, const json_t *given_vars)
 {
     struct kap_tick_vars vars = { 0 };
@@ -57,7 +72,8 @@ static bool check_file_access(const struct input_builder *m, const json_t *from,
     return st == KAP_OK;
 }
 
-/* {"script", "vars", "dbrps", ..} of a task; NULL: answered with 404. */
+/* Returns a stored task as JSON ({"script", "vars", "dbrps", ..}), which the caller owns. Responds with 404 and returns
+ * NULL if there is no such task. */
 static json_t *find_task(const struct input_builder *m, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -68,6 +84,8 @@ static json_t *find_task(const struct input_builder *m, struct kap_str id)
     return NULL;
 }
 
+/* Appends the "script" of the object `from` to the input's "scripts". `name` labels it in the result. `task` is the ID
+ * of its task, or empty. */
 static void add_script(const struct input_builder *m, struct kap_str name, struct kap_str task, const json_t *from,
                        json_t *vars)
 {
@@ -80,7 +98,7 @@ static void add_script(const struct input_builder *m, struct kap_str name, struc
     json_array_append_new(list, script);
 }
 
-/* Vars that are given lie over those of the task. */
+/* Returns a new object with the vars of `task` (which may be NULL), overridden by those of the request's body. */
 static json_t *merge_vars(const json_t *task, const json_t *body)
 {
     json_t *vars = json_copy(json_object_get(task, "vars"));
@@ -92,7 +110,8 @@ static json_t *merge_vars(const json_t *task, const json_t *body)
     return vars;
 }
 
-/* A script of the body, or a task with its databases. False: answered. */
+/* Adds the rule under test: the script in the body, or else the script of the named task. A named task also supplies
+ * the databases. Responds with an error and returns false on failure. */
 static bool add_rule(const struct input_builder *m)
 {
     const struct kap_str id = kap_body_str(m->body, "task"), name = kap_body_str(m->body, "name");
@@ -112,7 +131,9 @@ static bool add_rule(const struct input_builder *m)
     return true;
 }
 
-/* "compare": the ID of a task, or {"name", "script", "vars"}. A script without vars gets those of the task that it replaces. */
+/* Adds the rule to compare with, if the body has "compare": the ID of a task, or {"name", "script", "vars"}. A script
+ * under test that has no vars or databases gets those of the compared task, which it is meant to replace. Responds with
+ * an error and returns false on failure. */
 static bool add_compared_rule(const struct input_builder *m)
 {
     const json_t *other = json_object_get(m->body, "compare");
@@ -135,8 +156,10 @@ static bool add_compared_rule(const struct input_builder *m)
     return ok;
 }
 
-/* The check follows add_compared_rule(), which can give the rule the vars of another task. A task that runs as it is stored has
- * passed the check when it was defined. False: answered. */
+/* Checks the file access of the rule under test. Responds with an error and returns false if it is refused.
+ *
+ * This must follow add_compared_rule(), which can give the rule the vars of another task. A task that runs exactly as
+ * it is stored needs no check, because it passed one when it was defined. */
 static bool check_rule(const struct input_builder *m)
 {
     const json_t *rule = json_array_get(json_object_get(m->input, "scripts"), 0);
@@ -145,8 +168,10 @@ static bool check_rule(const struct input_builder *m)
     return is_stored || check_file_access(m, rule, json_object_get(rule, "vars"));
 }
 
-/* --- the range --- */
+/* --- The time range --- */
 
+/* Reads "from" and "to", which default to the last 24 hours, and adds them. Responds with 400 and returns false if they
+ * are invalid. */
 static bool add_range(struct input_builder *m)
 {
     if (!kap_body_time(m->rq, m->body, "from", &m->from_ns) || !kap_body_time(m->rq, m->body, "to", &m->to_ns))
@@ -164,14 +189,16 @@ static bool add_range(struct input_builder *m)
     return true;
 }
 
-/* --- topic handlers --- */
+/* --- Topic handlers --- */
 
+/* A growing array of the (topic, ID) pairs of handlers. The strings are in `arena`. */
 struct handler_list {
     struct kap_arena *arena;
     struct kap_str (*v)[2];
     size_t n, cap;
 };
 
+/* Adds a handler to the list, except one that a script defines itself, which belongs to an anonymous topic. */
 static void collect_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
 {
     struct handler_list *l = ctx;
@@ -193,6 +220,8 @@ static json_t *spec_to_json(const struct kap_handler_spec *s)
     return spec;
 }
 
+/* Adds the definitions of all topic handlers, so that the process can work out which notifications they would have
+ * sent. */
 static void add_handlers(const struct input_builder *m)
 {
     struct handler_list all = { .arena = kap_request_arena(m->rq) };
@@ -202,7 +231,7 @@ static void add_handlers(const struct input_builder *m)
         struct kap_handler_spec spec;
         struct kap_error err;
         if (kap_topic_handlers_get(m->api->handlers, all.v[i][0], all.v[i][1], &spec, &err) != KAP_OK)
-            continue; /* it is gone */
+            continue; /* The handler was deleted meanwhile. */
         json_array_append_new(list, spec_to_json(&spec));
         kap_handler_spec_done(&spec);
     }
@@ -210,8 +239,10 @@ static void add_handlers(const struct input_builder *m)
     json_object_set_new(m->input, "handlers", list);
 }
 
-/* --- what was raised --- */
+/* --- Alerts that were really raised --- */
 
+/* Adds a level change of the history to the list if it begins an alert. Returns false, which ends the reading, when the
+ * list is full. */
 static bool collect_raised_alert(void *ctx, const struct kap_recorded_change *c)
 {
     json_t *list = ctx;
@@ -224,8 +255,11 @@ static bool collect_raised_alert(void *ctx, const struct kap_recorded_change *c)
     return json_array_size(list) < RAISED_MAX;
 }
 
-/* Of the task that is compared with, else of the one that is run as it is. The data of an alert may be somewhat older than the
- * alert itself; those from outside the range would count as missed. */
+/* Adds the alerts that a stored task really raised, for comparison with those of the backtest. The task is the compared
+ * one, or else the one under test if it runs unchanged.
+ *
+ * The data of an alert may be somewhat older than the alert itself. Alerts from outside the range would count as
+ * missed. */
 static void add_raised_alerts(const struct input_builder *m)
 {
     const struct kap_str other = kap_body_str(m->body, "compare"), id = kap_body_str(m->body, "task");
@@ -238,8 +272,10 @@ static void add_raised_alerts(const struct input_builder *m)
     json_object_set_new(m->input, "raised", json_pack("{s:i,s:o}", "script", other.n ? 1 : 0, "alerts", list));
 }
 
-/* --- the whole --- */
+/* --- Assembling and running the backtest --- */
 
+/* Adds the current configuration, the folder for past data, and the folder of the input log (the recent points on
+ * disk), which is flushed for the process to read. */
 static void add_config(const struct input_builder *m)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -255,6 +291,7 @@ static void add_config(const struct input_builder *m)
     }
 }
 
+/* Copies the options that need no processing from the request to the input. */
 static void copy_options(const struct input_builder *m)
 {
     static const char *const keys[] = { "values", "influxdb", "refresh", "list", "curve" };
@@ -266,6 +303,7 @@ static void copy_options(const struct input_builder *m)
     json_object_set_new(m->input, "long", longer ? json_deep_copy(longer) : json_string(DEFAULT_LONG));
 }
 
+/* Builds the input and queues the backtest, or responds with an error. */
 static void start_backtest(struct input_builder *m)
 {
     if (!add_rule(m) || !add_compared_rule(m) || !check_rule(m) || !add_range(m))

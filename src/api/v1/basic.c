@@ -1,4 +1,6 @@
-/* /ping, /health, /ready, /loglevel and other small ones. */
+/* The small routes of the API: /ping, /health and /ready for clients and load balancers, /loglevel, /sideload/reload,
+ * and /:routes, which lists all routes. Also implements kap_api_is_waiting() of api.h. In the table of routes, a
+ * pattern that begins with "//" is at the root of the server instead of below /kapacitor/v1. */
 #include "api/v1/resource.h"
 #include "api/v1/problem_checks.h"
 #include "base/activity.h"
@@ -20,7 +22,7 @@ bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf
     if (readiness == KAP_CLUSTER_WORKS && !*api->is_setting_up)
         return !for_data && api->cluster_input && kap_cluster_input_is_not_ready(api->cluster_input, why);
     const bool is_temporary = readiness == KAP_CLUSTER_WORKS || readiness == KAP_CLUSTER_JOINS;
-    /* Tasks that run here already get their data meanwhile. */
+    /* While the server only joins or applies its configuration, tasks that already run here keep getting their data. */
     if (for_data && is_temporary && kap_engine_count(api->engine) > 0)
         return false;
     if (kap_cluster_readiness(api->cluster, why) == KAP_CLUSTER_WORKS)
@@ -34,15 +36,16 @@ static void ping(void *ctx, struct kap_request *rq)
     kap_reply(rq, 204);
 }
 
-/* Clients of InfluxDB look here for the version, by which they know how to write. */
+/* Serves /ping at the root as InfluxDB does. Its clients read the version header to choose how to write. */
 static void ping_as_influxdb(void *ctx, struct kap_request *rq)
 {
     kap_reply_header(rq, "X-Influxdb-Version", "1.8.0");
     ping(ctx, rq);
 }
 
-/* --- for load balancers and the like, as InfluxDB has them --- */
+/* --- Probes for load balancers, in the format of InfluxDB --- */
 
+/* GET /health: responds with 503 if a thread of the server hangs, and with 200 otherwise. */
 static void show_health(void *ctx, struct kap_request *rq)
 {
     struct kap_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
@@ -55,13 +58,15 @@ static void show_health(void *ctx, struct kap_request *rq)
     kap_json_member_cstr(&j, "message", why ? why : "the server answers");
     kap_json_member_cstr(&j, "status", why ? "fail" : "pass");
     kap_json_member_cstr(&j, "version", KAP_VERSION);
-    /* Members are added by the RPC port, and users often type this one instead. */
+    /* Members are added to a cluster by their RPC port, and users often type the HTTP port instead. This lets a client
+     * find the right one. */
     kap_json_member_i64(&j, "rpc-port", kap_cluster_get_rpc_port(cluster));
     kap_json_object_end(&j);
     kap_reply_body(rq, why ? 503 : 200, NULL);
 }
 
-/* Tasks are restored, and data is taken: also while the disk is full. */
+/* GET /ready: responds with 200 once the tasks have their state and data is accepted, and with 503 before. A full disk
+ * is reported in the message, but does not make the server unready. */
 static void show_readiness(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -80,7 +85,7 @@ static void show_readiness(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, why ? 503 : 200, NULL);
 }
 
-/* The levels that the reference knows. */
+/* Parses the name of a log level. Accepts only the levels that Kapacitor 1.5.7 has. */
 static bool parse_log_level(struct kap_str name, enum kap_log_level *ret)
 {
     return kap_log_level_parse(name, ret) && *ret != KAP_LOG_WARN && *ret != KAP_LOG_OFF;
@@ -110,6 +115,7 @@ static void set_log_level(void *ctx, struct kap_request *rq)
     json_decref(json);
 }
 
+/* POST /sideload/reload: makes the sideload nodes on all servers of the cluster read their sources again. */
 static void reload_sideload(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -122,8 +128,9 @@ static void reload_sideload(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, st == KAP_ETIMEOUT ? 503 : 500, "%s", err.msg);
 }
 
-/* --- /:routes: every pattern with its methods --- */
+/* --- GET /:routes: every path pattern with its methods --- */
 
+/* A growing array with one entry for each route. */
 struct routes {
     struct pattern {
         const char *pattern, *method;
@@ -167,7 +174,8 @@ static void list_routes(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_basic[] = {
-    { "GET", "/ping", ping, KAP_FOR_USERS | KAP_ROUTE_INLINE, 0 }, /* by which clients test a login */
+    /* Clients test a login with this route, so it needs credentials. */
+    { "GET", "/ping", ping, KAP_FOR_USERS | KAP_ROUTE_INLINE, 0 },
     { "HEAD", "/ping", ping, KAP_FOR_USERS | KAP_ROUTE_INLINE, 0 },
     { "GET", "//ping", ping_as_influxdb, KAP_FOR_ANYBODY | KAP_ROUTE_INLINE, 0 },
     { "HEAD", "//ping", ping_as_influxdb, KAP_FOR_ANYBODY | KAP_ROUTE_INLINE, 0 },
@@ -176,7 +184,7 @@ const struct kap_route kap_routes_basic[] = {
     { "GET", "//ready", show_readiness, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
     { "HEAD", "//ready", show_readiness, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
     { "GET", "//-/healthy", show_health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY,
-      0 }, /* as Prometheus and Alertmanager have them */
+      0 }, /* Prometheus and Alertmanager have their probes at these paths. */
     { "HEAD", "//-/healthy", show_health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
     { "GET", "//-/ready", show_readiness, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
     { "HEAD", "//-/ready", show_readiness, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },

@@ -1,9 +1,15 @@
-/* /cluster: the members, adding and removing. Ours: the reference has no clustering.
- *   GET    /cluster               {"state", "cluster-id", "local-member-id", "members": [..], "observers": [..]}
- *   POST   /cluster/members       {"rpc-address": "host:9091", "fingerprint": ".."}: the member, when it has joined; the
- *                                 fingerprint may be left out: the first key that answers is trusted then
- *   DELETE /cluster/members/ID    204; with ?report=true the member as it was listed, with "heard": whether it knows of its
- *                                 removal, else "why" not */
+/* /cluster: lists, adds and removes the members (servers) of the cluster. Kapacitor 1.5.7 has no such routes.
+ *
+ *   GET    /cluster             {"state", "cluster-id", "local-member-id", "members": [..], "observers": [..]}
+ *   POST   /cluster/members     Takes {"rpc-address": "host:9091", "fingerprint": "..", "join-token": ".."}, and
+ *                               returns the member once it has joined. Without a fingerprint, the key that the
+ *                               server at that address presents first is trusted.
+ *   POST   /cluster/join-token  Returns a new token that permits another cluster to add this server.
+ *   DELETE /cluster/members/ID  204. With ?report=true it returns the member as it was listed. "heard" says whether
+ *                               the member knows of its removal, and "why" gives the reason if it does not.
+ *   POST   /cluster/records     For other members only: exchanges records of the audit and the history.
+ *
+ * An observer is a program that takes part in the cluster's gossip without being a member. */
 #include "api/v1/recording.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -12,7 +18,7 @@
 
 #include <jansson.h>
 
-/* Members of the object that is open. */
+/* Writes the fields of a member into the JSON object that is open. */
 static void write_member_fields(struct kap_json *j, const struct kap_listed_member *m)
 {
     const struct {
@@ -73,6 +79,7 @@ static void show_cluster(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
+/* A search of the member list for the member `id`, which is sent as the response to `rq`. */
 struct member_search {
     struct kap_request *rq;
     struct kap_str id;
@@ -96,9 +103,10 @@ static void show_member(struct kap_request *rq, struct kap_cluster *cluster, con
     struct member_search w = { rq, kap_str(id), false };
     kap_cluster_each_member(cluster, reply_if_found, &w);
     if (!w.found)
-        kap_reply(rq, 204); /* removed again meanwhile */
+        kap_reply(rq, 204); /* The member has been removed again meanwhile. */
 }
 
+/* Adds the server at `address` to the cluster, waits until it has joined, and responds with the new member. */
 static void add_member_at(struct kap_request *rq, struct kap_cluster *cluster, struct kap_str address,
                           const json_t *body)
 {
@@ -146,11 +154,13 @@ static void make_join_token(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
+/* The JSON response that is being written about the removal of the member `id`. */
 struct removal_report {
     struct kap_json j;
     struct kap_str id;
 };
 
+/* Writes the fields of `m` into the report if it is the member that will be removed. */
 static void begin_report(void *ctx, const struct kap_listed_member *m)
 {
     struct removal_report *r = ctx;
@@ -158,7 +168,8 @@ static void begin_report(void *ctx, const struct kap_listed_member *m)
         write_member_fields(&r->j, m);
 }
 
-/* What the list had of the member is only there before it is removed. */
+/* Removes a member and responds with a report. The member's fields are written first, because the list no longer has
+ * them after the removal. */
 static void remove_and_report(struct kap_request *rq, struct kap_cluster *cluster, struct kap_str id)
 {
     struct removal_report r = { .id = id };
@@ -195,7 +206,8 @@ static void remove_member(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, err.status, &err);
 }
 
-/* Only admins change the members: a member receives all users and definitions, and can change them. */
+/* Only admins may change the membership, because a member receives all users and definitions and can change them. (A
+ * route without a KAP_FOR_ flag is for admins.) */
 const struct kap_route kap_routes_cluster[] = {
     { "GET", "/cluster", show_cluster, KAP_FOR_API, 0 },
     { "POST", "/cluster/members", add_member, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL,
@@ -205,6 +217,8 @@ const struct kap_route kap_routes_cluster[] = {
     { 0 },
 };
 
+/* POST /cluster/records: serves a message with which another member copies records of the audit and the history
+ * (cluster/records/records.h). */
 static void exchange_records(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;

@@ -1,3 +1,5 @@
+/* Collects cluster-wide statistics about tasks (cluster_activity.h). It merges this member's alert history with the
+ * responses of the other members to GET /activity, which are cached for a few seconds. */
 #include "api/v1/cluster_activity.h"
 
 #include "api/v1/fan_out.h"
@@ -12,12 +14,14 @@
 
 #include <jansson.h>
 
+/* How long the responses of the other members are cached. */
 #define CACHE_NS (5 * KAP_S)
 
+/* The statistics of all tasks, as collected for one request. */
 struct cluster_activity {
     struct kap_arena *arena;
-    struct kap_map *tasks; /* struct activity_task */
-    int64_t today;         /* since the epoch */
+    struct kap_map *tasks; /* Maps a task ID to its struct activity_task, which is in `arena`. */
+    int64_t today;         /* The current day, counted from 1970. */
 };
 
 static struct activity_task *get_or_add_task(struct cluster_activity *k, struct kap_str id)
@@ -30,8 +34,9 @@ static struct activity_task *get_or_add_task(struct cluster_activity *k, struct 
     return t;
 }
 
-/* Several members have counted the same alerts: the highest count is the most complete one. Each counts the messages
- * that it sent itself. */
+/* Merges one member's alert history of a task. Several members have counted the same alerts, so the highest count is
+ * taken as the most complete one. Notifications are added up, because each member counts only those that it sent
+ * itself. */
 static void merge_history(void *ctx, const struct kap_history_task *p)
 {
     struct cluster_activity *k = ctx;
@@ -46,8 +51,10 @@ static void merge_history(void *ctx, const struct kap_history_task *p)
     memcpy(t->days, p->days, sizeof t->days);
 }
 
-/* --- between members: {"past":[[ID, alerts, last, [day, alerts, ended, brief, messages], ..], ..], "runs":[[ID, ..], ..]} --- */
+/* --- The JSON format between members --- */
 
+/* Writes the alert history of one task as an element of "past". The whole response is:
+ *   {"past": [[ID, alerts, last alert, [day, alerts, ended, brief, messages], ..], ..], "runs": [[ID, ..], ..]} */
 static void write_past(void *ctx, const struct kap_history_task *p)
 {
     struct kap_json *j = ctx;
@@ -70,6 +77,8 @@ static void write_past(void *ctx, const struct kap_history_task *p)
     kap_json_array_end(j);
 }
 
+/* Writes the activity of a task as an element of "runs", if the task runs on this member. The order of the values must
+ * match read_running(). */
 static void write_running(void *ctx, const struct kap_task_brief *b)
 {
     struct kap_json *j = ctx;
@@ -113,6 +122,7 @@ static int64_t get_number_at(const json_t *list, size_t i)
     return json_integer_value(json_array_get(list, i));
 }
 
+/* Merges an element of another member's "past". Its days follow the first HEAD values. */
 static void read_past(struct cluster_activity *k, const json_t *list)
 {
     enum { HEAD = 3 };
@@ -128,6 +138,7 @@ static void read_past(struct cluster_activity *k, const json_t *list)
     merge_history(k, &p);
 }
 
+/* Stores an element of another member's "runs" as the activity of that task. */
 static void read_running(struct cluster_activity *k, const json_t *list)
 {
     struct activity_task *t = get_or_add_task(k, get_text_at(list, 0));
@@ -145,13 +156,14 @@ static void read_running(struct cluster_activity *k, const json_t *list)
                                                     .failing = failing.n ? kap_arena_str(k->arena, failing).p : NULL };
 }
 
-/* --- asking --- */
+/* --- Querying the other members --- */
 
-/* Every page that is open asks: now and then is enough. */
+/* Merges the statistics of the other members into `k`. Every open page of the console polls for them, so the responses
+ * are cached, and fetched again only when they are old or the number of reachable members has changed. */
 static void merge_other_members(const struct kap_api *api, struct cluster_activity *k)
 {
     static kap_mutex lock = KAP_MUTEX("v1/activity_known");
-    static json_t *cache; /* answers by member */
+    static json_t *cache; /* The cached responses, by member ID. `lock` protects them and their time. */
     static int64_t fetched_ns;
     kap_uuid members[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list_reachable(api->peers, members, KAP_MEMBERS_MAX);

@@ -1,9 +1,11 @@
-/* /cluster, looked at more closely. Ours: the reference has no clustering.
- *   GET  /cluster/status              how it is, as this member finds it: {"health": "ok", .., "members": [..], "problems": [..]}
- *   GET  /cluster/topics[?topic=T]    the members that accept the events of topics; the first one delivers
- *   GET  /cluster/tasks[?task=T]      the members that run tasks, best first
- *   GET  /cluster/gossip-key          the keys, in the clear: only for admins on the member itself
- *   POST /cluster/gossip-key/rotate   204 when the rotation has begun */
+/* The routes for inspecting a cluster, and for the key that encrypts its gossip (the protocol by which the members see
+ * who is alive). Kapacitor 1.5.7 has no such routes.
+ *
+ *   GET  /cluster/status             The health as this member sees it: {"health", "members", "problems", ..}.
+ *   GET  /cluster/topics[?topic=T]   The members that accept the events of each topic. The first one delivers them.
+ *   GET  /cluster/tasks[?task=T]     The members that run each task, in order of preference.
+ *   GET  /cluster/gossip-key         The keys in plain text. Only for admins on the member's own machine.
+ *   POST /cluster/gossip-key/rotate  Responds with 204 once the rotation has begun. */
 #include "api/v1/resource.h"
 
 #include "alerts/state/topics.h"
@@ -17,9 +19,9 @@
 
 #include <jansson.h>
 
-/* --- members of topics and tasks --- */
+/* --- The members of topics and tasks --- */
 
-/* The members' addresses, read once for a whole answer. */
+/* The IDs and API addresses of the `n` members, read once for a whole response. The strings are in `arena`. */
 struct addresses {
     struct kap_arena *arena;
     struct kap_str ids[KAP_MEMBERS_MAX], api[KAP_MEMBERS_MAX];
@@ -35,15 +37,20 @@ static void add_address(void *ctx, const struct kap_listed_member *m)
     a->api[a->n++] = kap_arena_str(a->arena, m->api_address);
 }
 
+/* A response that is being written, which lists topics or tasks with the members of each. */
 struct listing {
     struct kap_cluster *cluster;
     struct kap_json *j;
     struct addresses addresses;
-    const char *key; /* "topic", "task" */
+    /* The JSON key for the name of an entry: "topic" or "task". */
+    const char *key;
+    /* The JSON key for the members of an entry. */
     const char *list_key;
+    /* Stores the IDs of the members for a topic or task in `ret`, and returns their number. */
     size_t (*list_members)(struct kap_cluster *c, struct kap_str name, kap_uuid *ret, size_t max);
 };
 
+/* Writes the entry of one topic or task, with the ID and API address of each of its members. */
 static void write_entry(struct listing *l, struct kap_str name)
 {
     kap_uuid ids[KAP_MEMBERS_MAX];
@@ -66,6 +73,7 @@ static void write_entry(struct listing *l, struct kap_str name)
     kap_json_object_end(l->j);
 }
 
+/* Reads the members' addresses, and opens the response and its array with the key `list`. */
 static void begin_listing(struct listing *l, struct kap_request *rq, const struct kap_api *api, struct kap_json *j,
                           const char *list)
 {
@@ -99,7 +107,7 @@ static void show_topics(void *ctx, struct kap_request *rq)
     const struct kap_str one = kap_request_query(rq, "topic");
     begin_listing(&l, rq, api, &j, "topics");
     if (one.n)
-        write_entry(&l, one); /* also a topic without events */
+        write_entry(&l, one); /* A topic can be queried before it has any events. */
     else
         kap_topics_each_stats(api->topics, write_topic, &l);
     end_listing(rq, &j);
@@ -128,10 +136,12 @@ static void show_tasks(void *ctx, struct kap_request *rq)
     end_listing(rq, &j);
 }
 
-/* --- status --- */
+/* --- Status --- */
 
-/* Of all figures, how much waits to be delivered. */
+/* Picks one value out of all the server's statistics: the number of alert events that wait for delivery. The three
+ * callbacks below receive the statistics. */
 struct pending_count {
+    /* The current statistic is "kapacitor_alerts". */
     bool is_in_alerts;
     int64_t events;
 };
@@ -152,7 +162,7 @@ static void stat_end(void *ctx)
     (void)ctx;
 }
 
-/* A part of the answer, written as jansson has it. */
+/* Writes a jansson value under `key` into the open JSON object. */
 static void write_json(struct kap_json *j, const char *key, const json_t *value)
 {
     char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
@@ -161,6 +171,8 @@ static void write_json(struct kap_json *j, const char *key, const json_t *value)
     free(text);
 }
 
+/* GET /cluster/status: runs the health checks and responds with the problems of all members. A request from another
+ * member gets only this member's problems, which the sender merges with its own. */
 static void show_status(void *ctx, struct kap_request *rq)
 {
     static const struct kap_stats_form form = { stat_begin, stat_value, stat_end };
@@ -191,7 +203,7 @@ static void show_status(void *ctx, struct kap_request *rq)
     json_decref(problems);
 }
 
-/* --- the key of gossip --- */
+/* --- The gossip key --- */
 
 static void show_key(void *ctx, struct kap_request *rq)
 {

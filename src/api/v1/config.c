@@ -1,4 +1,8 @@
-/* /config: the sections that can be changed while the server runs; secrets are never shown. */
+/* /config: shows and changes (overrides) the sections of the configuration that can be changed while the server runs.
+ * Secrets are never shown.
+ *
+ * A section is a list of elements: one with an empty name for a plain [section], or one for each [[section]] table. The
+ * paths are /config, /config/SECTION and /config/SECTION/ELEMENT. */
 #include "api/v1/resource.h"
 
 #include "base/percent.h"
@@ -7,9 +11,10 @@
 
 #include <jansson.h>
 
+/* The section and the element that a request's path names. */
 struct target {
     struct kap_str section, element;
-    bool has_element; /* "talk/" has one, it is "" */
+    bool has_element; /* The path names an element. "talk/" does, and its name is empty; "talk" does not. */
 };
 
 static struct target read_target(const struct kap_request *rq)
@@ -23,7 +28,7 @@ static struct target read_target(const struct kap_request *rq)
     return t;
 }
 
-/* False: answered. */
+/* Returns true if [config-override] is enabled. Otherwise responds with 403 and returns false. */
 static bool check_enabled(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_config_override *o = kap_config_section(api->config, "config-override");
@@ -32,6 +37,7 @@ static bool check_enabled(const struct kap_api *api, struct kap_request *rq)
     return o->enabled;
 }
 
+/* Writes one element as JSON: its link, its options, and the names of the options that are redacted as secrets. */
 static void write_element(struct kap_json *j, const struct kap_config *c, const char *section, size_t element,
                           struct kap_str name)
 {
@@ -69,7 +75,7 @@ static void write_section(struct kap_json *j, const struct kap_config *c, const 
     kap_json_object_end(j);
 }
 
-/* A list of elements that is empty is no section, as in the reference. */
+/* Returns true if the section has an element. As in Kapacitor 1.5.7, a section without any is treated as unknown. */
 static bool has_elements(const struct kap_config *c, const struct kap_section *def)
 {
     struct kap_str name;
@@ -111,6 +117,7 @@ static const struct kap_section *find_section(const struct kap_config *c, struct
     return NULL;
 }
 
+/* GET /config/SECTION and GET /config/SECTION/ELEMENT. */
 static void show_config(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -147,6 +154,7 @@ static void show_config(void *ctx, struct kap_request *rq)
     kap_reply_error(rq, 404, "unknown section/element: %s/%.*s", def->name, KAP_STR_ARG(t.element));
 }
 
+/* POST /config/..: sets or deletes options of an element, or adds or removes elements of a section. */
 static void update_config(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -171,6 +179,7 @@ static void update_config(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, st, &err);
 }
 
+/* The keys that the JSON body of an update may have. */
 #define UPDATE_MEMBERS "set delete add remove"
 
 const struct kap_route kap_routes_config[] = {

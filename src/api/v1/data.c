@@ -1,5 +1,5 @@
-/* GET /data: what rules can read. Without parameters the measurements that were written to this member; with db and measurement the
- * fields and tags that InfluxDB has of it. */
+/* GET /data: shows which data is available to tasks. Without parameters it lists the measurements that were written to
+ * this server. With `db` and `measurement` it queries InfluxDB for the fields and tags of that measurement. */
 #include "api/v1/resource.h"
 
 #include "base/data/block.h"
@@ -18,7 +18,8 @@ static void write_measurement(void *ctx, struct kap_str db, struct kap_str rp, s
     kap_json_object_end(j);
 }
 
-/* Rows of SHOW FIELD KEYS and SHOW TAG KEYS. */
+/* Writes the rows of a query result as JSON, and frees the block. A row of SHOW FIELD KEYS becomes {"name", "type"},
+ * and a row of SHOW TAG KEYS becomes a string. */
 static enum kap_status write_keys(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     struct kap_json *j = ctx;
@@ -40,6 +41,7 @@ static enum kap_status write_keys(void *ctx, struct kap_block *b, struct kap_err
     return KAP_OK;
 }
 
+/* Queries InfluxDB for the keys of a measurement, and writes them as a JSON array. `what` is "FIELD" or "TAG". */
 static enum kap_status list_keys(const struct kap_api *api, const char *what, struct kap_str db,
                                  struct kap_str measurement, struct kap_json *j, struct kap_error *err)
 {

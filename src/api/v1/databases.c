@@ -1,7 +1,13 @@
-/* /cluster/databases: how a cluster treats the writes to a database. Ours: the reference has no clustering.
- *   GET    /cluster/databases         {"databases": [{"name": "telegraf", "forward": true, "equal-points": "auto"}]}
- *   POST   /cluster/databases         such an object: 204; a setting that is left out stays
- *   DELETE /cluster/databases/NAME    204; switches forwarding off */
+/* /cluster/databases: the settings for how a cluster treats the writes to each database. Kapacitor 1.5.7 has no such
+ * routes.
+ *
+ *   GET    /cluster/databases       {"databases": [{"name": "telegraf", "forward": true, "equal-points": "auto"}]}
+ *   POST   /cluster/databases       Takes one such object. A setting that is left out keeps its value. 204.
+ *   DELETE /cluster/databases/NAME  Sets "forward" to false. 204.
+ *
+ * "forward" says that the clients of the database can switch to another member, so that a minority of the cluster may
+ * refuse their writes. "equal-points" says whether equal points that are written several times count each time or
+ * once. */
 #include "api/v1/resource.h"
 #include "base/json_member.h"
 #include "cluster/input/writes.h"
@@ -33,6 +39,7 @@ static void list_databases(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
+/* Stores the settings of a database and responds. A setting that is NULL keeps its value. */
 static void store_settings(const struct kap_api *api, struct kap_request *rq, struct kap_str name, const bool *forwards,
                            const enum kap_equal_points *equal_points)
 {

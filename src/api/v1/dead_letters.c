@@ -1,4 +1,6 @@
-/* /alerts/dead-letters: deliveries that were given up; to be looked at, replayed, deleted. Each member has its own, and any of them answers for all. */
+/* /alerts/dead-letters: lists, replays (sends again) and deletes dead letters. A dead letter is an alert event whose
+ * delivery to a handler was given up. Each member of a cluster stores its own, but any member serves requests for those
+ * of all members. */
 #include "api/v1/merged_list.h"
 #include "api/v1/proxy.h"
 #include "api/v1/resource.h"
@@ -21,7 +23,8 @@ static void list_letters(void *ctx, struct kap_request *rq)
     json_decref(all);
 }
 
-/* "ID" or "ID/replay"; false: answered. */
+/* Reads the ID of a dead letter from the rest of the path, which must be the ID followed by `suffix` ("" or "/replay").
+ * Otherwise responds with 404 and returns false. */
 static bool read_id(struct kap_request *rq, const char *suffix, uint64_t *ret)
 {
     struct kap_str text = kap_request_tail(rq);
@@ -36,11 +39,13 @@ static bool read_id(struct kap_request *rq, const char *suffix, uint64_t *ret)
     return false;
 }
 
+/* Responds with the result of replaying or deleting a letter. If this member does not have the letter, the other
+ * members are tried first. */
 static void respond_or_forward(const struct kap_api *api, struct kap_request *rq, enum kap_status status,
                                const struct kap_error *err)
 {
     if (status == KAP_ENOTFOUND && kap_proxy_to_any(api, rq))
-        return; /* it is another member's */
+        return; /* Another member had the letter, and its response has been sent. */
     if (status == KAP_OK)
         kap_reply(rq, 204);
     else

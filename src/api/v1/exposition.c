@@ -1,3 +1,16 @@
+/* Collects the server's statistics, and writes them grouped by metric in the text format of Prometheus (exposition.h).
+ * A statistic is a name, labels and several named values, and each value is a sample of one metric.
+ *
+ * Thousands of statistics have the same value names in the same order, so the names are stored only once:
+ * - A *row* is one collected statistic: its labels and its values.
+ * - The *columns* form a tree of names. The children of the root are the names of statistics, and each further level is
+ *   the name of the next value. The path to a column describes the layout of a row, and a row is listed in the column
+ *   of its last value.
+ * - A *family* is one metric. At the end it gets a list of *sample sources*, each of which says that all rows of a
+ *   column have a sample of the family at some index.
+ *
+ * References to rows, columns and sample sources begin with 1, so that 0 means none. References to families begin with
+ * 0. */
 #include "api/v1/exposition.h"
 
 #include "api/v1/metric_names.h"
@@ -6,16 +19,26 @@
 #include "base/number.h"
 #include "base/text.h"
 
-struct family {               /* a metric */
-    char *name, *output_name; /* as it was given: without "kapacitor_"; whole */
-    bool is_plain;            /* without labels */
+/* One metric, with the locations of its samples. */
+struct family {
+    /* `name` is STATISTIC_NAME as it was given, without "kapacitor_". `output_name` is the complete name in the text.
+     * Both are owned. */
+    char *name, *output_name;
+    /* The metric has no labels, and `name` was given complete. */
+    bool is_plain;
     bool is_counter;
-    bool converts_to_seconds; /* given in nanoseconds */
-    size_t n, bytes;          /* its samples; of all their labels and values */
-    uint32_t first_source;    /* the first one of it; 0: none */
-    size_t odd, nodd;         /* more samples */
+    /* The values were given in nanoseconds and are written in seconds. */
+    bool converts_to_seconds;
+    /* `n` counts the samples that are stored in rows. `bytes` is the text length of the labels and values of all
+     * samples, without the server's labels. */
+    size_t n, bytes;
+    /* The first of the family's sample sources, or 0. */
+    uint32_t first_source;
+    /* The family's range in the exposition's `odd` array: the first index and the count. */
+    size_t odd, nodd;
 };
 
+/* The value of one sample: `f` if `is_real` is set, and otherwise `i`. */
 struct sample_value {
     bool is_real;
     union {
@@ -24,74 +47,106 @@ struct sample_value {
     };
 };
 
-/* Statistics come by the thousand with the same figures in the same order. So what is kept of one is a row, its labels and figures;
- * what they are says the column of its last figure, with those before it. Numbers of rows, columns and uses begin with 1.
+/* A run of formatted labels in the exposition's `labels` buffer.
  *
- * Labels are in two texts, without those that the server has itself. The last two are mostly those of the statistic in front: of the
- * same task. What is before them comes again with other tasks: {kind="alert",node="alert2", */
+ * Apart from the server's own labels, those of a row are split into two texts, so that rows can share them. The *last*
+ * text has the last two labels, which usually name the same task as in the previous row. The *first* text has the
+ * labels before those, and recurs in other tasks. An example is {kind="alert",node="alert2", */
 struct label_text {
+    /* The offset in `labels`. */
     size_t offset;
+    /* The length in bytes. */
     uint32_t n;
-    uint32_t next; /* the first labels that came after these ones the last time */
+    /* For a first text: the first text that followed it last time, which predicts the labels of the next row. */
+    uint32_t next;
 };
 
+/* One collected statistic. */
 struct row {
-    uint32_t first, last; /* texts */
-    uint32_t first_value; /* where they begin */
-    uint32_t next;        /* row of the same columns */
+    uint32_t first, last; /* The row's first and last labels, as indexes into `texts`. */
+    uint32_t first_value; /* The index of the row's first value in `values`. */
+    uint32_t next;        /* The next row that ends in the same column, or 0. */
 };
 
+/* A node in the tree of names. Column 0 is the root. */
 struct column {
-    char *name; /* of the figure; of the statistic, before the first one */
+    /* The name of the value, or of the statistic in a child of the root. Owned. */
+    char *name;
+    /* The value is a floating-point number. */
     bool is_real;
-    uint32_t family, value_index; /* of the figure in its row */
+    /* The family that the value is a sample of, and the index of the value within its row. */
+    uint32_t family, value_index;
+    /* The links of the tree, as indexes into `columns`. */
     uint32_t parent, first_child, next_sibling;
-    uint32_t first_row, last_row; /* that end here */
+    /* The list of the rows whose last value is in this column. */
+    uint32_t first_row, last_row;
 };
 
-struct sample_source { /* rows that end in a column have a sample of a family */
+/* Says that each row that ends in `column` has a sample of a certain family. */
+struct sample_source {
+    /* `next` is the next source of the same family, or 0. */
     uint32_t column, next;
-    uint32_t value_index : 31, is_real : 1; /* of the figure */
+    /* The index of the sample within each row, and whether it is a floating-point number. */
+    uint32_t value_index : 31, is_real : 1;
 };
 
-/* Labels whose bytes were no UTF-8 may look like others now. All that have U+FFFD stand apart, and equal ones are added up. */
+/* A sample with the replacement character U+FFFD in a label. Bytes that are not UTF-8 are replaced with it, which can
+ * make different labels equal. A metric may have only one sample for a set of labels, so these samples are stored apart
+ * from the rows, and equal ones are added up. */
 struct odd_sample {
     uint32_t family;
     struct row row;
     struct sample_value v;
 };
 
+/* The number of trailing labels that identify the server, the number of labels in a row's last text, and the
+ * approximate size of a part of the output. */
 enum { SERVER_LABELS = 3, LAST_LABELS = 2, PART_BYTES = 65536 };
 
 struct kap_exposition {
+    /* Metrics follow the conventions of Prometheus: seconds, and counters that end in _total. */
     bool renamed;
-    struct kap_buf
-        server_labels; /* c="d"} : the last labels of all statistics are the same, and the larger part of the text */
+    /* The formatted labels of the server, which end the labels of every statistic and are the larger part of the
+     * output. kap_exposition_end() replaces their final comma with the closing brace. */
+    struct kap_buf server_labels;
+    /* The bytes of all label texts. */
     struct kap_buf labels;
-    struct label_text *texts; /* [0] is empty */
-    struct kap_map *by_text;  /* number of first labels */
-    int64_t *values;          /* real ones bit by bit */
+    /* The label texts. Entry 0 is the empty text. */
+    struct label_text *texts;
+    /* Maps the bytes of a first text to its index in `texts`. */
+    struct kap_map *by_text;
+    /* The values of all rows. A floating-point value is stored as its bit pattern. */
+    int64_t *values;
     struct row *rows;
-    struct column *columns; /* [0] is before all */
+    /* The tree of names. Entry 0 is the root. */
+    struct column *columns;
     struct sample_source *sources;
     struct family *families;
+    /* The lengths and capacities of the arrays above. */
     uint32_t ntexts, cap_texts, nvalues, cap_values, nrows, cap_rows, ncolumns, cap_columns, nsources, cap_sources,
         nfamilies, cap_families;
+    /* The samples with U+FFFD in a label. */
     struct odd_sample *odd;
     size_t nodd, cap_odd;
-    struct kap_map *by_name; /* number of the family, from 1 */
-    /* the present statistic */
+    /* Maps the `name` of a family to its index plus 1. */
+    struct kap_map *by_name;
+    /* The statistic that is being collected. */
     struct row row;
+    /* The column of its latest value. */
     uint32_t column;
+    /* Its labels contain U+FFFD, so its values become odd samples. */
     bool is_odd;
-    /* what has been read */
+    /* The current part of the output. Before the output begins, this is scratch space for measuring text. */
     struct kap_buf part;
+    /* The position of the output: the current family, its current sample source, and the next row of that source. */
     uint32_t family, source, next_row;
-    bool has_head; /* the family */
+    /* The HELP and TYPE lines of the current family have been written. */
+    bool has_head;
+    /* The next odd sample to write. */
     size_t next_odd;
 };
 
-/* --- gathering --- */
+/* --- Collecting statistics --- */
 
 struct kap_exposition *kap_exposition_new(bool renamed)
 {
@@ -130,16 +185,19 @@ void kap_exposition_free(struct kap_exposition *x)
     kap_free(x);
 }
 
+/* Returns true if the character can be copied into a label value without escaping or checking. */
 static bool is_safe_char(char c)
 {
     return c >= ' ' && c != '"' && c != '\\' && c != 127;
 }
 
-/* With what Prometheus' text wants to be escaped, or cannot take. */
+/* Appends the rest of a label value, with quotes, backslashes and newlines escaped and invalid UTF-8 replaced. Sets
+ * `is_odd` if the result contains U+FFFD. */
 static void add_escaped(struct kap_exposition *x, struct kap_buf *out, const char *value)
 {
     static const char replaced[] = "\xef\xbf\xbd";
-    KAP_AUTO_BUF struct kap_buf valid = { 0 }; /* one that is not UTF-8 would cost Prometheus the whole answer */
+    /* One label that is not UTF-8 would make Prometheus reject the whole response. */
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
     kap_text_add_valid(&valid, kap_str(value));
     if (memmem(valid.p, valid.n, replaced, 3))
         x->is_odd = true;
@@ -151,6 +209,7 @@ static void add_escaped(struct kap_exposition *x, struct kap_buf *out, const cha
     }
 }
 
+/* Appends name="value" and a comma to `out`. */
 static void add_label(struct kap_exposition *x, struct kap_buf *out, const char *name, const char *value)
 {
     char *const start = kap_buf_reserve(out, strlen(name) + strlen(value) + strlen("=\"\","));
@@ -163,7 +222,8 @@ static void add_label(struct kap_exposition *x, struct kap_buf *out, const char 
     kap_buf_addn(out, "\",", 2);
 }
 
-/* Whether the text is that of these labels; false also where they have unusual bytes. */
+/* Returns true if the bytes from `text` to `end` are the formatted form of these `n` labels. Always returns false for
+ * labels with characters that are not safe. */
 static bool text_matches_labels(const char *text, const char *end, const char *const *labels, size_t n)
 {
     for (size_t i = 0; i < 2 * n; i++) {
@@ -177,7 +237,8 @@ static bool text_matches_labels(const char *text, const char *end, const char *c
     return text == end;
 }
 
-/* Appends the text of these labels, which are no text yet. */
+/* Appends `prefix` and `n` formatted labels to the `labels` buffer, and returns the new bytes. They have no entry in
+ * `texts` yet. */
 static struct kap_str write_labels(struct kap_exposition *x, const char *prefix, const char *const *labels, size_t n)
 {
     const size_t at = x->labels.n;
@@ -187,6 +248,7 @@ static struct kap_str write_labels(struct kap_exposition *x, const char *prefix,
     return kap_strn(x->labels.p + at, x->labels.n - at);
 }
 
+/* Adds an entry to `texts` for the bytes that write_labels() has just appended, and returns its index. */
 static uint32_t add_text(struct kap_exposition *x, struct kap_str written)
 {
     KAP_GROW(x->texts, x->cap_texts, x->ntexts + 1);
@@ -199,6 +261,8 @@ static struct kap_str get_text(const struct kap_exposition *x, uint32_t text)
     return kap_strn(x->labels.p + x->texts[text].offset, x->texts[text].n);
 }
 
+/* Returns the index of the first text with these labels, which is added if it is new. Tries the prediction of the
+ * previous row's first text before it formats the labels and looks them up. */
 static uint32_t intern_first_labels(struct kap_exposition *x, const char *const *labels, size_t n)
 {
     const uint32_t predicted = x->texts[x->row.first].next;
@@ -218,6 +282,8 @@ static uint32_t intern_first_labels(struct kap_exposition *x, const char *const 
     return number;
 }
 
+/* Returns the index of a last text with these labels: that of the previous row if it is equal, and otherwise a new
+ * one. */
 static uint32_t intern_last_labels(struct kap_exposition *x, const char *const *labels, size_t n)
 {
     const struct kap_str previous = get_text(x, x->row.last);
@@ -226,7 +292,8 @@ static uint32_t intern_last_labels(struct kap_exposition *x, const char *const *
     return add_text(x, write_labels(x, "", labels, n));
 }
 
-/* STATISTIC_NAME; without a statistic it is a plain one. */
+/* Returns the index of the family STATISTIC_NAME, which is added if it is new. An empty `statistic` makes it a plain
+ * metric with the complete name `name`. */
 static uint32_t get_or_add_family(struct kap_exposition *x, const char *statistic, const char *name, bool is_counter)
 {
     const bool plain = *statistic == '\0';
@@ -248,6 +315,8 @@ static uint32_t get_or_add_family(struct kap_exposition *x, const char *statisti
     return x->nfamilies++;
 }
 
+/* Adds a child to the current column, and returns its index. A child of the root names a statistic, so it has no
+ * family. */
 static uint32_t add_column(struct kap_exposition *x, const char *name, bool real, bool is_counter)
 {
     const uint32_t parent = x->column;
@@ -267,7 +336,7 @@ static uint32_t add_column(struct kap_exposition *x, const char *name, bool real
     return x->ncolumns++;
 }
 
-/* Continues with the next column of this name. */
+/* Makes the child with this name and type the current column, and adds it first if there is none. */
 static void enter_column(struct kap_exposition *x, const char *name, bool real, bool is_counter)
 {
     uint32_t i = x->columns[x->column].first_child;
@@ -276,6 +345,7 @@ static void enter_column(struct kap_exposition *x, const char *name, bool real, 
     x->column = i ? i : add_column(x, name, real, is_counter);
 }
 
+/* Stores the current row, unless it has no values, and appends it to the list of the current column. */
 static void end_row(struct kap_exposition *x)
 {
     struct column *c = &x->columns[x->column];
@@ -287,6 +357,7 @@ static void end_row(struct kap_exposition *x)
     c->last_row = x->nrows;
 }
 
+/* Ends the current row, and begins one with these `n` labels, which exclude those of the server. */
 static void begin_row(struct kap_exposition *x, const char *statistic, const char *const *labels, size_t n)
 {
     const size_t nlast = KAP_MIN(n, (size_t)LAST_LABELS);
@@ -311,6 +382,7 @@ void kap_exposition_begin(struct kap_exposition *x, const char *statistic, const
     begin_row(x, strncmp(statistic, "kapacitor_", 10) == 0 ? statistic + 10 : statistic, labels, nrow_labels);
 }
 
+/* Appends the value of a sample of `f` as text. */
 static void format_value(struct kap_buf *out, const struct family *f, struct sample_value v)
 {
     if (f->converts_to_seconds)
@@ -326,7 +398,8 @@ static size_t count_label_bytes(const struct kap_exposition *x, const struct fam
     return f->is_plain ? 0 : x->texts[r->first].n + x->texts[r->last].n;
 }
 
-/* Of the value as text. Most are 0, an integer or a real number. */
+/* Returns the length of the value as text. Most values are zero, which is recognized without formatting: an integer and
+ * a floating-point zero have the same bits. */
 static size_t measure_value(struct kap_exposition *x, const struct family *f, struct sample_value v)
 {
     if (v.i == 0)
@@ -336,6 +409,7 @@ static size_t measure_value(struct kap_exposition *x, const struct family *f, st
     return x->part.n;
 }
 
+/* Adds a named value to the current statistic, and counts its length for its family. */
 static void collect_value(struct kap_exposition *x, const char *name, bool is_counter, struct sample_value v)
 {
     enter_column(x, name, v.is_real, is_counter);
@@ -375,7 +449,7 @@ void kap_exposition_add_plain(struct kap_exposition *x, const char *metric, doub
                   (struct sample_value){ .is_real = true, .f = v });
 }
 
-/* --- the end --- */
+/* --- Preparing the output --- */
 
 static int compare_odd_samples(const void *a, const void *b, void *ctx)
 {
@@ -387,7 +461,8 @@ static int compare_odd_samples(const void *a, const void *b, void *ctx)
     return kap_str_cmp(get_text(ctx, s->row.last), get_text(ctx, t->row.last));
 }
 
-/* A metric has one sample for each set of labels. */
+/* Sorts the odd samples, adds up those with the same family and labels, and gives each family its range of them. A
+ * metric may have only one sample for each set of labels. */
 static void add_up_odd(struct kap_exposition *x)
 {
     size_t n = 0;
@@ -412,7 +487,8 @@ static void add_up_odd(struct kap_exposition *x)
     }
 }
 
-/* Records for each family where its samples are. */
+/* Builds each family's list of sample sources. For each column in which rows end, every value on the path to the root
+ * is a source. */
 static void find_sample_sources(struct kap_exposition *x)
 {
     for (uint32_t last = x->ncolumns - 1; last > 0; last--) {
@@ -426,7 +502,8 @@ static void find_sample_sources(struct kap_exposition *x)
     }
 }
 
-/* The same samples once more under the name that a metric had in an earlier version. */
+/* Duplicates each family that an earlier version exported under another name, so that its samples appear under both
+ * names. */
 static void add_former_names(struct kap_exposition *x)
 {
     for (uint32_t i = 0, n = x->nfamilies; x->renamed && i < n; i++) {
@@ -447,6 +524,7 @@ static int compare_output_names(const void *a, const void *b)
     return strcmp(f->output_name, g->output_name);
 }
 
+/* Appends the HELP and TYPE lines of a family. */
 static void add_head(const struct family *f, struct kap_buf *out)
 {
     const char *type = f->is_counter ? "counter" : "gauge";
@@ -454,6 +532,7 @@ static void add_head(const struct family *f, struct kap_buf *out)
                  type);
 }
 
+/* Moves the position of the output to the first sample of the current family. */
 static void begin_family(struct kap_exposition *x)
 {
     if (x->family == x->nfamilies)
@@ -485,8 +564,9 @@ size_t kap_exposition_end(struct kap_exposition *x)
     return bytes;
 }
 
-/* --- reading --- */
+/* --- Writing the output --- */
 
+/* Appends the line of one sample to the current part. */
 static void add_sample(struct kap_exposition *x, const struct family *f, const struct row *r, struct sample_value v)
 {
     const struct kap_str name = kap_str(f->output_name), first = get_text(x, r->first), last = get_text(x, r->last);
@@ -508,7 +588,8 @@ static void add_sample(struct kap_exposition *x, const struct family *f, const s
     kap_buf_addc(&x->part, '\n');
 }
 
-/* The samples of a family that are due, until the part is full. False: there are no more. */
+/* Appends the next samples of a family until the part is full. Returns true if samples remain, and false if the family
+ * is complete. */
 static bool add_samples(struct kap_exposition *x, const struct family *f)
 {
     while (x->source) {

@@ -1,6 +1,12 @@
-/* Prometheus' text format: all samples of a metric together, after a line that says what they are. Figures come the other way,
- * all of one task or topic together; they are gathered, and written metric by metric.
- * Ownership: what is given is copied. Threads: one at a time. */
+/* Builds the text of GET /metrics in the exposition format of Prometheus.
+ *
+ * The server reports *statistics*: a name, labels and several named values, such as all counters of one task. Each
+ * value becomes a sample of the metric kapacitor_STATISTIC_NAME. Prometheus needs the samples grouped by metric
+ * instead, each group after its HELP and TYPE lines. So this module first collects all values, and then writes them
+ * metric by metric.
+ *
+ * Call kap_exposition_begin() and add the values for each statistic, call kap_exposition_end(), and read the text with
+ * kap_exposition_next(). All arguments are copied. Only one thread at a time may use an exposition. */
 #ifndef KAP_API_V1_EXPOSITION_H
 #define KAP_API_V1_EXPOSITION_H
 
@@ -8,22 +14,28 @@
 
 struct kap_exposition;
 
-/* `renamed`: with names by Prometheus' conventions: seconds, and counters that end in _total. Owned. */
+/* Returns an empty exposition, which the caller frees. With `renamed`, metrics follow the conventions of Prometheus:
+ * times are in seconds, and the names of counters end in _total. */
 struct kap_exposition *kap_exposition_new(bool renamed);
 void kap_exposition_free(struct kap_exposition *x);
 
-/* The samples that follow are of this statistic and these labels (names and values in turn, NULL at the end). The last three are
- * the server's own: the same ones in all calls. */
+/* Begins a statistic, to which the following values belong. `labels` has names and values in turn, and ends with NULL.
+ * The last three labels identify the server, and must be the same in all calls. */
 void kap_exposition_begin(struct kap_exposition *x, const char *statistic, const char *const *labels);
-/* Of the metric kapacitor_STATISTIC_NAME: a counter, and two gauges. */
+/* Each of these adds a sample of the metric kapacitor_STATISTIC_NAME to the current statistic: a counter, an integer
+ * gauge or a floating-point gauge. */
 void kap_exposition_add_counter(struct kap_exposition *x, const char *name, int64_t v);
 void kap_exposition_add_int(struct kap_exposition *x, const char *name, int64_t v);
 void kap_exposition_add_real(struct kap_exposition *x, const char *name, double v);
-/* A metric with this whole name, without labels. It is a counter if the name ends with _total. */
+/* Adds a sample without labels, and ends the current statistic. `metric` is the complete name. The metric is a counter
+ * if the name ends with _total. */
 void kap_exposition_add_plain(struct kap_exposition *x, const char *metric, double v);
 
-/* That was all. Returns how long the text is: with thousands of tasks tens of megabytes, which is why it is read in parts. */
+/* Ends the collection and returns the length of the text in bytes. With thousands of tasks that is tens of megabytes,
+ * which is why the text is read in parts. */
 size_t kap_exposition_end(struct kap_exposition *x);
-struct kap_str kap_exposition_next(struct kap_exposition *x); /* borrowed until the next call; "" after the last part */
+/* Returns the next part of the text, which is valid until the next call. Returns an empty string after the last
+ * part. */
+struct kap_str kap_exposition_next(struct kap_exposition *x);
 
 #endif

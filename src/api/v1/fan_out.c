@@ -1,8 +1,12 @@
+/* Sends one API request to all other members of the cluster (fan_out.h). proxy_rpc.c makes the calls, and this file
+ * parses the responses. */
 #include "api/v1/fan_out.h"
 
 #include "api/v1/peer_call.h"
 #include "api/v1/proxy_rpc.h"
 
+/* Sends `call` to all reachable members, and parses the bodies of successful responses as JSON. Sends nothing if `rq`,
+ * which may be NULL, itself came from another member. */
 static struct kap_member_responses call_members(const struct kap_api *api, const struct kap_request *rq,
                                                 struct kap_peer_call call)
 {

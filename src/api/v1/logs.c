@@ -1,6 +1,11 @@
-/* /logs: the log as it is written, for as long as the client listens. Parameters choose lines: lvl=info
- * (exactly), lvl=info+ (and above), any other NAME=VALUE is a field that a line must have. As logfmt, or as
- * JSON for those who accept that: then the tags and the fields of a point are objects. */
+/* GET /logs: streams the lines of the server's log as they are written, until the client disconnects.
+ *
+ * Query parameters select the lines. lvl=info selects exactly that level, and lvl=info+ also the higher ones. Any other
+ * NAME=VALUE is a field that a line must have. With task=ID, the request is forwarded if that task runs only on other
+ * members of the cluster.
+ *
+ * The format is logfmt, or JSON if the client accepts it. In JSON, the tags and the fields of a logged point are nested
+ * objects. */
 #include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
@@ -10,27 +15,41 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-#define MAX_BUFFERED_BYTES (1 << 20) /* lines that a slow client misses are counted and said */
+/* The limit of unsent output for one client. Further lines are dropped, and a logfmt client gets a line with their
+ * number. */
+#define MAX_BUFFERED_BYTES (1 << 20)
 
+/* A field that a log line must have to be sent. */
 struct filter {
     struct kap_str name, value;
 };
 
+/* One client that follows the log. The struct is in the request's arena. */
 struct session {
     struct kap_request *rq;
+    /* The subscription to the log, from kap_log_subscribe(). */
     int handle;
+    /* The format is JSON instead of logfmt. */
     bool is_json;
-    bool sees_audit; /* the audit is for admins */
+    /* The client gets the lines of the audit, which only admins may see. */
+    bool sees_audit;
+    /* `has_level` restricts the lines to `level`. With `and_above`, higher levels are sent too. */
     bool has_level, and_above;
     enum kap_log_level level;
-    struct filter *filters; /* in the request's arena */
+    /* The filters, all of which must match. They are in the request's arena. */
+    struct filter *filters;
     size_t nfilters;
-    kap_mutex lock; /* of what follows */
+    /* Protects the fields below. */
+    kap_mutex lock;
+    /* Formatted lines, buffered for the client. */
     struct kap_buf output;
-    size_t sent; /* of waiting */
+    /* The number of bytes of `output` that have been sent. */
+    size_t sent;
+    /* The number of lines that were dropped since `output` was last empty. */
     uint64_t ndropped;
 };
 
+/* Returns true if the field's value equals `value` as text. Floating-point values and durations never match. */
 static bool has_value(const struct kap_kv *kv, struct kap_str value)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -43,6 +62,7 @@ static bool has_value(const struct kap_kv *kv, struct kap_str value)
     return kap_str_eq(kap_buf_str(&text), value);
 }
 
+/* Returns true if a log line, given by its service, message and fields, matches the filter. */
 static bool has_field(const struct filter *f, const char *service, const char *msg, const struct kap_kv *kvs)
 {
     if (kap_str_is(f->name, "service"))
@@ -87,7 +107,8 @@ static void write_json_field(struct kap_json *j, const char *key, const struct k
     }
 }
 
-/* The name of the object that a value stands in: "tag" for tag_host. NULL: the line itself. */
+/* Returns the name of the nested JSON object that a field belongs in: "tag" for tag_host, and "field" for field_x.
+ * Returns NULL for a field of the line itself. */
 static const char *find_group(const struct kap_kv *kv)
 {
     static const char *const groups[] = { "tag", "field" };
@@ -99,7 +120,8 @@ static const char *find_group(const struct kap_kv *kv)
     return NULL;
 }
 
-/* Values of one group follow each other. */
+/* Writes the fields of a line, and nests those of a group in one object. This relies on the fields of a group being
+ * adjacent. */
 static void write_json_fields(struct kap_json *j, const struct kap_kv *kv)
 {
     const char *open = NULL;
@@ -136,7 +158,8 @@ static void write_json_line(struct kap_buf *out, enum kap_log_level level, int64
     kap_buf_addc(out, '\n');
 }
 
-/* On the thread that logs: no waiting, no logging. */
+/* Buffers a log line for the client if it is selected. Runs on the thread that logs, so it must neither block nor
+ * log. */
 static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
                     const struct kap_kv *kvs, struct kap_str line)
 {
@@ -154,6 +177,7 @@ static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const 
     kap_stream_wake(s->rq);
 }
 
+/* Copies buffered output to the HTTP server. Returns the number of bytes, which is 0 if there are none yet. */
 static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct session *s = ctx;
@@ -177,12 +201,13 @@ static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 static void close_session(void *ctx)
 {
     struct session *s = ctx;
-    kap_log_unsubscribe(s->handle); /* waits for a line that is being given */
+    kap_log_unsubscribe(s->handle); /* This waits for a running call of on_line(). */
     kap_buf_done(&s->output);
     kap_mutex_destroy(&s->lock);
 }
 
-/* "info", "info+"; a '+' that was not escaped has become a blank. */
+/* Parses the parameter lvl, such as "info" or "info+". A '+' that the client did not escape arrives as a space. Returns
+ * false if the level is invalid. */
 static bool read_level(struct session *s, struct kap_str v)
 {
     s->and_above = v.n > 0 && (v.p[v.n - 1] == '+' || v.p[v.n - 1] == ' ');
@@ -190,7 +215,7 @@ static bool read_level(struct session *s, struct kap_str v)
     return s->has_level;
 }
 
-/* False: answered. */
+/* Reads the level and the filters from the query. Responds with 400 and returns false if they are invalid. */
 static bool read_filters(struct session *s, struct kap_request *rq)
 {
     struct kap_str name, value;

@@ -1,3 +1,5 @@
+/* Merges lists that are spread over the members of the cluster (merged_list.h). For one page, it fetches the first
+ * `offset` + `limit` entries of every member, sorts all by time, drops duplicates and cuts out the page. */
 #include "api/v1/merged_list.h"
 
 #include "api/v1/fan_out.h"
@@ -8,7 +10,8 @@
 #include "cluster/membership/cluster_api.h"
 #include "cluster/membership/peers.h"
 
-/* Another member asks for the first offset + limit entries. */
+/* Another member asks for the first `offset` + `limit` entries as one page, so its limit may be higher than a
+ * client's. */
 bool kap_merged_list_read_page(struct kap_request *rq, struct kap_page_limits limits, struct kap_merged_list *g)
 {
     const size_t max_limit = limits.max_limit + (kap_request_is_from_member(rq) ? limits.max_offset : 0);
@@ -25,7 +28,8 @@ void kap_merged_list_cover_absent(const struct kap_api *api, struct kap_request 
     q->npresent = kap_peers_list_reachable(api->peers, q->present, KAP_MEMBERS_MAX);
 }
 
-/* The request's path and parameters, for the first offset + limit entries. */
+/* Appends the path and the query with which another member is asked for its first `n` entries. The client's paging and
+ * credentials (`u`, `p`) are left out. */
 static void write_target(const struct kap_request *rq, size_t n, struct kap_buf *out)
 {
     struct kap_str name, value;
@@ -41,8 +45,9 @@ static void write_target(const struct kap_request *rq, size_t n, struct kap_buf 
     }
 }
 
-/* --- members without an answer --- */
+/* --- Members that did not respond --- */
 
+/* Adds a member, with the reason why its entries are lacking, to the array "missing" of the response. */
 static void add_missing(json_t *response, struct kap_str member, const char *why)
 {
     json_t *missing = json_object_get(response, "missing"), *entry = json_object();
@@ -55,6 +60,7 @@ static void add_missing(json_t *response, struct kap_str member, const char *why
     json_array_append_new(missing, entry);
 }
 
+/* A search for members that are down: those other than `self` that have no entry in `called`. */
 struct absent_search {
     json_t *response;
     kap_uuid self;
@@ -71,12 +77,13 @@ static void add_if_absent(void *ctx, const struct kap_listed_member *m)
         add_missing(a->response, m->id, "the member is down");
 }
 
-/* --- putting lists together --- */
+/* --- Merging the lists --- */
 
+/* An entry of the list with its sort key. */
 struct entry {
     int64_t time_ns;
     json_t *v;
-    size_t i; /* equal times stay in the order in which they came */
+    size_t i; /* The position before sorting, which keeps entries with equal times in their order. */
 };
 
 static int compare_newest_first(const void *x, const void *y)
@@ -94,7 +101,8 @@ static bool is_same_entry(const struct kap_merged_list *g, const json_t *a, cons
     return true;
 }
 
-/* The page that was asked for, out of all lists. */
+/* Sorts `all` by time, drops duplicates, and returns the requested page as a new array. Stores the number of distinct
+ * entries in `ret_n`. */
 static json_t *make_page(const struct kap_merged_list *g, json_t *all, size_t *ret_n)
 {
     const size_t n = json_array_size(all);
@@ -105,7 +113,7 @@ static json_t *make_page(const struct kap_merged_list *g, json_t *all, size_t *r
         const char *time = json_string_value(json_object_get(entry, g->time_key));
         v[i] = (struct entry){ .v = entry, .i = i };
         if (!time || kap_time_parse_rfc3339(kap_str(time), &v[i].time_ns, NULL) != KAP_OK)
-            v[i].time_ns = INT64_MAX; /* what has not ended comes first */
+            v[i].time_ns = INT64_MAX; /* An entry without a time has not ended yet, and comes first. */
     }
     qsort(v, n, sizeof *v, compare_newest_first);
     size_t kept = 0;
@@ -122,7 +130,8 @@ static json_t *make_page(const struct kap_merged_list *g, json_t *all, size_t *r
     return page;
 }
 
-/* What each has of its own adds up; of what all have the longest list counts. */
+/* Appends one member's entries to `response` and updates `total`, or lists the member as missing if it sent no list.
+ * Totals are added up if each member has its own entries. If members share entries, the largest total counts. */
 static void merge_response(const struct kap_merged_list *g, struct kap_member_response *from, json_t *response,
                            json_int_t *total)
 {
@@ -142,6 +151,8 @@ static void merge_response(const struct kap_merged_list *g, struct kap_member_re
     }
 }
 
+/* Merges the responses of the other members into `response`, and lists members that are down as missing. Does nothing
+ * for a request from another member. */
 static void merge_responses(const struct kap_api *api, const struct kap_request *rq, const struct kap_merged_list *g,
                             const struct kap_member_responses *others, json_t *response, json_int_t *total)
 {

@@ -1,3 +1,4 @@
+/* The names and help texts of the metrics that GET /metrics shows to Prometheus (metric_names.h). */
 #include "api/v1/metric_names.h"
 
 #include "base/buf.h"
@@ -5,7 +6,7 @@
 
 char *kap_metric_former_name(const char *name)
 {
-    /* Gauges that earlier versions took for counters, so that their names ended with _total. */
+    /* Earlier versions exported these gauges as counters, so that their names ended with _total. */
     static const char *const names[] = {
         "kapacitor_alerts_event_ids",
         "kapacitor_alerts_held",

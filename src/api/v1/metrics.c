@@ -1,4 +1,5 @@
-/* /metrics: the server's figures for Prometheus. */
+/* GET /metrics: the server's statistics in the text format of Prometheus, which exposition.h builds. With ?names=2, the
+ * metrics follow the naming conventions of Prometheus. */
 #include "api/v1/exposition.h"
 #include "api/v1/process.h"
 #include "api/v1/resource.h"
@@ -8,6 +9,7 @@
 #include "base/mem.h"
 #include "tasks/task.h"
 
+/* This and the next four callbacks pass the server's statistics to the struct kap_exposition in `ctx`. */
 static void on_stat_begin(void *ctx, const char *name, const char *const *tags)
 {
     kap_exposition_begin(ctx, name, tags);
@@ -32,7 +34,7 @@ static void on_stat_end(void *ctx)
 {
 }
 
-/* Under the names that Prometheus' own clients use. */
+/* Adds the resource usage of the process, under the names that the client libraries of Prometheus use. */
 static void add_process_metrics(struct kap_exposition *x)
 {
     struct kap_process_stats p;
@@ -58,11 +60,12 @@ static void add_server_metrics(struct kap_exposition *x, const struct kap_api *a
 
 #define CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
-struct metrics_stream { /* that is being sent */
+struct metrics_stream { /* An uncompressed response that is being streamed. It owns the exposition. */
     struct kap_exposition *x;
-    struct kap_str rest; /* of the latest part */
+    struct kap_str rest; /* The unsent rest of the latest part of the text. */
 };
 
+/* Copies the next bytes of the text to the HTTP server. Returns their number, or -1 at the end. */
 static int64_t read_text(void *ctx, uint64_t offset, char *buf, size_t size)
 {
     struct metrics_stream *a = ctx;
@@ -87,7 +90,8 @@ static void free_stream(void *ctx)
     kap_free(a);
 }
 
-/* Prometheus takes it packed, which is a fortieth of the bytes. */
+/* Responds with the text compressed by gzip, and frees `x`. Prometheus accepts this encoding, which has about a
+ * fortieth of the size. */
 static void reply_compressed(struct kap_request *rq, struct kap_exposition *x)
 {
     struct kap_packer *packer = kap_packer_new(kap_request_out(rq));

@@ -1,3 +1,5 @@
+/* Applies a JSON Patch (RFC 6902; see patch.h). Each operation names its target with a JSON Pointer such as
+ * "/options/to/0", whose *steps* are object keys or array indexes. The error texts follow those of Kapacitor 1.5.7. */
 #include "api/v1/patch.h"
 
 #include "base/mem.h"
@@ -5,13 +7,14 @@
 
 #define MAX_OPERATIONS 1000
 
-/* A pointer taken apart: the container that holds the last step, and the step. */
+/* The target of a JSON Pointer: a container, and a key or index in it. The target itself need not exist. */
 struct location {
-    json_t *parent; /* NULL: the document itself */
-    char *step;     /* owned */
+    json_t *parent; /* The object or array, borrowed. NULL if the pointer is empty, which means the whole document. */
+    char *step;     /* The last step of the pointer, owned. NULL if the pointer is empty. */
 };
 
-/* The next step of a pointer ("/a~1b" is "a/b"); owned. Moves *p past it. */
+/* Returns the step at `*p` without its escapes ("a~1b" becomes "a/b"), and advances `*p` past it. The caller frees the
+ * result. */
 static char *read_step(const char **p)
 {
     const size_t n = strcspn(*p, "/");
@@ -27,7 +30,8 @@ static char *read_step(const char **p)
     return step;
 }
 
-/* An index into an array; "-" is its end where one may be added. False: none, or out of range. */
+/* Parses a step as an index into `array`. With `may_add`, the position after the last element is valid too, and "-"
+ * stands for it. Returns false if the step is no index or is out of range. */
 static bool parse_index(const json_t *array, const char *step, bool may_add, size_t *ret)
 {
     const size_t n = json_array_size(array);
@@ -40,6 +44,7 @@ static bool parse_index(const json_t *array, const char *step, bool may_add, siz
     return (size_t)i < n + may_add;
 }
 
+/* Returns the value that `step` selects in an object or array, borrowed, or NULL if there is none. */
 static json_t *get_child(json_t *v, const char *step)
 {
     size_t i;
@@ -53,6 +58,8 @@ static enum kap_status fail_missing_path(const char *pointer, struct kap_error *
     return kap_fail(err, KAP_ENOTFOUND, "doc is missing path: %s", pointer);
 }
 
+/* Follows all steps of `pointer` but the last. The caller frees the `step` of the result. Returns KAP_ENOTFOUND if a
+ * container on the way does not exist. */
 static enum kap_status resolve_pointer(json_t *doc, const char *pointer, struct location *ret, struct kap_error *err)
 {
     *ret = (struct location){ 0 };
@@ -75,7 +82,8 @@ static enum kap_status resolve_pointer(json_t *doc, const char *pointer, struct 
     return KAP_OK;
 }
 
-/* Takes the reference to `value`. */
+/* The operation "add": sets a key of an object, inserts into an array, or replaces the whole document. Takes over the
+ * reference to `value`. */
 static enum kap_status add_value(json_t **doc, const char *pointer, json_t *value, struct kap_error *err)
 {
     struct location at;
@@ -96,7 +104,7 @@ static enum kap_status add_value(json_t **doc, const char *pointer, json_t *valu
     return st != KAP_OK || is_added ? st : kap_fail(err, KAP_EINVAL, "nothing can be added at path \"%s\"", pointer);
 }
 
-/* The value is the caller's; NULL: it is not wanted. */
+/* The operation "remove". Passes the removed value to the caller in `ret`, or releases it if `ret` is NULL. */
 static enum kap_status remove_value(json_t *doc, const char *pointer, json_t **ret, struct kap_error *err)
 {
     struct location at;
@@ -118,7 +126,8 @@ static enum kap_status remove_value(json_t *doc, const char *pointer, json_t **r
     return st;
 }
 
-/* A member that does not exist is added, as in the reference: a client need not know whether an option is set. */
+/* The operation "replace". As in Kapacitor 1.5.7, a key that does not exist is added, so that a client need not know
+ * whether an option is set. */
 static enum kap_status replace_value(json_t **doc, const char *pointer, const json_t *value, struct kap_error *err)
 {
     struct location at;
@@ -130,6 +139,7 @@ static enum kap_status replace_value(json_t **doc, const char *pointer, const js
     return add_value(doc, pointer, json_deep_copy(value), err);
 }
 
+/* The operation "test": fails unless the value at `pointer` equals `value`. */
 static enum kap_status test_value(json_t *doc, const char *pointer, const json_t *value, struct kap_error *err)
 {
     struct location at;

@@ -1,3 +1,5 @@
+/* Splits the path of a request into segments before it is percent-decoded, so that an escaped slash stays part of a
+ * name (path_segments.h). */
 #include "api/v1/path_segments.h"
 
 #include "api/http/request.h"
@@ -13,11 +15,13 @@ struct kap_str kap_path_get_raw_tail(const struct kap_request *rq)
 {
     struct kap_str raw = kap_str(kap_request_target(rq));
     raw.n = strcspn(raw.p, "?");
-    if (raw.n && raw.p[0] != '/') /* a whole URL, as proxies get it */
+    if (raw.n && raw.p[0] != '/') /* The target is a whole URL, as clients send it to proxies. */
         raw = kap_url_split(raw).rest;
     const struct kap_str path = kap_request_path(rq), tail = kap_request_tail(rq);
     size_t slashes = 0;
-    for (size_t i = 0; i < path.n - tail.n; i++) /* the route's own path has no escapes */
+    /* Count the slashes of the route's own part of the path, and skip as many in the raw path. That part has no
+     * escapes. */
+    for (size_t i = 0; i < path.n - tail.n; i++)
         slashes += path.p[i] == '/';
     while (slashes > 0 && raw.n > 0) {
         slashes -= raw.p[0] == '/';

@@ -1,3 +1,5 @@
+/* Runs API requests that another member of the cluster has sent over RPC (peer_call.h). It builds a struct kap_request
+ * without a connection, and does what the HTTP server would do: it parses the target, finds the route and calls it. */
 #include "api/v1/peer_call.h"
 
 #include "api/http/request.h"
@@ -6,8 +8,10 @@
 #include "base/percent.h"
 #include "base/thread.h"
 
+/* The maximum size of one piece of a streamed response. */
 enum { PIECE_BYTES = 16384 };
 
+/* Splits a query string into the decoded parameters of the request. Those beyond KAP_QUERY_MAX are ignored. */
 static void read_query(struct kap_request *rq, struct kap_str query)
 {
     rq->query = KAP_ARENA_ARRAY(rq->arena, struct kap_query_pair, KAP_QUERY_MAX);
@@ -41,7 +45,9 @@ struct kap_request *kap_peer_call_run(struct kap_httpd *h, const struct kap_peer
     kap_httpd_route_request(rq);
     kap_buf_add(&rq->body, call->body);
     if (rq->route == NULL || rq->route->flags & KAP_ROUTE_INLINE)
-        kap_reply_error(rq, 404, "Not Found"); /* what may suspend its connection is not for members */
+        /* Inline routes are not available to members, because they may suspend a connection, and this request has
+         * none. */
+        kap_reply_error(rq, 404, "Not Found");
     else
         rq->route->fn(rq->route_ctx, rq);
     if (!rq->replied)
@@ -69,7 +75,7 @@ bool kap_peer_call_has_stream(const struct kap_request *rq)
     return rq->has_stream;
 }
 
-/* Until kap_stream_wake(), for a second at most. */
+/* Waits until the route calls kap_stream_wake(), or for one second. */
 static void wait_for_piece(struct kap_request *rq)
 {
     kap_lock(&rq->stream_lock);

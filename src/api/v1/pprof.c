@@ -1,7 +1,11 @@
-/* /debug/pprof: where the processor's time goes, for `pprof` and `go tool pprof`, which read the format of gperftools:
+/* /debug/pprof: a sampling CPU profiler. Its output has the format of gperftools, which `pprof` and `go tool pprof`
+ * read:
+ *
  *     pprof kapacitord http://localhost:9092/kapacitor/v1/debug/pprof/profile?seconds=10
- * A timer of the process interrupts whatever thread runs, a hundred times for each second of processor time; the interrupt
- * notes the calls that it finds. One profile at a time. What is of Go's runtime (heap, goroutines, trace) is not here. */
+ *
+ * A timer sends SIGPROF to whichever thread is running, a hundred times for each second of processor time, and the
+ * signal handler records the call stack. Only one profile can be taken at a time. The profiles that Kapacitor 1.5.7
+ * gets from Go's runtime (heap, goroutines, trace) do not exist here. */
 #include "api/v1/process.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
@@ -18,21 +22,28 @@
 #include <time.h>
 #include <unistd.h>
 
+/* The samples per second of processor time, the longest profile, the deepest recorded stack, and the number of stack
+ * frames that the signal handler itself adds. */
 enum { HZ = 100, MAX_SECONDS = 120, MAX_FRAMES = 64, HANDLER_FRAMES = 2 };
 
+/* One call stack of `n` addresses, laid out as in the output format. */
 struct sample {
     uintptr_t n, frames[MAX_FRAMES];
 };
 
-/* The interrupt has no argument. */
+/* The profile that is being taken. It is global because a signal handler has no context argument. */
 static struct {
     struct sample *v;
     size_t cap;
-    _Atomic size_t n; /* asked for, may be more than cap */
+    /* The number of slots of `v` that were claimed. It can exceed `cap`, and the excess samples are dropped. */
+    _Atomic size_t n;
+    /* The number of signal handlers that are running. `v` must not be read or freed until it is 0. */
     _Atomic int nrunning_handlers;
+    /* `is_sampling` lets the handler record samples. `is_busy` is set while a request uses this struct. */
     _Atomic bool is_sampling, is_busy;
 } profile;
 
+/* The SIGPROF handler: records the call stack of the interrupted thread. */
 static void take_sample(int signal_number)
 {
     (void)signal_number;
@@ -51,7 +62,8 @@ static void take_sample(int signal_number)
     errno = saved_errno;
 }
 
-/* False: the system has no such timer. The handler stays: a late signal would end the process without it. */
+/* Starts or stops the sampling. Returns false if the system has no profiling timer. The handler stays installed
+ * afterwards, because a late SIGPROF would otherwise terminate the process. */
 static bool set_timer(bool on)
 {
     const struct sigaction action = { .sa_handler = take_sample, .sa_flags = SA_RESTART };
@@ -61,7 +73,8 @@ static bool set_timer(bool on)
            setitimer(ITIMER_PROF, &(struct itimerval){ interval, interval }, NULL) == 0;
 }
 
-/* Words, little-endian: a header, each sample with its count, an end; then the mappings as text. */
+/* Appends the profile. It consists of little-endian machine words (a header, each sample preceded by a count of 1, and
+ * an end marker), followed by the memory mappings of the process as text. */
 static void write_profile(struct kap_buf *out)
 {
     const uintptr_t header[] = { 0, 3, 0, 1000000 / HZ, 0 }, end[] = { 0, 1, 0 }, once = 1;
@@ -76,10 +89,12 @@ static void write_profile(struct kap_buf *out)
     kap_process_read_file("/proc/self/maps", out);
 }
 
+/* Samples for `seconds`, or until the server stops, and responds with the profile. */
 static void take_profile(struct kap_request *rq, int64_t seconds)
 {
     void *frame;
-    (void)backtrace(&frame, 1); /* its first call loads a library, which an interrupt must not */
+    /* The first call of backtrace() loads a library, which must not happen in a signal handler. */
+    (void)backtrace(&frame, 1);
     profile.cap = (size_t)(seconds * HZ * kap_count_processors());
     profile.v = kap_calloc(profile.cap, sizeof *profile.v);
     profile.n = 0;
@@ -98,6 +113,7 @@ static void take_profile(struct kap_request *rq, int64_t seconds)
     kap_free(profile.v);
 }
 
+/* Returns true if [http] pprof-enabled is set. Otherwise responds with 403 and returns false. */
 static bool check_enabled(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_config_http *http = kap_config_section(api->config, "http");

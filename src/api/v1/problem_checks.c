@@ -1,3 +1,6 @@
+/* Runs the health checks, which raise problems: faults that the server reports about itself (problem_checks.h). This
+ * file checks the readiness of the members, the inputs, the disk, crashes, certificates and the queues for InfluxDB.
+ * Tasks and handlers are checked in problem_tasks.c and problem_handlers.c. */
 #include "api/v1/problem_checks.h"
 
 #include "api/v1/fan_out.h"
@@ -14,20 +17,28 @@
 #include "stream/engine/control_entries.h"
 #include "stream/engine/recovery.h"
 
-#define MAX_QUEUE_DELAY_NS (60 * KAP_S) /* an InfluxDB may be away that long */
+#define MAX_QUEUE_DELAY_NS (60 * KAP_S) /* Points may wait this long for an InfluxDB server before that is a problem. */
+/* A certificate is reported this long before it expires. */
 #define EXPIRES_SOON_S (14 * 24 * 3600)
 
+/* The state of one run of the checks. */
 struct check {
     const struct kap_api *api;
+    /* A problem was found that may be transient, such as a member that is starting. */
     bool may_be_transient;
+    /* The other members are asked whether they are ready. */
     bool should_ask_members;
+    /* The ID of this member. */
     kap_uuid self;
-    const char *why_unready; /* of this member; NULL: it is ready */
+    /* The reason why this member is not ready, or NULL if it is ready. */
+    const char *why_unready;
+    /* The responses of the other members to GET /ready. */
     struct kap_member_responses responses;
+    /* The settings of an input that another member has and this one lacks. */
     const char *missing_input;
 };
 
-/* --- readiness --- */
+/* --- Readiness --- */
 
 static void count_waiting_task(void *ctx, const struct kap_task_input *in)
 {
@@ -45,6 +56,7 @@ bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why)
     return nwaiting > 0;
 }
 
+/* Names the first task that waits for its state in the buffer `ctx`, as an example for the problem's text. */
 static void name_waiting_task(void *ctx, const struct kap_task_input *in)
 {
     struct kap_buf *example = ctx;
@@ -59,6 +71,8 @@ static void raise_unready(struct check *c, const struct kap_listed_member *m, co
     c->may_be_transient = true;
 }
 
+/* Raises a problem if `m` is this member and is not ready, or is another member that has responded to GET /ready with
+ * 503. */
 static void check_member(void *ctx, const struct kap_listed_member *m)
 {
     struct check *c = ctx;
@@ -74,6 +88,7 @@ static void check_member(void *ctx, const struct kap_listed_member *m)
     }
 }
 
+/* Sets `should_ask_members` if `m` is another member that is already reported as not ready. */
 static void find_unready_member(void *ctx, const struct kap_listed_member *m)
 {
     struct check *c = ctx;
@@ -81,8 +96,9 @@ static void find_unready_member(void *ctx, const struct kap_listed_member *m)
                              kap_problem_is_open(KAP_PROBLEM_MEMBER_NOT_READY, m->rpc_address);
 }
 
-/* A member that is not ready may be unable to send an alert, so the others ask it. A request waits for their answers only
- * to learn whether a known problem has ended. */
+/* Raises a problem for each member that is not ready. Such a member may be unable to send an alert about itself, so the
+ * others ask it. The periodic check always asks. A check for a request waits for the responses only to learn whether a
+ * known problem has ended. */
 static void check_readiness(struct check *c)
 {
     const struct kap_api *api = c->api;
@@ -102,8 +118,9 @@ static void check_readiness(struct check *c)
     kap_member_responses_done(&c->responses);
 }
 
-/* --- the server and its files --- */
+/* --- The server and its files --- */
 
+/* Raises the problem of the missing input if `m` is this member. The member list is only walked to get its address. */
 static void raise_missing_input(void *ctx, const struct kap_listed_member *m)
 {
     const struct check *c = ctx;
@@ -114,6 +131,8 @@ static void raise_missing_input(void *ctx, const struct kap_listed_member *m)
                           KAP_STR_ARG(m->id), KAP_STR_ARG(m->rpc_address), c->missing_input);
 }
 
+/* Raises a problem if another member is configured with an input that this one lacks. Only the leader of the cluster
+ * reads such an input, so its data would stop if this member took over. */
 static void check_inputs(struct check *c)
 {
     KAP_AUTO_BUF struct kap_buf settings = { 0 };
@@ -123,6 +142,7 @@ static void check_inputs(struct check *c)
     kap_cluster_each_member(c->api->cluster, raise_missing_input, c);
 }
 
+/* Raises a problem if points have waited too long in a queue for InfluxDB. */
 static void check_queue(void *ctx, const struct kap_influxdb_queue *q)
 {
     const struct check *c = ctx;
@@ -150,12 +170,15 @@ static void check_certificate(void *ctx, const struct kap_certificate_expiry *e)
                       left_s > 0 ? "expires" : "has expired", date.p);
 }
 
-/* A report begins with the name of its file. */
+/* Raises a problem for the report about a damaged file. The report's first word is the file name, which becomes the
+ * problem's subject. */
 static void raise_damage(void *ctx, const char *text)
 {
     kap_problem_raise(KAP_PROBLEM_FILE_DAMAGED, kap_strn(text, strcspn(text, " ")), "%s", text);
 }
 
+/* Raises a problem for a crash of the server. If the notice names the work that caused the crash, such as a task, the
+ * problem is that this work is quarantined (no longer run). */
 static void raise_crash(void *ctx, const struct kap_crash_notice *notice)
 {
     kap_problem_raise(notice->work[0] ? KAP_PROBLEM_QUARANTINED : KAP_PROBLEM_SERVER_CRASHED, kap_str(notice->work),

@@ -1,4 +1,9 @@
-/* The check of handlers and schedules: which of them do not get their alerts to anybody. */
+/* The health check of alert handlers and on-call schedules (problem_checks.h). It raises a *problem*, which is a fault
+ * that the server reports about itself, for those whose alerts reach nobody.
+ *
+ * Many handlers can fail for one cause, such as a mail server that is down. So failures are collected first, and a
+ * large group with the same cause becomes one problem. A problem that lasts gets an alert in the topic
+ * KAP_TASK_ALERTS_TOPIC; kap_problem_limit_delay() with 0 makes that alert due at once. */
 #include "api/v1/problem_checks.h"
 
 #include "alerts/state/table.h"
@@ -8,15 +13,24 @@
 #include "cluster/alerts/alerts_api.h"
 #include "tasks/task.h"
 
-#define ALERT_AFTER_NS (60 * KAP_S) /* how long a handler must have accepted nothing */
-enum { SEPARATE_MAX = 3 };          /* more handlers with one cause are one problem */
+/* A handler must have accepted nothing for this long before its problem gets an alert. */
+#define ALERT_AFTER_NS (60 * KAP_S)
+/* Up to this many handlers with the same cause get a problem each. More are combined into one. */
+enum { SEPARATE_MAX = 3 };
 
+/* One failing handler. */
 struct failure {
+    /* The subject of its problem ("TOPIC/HANDLER"), and the problem's text. */
     const char *subject, *text;
-    const char *cause; /* the error, or else the name of the handler, which tells the kind of one in a script */
+    /* The key for grouping: the error, or else the handler's name. For a handler in a script, the name shows its
+     * kind. */
+    const char *cause;
+    /* `is_open` means that the handler already has a problem of its own. `needs_alert` means that the failure must be
+     * alerted at once. */
     bool is_open, needs_alert;
 };
 
+/* The failures that one check has found. They and their strings are in `arena`. */
 struct failures {
     const struct kap_api *api;
     struct kap_arena *arena;
@@ -29,7 +43,8 @@ static const char *make_subject(const struct failures *all, struct kap_str topic
     return kap_arena_printf(all->arena, "%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(name));
 }
 
-/* An alert about a handler of its own topic would keep itself open. */
+/* Adds a failing handler to `all`. A handler of the topic for the server's own problems is raised separately and
+ * without an alert instead, because an alert about a handler of its own topic would keep itself open. */
 static void add_failure(struct failures *all, struct kap_str topic, struct kap_str handler, struct failure f)
 {
     f.subject = make_subject(all, topic, handler);
@@ -44,6 +59,7 @@ static void add_failure(struct failures *all, struct kap_str topic, struct kap_s
     all->v[all->n++] = f;
 }
 
+/* Adds a failure for a handler that has accepted no delivery for KAP_HANDLER_STUCK_NS. */
 static void on_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
 {
     struct failures *all = ctx;
@@ -53,7 +69,7 @@ static void on_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
     kap_buf_addf(&text, "handler %.*s of topic %.*s has taken no alerts from %.*s since ", KAP_STR_ARG(s->handler),
                  KAP_STR_ARG(s->topic), KAP_STR_ARG(all->api->hostname));
     kap_time_rfc3339nano(&text, (kap_clock_wall(all->api->clock) - s->for_ns) / KAP_S * KAP_S);
-    if (s->waiting) /* 0: another member delivers them now */
+    if (s->waiting) /* If no events wait here, another member has taken over their delivery. */
         kap_buf_addf(&text, ", %zu wait there", s->waiting);
     if (s->error[0])
         kap_buf_addf(&text, ": %s", s->error);
@@ -61,6 +77,9 @@ static void on_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
                 (struct failure){ .text = text.p, .cause = s->error, .needs_alert = s->for_ns >= ALERT_AFTER_NS });
 }
 
+/* Handles open alerts that have not reached their recipients. Alerts that a handler's endpoint has refused count as a
+ * failure of that handler. Other reasons, such as a missing schedule or no matching handler, are raised as a problem
+ * directly. */
 static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -75,6 +94,7 @@ static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
         kap_problem_limit_delay(KAP_PROBLEM_NOBODY_REACHED, subject, 0);
 }
 
+/* Orders failures by cause, then those with an open problem first, then by subject. */
 static int compare_failures(const void *a, const void *b)
 {
     const struct failure *x = a, *y = b;
@@ -82,7 +102,8 @@ static int compare_failures(const void *a, const void *b)
     return order ? order : x->is_open != y->is_open ? y->is_open - x->is_open : strcmp(x->subject, y->subject);
 }
 
-/* The first of many stands for all. Problems that are open already stay, as their end would be a false recovery. */
+/* Raises the problems for `n` failures with the same cause. If there are many, the first one represents those that get
+ * no problem of their own. Problems that are already open are kept, because ending them would send a false recovery. */
 static void raise_failure_group(const struct failure *v, size_t n)
 {
     size_t raised = n <= SEPARATE_MAX ? n : 1;

@@ -1,5 +1,9 @@
-/* The check of this member's tasks: which cannot run, get no data, or have a node at which all points fail.
- * The last is found by comparing the counters of the nodes with those of the previous check. */
+/* The health check of this member's tasks (problem_checks.h). It raises a *problem*, which is a fault that the server
+ * reports about itself, for tasks that cannot run, get no data, or have a node at which all points fail. Failing nodes
+ * are found by comparing their counters with those of the previous check.
+ *
+ * A problem that lasts also gets an alert; kap_problem_limit_delay() sets how soon. A *store* is a database that batch
+ * tasks query, such as InfluxDB. */
 #include "api/v1/problem_checks.h"
 
 #include "base/json_member.h"
@@ -15,56 +19,87 @@
 #include "tasks/failing.h"
 #include "tasks/task.h"
 
-#define IRREGULAR_GAP_NS \
-    (75 * KAP_S)                   /* data may stay away that long whose rhythm is not known: some send every minute */
-#define TOTAL_GAP_NS (20 * KAP_S)  /* what came steadily, when nothing else comes either: the senders may have ended */
-#define STEADY_GAP_NS (8 * KAP_S)  /* the same while other data come */
-#define RECENT_DATA_NS (5 * KAP_S) /* the latest data are not older: some come */
-#define PROBLEM_AFTER_NS (30 * KAP_S) /* how long all points must have failed at a node that has worked before */
-#define ALERT_AFTER_NS (60 * KAP_S)   /* the same for the alert, at any node */
-#define RESUME_NS \
-    (20 * KAP_S) /* from the last check that found a store failing, until its queries have been repeated */
+/* How long a task may get no data if its input has no known rhythm. Some senders write only once a minute. */
+#define IRREGULAR_GAP_NS (75 * KAP_S)
+/* How long a steady input may pause while no other data arrives either. All senders may have stopped. */
+#define TOTAL_GAP_NS (20 * KAP_S)
+#define STEADY_GAP_NS (8 * KAP_S) /* How long a steady input may pause while other data keeps arriving. */
+/* The server counts as receiving data if its latest point arrived less than this long ago. */
+#define RECENT_DATA_NS (5 * KAP_S)
+/* How long all points must have failed at a node that worked before, until that is a problem. */
+#define PROBLEM_AFTER_NS (30 * KAP_S)
+/* How long all points must have failed at any node, until the problem gets an alert. */
+#define ALERT_AFTER_NS (60 * KAP_S)
+#define RESUME_NS (20 * KAP_S) /* Time to retry queries after a store has recovered. */
 enum {
-    DOWN_S = 30,      /* a task that has not run for this time has an alert */
-    FAILURES_MIN = 3, /* so has one after this number of failed starts in a row */
+    /* The problem of a task that has not run for this many seconds gets an alert. */
+    DOWN_S = 30,
+    /* The problem of a task also gets an alert after this many failed starts in a row. */
+    FAILURES_MIN = 3,
+    /* The number of errors without a success from which a node counts as failing. */
     ERRORS_MIN = 3,
+    /* The maximum number of tasks that the text of one problem names. */
     NAMED_MAX = 3,
-    REASONS_MAX = 20, /* asked for in one check, as each waits for a worker */
+    /* The maximum number of error texts that one check fetches, because each fetch waits for a worker thread. */
+    REASONS_MAX = 20,
 };
 
+/* What the checks remember about one node of a task. */
 struct watched_node {
-    int64_t collected, succeeded, errors; /* its counters at the latest check */
-    int64_t failed, since_ns;             /* errors since the last success, and when the first was seen */
-    int64_t store_failed_ns;              /* of a query node: the latest check at which its store had a problem */
+    /* The node's counters at the latest check: messages received, successes (messages emitted and query responses), and
+     * errors. */
+    int64_t collected, succeeded, errors;
+    /* The number of errors since the last success, and the wall time at which the first of them was seen. */
+    int64_t failed, since_ns;
+    /* For a query node, the wall time of the latest check at which its store had a problem. */
+    int64_t store_failed_ns;
 };
 
-struct watched_task { /* an enabled task of this member */
+/* What the checks remember about an enabled task of this member. */
+struct watched_task {
+    /* One entry for each of the task's `n` nodes. */
     struct watched_node *nodes;
     size_t n;
-    char *error;                            /* NULL: it works */
-    const struct watched_node *reason_node; /* the node that `reason` belongs to */
+    /* The reason why the task is failing, owned. NULL if it works. */
+    char *error;
+    /* The node whose error is cached in `reason`. */
+    const struct watched_node *reason_node;
+    /* The result of fetch_reason(), owned, or NULL. */
     char *reason;
+    /* The current check has seen the task. Tasks that it has not seen are forgotten at its end. */
     bool is_seen;
 };
 
 static kap_mutex lock = KAP_MUTEX("v1/problem_tasks"); /* Protects `tasks`, and is held during a whole check. */
-static struct kap_map *tasks;                          /* struct watched_task, by ID */
+static struct kap_map *tasks;                          /* Maps a task ID to its struct watched_task. */
 
-struct idle_tasks { /* tasks without data: the first few names, and for how long at most */
+/* A set of tasks that get no data. */
+struct idle_tasks {
+    /* The IDs of the first few tasks, for the problem's text. */
     struct kap_buf names;
+    /* The number of tasks. */
     size_t n;
+    /* The longest time that one of them has been without data. */
     int64_t longest_ns;
 };
 
+/* The state of one run of the check. */
 struct check {
     const struct kap_api *api;
+    /* The time of the check. */
     int64_t wall_ns;
-    struct kap_map *failing_stores; /* the texts of their problems, by name */
-    bool has_recent_data;           /* some data come here */
+    /* Maps the name of each failing store to the text of its problem. */
+    struct kap_map *failing_stores;
+    /* This member has received some data recently. */
+    bool has_recent_data;
+    /* Counts the error texts that were needed, to enforce REASONS_MAX. */
     size_t nreasons;
+    /* The tasks that have never got data, and those whose data has stopped. */
     struct idle_tasks never, stopped;
 };
 
+/* Returns the entry of a task, which is added if it is new, and marks it as seen. The first call in a check clears the
+ * error of the previous check. */
 static struct watched_task *watch_task(struct kap_str id)
 {
     struct watched_task *w = kap_map_get(tasks, id);
@@ -78,9 +113,10 @@ static struct watched_task *watch_task(struct kap_str id)
     return w;
 }
 
-/* --- nodes --- */
+/* --- Failing nodes --- */
 
-/* The latest error of a node, as `kapacitor explain` has it. Owned. */
+/* Returns ": " and the latest error of a node, as `kapacitor explain` shows it, or an empty string if there is none.
+ * Waits for the task's worker thread. The caller frees the result. */
 static char *fetch_reason(const struct kap_api *api, struct kap_str task, const char *node)
 {
     struct kap_json_tree tree;
@@ -97,12 +133,16 @@ static char *fetch_reason(const struct kap_api *api, struct kap_str task, const 
     return reason;
 }
 
-/* A query that is answered has succeeded, also without rows. A rule has one error for all series of a response. */
+/* Updates a node's entry from its current counters. Any success resets the count of failures.
+ *
+ * A query that got a response has succeeded, even without rows. A node that received more messages than it had errors
+ * has also handled some. That does not hold for a rule node (an alerting rule of Prometheus), which counts one error
+ * for all series of a response. */
 static void update_node(struct watched_node *n, const struct kap_node_stats *now, int64_t now_ns)
 {
     const int64_t succeeded = now->emitted + now->responses;
     if (now->errors < n->errors || now->collected < n->collected || succeeded < n->succeeded)
-        *n = (struct watched_node){ 0 }; /* the task has started again */
+        *n = (struct watched_node){ 0 }; /* The counters have gone down, so the task has restarted. */
     const bool has_passed_some = now->node->type != &kap_node_rule &&
                                  now->collected - n->collected > now->errors - n->errors;
     const int64_t errors = now->errors - n->errors;
@@ -119,8 +159,9 @@ static bool has_failed_for(const struct check *c, const struct watched_node *n, 
     return n->failed >= ERRORS_MIN && c->wall_ns - n->since_ns >= ns;
 }
 
-/* A store that fails is one problem, and not one for each of its tasks. It is the error of all of them, also of those
- * whose queries wait without an attempt. */
+/* Returns true if `query` is a query node whose store is failing, or was failing within RESUME_NS. The node then gets
+ * no problem, so that a failing store is one problem instead of one for each of its tasks. The store's failure still
+ * becomes the error of each task, even if its queries are waiting and have made no attempt. */
 static bool is_waiting_for_store(const struct check *c, struct watched_task *w, struct watched_node *n,
                                  const struct kap_graph_node *query)
 {
@@ -136,6 +177,8 @@ static bool is_waiting_for_store(const struct check *c, struct watched_task *w, 
     return llabs(c->wall_ns - n->store_failed_ns) < RESUME_NS;
 }
 
+/* Raises a problem if everything has always failed at a node, or has failed for PROBLEM_AFTER_NS, and sets the task's
+ * error. For a query or rule node, a single failure already sets the task's error, without a problem. */
 static void check_node(struct check *c, struct kap_str task, struct watched_task *w, struct watched_node *n,
                        const struct kap_graph_node *node)
 {
@@ -159,6 +202,7 @@ static void check_node(struct check *c, struct kap_str task, struct watched_task
         kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, 0);
 }
 
+/* Updates and checks the entries of all nodes of a task. They start afresh if the number of nodes has changed. */
 static void check_nodes(struct check *c, struct kap_str task, struct watched_task *w, const struct kap_task_stats *st)
 {
     if (w->n != st->n) {
@@ -176,7 +220,7 @@ static void check_nodes(struct check *c, struct kap_str task, struct watched_tas
         w->reason_node = NULL;
 }
 
-/* --- data --- */
+/* --- Tasks without data --- */
 
 static void add_idle_task(struct idle_tasks *s, struct kap_str task, int64_t ns)
 {
@@ -187,7 +231,8 @@ static void add_idle_task(struct idle_tasks *s, struct kap_str task, int64_t ns)
     s->longest_ns = KAP_MAX(s->longest_ns, ns);
 }
 
-/* A measurement that is written only on errors looks like a misspelled one, so the script has to mark it. */
+/* Returns false if all from() nodes of the task are marked with quiet(). A measurement that is written only rarely, as
+ * on errors, looks like a misspelled one, so the script has to mark it. */
 static bool expects_data(const struct kap_graph *g)
 {
     bool has_from = false;
@@ -201,6 +246,8 @@ static bool expects_data(const struct kap_graph *g)
     return !has_from;
 }
 
+/* Adds a stream task to the tasks without data if it has never got any, or if its data has paused for too long. A pause
+ * of up to twice the longest earlier one is always tolerated. */
 static void check_input(struct check *c, const struct kap_task_input *in, const struct kap_task_stats *st)
 {
     const int64_t began_ns = KAP_MAX(in->run_ns, c->api->started_ns);
@@ -212,7 +259,8 @@ static void check_input(struct check *c, const struct kap_task_input *in, const 
         add_idle_task(&c->stopped, in->id, silent_ns);
 }
 
-/* Two kinds, so that a task that never gets data does not hide the end of all data. */
+/* Raises one problem for the tasks that never got data, and one for those whose data has stopped. They are separate
+ * kinds, so that a task that never gets data does not hide that all data has stopped. */
 static void raise_missing_data(const struct check *c)
 {
     KAP_AUTO_BUF struct kap_buf time = { 0 };
@@ -229,8 +277,9 @@ static void raise_missing_data(const struct check *c)
                       time.p, c->stopped.n, c->stopped.n > 1 ? "s" : "", c->stopped.names.p);
 }
 
-/* --- tasks --- */
+/* --- Tasks --- */
 
+/* Checks the input, the nodes and the number of groups of an enabled task, if it runs on this member. */
 static void check_task(void *ctx, const struct kap_task_input *in)
 {
     struct check *c = ctx;
@@ -253,18 +302,20 @@ static void check_task(void *ctx, const struct kap_task_input *in)
     kap_graph_unref(graph);
 }
 
+/* Records the error of an enabled task that does not run, and raises its problem. */
 static void raise_stopped_task(void *ctx, struct kap_str task, const char *error)
 {
     struct watched_task *w = watch_task(task);
     kap_free(w->error);
     w->error = kap_strdup(error);
     if (kap_is_quarantined(&(struct kap_work){ KAP_WORK_TASK, { task } }))
-        return; /* that is the problem Quarantined */
+        return; /* The task is suspected of crashing the server, which the problem "Quarantined" already reports. */
     kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s does not run here: %s", KAP_STR_ARG(task), error);
     kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, DOWN_S);
 }
 
-/* A task that fails soon after each start may be running at the moment of the check. */
+/* Raises a problem with an immediate alert for a task that has failed several times in a row. A task that fails soon
+ * after each start may be running at the moment of the check, so raise_stopped_task() can miss it. */
 static void raise_restarting_task(void *ctx, const struct kap_task_failing *f)
 {
     if (f->failures < FAILURES_MIN)
@@ -276,7 +327,8 @@ static void raise_restarting_task(void *ctx, const struct kap_task_failing *f)
     kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, f->id, 0);
 }
 
-/* `before`: the problems from before the check, so that those of a task that has started meanwhile stay. */
+/* Frees the entries of the tasks that this check has not seen, and ends their problems. Only problems in `before`, the
+ * list from before the check, are ended, so that those of a task that has started meanwhile stay. */
 static void forget_absent_tasks(struct kap_problem_list before)
 {
     struct kap_str id;

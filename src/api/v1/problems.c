@@ -1,3 +1,6 @@
+/* Presents problems, the faults that the server reports about itself, as JSON and as statistics (problems.h). For the
+ * status of a cluster, it runs the local checks, fetches the lists of the other members, and merges equal problems into
+ * one entry that names the members. */
 #include "api/v1/problems.h"
 
 #include "api/v1/fan_out.h"
@@ -9,17 +12,19 @@
 
 #include <time.h>
 
-enum { LISTED_MAX = 1000 };   /* of one kind and member */
-#define SETTLE_NS (4 * KAP_S) /* for what may pass */
+enum { LISTED_MAX = 1000 };   /* The maximum number of problems of one kind that a member lists. */
+#define SETTLE_NS (4 * KAP_S) /* How long a status request waits for problems that may be transient. */
+/* The pause between the checks during that wait. */
 #define RECHECK_NS (KAP_S / 4)
 
 static const char *const severities[] = {
     [KAP_SEVERITY_WARNING] = "warning", [KAP_SEVERITY_ERROR] = "error", [KAP_SEVERITY_CRITICAL] = "critical"
 };
 
-/* --- this member --- */
+/* --- This member --- */
 
-/* In seconds, as a certificate may last until the year 9999. */
+/* Returns a time as a JSON string in RFC 3339. It takes seconds since 1970, because a certificate may last until the
+ * year 9999, which does not fit into nanoseconds. */
 static json_t *format_time(int64_t s)
 {
     char text[32];
@@ -28,7 +33,9 @@ static json_t *format_time(int64_t s)
     return json_string(text);
 }
 
-/* `has_settled`: the caller has waited for what may pass, so all that the checks still find counts. */
+/* Returns a new JSON array with this member's problems. Normally a problem is listed only once it has lasted for some
+ * time. `has_settled` means that the caller has already waited for transient problems, so all that the checks still
+ * find are listed. */
 static json_t *list_own_problems(bool has_settled)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -47,6 +54,8 @@ static json_t *list_own_problems(bool has_settled)
     return list;
 }
 
+/* Sets "warnings" of `object` to the texts of the warnings in `list`, and "problems" to the texts of the more severe
+ * entries. */
 static void set_sentences(json_t *object, const json_t *list)
 {
     json_t *problems = json_array(), *warnings = json_array();
@@ -84,6 +93,7 @@ void kap_problems_write_stats(struct kap_stat_writer *w)
     }
 }
 
+/* A JSON array of stuck handlers that is being built, and the current wall time. */
 struct stuck_handlers {
     int64_t now_ns;
     json_t *list;
@@ -106,7 +116,8 @@ static void add_certificate(void *list, const struct kap_certificate_expiry *c)
         list, json_pack("{s:s, s:s, s:o}", "key", c->key, "file", c->file, "expires", format_time(c->expires_s)));
 }
 
-/* Waits until `end_ns` for what may pass; 0: not at all. */
+/* Runs the checks, and returns a new object with this member's "problem-list" and stuck "handlers". While a problem may
+ * be transient, the checks are repeated until the monotonic time `end_ns`. If that is 0, they run once. */
 static json_t *describe_member(const struct kap_api *api, int64_t end_ns)
 {
     while (kap_problems_run_checks(api, false).may_be_transient && kap_clock_mono(api->clock) < end_ns)
@@ -117,15 +128,19 @@ static json_t *describe_member(const struct kap_api *api, int64_t end_ns)
     return json_pack("{s:o, s:o}", "problem-list", list, "handlers", stuck.list);
 }
 
-/* --- all members --- */
+/* --- All members --- */
 
+/* The reports of the members while they are being merged. */
 struct merged_reports {
-    json_t *addresses; /* of the APIs, by the IDs of the members */
-    json_t *problems;  /* by a key that is equal for the same problem of several members */
+    /* Maps the ID of a member to its API address. */
+    json_t *addresses;
+    /* The distinct problems, by a key that is equal if several members report the same problem. */
+    json_t *problems;
+    /* The array of the stuck handlers of all members. */
     json_t *handlers;
 };
 
-/* NULL: the name is of another release. */
+/* Returns the type with the problem's name, or NULL if only another release has that name. */
 static const struct kap_problem_type *find_type(const json_t *problem)
 {
     for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++)
@@ -134,6 +149,8 @@ static const struct kap_problem_type *find_type(const json_t *problem)
     return NULL;
 }
 
+/* Adds a problem unless an equal one is there, and adds `member` to the entry's "members". Cluster-wide problems with a
+ * subject are equal if their name and subject are. For all others, name and text must be equal. */
 static void merge_problem(const struct merged_reports *all, json_t *problem, const char *member)
 {
     const struct kap_problem_type *type = find_type(problem);
@@ -145,6 +162,8 @@ static void merge_problem(const struct merged_reports *all, json_t *problem, con
     json_array_append_new(json_object_get(json_object_get(all->problems, key), "members"), json_string(member));
 }
 
+/* Merges the problems and the stuck handlers that the member `id` has reported. `report` is NULL if it has not
+ * responded. */
 static void merge_member(const struct merged_reports *all, const char *id, const json_t *report)
 {
     const char *member = json_object_get(all->addresses, id) ? kap_json_get_cstr(all->addresses, id) : id;
@@ -162,7 +181,8 @@ static bool is_about_member(const json_t *problem)
     return type && strcmp(type->tag, "member") == 0;
 }
 
-/* The sentence says where the problem was found, unless that is only here, or it is about a member. */
+/* Adds to a problem's text which other members have found it. `is_own` means that this member has found it too. The
+ * text then stays as it is if no other member has, or if the problem is about a member or about missing monitoring. */
 static void name_members(json_t *problem, bool is_own)
 {
     const json_t *members = json_object_get(problem, "members");
@@ -182,6 +202,8 @@ static void add_address(void *by_id, const struct kap_listed_member *m)
     json_object_setn_new(by_id, m->id.p, m->id.n, kap_json_tree_str(m->api_address));
 }
 
+/* Fetches the reports of the other members, and returns a new object that merges them with `own`. The problems of this
+ * member come first in its "problem-list". */
 static json_t *merge_members(const struct kap_api *api, struct kap_request *rq, const json_t *own)
 {
     const struct merged_reports all = { json_object(), json_object(), json_array() };
@@ -206,7 +228,9 @@ static json_t *merge_members(const struct kap_api *api, struct kap_request *rq, 
     return json_pack("{s:o, s:o, s:o}", "problem-list", list, "handlers", all.handlers, "certificates", certificates);
 }
 
-/* Members learn at slightly different times that another one is back, so what only the others see may pass too. */
+/* Returns the merged report of all members. It repeats for up to SETTLE_NS while only other members report a problem
+ * about a member. Such a problem may be transient, because members learn at slightly different times that another one
+ * is back. */
 static json_t *describe_cluster(const struct kap_api *api, struct kap_request *rq)
 {
     const int64_t end_ns = kap_clock_mono(api->clock) + SETTLE_NS;

@@ -1,3 +1,5 @@
+/* Reads the resource usage of this process from the files in /proc/self (process.h). The manual page proc(5) describes
+ * their formats. */
 #include "api/v1/process.h"
 
 #include <dirent.h>
@@ -8,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+/* Sets `memory_bytes` from /proc/self/statm, whose numbers are counts of pages. */
 static void read_memory(struct kap_process_stats *p)
 {
     char text[128] = "";
@@ -18,13 +21,14 @@ static void read_memory(struct kap_process_stats *p)
     fclose(f);
     if (at == NULL)
         return;
-    strtoll(at, &at, 10); /* the whole address space, in pages as the others */
+    strtoll(at, &at, 10); /* Skip the size of the whole address space. */
     const int64_t resident = strtoll(at, &at, 10);
     const int64_t shared = strtoll(at, &at, 10);
     p->memory_bytes = (resident - shared) * sysconf(_SC_PAGESIZE);
 }
 
-/* The n-th field of /proc/self/stat; `rest` is behind the second. */
+/* Returns field `n` of /proc/self/stat, counted from 1, or 0 if it is missing. `rest` points to the parenthesis that
+ * ends field 2. */
 static int64_t get_stat_field(const char *rest, int n)
 {
     for (int i = 2; i < n && rest; i++)
@@ -32,8 +36,9 @@ static int64_t get_stat_field(const char *rest, int n)
     return rest ? strtoll(rest, NULL, 10) : 0;
 }
 
-/* Fields 20, 22, 23 and 24 of /proc/self/stat: threads, start in ticks since boot, sizes; the second field is the name in
- * parentheses, which may hold anything. */
+/* Reads fields 20, 22, 23 and 24 of /proc/self/stat: the number of threads, the start time in clock ticks since boot,
+ * and the virtual and resident sizes. Field 2 is the program's name in parentheses and may contain any character, so
+ * counting starts at the last ')'. */
 static void read_stat(struct kap_process_stats *p)
 {
     char text[1024];
@@ -55,6 +60,7 @@ static void read_stat(struct kap_process_stats *p)
                       (double)get_stat_field(rest, 22) / (double)sysconf(_SC_CLK_TCK);
 }
 
+/* Sets the number of open file descriptors and their limit. */
 static void count_open_files(struct kap_process_stats *p)
 {
     struct rlimit files;
@@ -66,7 +72,7 @@ static void count_open_files(struct kap_process_stats *p)
     while (readdir(dir))
         p->open_files++;
     closedir(dir);
-    p->open_files -= 3; /* ".", ".." and the folder itself */
+    p->open_files -= 3; /* Do not count ".", ".." and the descriptor of the folder itself. */
 }
 
 void kap_process_read_file(const char *path, struct kap_buf *out)

@@ -1,3 +1,5 @@
+/* Forwards a client's request to other members of the cluster (proxy.h). This file chooses the members and turns their
+ * responses into the client's. proxy_rpc.c makes the calls. */
 #include "api/v1/proxy.h"
 
 #include "api/v1/fan_out.h"
@@ -11,6 +13,7 @@ static bool may_forward(const struct kap_api *api, const struct kap_request *rq)
     return api->proxy && !kap_request_is_from_member(rq);
 }
 
+/* Sends another member's response to the client, and releases its body. */
 static void relay_response(struct kap_request *rq, struct kap_api_response *a)
 {
     const char *type = a->content_type[0] ? kap_arena_strdup(kap_request_arena(rq), a->content_type) : NULL;
@@ -36,7 +39,7 @@ bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struc
         !kap_proxy_find_replica(api->proxy, task, member))
         return false;
     if (kap_proxy_call_member(api->proxy, member, rq, &a, &err) != KAP_OK)
-        return false; /* what is known here is the next best */
+        return false; /* The member did not respond, so the caller responds with what is known locally. */
     relay_response(rq, &a);
     return true;
 }
@@ -65,13 +68,15 @@ void kap_proxy_to_all(const struct kap_api *api, struct kap_request *rq)
     kap_member_responses_done(&all);
 }
 
-/* What stands between the brackets of {"key": [..]}, without blanks around it. */
+/* Returns the text between the brackets of {"key": [..]}, without surrounding white space. The result is empty if the
+ * body has no list. */
 static struct kap_str find_list_entries(struct kap_str body)
 {
     const char *from = memchr(body.p, '[', body.n), *to = from ? memrchr(body.p, ']', body.n) : NULL;
     return to ? kap_str_trim(kap_strn(from + 1, (size_t)(to - from - 1))) : KAP_STR("");
 }
 
+/* The entries are inserted as text before the closing bracket, with the indentation of the local response. */
 void kap_proxy_append_lists(const struct kap_api *api, struct kap_request *rq)
 {
     KAP_AUTO_BUF struct kap_buf all = { 0 };

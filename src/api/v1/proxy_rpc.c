@@ -1,3 +1,9 @@
+/* Carries HTTP requests and their responses between the members of a cluster over RPC (proxy_rpc.h). This file has both
+ * sides: the member that forwards its client's request, and the member that serves it.
+ *
+ * An ordinary response returns with the RPC call. For a streamed one, the forwarding member chooses a random stream
+ * number beforehand. The serving member then starts a thread that sends the data under that number, with one further
+ * call for each piece. */
 #include "api/v1/proxy_rpc.h"
 
 #include "api/v1/fan_out.h"
@@ -12,25 +18,36 @@
 
 #include <stdlib.h>
 
+/* The timeout of one RPC call. */
 #define CALL_TIMEOUT_NS (10 * KAP_S)
-#define PIECE_RETRY_NS (20 * KAP_MS) /* until a piece is sent again whose client was not ready for it */
+#define PIECE_RETRY_NS (20 * KAP_MS) /* The pause before a piece is sent again that the receiver had no space for. */
+/* The maximum number of streams in each direction, and the amount of unsent data from which an incoming stream refuses
+ * pieces. */
 enum { STREAMS_MAX = 64, MAX_BUFFERED_BYTES = 1 << 20 };
 
-struct incoming_stream { /* a stream of another member, for a client here */
+/* A stream that another member sends for a client of this member. The proxy's lock protects it. */
+struct incoming_stream {
     struct incoming_stream *next;
     struct kap_proxy *p;
+    /* Identifies the stream, together with the sending `member`. It is never 0. */
     uint64_t number;
     kap_uuid member;
+    /* The client's request. */
     struct kap_request *rq;
+    /* Received data, of which the first `sent` bytes have been passed to the client. */
     struct kap_buf buffered;
     size_t sent;
+    /* No more data will arrive. */
     bool has_ended;
 };
 
-struct outgoing_stream { /* a stream of this member, for another member */
+/* A stream that this member sends to the member `to`. Its background thread owns it. */
+struct outgoing_stream {
     struct kap_proxy *p;
     kap_uuid to;
+    /* The stream number that the receiver has chosen. */
     uint64_t number;
+    /* The request that produces the data, owned. */
     struct kap_request *rq;
 };
 
@@ -39,15 +56,20 @@ struct kap_proxy {
     struct kap_transfer *state_transfer;
     struct kap_httpd *httpd;
     struct kap_tasks *tasks;
-    kap_mutex lock; /* of what follows */
+    /* Protects the fields below and the incoming streams. */
+    kap_mutex lock;
+    /* Signalled when one of the counts below decreases. */
     pthread_cond_t count_decreased;
+    /* The list of incoming streams. */
     struct incoming_stream *incoming;
+    /* The numbers of incoming streams, of outgoing streams, and of requests that are being served for other members. */
     size_t nincoming, noutgoing, nserving;
     bool is_stopping;
 };
 
-/* --- the side of the client --- */
+/* --- Forwarding a client's request --- */
 
+/* Returns the incoming stream with this number from `member`, or NULL. The caller holds the lock. */
 static struct incoming_stream *find_incoming(struct kap_proxy *p, uint64_t number, struct kap_str member)
 {
     struct incoming_stream *f = p->incoming;
@@ -56,6 +78,7 @@ static struct incoming_stream *find_incoming(struct kap_proxy *p, uint64_t numbe
     return f;
 }
 
+/* Copies buffered data to the HTTP server. Returns the number of bytes, 0 if there are none yet, or -1 at the end. */
 static int64_t read_incoming(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct incoming_stream *f = ctx;
@@ -73,7 +96,8 @@ static int64_t read_incoming(void *ctx, uint64_t offset, char *buf, size_t max)
     return ended ? -1 : (int64_t)n;
 }
 
-/* Off the list under the lock, so that no piece wakes a request that is gone. */
+/* Unregisters and frees an incoming stream. It is removed from the list under the lock, so that a late piece cannot
+ * wake a request that has been freed. */
 static void close_incoming(void *ctx)
 {
     struct incoming_stream *f = ctx;
@@ -90,6 +114,8 @@ static void close_incoming(void *ctx)
     kap_free(f);
 }
 
+/* Registers a stream in which `member` can send the response to `rq`. Returns NULL if there are too many streams, or if
+ * the proxy is stopping. */
 static struct incoming_stream *open_incoming(struct kap_proxy *p, const char *member, struct kap_request *rq)
 {
     struct incoming_stream *f = KAP_NEW(struct incoming_stream);
@@ -109,6 +135,8 @@ static struct incoming_stream *open_incoming(struct kap_proxy *p, const char *me
     return NULL;
 }
 
+/* Buffers a piece of a stream from another member. Returns KAP_ELIMIT if the buffer is full, so that the sender
+ * retries, and KAP_ENOTFOUND if the client has left, so that it stops. */
 static enum kap_status on_piece(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
                                 Kap__Rpc__PeerAnswer *response, struct kap_error *err)
 {
@@ -146,6 +174,7 @@ void kap_proxy_members_changed(struct kap_proxy *p)
     kap_unlock(&p->lock);
 }
 
+/* Copies the HTTP response out of an RPC response. If it is streamed, `ret` will read its data from `f`. */
 static void copy_response(const Kap__Rpc__HttpAnswer *from, struct incoming_stream *f, struct kap_api_response *ret)
 {
     ret->status = (int)from->status;
@@ -160,7 +189,8 @@ static void copy_response(const Kap__Rpc__HttpAnswer *from, struct incoming_stre
         };
 }
 
-/* `f`: where the pieces of an endless answer go; NULL: none are wanted. */
+/* Sends a request to `member` without waiting; end_call() must follow. `f` receives the pieces of a streamed response,
+ * and is NULL if no stream is accepted. */
 static struct kap_peer_request *begin_call(struct kap_proxy *p, const char *member, const struct kap_peer_call *c,
                                            const struct incoming_stream *f)
 {
@@ -176,6 +206,7 @@ static struct kap_peer_request *begin_call(struct kap_proxy *p, const char *memb
     return kap_peers_begin(p->peers, member, &call, CALL_TIMEOUT_NS);
 }
 
+/* Waits for the response to begin_call(), and stores it in `ret`. */
 static enum kap_status end_call(struct kap_peer_request *request, const char *member, struct incoming_stream *f,
                                 struct kap_api_response *ret, struct kap_error *err)
 {
@@ -231,7 +262,7 @@ size_t kap_proxy_list_remote_tasks(struct kap_proxy *p, struct kap_arena *arena,
     return kap_transfer_list_remote_tasks(p->state_transfer, arena, ret);
 }
 
-/* --- the side that answers --- */
+/* --- Serving another member's request --- */
 
 static enum kap_status send_piece(struct outgoing_stream *g, struct kap_str data, bool last)
 {
@@ -249,7 +280,8 @@ static enum kap_status send_piece(struct outgoing_stream *g, struct kap_str data
     return KAP_OK;
 }
 
-/* It waits for a slow client, as the result of a backtest is of no use with a gap. */
+/* Sends a piece, and retries for as long as the receiver's buffer is full. Returns false if the stream has to end.
+ * Pieces are never dropped for a slow client, because the result of a backtest would be useless with a gap. */
 static bool send_piece_with_retry(void *ctx, struct kap_str data)
 {
     struct outgoing_stream *g = ctx;
@@ -263,6 +295,7 @@ static bool send_piece_with_retry(void *ctx, struct kap_str data)
     }
 }
 
+/* Frees an outgoing stream and its request. */
 static void close_outgoing(struct outgoing_stream *g)
 {
     struct kap_proxy *p = g->p;
@@ -274,6 +307,7 @@ static void close_outgoing(struct outgoing_stream *g)
     kap_unlock(&p->lock);
 }
 
+/* The body of an outgoing stream's thread: sends all data, and then an empty last piece. */
 static void run_outgoing(void *arg)
 {
     struct outgoing_stream *g = arg;
@@ -282,7 +316,8 @@ static void run_outgoing(void *arg)
     close_outgoing(g);
 }
 
-/* The request is the new thread's, or ended here. */
+/* Starts a thread that streams the response of `rq` to the member `to`. Takes over `rq`, even on failure. Returns false
+ * if no stream can be started, or if `number` is 0, which means that the member accepts none. */
 static bool start_outgoing(struct kap_proxy *p, struct kap_str to, uint64_t number, struct kap_request *rq)
 {
     struct outgoing_stream *g = KAP_NEW(struct outgoing_stream);
@@ -298,6 +333,8 @@ static bool start_outgoing(struct kap_proxy *p, struct kap_str to, uint64_t numb
     return false;
 }
 
+/* Counts a request as being served, so that kap_proxy_stop() waits for it. Returns false if the proxy is not attached
+ * yet or is stopping. */
 static bool begin_serving(struct kap_proxy *p)
 {
     kap_lock(&p->lock);
@@ -315,6 +352,8 @@ static void end_serving(struct kap_proxy *p)
     kap_unlock(&p->lock);
 }
 
+/* Runs the route for the request of the member `from`, and puts the HTTP response into the RPC response. A streamed
+ * body follows in separate calls. */
 static enum kap_status serve_request(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                      struct kap_arena *arena, Kap__Rpc__PeerAnswer *response, struct kap_error *err)
 {
@@ -338,6 +377,7 @@ static enum kap_status serve_request(void *ctx, struct kap_str from, const Kap__
     return KAP_OK;
 }
 
+/* The RPC handler for HTTP requests of other members. */
 static enum kap_status on_http(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
                                Kap__Rpc__PeerAnswer *response, struct kap_error *err)
 {
@@ -348,7 +388,7 @@ static enum kap_status on_http(void *ctx, struct kap_str from, const Kap__Rpc__P
     return st;
 }
 
-/* --- life --- */
+/* --- Starting and stopping --- */
 
 struct kap_proxy *kap_proxy_new(struct kap_peers *peers, struct kap_transfer *state_transfer)
 {

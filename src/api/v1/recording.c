@@ -1,3 +1,5 @@
+/* Helpers with which API routes read JSON request bodies, and write lists whose fields the client can select
+ * (recording.h). The routes of /recordings are in recordings.c. */
 #include "api/v1/recording.h"
 
 #include "base/gotime.h"
@@ -47,6 +49,7 @@ bool kap_list_query_read(struct kap_request *rq, struct kap_list_query *ret)
     return kap_query_int(rq, "offset", &ret->offset) && kap_query_int(rq, "limit", &ret->limit);
 }
 
+/* Returns true if the client has selected the field. */
 static bool has_field(const struct kap_list_query *q, struct kap_str name)
 {
     for (size_t i = 0; i < q->nfields; i++)
@@ -55,6 +58,8 @@ static bool has_field(const struct kap_list_query *q, struct kap_str name)
     return false;
 }
 
+/* Writes one entry as an object with the `n` named fields. If they are the client's selection, the ID and the link are
+ * added where it lacks them. Returns false, with the name in `ret_unknown`, if a field does not exist. */
 static bool write_entry(struct kap_json *j, const struct kap_list_query *q, const struct kap_str *fields, size_t n,
                         const void *entry, kap_entry_field_fn field, struct kap_str *ret_unknown)
 {

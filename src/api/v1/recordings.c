@@ -1,14 +1,22 @@
-/* /recordings: stream, batch and query recordings. */
+/* /recordings: creates, lists, shows and deletes recordings. A recording is a file of data that can later be replayed
+ * through a task: the live input of a stream task, the results of a batch task's queries for a past range, or the
+ * result of one query.
+ *
+ * tasks/offline/replay/replay.h does the work. A recording is stored on one member of the cluster, so requests are
+ * forwarded to the other members where necessary. */
 #include "api/v1/recording.h"
 #include "api/v1/proxy.h"
 
 #include "base/mem.h"
 
+/* The names of the JSON fields of a recording, with their lengths. */
 static const struct kap_str all_fields[] = {
     { "link", 4 }, { "id", 2 },    { "type", 4 },   { "size", 4 },
     { "date", 4 }, { "error", 5 }, { "status", 6 }, { "progress", 8 },
 };
 
+/* Writes one field of a struct kap_recording. Returns false if there is no such field. "progress" is 0 while the
+ * recording runs, and 1 afterwards. */
 static bool write_field(struct kap_json *j, const void *entry, struct kap_str field)
 {
     const struct kap_recording *rec = entry;
@@ -52,6 +60,7 @@ static void list_recordings(void *ctx, struct kap_request *rq)
     kap_proxy_append_lists(api, rq);
 }
 
+/* Returns true if the path has the ID of a recording. Otherwise responds with 400 and returns false. */
 static bool require_id(struct kap_request *rq)
 {
     if (kap_request_tail(rq).n)
@@ -87,6 +96,7 @@ static void delete_recording(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 500, "%s", err.msg);
 }
 
+/* Completes `what` with the fields of `body` that all kinds of recordings share, starts the recording, and responds. */
 static void start_recording(const struct kap_api *api, struct kap_request *rq, struct kap_record_request *what,
                             const json_t *body)
 {
@@ -95,7 +105,7 @@ static void start_recording(const struct kap_api *api, struct kap_request *rq, s
     what->id = kap_body_str(body, "id");
     what->task = kap_body_str(body, "task");
     if (what->kind == KAP_RECORD_STREAM && kap_proxy_for_task(api, rq, what->task))
-        return; /* where its points go */
+        return; /* The member that runs the task records its stream, because the task's points go there. */
     if (!kap_body_time(rq, body, "start", &what->start_ns) || !kap_body_time(rq, body, "stop", &what->stop_ns))
         return;
     const enum kap_status st = kap_recording_start(api->replays, what, kap_request_arena(rq), &rec, &err);

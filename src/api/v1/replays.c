@@ -1,18 +1,26 @@
-/* /replays: of recordings, of a range of a batch task's queries, of one query. */
+/* /replays: starts, lists, shows and deletes replays. A replay sends data through a private run of a task: a recording,
+ * the results of a batch task's queries for a past range, or the result of one query.
+ *
+ * tasks/offline/replay/replay.h does the work. A replay exists on one member of the cluster, so requests are forwarded
+ * to the other members where necessary. */
 #include "api/v1/recording.h"
 #include "api/v1/proxy.h"
 
 #include "base/mem.h"
 
+/* The names of the JSON fields of a replay in a list, with their lengths. */
 static const struct kap_str list_fields[] = {
     { "link", 4 },  { "id", 2 },   { "recording", 9 }, { "task", 4 },   { "recording-time", 14 },
     { "clock", 5 }, { "date", 4 }, { "error", 5 },     { "status", 6 }, { "progress", 8 },
 };
+
+/* The fields of a replay that is shown by itself, which include its statistics. */
 static const struct kap_str detail_fields[] = {
     { "link", 4 }, { "id", 2 },    { "recording", 9 }, { "task", 4 },     { "recording-time", 14 }, { "clock", 5 },
     { "date", 4 }, { "error", 5 }, { "status", 6 },    { "progress", 8 }, { "stats", 5 },
 };
 
+/* Writes the value of any field but "link". "progress" is 0 while the replay runs, and 1 afterwards. */
 static void write_value(struct kap_json *j, const struct kap_replay *rep, struct kap_str field)
 {
     if (kap_str_is(field, "id"))
@@ -37,6 +45,7 @@ static void write_value(struct kap_json *j, const struct kap_replay *rep, struct
         kap_json_raw(j, rep->stats.n ? rep->stats : KAP_STR("{}"));
 }
 
+/* Writes one of the `detail_fields` of a struct kap_replay. Always returns true. */
 static bool write_detail_field(struct kap_json *j, const void *entry, struct kap_str field)
 {
     const struct kap_replay *rep = entry;
@@ -49,6 +58,7 @@ static bool write_detail_field(struct kap_json *j, const void *entry, struct kap
     return true;
 }
 
+/* Writes one field of a replay in a list. Returns false if it is not one of the `list_fields`. */
 static bool write_list_field(struct kap_json *j, const void *entry, struct kap_str field)
 {
     for (size_t i = 0; i < KAP_COUNT(list_fields); i++)
@@ -70,6 +80,7 @@ static void list_replays(void *ctx, struct kap_request *rq)
     kap_proxy_append_lists(api, rq);
 }
 
+/* Returns true if the path has the ID of a replay. Otherwise responds with 400 and returns false. */
 static bool require_id(struct kap_request *rq)
 {
     if (kap_request_tail(rq).n)
@@ -105,6 +116,7 @@ static void delete_replay(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 500, "%s", err.msg);
 }
 
+/* Completes `what` with the fields of `body` that all kinds of replays share, starts the replay, and responds. */
 static void start_replay(const struct kap_api *api, struct kap_request *rq, struct kap_replay_request *what,
                          const json_t *body)
 {
@@ -137,7 +149,8 @@ static void replay_recording(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     const bool is_local = body &&
                           kap_recording_get(api->replays, what.recording, kap_request_arena(rq), &rec, &err) == KAP_OK;
-    if (body && (is_local || !kap_proxy_to_any(api, rq))) /* where the recording is */
+    /* The replay runs on the member that has the recording. If none has it, the local attempt reports the error. */
+    if (body && (is_local || !kap_proxy_to_any(api, rq)))
         start_replay(ctx, rq, &what, body);
     json_decref(body);
 }

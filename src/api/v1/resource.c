@@ -1,3 +1,5 @@
+/* Helpers with which API routes read query parameters and write JSON responses (resource.h). Several error texts
+ * imitate those of Go's libraries, so that clients get the same messages as from Kapacitor 1.5.7. */
 #include "api/v1/resource.h"
 
 #include "base/duration.h"
@@ -27,7 +29,8 @@ void kap_reply_failure(struct kap_request *rq, enum kap_status st, const struct 
     kap_reply_error(rq, kap_api_http_status(st), "%s", err->msg);
 }
 
-/* A word that begins like null, true or false and continues differently. */
+/* Appends Go's error message and returns true if `s` begins like null, true or false, but does not complete the
+ * word. */
 static bool describe_bad_literal(struct kap_str s, struct kap_buf *out)
 {
     static const char *const words[] = { "null", "true", "false" };
@@ -48,6 +51,7 @@ static bool describe_bad_literal(struct kap_str s, struct kap_buf *out)
     return false;
 }
 
+/* Returns true if `s` is JSON that is cut off. */
 static bool is_truncated(struct kap_str s)
 {
     json_error_t why;
@@ -56,6 +60,7 @@ static bool is_truncated(struct kap_str s)
     return root == NULL && json_error_code(&why) == json_error_premature_end_of_input;
 }
 
+/* Returns true if parsing `s` fails because a string contains the character U+0000. */
 static bool has_nul_character(struct kap_str s)
 {
     json_error_t why;

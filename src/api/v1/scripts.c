@@ -1,4 +1,8 @@
-/* /scripts: for editors. What is wrong in a TICKscript, the values that it contains, and the words of the language. */
+/* /scripts: support for editors of TICKscript. Nothing is stored or run.
+ *
+ *   POST /scripts/check  Parses and evaluates a script. Returns its errors and warnings with their positions, its
+ *                        tunable values, its databases, its type, and where its alerts would go.
+ *   GET  /scripts/words  Returns the words of the language. */
 #include "api/v1/recording.h"
 
 #include "base/json_member.h"
@@ -9,11 +13,13 @@
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
 
+/* The script that is being checked, and the writer of the response. */
 struct script_check {
     struct kap_str script;
     struct kap_json *j;
 };
 
+/* Returns a line of the script, counted from 1, without its newline. Returns the last line if there are fewer. */
 static struct kap_str get_line(struct kap_str script, int line)
 {
     const char *end;
@@ -23,7 +29,8 @@ static struct kap_str get_line(struct kap_str script, int line)
     return kap_strn(script.p, end ? (size_t)(end - script.p) : script.n);
 }
 
-/* Editors count UTF-16 code units: those of 4 bytes in UTF-8 are two. */
+/* Returns the length of UTF-8 text in UTF-16 code units, in which editors count. A character of four bytes is two
+ * units. */
 static int64_t count_utf16_units(struct kap_str s)
 {
     int64_t n = 0;
@@ -34,6 +41,8 @@ static int64_t count_utf16_units(struct kap_str s)
     return n;
 }
 
+/* Writes "line", "column" and "length" for a range of the script. `character`, counted from 1, and `length` are in
+ * bytes, and are converted to UTF-16 code units. */
 static void write_position(const struct script_check *c, int line, int character, size_t length)
 {
     const struct kap_str text = get_line(c->script, line);
@@ -43,6 +52,8 @@ static void write_position(const struct script_check *c, int line, int character
     kap_json_member_i64(c->j, "length", KAP_MAX(count_utf16_units(kap_strn(text.p + from, to - from)), 1));
 }
 
+/* Writes an error or a warning as an object, with its position, a hint and a suggested correction where they are
+ * known. */
 static void write_mistake(const struct script_check *c, const char *message, const struct kap_tick_hint *hint)
 {
     struct kap_tick_mistake m;
@@ -65,6 +76,8 @@ static void write_warning(void *ctx, int line, int character, const char *messag
     write_mistake(ctx, message, &(struct kap_tick_hint){ .line = line, .character = character });
 }
 
+/* Writes "values": the numbers and durations that people typically tune, which are the values of vars and the limits in
+ * alert conditions. Each has its name or alert level, its text and its position. */
 static void write_values(const struct script_check *c, const struct kap_tick_script *script, struct kap_arena *arena)
 {
     const struct kap_tick_value *v;
@@ -83,6 +96,7 @@ static void write_values(const struct script_check *c, const struct kap_tick_scr
     kap_json_array_end(c->j);
 }
 
+/* Writes "dbrps": the databases and retention policies that the script declares. */
 static void write_dbrps(struct kap_json *j, const struct kap_tick_script *script)
 {
     const struct kap_dbrp *dbrps;
@@ -98,7 +112,8 @@ static void write_dbrps(struct kap_json *j, const struct kap_tick_script *script
     kap_json_array_end(j);
 }
 
-/* Where the events of each alert node go. */
+/* Writes "alerts": for each alert node, its topic and the number of handlers that it gets from the script and from
+ * global sections of the configuration. */
 static void write_alerts(struct kap_json *j, struct kap_topics *topics, const struct kap_graph *g)
 {
     kap_json_key(j, "alerts");
@@ -117,7 +132,8 @@ static void write_alerts(struct kap_json *j, struct kap_topics *topics, const st
     kap_json_array_end(j);
 }
 
-/* Writes the warnings and the alert nodes; the error is returned. */
+/* Evaluates the script with the vars of the request, and writes "warnings" and, on success, "alerts". An error is
+ * returned in `err` and `hint`, for the caller to write. */
 static enum kap_status evaluate_script(struct script_check *c, const struct kap_api *api,
                                        struct kap_tick_script *script, const json_t *body, struct kap_tick_hint *hint,
                                        struct kap_error *err)

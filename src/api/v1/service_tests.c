@@ -1,5 +1,10 @@
-/* /service-tests: one attempt at a service with what is configured, so that a mistake shows before an alert
- * does. */
+/* /service-tests: tests a configured service (Slack, SMTP, InfluxDB, ..) with one attempt, so that a mistake in its
+ * configuration shows before a real alert depends on it.
+ *
+ * GET lists the services with the default options of their tests. POST /service-tests/NAME runs a test, with options
+ * from the body. For a kind of handler, the test sends a made-up alert event, and the `tests` table of its type maps
+ * each test option to a part of that event or to an option of the handler. Names and error texts follow Kapacitor
+ * 1.5.7. */
 #include "api/v1/resource.h"
 
 #include "alerts/notify/http_send.h"
@@ -18,7 +23,8 @@
 
 #include <jansson.h>
 
-/* The services that the stock server lists, by name. Tests of those that are not supported report that. */
+/* The services that Kapacitor 1.5.7 lists. They are always listed; the test of one that is not supported here reports
+ * that. */
 static const char *const standard_services[] = {
     "alerta",   "azure",          "consul",     "discord",          "dns",
     "ec2",      "file-discovery", "gce",        "hipchat",          "httppost",
@@ -28,6 +34,8 @@ static const char *const standard_services[] = {
     "slack",    "smtp",           "snmptrap",   "static-discovery", "swarm",
     "talk",     "teams",          "telegram",   "triton",           "victorops",
 };
+
+/* Returns the kind of handler whose configuration section is `name`, or NULL if the service is not a handler. */
 static const struct kap_handler_type *find_handler_type(const struct kap_api *api, const char *name)
 {
     for (const struct kap_handler_type *const *t = api->handler_types; *t; t++) {
@@ -37,13 +45,14 @@ static const struct kap_handler_type *find_handler_type(const struct kap_api *ap
     return NULL;
 }
 
+/* Returns true if `name` sorts after `at` and before `next`. `next` may be NULL. */
 static bool sorts_between(const char *name, const char *at, const char *next)
 {
     return strcmp(name, at) > 0 && (!next || strcmp(name, next) < 0);
 }
 
-/* The i-th service, in byte order; NULL past the end. Those that the stock server does not have are listed where the
- * configuration has them. */
+/* Returns the name of service number `i` in sorted order, or NULL past the end. A kind of handler that Kapacitor 1.5.7
+ * does not have counts only if the configuration has its section. */
 static const char *get_service_at(const struct kap_api *api, size_t i)
 {
     const char *at = "";
@@ -75,8 +84,9 @@ static const char *find_service(const struct kap_api *api, struct kap_str name)
     return NULL;
 }
 
-/* --- options --- */
+/* --- Showing the options of a test --- */
 
+/* Writes a string, with the password of a URL hidden. */
 static void write_masked_text(struct kap_json *j, struct kap_str text)
 {
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
@@ -84,6 +94,7 @@ static void write_masked_text(struct kap_json *j, struct kap_str text)
     kap_json_str(j, kap_buf_str(&shown));
 }
 
+/* Writes the value at `at`, whose type `p` describes, as JSON. */
 static void write_option(struct kap_json *j, const struct kap_prop *p, const void *at)
 {
     switch (p->kind) {
@@ -108,6 +119,8 @@ static void write_option(struct kap_json *j, const struct kap_prop *p, const voi
     }
 }
 
+/* Returns the property with the option name `name`, or NULL. Secret properties and those that are calls are never
+ * returned. */
 static const struct kap_prop *find_option(const struct kap_prop *props, const char *name)
 {
     for (const struct kap_prop *p = props; name && p && p->kind != KAP_PROP_END; p++)
@@ -116,7 +129,9 @@ static const struct kap_prop *find_option(const struct kap_prop *props, const ch
     return NULL;
 }
 
-/* What is tested unless the caller says otherwise: an object. */
+/* Writes an object with the default options of a handler's test. Each value comes from the `tests` table, or else from
+ * the configuration, or else from the default of the handler's option. Configured values that are marked as sensitive
+ * are used only if `with_sensitive` is set. */
 static void write_handler_defaults(struct kap_json *j, const struct kap_api *api, const struct kap_handler_type *type,
                                    bool with_sensitive)
 {
@@ -147,7 +162,8 @@ static void write_handler_defaults(struct kap_json *j, const struct kap_api *api
     kap_json_object_end(j);
 }
 
-/* Of what is no handler: an element of its section. */
+/* Returns the default options, as JSON, for a service that is not a handler. Its only option selects an element of its
+ * configuration section. */
 static struct kap_str get_element_option(const char *name)
 {
     if (strcmp(name, "influxdb") == 0)
@@ -176,8 +192,10 @@ static void write_service(struct kap_json *j, const struct kap_api *api, const s
     kap_json_object_end(j);
 }
 
-/* --- testing --- */
+/* --- Running a test --- */
 
+/* Sets the part of the test event that `part` names: ".id", ".message", ".details", ".topic", ".time", or else the
+ * level. */
 static enum kap_status set_event_part(struct kap_event *ev, const char *part, const json_t *value,
                                       struct kap_error *err)
 {
@@ -204,7 +222,8 @@ static enum kap_status set_event_part(struct kap_event *ev, const char *part, co
                           KAP_STR_ARG(text));
 }
 
-/* Durations are texts here ("24h0m0s") and nanoseconds in handlers' options. */
+/* Replaces `*value` with a number if it is the text for a duration option. Tests take durations as texts ("24h0m0s"),
+ * but the options of handlers are in nanoseconds. */
 static enum kap_status convert_duration(const struct kap_handler_type *type, const char *option, json_t **value,
                                         struct kap_error *err)
 {
@@ -218,6 +237,8 @@ static enum kap_status convert_duration(const struct kap_handler_type *type, con
     return KAP_OK;
 }
 
+/* Stores the value of the test option `t`: in the event if its target begins with a dot, nowhere if the target is
+ * empty, and otherwise in `options` under the handler's name for it. */
 static enum kap_status apply_test_option(const struct kap_handler_type *type, const struct kap_handler_test *t,
                                          json_t *options, json_t **value, struct kap_event *ev, struct kap_error *err)
 {
@@ -230,7 +251,8 @@ static enum kap_status apply_test_option(const struct kap_handler_type *type, co
     return KAP_OK;
 }
 
-/* Moves each option of the test to where it belongs: what is left is for the handler. */
+/* Moves each test option in `options` to its target. Afterwards `options` has only options of the handler, and `ev` has
+ * the rest. */
 static enum kap_status apply_test_options(const struct kap_handler_type *type, json_t *options, struct kap_event *ev,
                                           struct kap_error *err)
 {
@@ -247,6 +269,7 @@ static enum kap_status apply_test_options(const struct kap_handler_type *type, j
     return KAP_OK;
 }
 
+/* Fills `ev` as a critical test event, and makes one attempt to send it with a handler that has these options. */
 static enum kap_status send_test_event(const struct kap_api *api, const struct kap_handler_type *type, json_t *options,
                                        struct kap_event *ev, struct kap_error *err)
 {
@@ -287,6 +310,8 @@ static enum kap_status test_influxdb(const struct kap_api *api, const json_t *op
     return KAP_OK;
 }
 
+/* Tests the service `name`. A service that is neither InfluxDB, a handler nor Docker Swarm is a discovery service of
+ * the scrapers. The test of "scraper" itself always succeeds. */
 static enum kap_status test_service(const struct kap_api *api, const char *name, json_t *options, struct kap_error *err)
 {
     const struct kap_handler_type *type = find_handler_type(api, name);
@@ -302,9 +327,10 @@ static enum kap_status test_service(const struct kap_api *api, const char *name,
                                         : kap_discoveries_test(config, kap_str(name), kap_str(id ? id : ""), err);
 }
 
-/* --- what is asked for --- */
+/* --- Reading the options of a request --- */
 
-/* Go's type of what can stand where `usual` does; NULL: `v` can. */
+/* Compares the JSON type of `v` with that of the option's default. Returns NULL if they agree or `v` is null, and
+ * otherwise the name of the expected Go type, for the error message. */
 static const char *find_type_mismatch(const char *name, const json_t *default_value, const json_t *v)
 {
     if (json_is_null(v))
@@ -320,7 +346,8 @@ static const char *find_type_mismatch(const char *name, const json_t *default_va
     }
 }
 
-/* In a list of texts; NULL: there is none. */
+/* Returns the first element of the array `v` that is not a string. Returns NULL if there is none, if `v` is not an
+ * array, or if the default is a list of objects. */
 static const json_t *find_non_string(const json_t *default_value, const json_t *v)
 {
     size_t i = 0;
@@ -329,6 +356,8 @@ static const json_t *find_non_string(const json_t *default_value, const json_t *
     return json_is_object(json_array_get(default_value, 0)) ? NULL : json_array_get(v, i);
 }
 
+/* Checks that `v` has the type of the option's default, and that a level is valid. Otherwise appends the reason to
+ * `why` and returns false. */
 static bool check_option(const char *name, const json_t *default_value, const json_t *v, struct kap_buf *why)
 {
     enum kap_level level;
@@ -354,7 +383,8 @@ static bool check_options(const json_t *defaults, const json_t *options, struct 
     return good;
 }
 
-/* As Kapacitor does: the page of an alert rule in Chronograf sends all fields of the handler, with `true` for secrets. */
+/* Removes the options that have no default, because Kapacitor 1.5.7 ignores them too. Chronograf relies on that: its
+ * page for alert rules sends all fields of the handler, with `true` for secrets. */
 static void remove_unknown_options(json_t *options, const json_t *defaults)
 {
     const char *name;
@@ -367,14 +397,15 @@ static void remove_unknown_options(json_t *options, const json_t *defaults)
     }
 }
 
-/* What is to be tested: what the caller did not say is as the list of services shows it. NULL: *problem says why. */
+/* Returns the options for a test, which the caller owns: those of the body, completed with the defaults that GET shows.
+ * Returns NULL and appends the reason to `why` if the body is invalid. */
 static json_t *read_options(const struct kap_api *api, const char *name, struct kap_str body, struct kap_buf *why)
 {
     struct kap_json_tree tree;
     struct kap_json j;
     json_t *options = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY, NULL);
     if (json_is_null(options))
-        options = json_object(); /* the usual ones: what the stock client sends */
+        options = json_object(); /* The client of Kapacitor 1.5.7 sends null to test with the defaults. */
     kap_json_tree_init(&j, &tree);
     write_default_options(&j, api, name, true);
     json_t *defaults = kap_json_tree_done(&j);
@@ -388,7 +419,8 @@ static json_t *read_options(const struct kap_api *api, const char *name, struct 
         kap_buf_addf(why, "json: cannot unmarshal %s into Go value of type %s.testOptions", kap_json_type(options),
                      name);
     if (json_object_get(options, "url") && strcmp(name, "httppost") == 0)
-        json_object_del(defaults, "endpoint"); /* the example's; a URL is tested as it is */
+        /* The default endpoint is only an example, and must not replace the URL that is to be tested. */
+        json_object_del(defaults, "endpoint");
     if (good)
         json_object_update_missing(options, defaults);
     json_decref(defaults);
@@ -397,7 +429,7 @@ static json_t *read_options(const struct kap_api *api, const char *name, struct 
     return good ? options : NULL;
 }
 
-/* --- routes --- */
+/* --- Routes --- */
 
 static void list_services(void *ctx, struct kap_request *rq)
 {
@@ -431,7 +463,7 @@ static void list_services(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
-/* NULL: answered. */
+/* Returns the service that the path names. Responds with an error and returns NULL if there is none. */
 static const char *require_service(const struct kap_api *api, struct kap_request *rq)
 {
     const struct kap_str name = kap_request_tail(rq);
@@ -454,6 +486,7 @@ static void show_service_test(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
+/* POST /service-tests/NAME. A test that fails still gets status 200, with "success": false and the reason. */
 static void run_service_test(void *ctx, struct kap_request *rq)
 {
     const char *name = require_service(ctx, rq);

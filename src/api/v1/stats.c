@@ -1,3 +1,6 @@
+/* Collects the server's statistics (stats.h). The first half passes those of the HTTP server, the engine, tasks and
+ * topics to a struct kap_stat_writer, whose callbacks decide the format. The second half is one such format: InfluxDB
+ * line protocol. */
 #include "api/v1/stats.h"
 
 #include "alerts/state/topics.h"
@@ -9,11 +12,13 @@
 #include "stream/engine/engine.h"
 #include "tasks/task.h"
 
+/* Writes a duration, with the format's callback for durations if it has one, and otherwise as an integer. */
 static void write_duration(struct kap_stat_writer *w, const char *name, int64_t ns)
 {
     (w->form->time_ns ? w->form->time_ns : w->form->value)(w->ctx, name, ns);
 }
 
+/* Writes the number of points that were received for one measurement. */
 static void write_ingress(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement, int64_t points)
 {
     struct kap_stat_writer *w = ctx;
@@ -26,6 +31,8 @@ static void write_ingress(void *ctx, struct kap_str db, struct kap_str rp, struc
     kap_stat_end(w);
 }
 
+/* Writes the statistic of a task's node, and one for each edge to its children. An edge reports the same count as
+ * collected and emitted, because it has no queue. */
 static void write_node(struct kap_stat_writer *w, const char *task, const char *type, const struct kap_node_stats *st)
 {
     const char *const tags[] = {
@@ -53,6 +60,7 @@ static void write_node(struct kap_stat_writer *w, const char *task, const char *
     }
 }
 
+/* The context of write_task(). */
 struct task_writer {
     struct kap_engine *engine;
     struct kap_stat_writer *w;
@@ -155,15 +163,18 @@ void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const str
         api->write_more_stats(api->more_stats_ctx, &w);
 }
 
-/* --- line protocol --- */
+/* --- Line protocol --- */
 
+/* The state of writing statistics as lines, all of which get the timestamp `time_ns`. */
 struct line_writer {
     struct kap_buf *out;
     int64_t time_ns;
+    /* The number of fields in the current line so far. */
     size_t nvalues;
 };
 
-/* Measurement, tag or field; an empty tag value cannot be written and is left out by the caller. */
+/* Appends a measurement, a tag key or value, or a field key with the escapes of line protocol. A newline cannot be
+ * escaped and becomes a space. An empty tag value cannot be written, so the caller leaves such a tag out. */
 static void add_escaped(struct kap_buf *out, const char *s)
 {
     for (;;) {
@@ -212,12 +223,14 @@ static void write_real_field(void *ctx, const char *name, double v)
     kap_number_json(l->out, v);
 }
 
+/* Ends a line with its timestamp. A line must have a field, so one without values gets a dummy. */
 static void end_line(void *ctx)
 {
     const struct line_writer *l = ctx;
     kap_buf_addf(l->out, "%s %lld\n", l->nvalues ? "" : " none=0i", (long long)l->time_ns);
 }
 
+/* Writes a whole line with only the measurement and a dummy field, for points that are counted but never read. */
 static void write_bare_line(void *ctx, const char *name, const char *const *tags)
 {
     const struct line_writer *l = ctx;
@@ -233,6 +246,7 @@ static void skip_end(void *ctx)
 {
 }
 
+/* Writes the memory usage and the number of threads under the names of Go's runtime, as Kapacitor 1.5.7 has them. */
 static void write_runtime(struct kap_stat_writer *w)
 {
     struct kap_process_stats p;

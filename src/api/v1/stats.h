@@ -1,18 +1,26 @@
-/* The server's figures, gathered once for every form that they are shown in: /debug/vars, /metrics, and the
- * points that the [stats] service writes to the internal stream. Threads: any but the loop's. */
+/* Collects the server's statistics for all formats in which they are shown: /debug/vars, /metrics, and the points that
+ * the [stats] service writes for tasks to read. A statistic has a name, tags and several named values, and a format is
+ * a set of callbacks that receive them (base/stats.h).
+ *
+ * The functions may be called on any thread but the control loop. */
 #ifndef KAP_API_V1_STATS_H
 #define KAP_API_V1_STATS_H
 
 #include "api/v1/api.h"
 #include "api/v1/process.h"
 
+/* Passes the statistics of the HTTP server `h`, the engine, each running task with its nodes, each topic and the other
+ * parts of the server to the callbacks of `form`, with `ctx`. */
 void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const struct kap_stats_form *form, void *ctx);
-/* What the allocator holds, under the names that dashboards know from Go's runtime; what has no meaning here is 0.
- * `heap_in_use`: the name that is spelt "HeapInuse" in memstats and "HeapInUse" in the statistics. */
+/* Passes the memory usage to `value`, under the names of Go's runtime that existing dashboards use. Values that have no
+ * meaning here are 0. `heap_in_use` is the one name that differs between formats: "HeapInuse" in the memstats of
+ * /debug/vars, and "HeapInUse" in points. */
 void kap_api_each_memory(const struct kap_process_stats *p, const char *heap_in_use, kap_stat_value_fn value,
                          void *ctx);
 double kap_api_uptime_s(const struct kap_api *api);
-/* As line protocol, one line for each statistic, with the time given. Lines that are only counted have no tags and values. */
+/* Appends the statistics in InfluxDB line protocol, one line for each, with the timestamp `time_ns`. Set
+ * `are_only_counted` if no task reads the points: each line then has only its measurement and a dummy field, which is
+ * cheaper and enough to count it. */
 void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t time_ns, bool are_only_counted,
                          struct kap_buf *out);
 

@@ -1,4 +1,6 @@
-/* /storage: the stores by the names of the stock server. server/backup.c has /storage/backup. */
+/* /storage/stores: exists for compatibility with clients of Kapacitor 1.5.7. It lists the names of that program's
+ * internal stores, and accepts the action "rebuild" for them without doing anything. /storage/backup is in
+ * server/backup.c. */
 #include "api/v1/resource.h"
 
 #include "base/json_member.h"
@@ -38,8 +40,8 @@ static bool is_store(struct kap_str name)
     return false;
 }
 
-/* "rebuild" makes the indexes anew in the stock server. Ours are kept by SQLite with every change, so they
- * are as good as rebuilt. */
+/* POST /storage/stores/NAME: accepts the only action, "rebuild". Kapacitor 1.5.7 then rebuilds the indexes of the
+ * store. Here SQLite updates the indexes with every change, so there is nothing to do. */
 static void run_store_action(void *ctx, struct kap_request *rq)
 {
     const struct kap_str name = kap_request_tail(rq), body = kap_request_body(rq);

@@ -1,4 +1,6 @@
-/* /subscriptions: the subscriptions at InfluxDB. */
+/* POST /subscriptions: updates this server's subscriptions at InfluxDB. A subscription makes InfluxDB send a copy of
+ * each write to a database here; inputs/listeners/subscriptions.h manages them. This file also implements
+ * kap_api_subscription_count() of resource.h. */
 #include "api/v1/resource.h"
 #include "inputs/listeners/subscriptions.h"
 
@@ -8,7 +10,8 @@ size_t kap_api_subscription_count(const struct kap_api *api)
     return all ? kap_subscriptions_count(all) : 0;
 }
 
-/* Looks for new databases now, instead of at the next interval. */
+/* Subscribes to new databases at once, instead of at the next periodic update. Does nothing while the inputs are not
+ * running. */
 static void link_subscriptions(void *ctx, struct kap_request *rq)
 {
     struct kap_subscriptions *all = ((const struct kap_api *)ctx)->subscriptions;

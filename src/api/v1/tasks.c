@@ -1,4 +1,8 @@
-/* /tasks and /templates: the parameters of requests; all else is the task room's. */
+/* /tasks and /templates: creates, lists, shows, changes and deletes tasks and their templates. Below a task are its
+ * earlier versions (/tasks/ID/versions) and the results of its httpOut nodes (/tasks/ID/ENDPOINT).
+ *
+ * This file only reads the parameters of requests, and forwards a request to another member of the cluster if the task
+ * runs there. tasks/task.h parses the bodies, does the work, and writes the JSON of the responses. */
 #include "api/v1/cluster_activity.h"
 #include "api/v1/access.h"
 #include "api/v1/proxy.h"
@@ -13,11 +17,13 @@
 #include "tasks/offline/replay/replay.h"
 #include "tasks/task.h"
 
+/* The keys that the JSON body of a task or of a template may have. */
 #define TASK_MEMBERS "id template-id type dbrps script status vars reload note by if-version restore-version file"
 #define TEMPLATE_MEMBERS "id type script note by"
-#define MAX_BODY_BYTES (4 << 20) /* a script may have 1 MiB, and JSON escapes it */
+#define MAX_BODY_BYTES (4 << 20) /* A script may have 1 MiB, and its JSON escapes make it longer. */
 
-/* script-format and dot-view; false: answered. */
+/* Sets `view`, which says how tasks are shown, from the parameters script-format and dot-view. Responds with 400 and
+ * returns false if one is invalid. */
 static bool read_view(struct kap_request *rq, struct kap_task_view *view)
 {
     *view = (struct kap_task_view){ .pattern = KAP_STR(""), .limit = 100 };
@@ -25,6 +31,7 @@ static bool read_view(struct kap_request *rq, struct kap_task_view *view)
            kap_query_word(rq, "dot-view", "attributes", "labels", &view->dot_labels);
 }
 
+/* Does the same as read_view(), and also reads the page, the pattern and the fields of a list. */
 static bool read_list_view(struct kap_request *rq, struct kap_task_view *view)
 {
     if (!read_view(rq, view) || !kap_query_int(rq, "offset", &view->offset) ||
@@ -35,6 +42,7 @@ static bool read_list_view(struct kap_request *rq, struct kap_task_view *view)
     return true;
 }
 
+/* Responds with the body that has been written if `st` is KAP_OK, and with the error otherwise. */
 static void send_result(struct kap_request *rq, enum kap_status st, const struct kap_error *err)
 {
     if (st == KAP_OK)
@@ -43,6 +51,7 @@ static void send_result(struct kap_request *rq, enum kap_status st, const struct
         kap_reply_failure(rq, st, err);
 }
 
+/* Returns true if the path has an ID. Otherwise responds with 400 and returns false. `what` is "task" or "template". */
 static bool require_id(struct kap_request *rq, const char *what)
 {
     if (kap_request_tail(rq).n > 0)
@@ -51,9 +60,10 @@ static bool require_id(struct kap_request *rq, const char *what)
     return false;
 }
 
-/* --- tasks --- */
+/* --- Tasks --- */
 
-/* The response to a change is the task, whose ID the server may have chosen. */
+/* Responds to the creation or update of a task, and adds the findings of its validation as warning headers. The ID is
+ * read from the response, which is the task, because the server may have chosen it. */
 static void send_change_result(const struct kap_api *api, struct kap_request *rq, enum kap_status st,
                                const struct kap_error *err)
 {
@@ -94,7 +104,8 @@ static void list_tasks(void *ctx, struct kap_request *rq)
         cluster_activity_free(activity);
 }
 
-/* The name of the program is the User-Agent up to its version. All browsers are "Mozilla". */
+/* Returns the author of a change: the user, the user's rights and the client program. The program is the User-Agent up
+ * to its version. All browsers send "Mozilla", which is recorded as "console". */
 static struct kap_task_author get_author(const struct kap_api *api, const struct kap_request *rq)
 {
     const char *agent = kap_request_header(rq, "User-Agent");
@@ -115,7 +126,8 @@ static void create_task(void *ctx, struct kap_request *rq)
                        kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err), &err);
 }
 
-/* While the task does not run, a replay of it has the endpoints. False: none runs. */
+/* Responds with the result of an httpOut node in a running replay of the task. A replay serves the endpoints while the
+ * task itself does not run. Returns false without responding if there is no such result. */
 static bool show_replayed_output(const struct kap_api *api, struct kap_request *rq, struct kap_str id,
                                  struct kap_str endpoint)
 {
@@ -127,7 +139,8 @@ static bool show_replayed_output(const struct kap_api *api, struct kap_request *
     return st != KAP_ENOTFOUND;
 }
 
-/* tasks/ID/ENDPOINT */
+/* GET /tasks/ID/ENDPOINT: responds with the latest result of an httpOut node. `slash` is the offset of the slash after
+ * the ID in the request's tail. */
 static void show_output(const struct kap_api *api, struct kap_request *rq, size_t slash)
 {
     const struct kap_str tail = kap_request_tail(rq);
@@ -144,14 +157,15 @@ static void show_output(const struct kap_api *api, struct kap_request *rq, size_
         kap_reply_error(rq, 404, "no task exists");
 }
 
-/* An httpOut node of the task has this endpoint. */
+/* Returns true if an httpOut node of the task has this endpoint. */
 static bool has_output(const struct kap_api *api, struct kap_str id, struct kap_str endpoint)
 {
     KAP_AUTO_BUF struct kap_buf ignored = { 0 };
     return api->outputs && kap_outputs_get(api->outputs, id, endpoint, &ignored, NULL) != KAP_ENOTFOUND;
 }
 
-/* tasks/ID/versions, tasks/ID/versions/N. False: it asks for something else. */
+/* GET /tasks/ID/versions and /tasks/ID/versions/N: responds with the list of a task's versions, or with one of them.
+ * Returns false without responding if the path is another one, or if an httpOut endpoint has that name. */
 static bool show_versions(const struct kap_api *api, struct kap_request *rq, size_t slash)
 {
     const struct kap_str tail = kap_request_tail(rq), id = kap_strn(tail.p, slash);
@@ -171,7 +185,7 @@ static bool show_versions(const struct kap_api *api, struct kap_request *rq, siz
     return true;
 }
 
-/* A task as it runs in a replay. */
+/* Responds with a task, but with the graph and the statistics of its run in the given replay. */
 static void show_replayed_task(const struct kap_api *api, struct kap_request *rq, const struct kap_task_view *view,
                                struct kap_str replay)
 {
@@ -225,7 +239,8 @@ static void update_task(void *ctx, struct kap_request *rq)
         return;
     const enum kap_status st = kap_task_update_by(api->tasks, &author, kap_request_tail(rq), kap_request_body(rq), out,
                                                   &err);
-    if (st == KAP_ESTATE && out->n > 0) /* the newer version */
+    /* The task has changed since the version that the client named. The body has the newer version. */
+    if (st == KAP_ESTATE && out->n > 0)
         kap_reply_body(rq, 409, NULL);
     else
         send_change_result(api, rq, st, &err);
@@ -253,7 +268,7 @@ const struct kap_route kap_routes_tasks[] = {
     { 0 },
 };
 
-/* --- templates --- */
+/* --- Templates --- */
 
 static void list_templates(void *ctx, struct kap_request *rq)
 {

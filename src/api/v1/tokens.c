@@ -1,4 +1,8 @@
-/* /tokens: users create, list and revoke their named tokens, and admins those of all users. */
+/* /tokens: creates, lists and revokes named tokens. A token is a secret with which a program logs in as a user, for a
+ * limited time and with some or all of that user's permissions. Users manage their own tokens, and admins those of all
+ * users. config/definitions/tokens.h stores them.
+ *
+ * The check_, read_ and limit_ functions return false after they have responded with an error. */
 #include "config/definitions/tokens.h"
 
 #include "api/v1/recording.h"
@@ -9,9 +13,11 @@
 #include "base/time_input.h"
 #include "config/section_sso.h"
 
+/* The default and the maximum lifetime of a token. */
 #define DEFAULT_LIFETIME_NS (90 * 24 * KAP_HOUR)
 #define MAX_LIFETIME_NS (3650 * 24 * KAP_HOUR)
 
+/* Writes the fields of a token, without its secret, into the open JSON object. */
 static void write_token_fields(struct kap_json *j, const struct kap_token *t, int64_t now_ns)
 {
     kap_json_member_str(j, "name", t->name);
@@ -29,7 +35,7 @@ static bool is_other_user(const struct kap_request *rq, struct kap_str user)
     return user.n && !kap_str_eq(user, kap_request_user(rq));
 }
 
-/* The functions that return bool have responded if it is false. */
+/* Checks that the request may manage the tokens of `user`. An empty name means the request's own user. */
 static bool check_access(struct kap_request *rq, struct kap_str user)
 {
     if (kap_request_is_admin(rq) || !is_other_user(rq, user))
@@ -38,6 +44,9 @@ static bool check_access(struct kap_request *rq, struct kap_str user)
     return false;
 }
 
+/* Reads which tokens a request is about: the user from the query, and the token's name from the path. Users other than
+ * admins get only their own tokens. So does an admin who names a token but no user. A user of single sign-on (SSO) is
+ * distinct from a stored user of the same name. */
 static bool read_filter(struct kap_request *rq, struct kap_token_filter *ret)
 {
     const struct kap_str user = kap_request_query(rq, "user");
@@ -87,9 +96,10 @@ static void revoke_token(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, err.status, &err);
 }
 
-/* --- a new token --- */
+/* --- Creating a token --- */
 
-/* A member that was ignored would give the token more permissions, or more time, than was meant. */
+/* Checks the JSON types of the body's fields. Ignoring a field of the wrong type would give the token more permissions,
+ * or a longer lifetime, than was meant. */
 static bool check_types(struct kap_request *rq, json_t *body)
 {
     static const char *const names[] = { "name", "user", "permissions", "duration" };
@@ -105,6 +115,8 @@ static bool check_types(struct kap_request *rq, json_t *body)
     return true;
 }
 
+/* Sets the user of the token, with all of that user's permissions: the one whom the body names, or else the one who is
+ * logged in. */
 static bool read_owner(const struct kap_api *api, struct kap_request *rq, const json_t *body, struct kap_token *t)
 {
     const struct kap_str user = kap_json_get_str(body, "user");
@@ -124,6 +136,8 @@ static bool read_owner(const struct kap_api *api, struct kap_request *rq, const 
     return t->user.name.n > 0;
 }
 
+/* Restricts the token's `user` to the permissions that the body lists, all of which the user must have. A token with
+ * such a list is never an admin's token. Without a list, it keeps the rights of its user. */
 static bool limit_permissions(struct kap_request *rq, const json_t *body, struct kap_user *user)
 {
     const char *lacking[KAP_PERMISSIONS];
@@ -141,6 +155,8 @@ static bool limit_permissions(struct kap_request *rq, const json_t *body, struct
     return true;
 }
 
+/* Sets the expiry of the token from "duration", or from the default. For users of single sign-on, [sso]
+ * max-token-duration limits it. */
 static bool read_duration(const struct kap_api *api, struct kap_request *rq, const json_t *body, struct kap_token *t)
 {
     KAP_AUTO_BUF struct kap_buf longest = { 0 };
@@ -161,6 +177,7 @@ static bool read_duration(const struct kap_api *api, struct kap_request *rq, con
     return t->expires_ns != 0;
 }
 
+/* Stores the token, and responds with it and its secret, which is shown only this once. */
 static void store_token(const struct kap_api *api, struct kap_request *rq, const struct kap_token *t)
 {
     KAP_AUTO_BUF struct kap_buf secret = { 0 };

@@ -1,4 +1,6 @@
-/* /alerts/topics: topics, their events and their handlers. */
+/* /alerts/topics: shows and deletes topics, shows the state of their events, and manages their handlers. Tasks publish
+ * alert events to a topic, and its handlers send them on to services such as Slack. A *spec* is the stored definition
+ * of a handler. */
 #include "api/v1/resource.h"
 
 #include "alerts/state/topics.h"
@@ -11,15 +13,17 @@
 #include "config/definitions/handlers.h"
 #include "lang/pipeline/handler.h"
 
-/* T, T/events, T/events/E, T/handlers, T/handlers/H; anything else below T is T itself, as in the reference.
- */
+/* What the path below /alerts/topics/ names: TOPIC, TOPIC/events, TOPIC/events/ID, TOPIC/handlers or TOPIC/handlers/ID.
+ * As in Kapacitor 1.5.7, any other path below a topic means the topic itself. */
 struct target {
     struct kap_str topic;
     enum { THE_TOPIC, EVENTS, ONE_EVENT, HANDLERS, ONE_HANDLER } what;
+    /* The rest of the path after "events/" or "handlers/": the ID of the event or handler, or an empty string. */
     struct kap_str id;
 };
 
-/* Clients that take a link for a path escape it once more. */
+/* Returns the topic that `name` refers to. That is `name` itself, unless it is unknown and decoding it once more gives
+ * a known topic. Some clients treat a link as an unescaped path, and so escape it twice. */
 static struct kap_str resolve_topic_name(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
 {
     if (!memchr(name.p, '%', name.n) || kap_topics_has_topic(api->topics, name))
@@ -44,6 +48,7 @@ static struct target read_target(const struct kap_api *api, struct kap_request *
     return t;
 }
 
+/* Responds with the body that has been written if `st` is KAP_OK, and with the error otherwise. */
 static void send_result(struct kap_request *rq, enum kap_status st, const struct kap_error *err)
 {
     if (st == KAP_OK)
@@ -52,7 +57,7 @@ static void send_result(struct kap_request *rq, enum kap_status st, const struct
         kap_reply_failure(rq, st, err);
 }
 
-/* Lists name themselves as they were asked for. */
+/* Returns the path and query of the request, in its arena. A list uses them as the link to itself. */
 static const char *make_self_link(struct kap_request *rq)
 {
     const char *query = strchr(kap_request_target(rq), '?');
@@ -73,7 +78,8 @@ static void list_topics(void *ctx, struct kap_request *rq)
                 &err);
 }
 
-/* Options may contain the keys of services: users with read access do not see them. */
+/* Appends `response`, which is a handler or a list of handlers, with all options emptied, and releases it. Options may
+ * contain the keys of services, which users with only read access must not see. */
 static void write_without_options(struct kap_buf *out, json_t *response)
 {
     json_t *h;
@@ -87,7 +93,8 @@ static void write_without_options(struct kap_buf *out, json_t *response)
     json_decref(response);
 }
 
-/* Kapacitor's client for Go escapes the links of events once more. */
+/* Writes the state of one event. An unknown ID is decoded once more and tried again, because Kapacitor's Go client
+ * escapes the links of events twice. */
 static enum kap_status write_event(struct kap_topics *topics, struct kap_request *rq, const struct target *t,
                                    struct kap_json *j, struct kap_error *err)
 {
@@ -97,6 +104,7 @@ static enum kap_status write_event(struct kap_topics *topics, struct kap_request
     return kap_topics_event_json(topics, t->topic, kap_path_unescape(rq, t->id), j, NULL) == KAP_OK ? KAP_OK : st;
 }
 
+/* Serves GET for every path below /alerts/topics/. */
 static void show_target(void *ctx, struct kap_request *rq)
 {
     struct kap_topics *topics = ((const struct kap_api *)ctx)->topics;
@@ -129,8 +137,9 @@ static void show_target(void *ctx, struct kap_request *rq)
     send_result(rq, st, &err);
 }
 
-/* --- handlers --- */
+/* --- Handlers --- */
 
+/* Responds with a handler that has just been stored, and adds the findings of its validation as warning headers. */
 static void reply_with_spec(const struct kap_api *api, struct kap_request *rq, const struct kap_handler_spec *spec)
 {
     KAP_AUTO_FREE char *key = kap_asprintf("%s/%s", spec->topic, spec->id);
@@ -146,7 +155,8 @@ static void reply_with_spec(const struct kap_api *api, struct kap_request *rq, c
     kap_reply_body(rq, 200, NULL);
 }
 
-/* The spec in a body; false: answered. */
+/* Parses and checks the spec in the body of the request; the caller releases `ret`. Responds with 400 and returns false
+ * if it is invalid. The message for a body that cannot be parsed begins with `error_prefix`. */
 static bool read_spec(struct kap_request *rq, struct kap_str topic, const char *error_prefix,
                       struct kap_handler_spec *ret)
 {
@@ -174,6 +184,8 @@ static bool read_spec(struct kap_request *rq, struct kap_str topic, const char *
     return true;
 }
 
+/* Checks that the user may define this handler, which might run programs, use files, or send configured secrets to
+ * another URL. An unknown kind passes here, and is refused when it is stored. */
 static enum kap_status check_host_access(const struct kap_api *api, const struct kap_request *rq,
                                          const struct kap_handler_spec *spec, struct kap_error *err)
 {
@@ -190,6 +202,8 @@ static enum kap_status check_host_access(const struct kap_api *api, const struct
     return kap_host_check_handler(kap_api_get_access(api, rq), *t, options, err);
 }
 
+/* Checks the user's rights, stores the handler, responds, and releases `spec`. `old_id` is the handler that it
+ * replaces, or NULL for a new one. */
 static void store_spec(const struct kap_api *api, struct kap_request *rq, struct kap_handler_spec *spec,
                        const char *old_id)
 {
@@ -214,7 +228,8 @@ static void create_handler(void *ctx, struct kap_request *rq)
         store_spec(ctx, rq, &spec, NULL);
 }
 
-/* The stored one; false: answered. */
+/* Loads the stored spec that the path names; the caller releases `ret`. Responds with an error and returns false if it
+ * cannot be loaded. */
 static bool find_spec(const struct kap_api *api, struct kap_request *rq, const struct target *t,
                       struct kap_handler_spec *ret)
 {
@@ -242,7 +257,8 @@ static void replace_handler(void *ctx, struct kap_request *rq)
     kap_handler_spec_done(&old);
 }
 
-/* The patch in a body; NULL: answered. */
+/* Parses the body as a JSON Patch, which the caller owns. Responds with 400 and returns NULL if it is not a JSON
+ * array. */
 static json_t *read_patch(struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
@@ -259,7 +275,8 @@ static json_t *read_patch(struct kap_request *rq)
     return NULL;
 }
 
-/* The spec with a patch applied; `code` is that of a failure. */
+/* Stores in `ret` the spec that results from applying `patch` to `old`. On failure, `code` is the HTTP status to
+ * respond with. */
 static enum kap_status apply_patch(const struct kap_handler_spec *old, const json_t *patch,
                                    struct kap_handler_spec *ret, int *code, struct kap_error *err)
 {
@@ -285,7 +302,8 @@ static enum kap_status apply_patch(const struct kap_handler_spec *old, const jso
     return st;
 }
 
-/* false: answered. */
+/* Applies the patch in the body of the request to `old`; the caller releases `ret`. Responds with an error and returns
+ * false on failure. */
 static bool read_patched_spec(struct kap_request *rq, const struct kap_handler_spec *old, struct kap_handler_spec *ret)
 {
     int code;
@@ -311,6 +329,8 @@ static void patch_handler(void *ctx, struct kap_request *rq)
     kap_handler_spec_done(&old);
 }
 
+/* Asks the leader of the cluster to delete the topic. Responds with 204 once that is done, or with 202 if it takes too
+ * long and will happen later. */
 static void delete_topic(const struct kap_api *api, struct kap_str topic, struct kap_request *rq)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
@@ -319,12 +339,15 @@ static void delete_topic(const struct kap_api *api, struct kap_str topic, struct
     kap_reply(rq, kap_alerts_await_commands(api->alerts) ? 204 : 202);
 }
 
+/* Serves DELETE for every path below /alerts/topics/: it deletes one handler or the whole topic. */
 static void delete_target(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct target t = read_target(ctx, rq);
     struct kap_error err;
-    if (t.what != ONE_HANDLER && t.id.n) { /* Kapacitor deletes the whole topic, with all other open alerts */
+    /* For the path of one event, Kapacitor 1.5.7 deletes the whole topic with all its other open alerts. Refuse that
+     * instead. */
+    if (t.what != ONE_HANDLER && t.id.n) {
         kap_reply_error(rq, 405, "a single event cannot be deleted, only a topic or one of its handlers");
         return;
     }

@@ -1,4 +1,5 @@
-/* /users: made, listed, changed, taken away. */
+/* /users: creates, lists, shows, changes and deletes the users who can log in to the API. config/definitions/users.h
+ * stores them. The routes are for admins, except that the first admin can be created while there is none. */
 #include "api/v1/users.h"
 
 #include "api/v1/recording.h"
@@ -23,8 +24,10 @@ void kap_json_put_permissions(struct kap_json *j, unsigned bits)
     kap_json_array_end(j);
 }
 
+/* The names of the JSON fields of a user, with their lengths. */
 static const struct kap_str all_fields[] = { { "link", 4 }, { "name", 4 }, { "type", 4 }, { "permissions", 11 } };
 
+/* Writes one field of a struct kap_user. Returns false if there is no such field. */
 static bool write_field(struct kap_json *j, const void *entry, struct kap_str field)
 {
     const struct kap_user *u = entry;
@@ -49,7 +52,7 @@ static void reply_with_user(struct kap_request *rq, const struct kap_user *u)
     kap_reply_entry(rq, 200, all_fields, KAP_COUNT(all_fields), u, write_field);
 }
 
-/* False: answered. */
+/* Returns true if the path has a user name. Otherwise responds with 400 and returns false. */
 static bool require_name(struct kap_request *rq)
 {
     if (kap_request_tail(rq).n > 0)
@@ -90,9 +93,10 @@ static void show_user(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, err.status, &err);
 }
 
-/* --- bodies --- */
+/* --- Creating, changing and deleting users --- */
 
-/* False: answered. NULL: no such member. */
+/* Reads "type", which is "admin" or "normal", into `admin`. Sets `*ret` to `admin` if the body has a type, and to NULL
+ * if it has none. Responds with 400 and returns false for any other type. */
 static bool read_admin(struct kap_request *rq, const json_t *body, bool *admin, const bool **ret)
 {
     const struct kap_str type = kap_body_str(body, "type");
@@ -125,7 +129,7 @@ bool kap_body_read_permissions(struct kap_request *rq, const json_t *body, unsig
     return true;
 }
 
-/* NULL: answered. */
+/* Parses the body as a JSON object, which the caller owns. Responds with 400 and returns NULL if it is not one. */
 static json_t *read_body(struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
@@ -137,6 +141,7 @@ static json_t *read_body(struct kap_request *rq)
     return NULL;
 }
 
+/* Returns true if a new user has a valid name and a password. Otherwise responds with 400 and returns false. */
 static bool check_name_and_password(struct kap_request *rq, struct kap_str name, struct kap_str password)
 {
     KAP_AUTO_BUF struct kap_buf quoted = { 0 };
@@ -162,7 +167,8 @@ static void create_from_body(const struct kap_api *api, struct kap_request *rq, 
     if (!check_name_and_password(rq, u.name, password) || !read_admin(rq, body, &u.admin, &admin) ||
         !kap_body_read_permissions(rq, body, &u.permissions, &permissions))
         return;
-    if (!u.admin && !kap_request_is_admin(rq)) /* accepted because there is no admin yet */
+    /* A request without an admin's login gets here only while there is no admin yet. */
+    if (!u.admin && !kap_request_is_admin(rq))
         kap_reply_error(rq, 403, "the first user must be of type admin");
     else if (kap_users_create(api->users, &u, password, &err) == KAP_OK)
         reply_with_user(rq, &u);

@@ -1,3 +1,7 @@
+/* POST /definitions/check, and the validation of single definitions for other routes (validation.h). The body of the
+ * route is a *proposal*: definitions by kind and ID. The response has the *findings*, which are errors and warnings
+ * about them. api/validation does the checks, except that PromQL expressions are tried out here at the configured
+ * Prometheus server, the *store*. */
 #include "api/v1/validation.h"
 
 #include "api/v1/recording.h"
@@ -8,9 +12,12 @@
 #include "net/prometheus/client.h"
 #include "tasks/task.h"
 
-#define MAX_BODY_BYTES (32 << 20)             /* 10,000 tasks with scripts of 3 KB */
-enum { HEADERS_MAX = 5, HEADER_BYTES = 400 }; /* By default nginx takes 4 KB of headers. */
+#define MAX_BODY_BYTES (32 << 20) /* This is enough for 10,000 tasks with scripts of 3 KB. */
+/* The maximum number of warning headers, and the maximum length of the message in one. By default, nginx accepts only 4
+ * KB of response headers. */
+enum { HEADERS_MAX = 5, HEADER_BYTES = 400 };
 
+/* Validates a proposal against this server's configuration and definitions. The caller owns the array of findings. */
 static json_t *validate(const struct kap_api *api, const json_t *proposal)
 {
     const struct kap_validation_site site = { api->tasks ? kap_tasks_registry(api->tasks) : NULL,
@@ -43,9 +50,11 @@ void kap_reply_findings(struct kap_request *rq, json_t *findings)
 /* --- PromQL, which only the store can parse --- */
 
 #define QUERY_TIMEOUT_NS (10 * KAP_S)
-#define ALL_QUERIES_NS (20 * KAP_S) /* No query begins later, because clients wait for a minute. */
+/* No query is started after this total time, because clients wait for only a minute. */
+#define ALL_QUERIES_NS (20 * KAP_S)
 
-/* The store has no samples of 1970, so the query costs it little more than parsing. */
+/* Runs an expression at the store to see whether it is accepted. It is evaluated for a time in 1970, for which the
+ * store has no samples, so that it costs little more than parsing. */
 static enum kap_status try_expression(struct kap_prometheus *client, struct kap_str text, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
@@ -56,6 +65,8 @@ static enum kap_status try_expression(struct kap_prometheus *client, struct kap_
     return st;
 }
 
+/* Adds an error if the store refuses the expression of the task `id`, or else a warning that the check is
+ * incomplete. */
 static void add_store_finding(json_t *findings, const char *id, bool is_error, const char *cause)
 {
     KAP_AUTO_FREE char *message = kap_asprintf(
@@ -65,7 +76,8 @@ static void add_store_finding(json_t *findings, const char *id, bool is_error, c
                                               kap_json_tree_str(kap_str(message))));
 }
 
-/* A refusal is an error of the expression only if the store accepts another one. Any other failure ends the check. */
+/* Tries each of the `expressions`, which are keyed by task ID, and adds findings. A refusal counts as an error of the
+ * expression only if the store accepts the trivial query "up". Any other failure ends the check with a warning. */
 static void check_expressions(const struct kap_api *api, struct kap_prometheus_store store, json_t *expressions,
                               json_t *findings)
 {
@@ -91,6 +103,7 @@ static void check_expressions(const struct kap_api *api, struct kap_prometheus_s
     kap_prometheus_free(client);
 }
 
+/* Returns the first enabled [[prometheus]] section, or NULL. */
 static const struct kap_prometheus_store *find_default_store(const struct kap_api *api)
 {
     const struct kap_node_defaults *d = api->tasks ? &kap_tasks_registry(api->tasks)->defaults : NULL;
@@ -100,7 +113,8 @@ static const struct kap_prometheus_store *find_default_store(const struct kap_ap
     return NULL;
 }
 
-/* Readers must not use the store's credentials for their own queries. */
+/* Validates a proposal, and tries its PromQL expressions at the store. Users with only read access get a warning
+ * instead of the latter, because they must not run their own queries with the store's credentials. */
 static json_t *validate_with_store(const struct kap_api *api, const struct kap_request *rq, const json_t *proposal)
 {
     json_t *findings = validate(api, proposal), *expressions = json_object_get(proposal, "expressions");
@@ -113,7 +127,7 @@ static json_t *validate_with_store(const struct kap_api *api, const struct kap_r
     return findings;
 }
 
-/* --- the route --- */
+/* --- The route --- */
 
 static void check_definitions(void *ctx, struct kap_request *rq)
 {

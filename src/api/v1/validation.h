@@ -1,4 +1,8 @@
-/* The validation of definitions (api/validation) against what this server has. */
+/* Connects the validation of definitions (api/validation/validation.h) to the API. It checks tasks, handlers and other
+ * definitions against what this server has, for POST /definitions/check and for the routes that store a definition. A
+ * *finding* is a JSON object that describes one error or warning.
+ *
+ * Call the functions on the thread that runs the request, which must be one that may block. */
 #ifndef KAP_API_V1_VALIDATION_H
 #define KAP_API_V1_VALIDATION_H
 
@@ -6,9 +10,12 @@
 
 extern const struct kap_route kap_routes_validation[];
 
-/* The findings about one definition, which are the caller's. `kinds` is "tasks", for example. Takes `body`. */
+/* Validates one definition, and returns the array of findings, which the caller owns. `kinds` is the plural of its
+ * kind, such as "tasks" or "handlers". Takes over the reference to `body`. For a task, a JSON null means the stored
+ * one. */
 json_t *kap_api_validate(const struct kap_api *api, const char *kinds, struct kap_str id, json_t *body);
-/* Adds the first findings to the response as X-Kapacitor-Warning. Takes them. */
+/* Adds the messages of the first few findings to the response as X-Kapacitor-Warning headers, and releases `findings`.
+ * Call it before responding. */
 void kap_reply_findings(struct kap_request *rq, json_t *findings);
 
 #endif

@@ -1,4 +1,5 @@
-/* /debug/vars: the server's figures, as Telegraf's kapacitor input reads them. */
+/* GET /debug/vars: the server's statistics as JSON, in the format of Kapacitor 1.5.7, which Telegraf's kapacitor input
+ * reads. The write_stat_ callbacks receive the statistics from kap_api_each_stat(). */
 #include "api/v1/resource.h"
 #include "api/v1/stats.h"
 #include "base/duration.h"
@@ -8,12 +9,13 @@
 #include "cluster/membership/cluster_api.h"
 #include "tasks/task.h"
 
+/* The state of writing the response. */
 struct vars_writer {
     struct kap_json *j;
-    size_t n; /* of statistics written */
+    size_t n; /* The number of statistics written so far, which makes their keys unique. */
 };
 
-/* A statistic: {"name", "tags": {..}, "values": {..}} under a key of its own. */
+/* Opens a statistic, {"name", "tags": {..}, "values": {..}}, under the key NAME-NUMBER. */
 static void write_stat_begin(void *ctx, const char *name, const char *const *tags)
 {
     struct vars_writer *v = ctx;
@@ -43,7 +45,8 @@ static void write_stat_real(void *ctx, const char *name, double value)
     kap_json_member_f64(v->j, name, value);
 }
 
-/* "28.5µs": Telegraf's input ends the whole agent when it finds anything but such a text. */
+/* Writes a duration as a text such as "28.5µs". Telegraf's input terminates the whole agent if it finds any other type
+ * here. */
 static void write_stat_duration(void *ctx, const char *name, int64_t ns)
 {
     const struct vars_writer *v = ctx;
@@ -59,6 +62,7 @@ static void write_stat_end(void *ctx)
     kap_json_object_end(v->j);
 }
 
+/* Writes "memstats" with the fields of Go's runtime. Those that have no meaning here are 0. */
 static void write_memory(struct vars_writer *v)
 {
     struct kap_process_stats p;
@@ -75,6 +79,7 @@ static void write_memory(struct vars_writer *v)
     kap_json_object_end(v->j);
 }
 
+/* Writes the server's IDs, product, version, host name and command line. */
 static void write_identity(const struct kap_api *api, struct kap_json *j)
 {
     kap_uuid cluster_id = "", server_id = "";

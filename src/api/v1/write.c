@@ -1,6 +1,11 @@
-/* What is written, into the engine: line protocol at /write, and whatever else api/v1/write.h is called with. Parsed on the
- * connection's thread; when the engine has no room the connection is suspended until it has, so that no thread waits. A client
- * that gets no answer sends its points again, so a write that waits too long, or whose client has left, is refused as a whole. */
+/* POST /write, and the path of a write for all routes that accept points (write.h).
+ *
+ * A write is parsed on the connection's thread. A single server then submits it to the engine, which runs the tasks. A
+ * member of a cluster sends it to the replicated log instead, and waits until it is committed. While the engine's
+ * queues are full or the commit is pending, the connection is suspended, so that no thread blocks.
+ *
+ * A client that gets no response sends its points again. So a write that waits too long, or whose client has left, is
+ * refused as a whole. */
 #include "api/v1/write.h"
 
 #include "base/duration.h"
@@ -15,27 +20,38 @@
 
 #define WRITE_ROUTE_FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS | KAP_ROUTE_LARGE)
 
-#define MAX_WAIT_NS \
-    (3700 * KAP_MS) /* With the delay of check_deadline() that is under 4 s. Telegraf waits 5 s for an answer. */
-#define MIN_WAIT_NS (2 * KAP_S)   /* after a body that took long to arrive */
-#define COMMIT_NS_PER_POINT 20000 /* A huge write gets more time in a cluster, or it might never be confirmed. */
+/* How long a write may wait, counted from its arrival. With the delay of check_deadline() this is under 4 s, and
+ * Telegraf waits 5 s for a response. */
+#define MAX_WAIT_NS (3700 * KAP_MS)
+#define MIN_WAIT_NS (2 * KAP_S) /* How long a write may still wait if its body took long to arrive. */
+/* Extra time for the commit in a cluster, for each point. Without it, a huge write might never be acknowledged. */
+#define COMMIT_NS_PER_POINT 20000
 
+/* A parsed write that has no response yet. If it has to wait, it is copied into the request's arena. */
 struct pending_write {
     const struct kap_api *api;
+    /* The parsed points, owned until the engine or the cluster takes them. */
     struct kap_input *input;
     struct kap_request *rq;
     struct kap_write write;
+    /* The number of points. */
     size_t npoints;
-    const char *bad_lines; /* what was left out; NULL: nothing */
+    /* The errors of the lines that could not be parsed, or NULL if there were none. */
+    const char *bad_lines;
     struct kap_write_responses responses;
-    bool needs_replication; /* the input belongs into the log of a cluster */
-    enum kap_status status; /* the answer of the cluster, and its reason */
+    /* The points must go through the replicated log of the cluster, instead of straight to the engine. */
+    bool needs_replication;
+    /* The result that the cluster has reported for the write. `why` is the reason for a failure. */
+    enum kap_status status;
     const char *why;
-    /* It is never refused for its wait: the client does not repeat writes. */
+    /* The client, a subscription of InfluxDB, never repeats a write, so this one is not refused for waiting too
+     * long. */
     bool must_be_taken;
-    int64_t max_age_ns; /* the age of the request at which it is refused */
+    /* The age of the request at which the write is refused. */
+    int64_t max_age_ns;
 };
 
+/* Counts the points as written, and responds with success or with the lines that were left out. */
 static void acknowledge_write(const struct pending_write *p)
 {
     kap_httpd_stats(kap_request_server(p->rq))->points_ok += p->npoints;
@@ -59,8 +75,9 @@ void kap_write_report_overload(void *api, struct kap_str database)
                       KAP_STR_ARG(database));
 }
 
-/* --- waiting for room, and for the other members --- */
+/* --- Waiting for the engine's queues and for the cluster --- */
 
+/* Refuses a suspended write with 503, reports the overload, and resumes the connection. */
 static void refuse_waiting(struct pending_write *p, const char *why)
 {
     kap_request_report_overload(p->rq);
@@ -71,13 +88,16 @@ static void refuse_waiting(struct pending_write *p, const char *why)
 
 static void retry_submit(void *ctx, struct kap_request *rq);
 
-/* On a worker of the engine, which must not be called from here. */
+/* Schedules another attempt when the engine's queues have space again. It runs on a worker of the engine, so it must
+ * not call the engine itself. */
 static void on_queue_space(void *arg)
 {
     struct pending_write *p = arg;
     kap_request_run_in_pool(p->rq, retry_submit);
 }
 
+/* Responds with the result that the cluster has reported, and resumes the connection. Runs on a worker thread of the
+ * HTTP server. */
 static void send_cluster_result(void *ctx, struct kap_request *rq)
 {
     struct pending_write *p = kap_request_data(rq);
@@ -92,6 +112,7 @@ static void send_cluster_result(void *ctx, struct kap_request *rq)
     kap_request_resume(rq);
 }
 
+/* Stores the cluster's result for the write, and schedules the response. May run on any thread. */
 static void on_forwarded(void *ctx, enum kap_status status, const char *why)
 {
     struct pending_write *p = ctx;
@@ -105,7 +126,9 @@ static bool has_client_left(void *ctx)
     return kap_request_client_left(((const struct pending_write *)ctx)->rq);
 }
 
-/* Once the engine has been given on_queue_space(), another thread may have the request. */
+/* Passes a suspended write to the engine or to the cluster if the engine's queues have space. Otherwise the engine
+ * calls on_queue_space() later. Once that callback is registered, another thread may own the request, so `p` must not
+ * be used any more. */
 static void try_submit(struct pending_write *p)
 {
     const struct kap_api *api = p->api;
@@ -120,6 +143,7 @@ static void try_submit(struct pending_write *p)
     }
 }
 
+/* Returns true if a write should stop waiting for the engine's queues, because it is too old or its client has left. */
 static bool should_stop_waiting(const struct pending_write *p)
 {
     return !p->must_be_taken && (kap_request_age_ns(p->rq) > p->max_age_ns || kap_request_client_left(p->rq));
@@ -134,7 +158,9 @@ static void retry_submit(void *ctx, struct kap_request *rq)
         try_submit(p);
 }
 
-/* Without a sign of overload the write waits for a new leader, for which the cluster has its own limit. */
+/* Returns true if the write has waited too long for its commit, and the server shows a sign of overload: the request
+ * was queued for admission, or the engine is busy. Without such a sign the write is waiting for a new leader, for which
+ * the cluster has its own time limit. */
 static bool is_commit_overdue(const struct pending_write *p)
 {
     return p->needs_replication && !p->must_be_taken &&
@@ -142,7 +168,8 @@ static bool is_commit_overdue(const struct pending_write *p)
            (kap_request_get_queued_ns(p->rq) > 0 || !kap_engine_is_idle(p->api->engine));
 }
 
-/* On the connection's thread. The request is its own only once the wait is cancelled. */
+/* Refuses a suspended write that has waited too long. The connection's thread calls this several times a second. It may
+ * respond only after it has cancelled the wait, because until then another thread can take over the request. */
 static void check_deadline(void *ctx)
 {
     struct pending_write *p = ctx;
@@ -152,6 +179,8 @@ static void check_deadline(void *ctx)
         refuse_waiting(p, "the tasks are behind: try again at any member; the points count once");
 }
 
+/* Copies the write into the request's arena, sets its deadline, suspends the connection, and makes the first attempt to
+ * submit it. */
 static void suspend_write(const struct pending_write *original)
 {
     struct pending_write *p = KAP_ARENA_NEW(kap_request_arena(original->rq), struct pending_write);
@@ -164,6 +193,7 @@ static void suspend_write(const struct pending_write *original)
     try_submit(p);
 }
 
+/* Acknowledges the write at once if it needs no replication and the engine has space for it. Otherwise suspends it. */
 static void submit_write(const struct pending_write *p)
 {
     if (!p->needs_replication && kap_engine_submit(p->api->engine, p->input, NULL, NULL))
@@ -172,27 +202,35 @@ static void submit_write(const struct pending_write *p)
         suspend_write(p);
 }
 
+/* Returns true if this server has other members in its cluster, so that writes must be replicated. */
 static bool is_clustered(const struct kap_api *api)
 {
     return api->cluster_input && kap_cluster_input_has_members(api->cluster_input);
 }
 
+/* Returns true if the text begins with the byte-order mark of UTF-16. */
 static bool is_utf16(struct kap_str s)
 {
     return s.n > 2 && (memcmp(s.p, "\xff\xfe", 2) == 0 || memcmp(s.p, "\xfe\xff", 2) == 0);
 }
 
-/* --- while a body is received --- */
+/* --- Parsing a body while it is received --- */
 
-enum { BOM_BYTES = 3 }; /* that may say what encoding a text has */
+enum { BOM_BYTES = 3 }; /* The number of leading bytes that may be a byte-order mark. */
 
+/* The state of parsing a body while it is received. It is in the request's arena. */
 struct intake {
-    struct kap_input *input; /* NULL: it has gone on */
+    /* The points parsed so far. NULL once kap_api_write() has taken them. */
+    struct kap_input *input;
+    /* The number of bytes received. */
     size_t bytes;
+    /* The first bytes, which are kept back until the encoding is known. */
     char start[BOM_BYTES];
+    /* The body is UTF-16, so it is not parsed and will be refused. */
     bool is_utf16;
 };
 
+/* Returns true if [http] write-tracing is on, which logs the body of each write. */
 static bool is_traced(const struct kap_api *api)
 {
     const struct kap_config_http *http = api->config ? kap_config_section(api->config, "http") : NULL;
@@ -202,7 +240,7 @@ static bool is_traced(const struct kap_api *api)
 void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, const struct kap_write *given)
 {
     struct kap_write w = *given;
-    if (is_traced(api)) /* the log needs the whole text */
+    if (is_traced(api)) /* Tracing logs the whole body, so it must be kept. */
         return NULL;
     w.rp = w.rp.n ? w.rp : api->default_rp;
     w.is_ordered = is_clustered(api);
@@ -220,8 +258,8 @@ void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, 
     return i;
 }
 
-/* The first characters, without a byte-order mark: they wait until there are enough to recognise the format, or no
- * more arrive. */
+/* Detects the encoding from the first bytes. Unless it is UTF-16, passes them to the parser without a byte-order mark.
+ * Called once BOM_BYTES have arrived, or at the end of a shorter body. */
 static void parse_first_bytes(struct intake *i)
 {
     const struct kap_str start = kap_strn(i->start, KAP_MIN(i->bytes, (size_t)BOM_BYTES));
@@ -261,7 +299,8 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
 {
     struct kap_httpd_stats *st = kap_httpd_stats(kap_request_server(rq));
     struct kap_write w = *given;
-    const size_t bom_bytes = kap_utf8_bom_length(w.body); /* of a file that an editor saved */
+    /* Skip the byte-order mark of a file that was saved by an editor. */
+    const size_t bom_bytes = kap_utf8_bom_length(w.body);
     w.body = kap_strn(w.body.p + bom_bytes, w.body.n - bom_bytes);
     w.rp = w.rp.n ? w.rp : api->default_rp;
     w.now_ns = kap_clock_wall(api->clock);
@@ -282,7 +321,8 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
         responses->on_refused(api, rq, &w, 503, reason.p);
         return;
     }
-    /* A member that was removed has no other members any more, and none of its tasks would get the points. */
+    /* Refuse a client that should use another member. A member that was removed from its cluster has no other members
+     * any more, and none of its tasks would get the points. */
     const char *refusal = api->cluster_input && !w.is_ordered && !kap_request_is_subscription(rq)
                               ? kap_cluster_input_get_refusal(api->cluster_input, w.db)
                               : NULL;
@@ -319,7 +359,9 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
         kap_input_free(input);
         responses->on_refused(api, rq, &w, 400, "database is required");
     } else if (points > 0 && w.is_ordered && kap_input_points(input)->n == 0) {
-        kap_input_free(input); /* No task of this server reads them, so their fields were not kept. */
+        /* The write was parsed before this server became a member. No local task reads its points, so their fields were
+         * not kept, and they cannot be replicated. */
+        kap_input_free(input);
         responses->on_refused(api, rq, &w, 503, "this server has just become a member of a cluster: try again");
     } else {
         const char *bad_lines = parsed == KAP_OK ? NULL : kap_arena_strdup(kap_request_arena(rq), err.msg);
@@ -331,13 +373,15 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     }
 }
 
+/* Responds to a refused POST /write with a line of plain text. */
 static void refuse_as_text(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
                            const char *why)
 {
     kap_reply_text(rq, status, "%s", why);
 }
 
-/* As InfluxDB 1.8, by whose words Telegraf knows that it must not repeat the write. */
+/* Responds to a write with invalid lines as InfluxDB 1.8 does. Telegraf recognizes by the words "partial write" that it
+ * must not repeat the write. */
 static void reply_partial_write(struct kap_request *rq, void *ctx, const char *why)
 {
     struct kap_json j;
@@ -348,6 +392,7 @@ static void reply_partial_write(struct kap_request *rq, void *ctx, const char *w
     kap_reply_body(rq, 400, NULL);
 }
 
+/* Fills `ret` from the query and the body of POST /write. Returns false if the precision is invalid. */
 static bool read_write_request(const struct kap_request *rq, struct kap_write *ret)
 {
     *ret = (struct kap_write){ .db = kap_request_query(rq, "db"),
@@ -370,6 +415,7 @@ static void serve_write(void *ctx, struct kap_request *rq)
         &(struct kap_write_responses){ .on_refused = refuse_as_text, .on_partly_accepted = reply_partial_write });
 }
 
+/* Begins to parse the body of POST /write while it is received. Returns NULL if the body has to be collected whole. */
 static void *begin_intake(void *ctx, struct kap_request *rq)
 {
     struct kap_write w;

@@ -1,4 +1,6 @@
-/* Mistakes in handlers, and in the names of the services that they use. */
+/* Validates alert handlers: their options, and whether the services that they use (Slack, SMTP, ..) exist and are
+ * enabled in the configuration. Mistakes are added as findings (errors and warnings) to the struct validation of
+ * internal.h. Also implements the two functions of validation.h that check a single handler. */
 #include "api/validation/internal.h"
 
 #include "alerts/handlers/handlers.h"
@@ -26,6 +28,7 @@ const char *kap_suggest_handler_kind(const char *kind)
     return near >= 0 ? names[near] : NULL;
 }
 
+/* Fails with the message of `why`, followed by a suggestion if `meant` is not NULL. */
 static enum kap_status fail_with_suggestion(const struct kap_error *why, const char *meant, struct kap_error *err)
 {
     return meant ? kap_fail(err, KAP_EINVAL, "%s, did you mean \"%s\"?", why->msg, meant)
@@ -52,8 +55,10 @@ enum kap_status kap_validate_handler(const struct kap_handler_spec *spec, struct
     return st;
 }
 
-/* --- services --- */
+/* --- Services --- */
 
+/* Returns true if handlers can be checked against this section: the configuration is available, and the section is not
+ * about to be changed. */
 static bool is_section_known(const struct validation *v, const char *section)
 {
     return section && v->site->config && !validation_is_listed(v, "configures", section);
@@ -77,6 +82,7 @@ bool validation_check_element(struct validation *v, const char *section, struct 
     return false;
 }
 
+/* Returns true if the setting disable-handlers lists this kind of handler. */
 static bool is_disabled(const struct validation *v, const char *kind)
 {
     const struct kap_config_root *root = v->site->config ? kap_config_section(v->site->config, "") : NULL;
@@ -86,6 +92,8 @@ static bool is_disabled(const struct validation *v, const char *kind)
     return false;
 }
 
+/* A handler that escalates to people on call has the name of its schedule as its first option. If the section is not
+ * known, or a template chooses the service for each event, the options are checked against a default configuration. */
 void validation_check_service(struct validation *v, const struct kap_handler_type *type, const void *options)
 {
     const struct kap_str name = kap_service_get_name(type, options);
@@ -107,8 +115,10 @@ void validation_check_service(struct validation *v, const struct kap_handler_typ
         validation_warn(v, "disabled", "[%s] is not enabled in the configuration, so nothing is sent", type->section);
 }
 
-/* --- handlers of topics --- */
+/* --- Handlers of topics --- */
 
+/* Warns about a discontinued service, options that will fail at run time, durations under a millisecond (which were
+ * probably meant as seconds), and target topics without a handler. */
 static void check_options(struct validation *v, const struct kap_handler *h)
 {
     const struct kap_handler_type *type = h->type;
@@ -127,6 +137,8 @@ static void check_options(struct validation *v, const struct kap_handler *h)
         validation_require_handler(v, targets.v[i]);
 }
 
+/* Checks the text templates of a handler, and that its repeat interval is not shorter than the interval at which it
+ * sends grouped alerts. */
 static void check_texts_and_grouping(struct validation *v, const struct kap_handler *h)
 {
     struct kap_error err;

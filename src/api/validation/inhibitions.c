@@ -1,9 +1,12 @@
-/* Mistakes in inhibitions. */
+/* Validates inhibitions, as a part of the validation of definitions (internal.h). An inhibition mutes the alerts that
+ * match its `target` while an alert matches its `source`, if both have the same values for the labels in `equal`. One
+ * that cannot be parsed is an error. One that can never apply, because its two sides require different values of such a
+ * label, gets a warning. */
 #include "api/validation/internal.h"
 
 #include "config/definitions/inhibitions.h"
 
-/* The matcher that requires one value of the label. NULL: there is none. */
+/* Returns the matcher of `side` that requires one exact value of `label`, or NULL if there is none. */
 static const struct kap_matcher *find_fixed_value(const struct kap_matcher_list *side, struct kap_str label)
 {
     for (size_t i = 0; i < side->n; i++)

@@ -1,4 +1,10 @@
-/* What the files of the validation share. */
+/* The state and the functions that the files of the validation share.
+ *
+ * A validation checks a *proposal*, which is a JSON object with new or changed definitions (tasks, handlers, ..), and
+ * reports errors and warnings as *findings*; validation.h shows both formats. *Stored* definitions are those that the
+ * server already has. A handler's *match* is the expression that selects its events. An *outline* summarizes a task's
+ * alert nodes: their topics, their tags, and what their event IDs are made of. One thread runs a validation from start
+ * to end. */
 #ifndef KAP_API_VALIDATION_INTERNAL_H
 #define KAP_API_VALIDATION_INTERNAL_H
 
@@ -7,50 +13,74 @@
 #include "lang/tick/tick.h"
 #include "stream/nodes/alert_outline.h"
 
-struct subject { /* what a finding is about */
+/* The definition that a finding is about. */
+struct subject {
+    /* Its kind, such as "task", and its ID. */
     const char *kind, *id;
-    int line, character; /* 0: it is no place in a script */
+    /* The position in its script. `line` is 0 if there is none. */
+    int line, character;
 };
 
+/* A handler that a topic will have after the proposal. */
 struct known_handler {
-    const char *id;                /* "TOPIC/ID" */
-    struct kap_tick_lambda *match; /* NULL: it has none */
+    /* The handler's ID in the form "TOPIC/ID". */
+    const char *id;
+    /* The parsed match, owned. NULL if the handler has none, or an invalid one. */
+    struct kap_tick_lambda *match;
+    /* The handler is part of the proposal, instead of a stored one. */
     bool is_proposed;
-    size_t ndropping; /* stored tasks that drop a tag of the match */
+    /* The number of stored tasks that were reported for dropping a tag that the match needs. */
+    size_t ndropping;
 };
 
-struct known_alert { /* of a proposed task */
+/* An alert node of a proposed task. */
+struct known_alert {
+    /* The ID of the task. */
     const char *task;
     const struct kap_alert_outline *outline;
-    bool has_id_warning; /* This has been reported. */
+    /* A warning has been added that the node has the same event IDs as another one. */
+    bool has_id_warning;
 };
 
+/* What is connected to a topic that the proposal names. */
 struct known_topic {
-    struct known_handler *handlers; /* the proposed ones, and the stored ones that stay */
+    /* The proposed handlers, and the stored ones that the proposal keeps. */
+    struct known_handler *handlers;
+    /* The proposed alert nodes that publish to the topic. */
     struct known_alert *alerts;
     size_t nhandlers, nalerts;
 };
 
+/* The state of one validation. */
 struct validation {
+    /* The server's configuration and stored definitions, as far as they are known. */
     const struct kap_validation_site *site;
     const json_t *proposal;
+    /* The JSON array of the findings so far. */
     json_t *findings;
+    /* The subject that new findings are about. */
     struct subject subject;
+    /* Memory that lasts until the end of the validation. */
     struct kap_arena *arena;
-    struct kap_map *topics; /* struct known_topic, for the topics that the proposal names */
+    /* Maps the name of each topic that the proposal names to its struct known_topic. */
+    struct kap_map *topics;
+    /* The outlines of the proposed tasks, owned. An entry is NULL for a task without a named topic. */
     struct kap_task_outline **outlines;
     size_t noutlines;
 };
 
-/* validation.c. Both functions add a finding about `subject`, and return it borrowed. */
+/* These two add a finding about the current subject, and return it borrowed: a warning, or an error for a definition
+ * that the server would refuse. `check` is the category of the finding, such as "invalid". They are in validation.c. */
 json_t *validation_warn(struct validation *v, const char *check, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 json_t *validation_refuse(struct validation *v, const char *check, const char *message);
+/* Returns true if the proposal's array `list` ("complete" or "configures") contains `name`. */
 bool validation_is_listed(const struct validation *v, const char *list, const char *name);
-/* Whether a stored definition remains as it is after the proposal. */
+/* Returns true if the proposal neither replaces nor removes the stored definition `id`. `kinds` is the plural of its
+ * kind, such as "tasks". */
 bool validation_keeps_stored(const struct validation *v, const char *kinds, const char *id);
 
-/* Each of these checks the definition `subject`. */
+/* Each of these checks `body`, which is the definition of the current subject, and adds its findings. */
 void validation_check_task(struct validation *v, const json_t *body);
 void validation_check_template(struct validation *v, const json_t *body);
 void validation_check_handler(struct validation *v, const json_t *body);
@@ -58,24 +88,35 @@ void validation_check_inhibition(struct validation *v, const json_t *body);
 void validation_check_person(struct validation *v, const json_t *body);
 void validation_check_schedule(struct validation *v, const json_t *body);
 
-/* handlers.c: names in the configuration. False: the section has no such element. */
+/* Warns and returns false if the configuration's [[section]] has no element `name`. Returns true if it has one, if the
+ * name is empty, or if the section is not known. This and the next function are in handlers.c. */
 bool validation_check_element(struct validation *v, const char *section, struct kap_str name);
+/* Warns if a handler with these options could send nothing, because its service is unknown, disabled or wrongly
+ * configured. */
 void validation_check_service(struct validation *v, const struct kap_handler_type *type, const void *options);
 
-/* people.c */
+/* Warns if no schedule of this name will exist after the proposal. This and the next function are in people.c. */
 void validation_require_schedule(struct validation *v, struct kap_str name);
+/* Adds an error for each person whom the proposal removes while a stored schedule or override still names them. */
 void validation_check_removals(struct validation *v);
 
-/* topics.c */
+/* Registers a proposed handler with its topic. All handlers must be registered before the tasks are checked. This and
+ * the next four functions are in topics.c. */
 void validation_add_handler(struct validation *v, const json_t *body);
+/* Registers the alert nodes of the current task with their topics. Warns if one drops a tag that a handler matches, or
+ * has the same event IDs as another proposed node. */
 void validation_add_alerts(struct validation *v, const struct kap_graph *g);
+/* Warns if the topic will have no handler after the proposal. */
 void validation_require_handler(struct validation *v, struct kap_str topic);
+/* Checks the stored tasks against the proposed handlers and alert nodes, for dropped tags and equal event IDs. Call it
+ * after all definitions are checked. */
 void validation_compare_stored_tasks(struct validation *v);
 void validation_free_topics(struct validation *v);
 
-/* match.c */
+/* Warns about mistakes in `text`, the match of the handler `h`. This and the next function are in match.c. */
 void validation_check_match(struct validation *v, const struct kap_handler *h, const char *text);
-/* Adds as keys the tags that the match compares with texts, unless it excludes the task. */
+/* Adds the tags that `match` uses as texts to the JSON object `tags`, as keys. Adds nothing if the match can never be
+ * true for events of `task`. */
 void validation_list_tags(const struct kap_expr *match, struct kap_str task, json_t *tags);
 
 #endif

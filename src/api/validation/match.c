@@ -1,14 +1,23 @@
-/* Mistakes in the match of a handler. The expression is evaluated with unknown values, so that a comparison may be both
- * true and false. Only what is certain is reported. */
+/* Validates the *match* of a handler: the expression that selects which alert events it gets, such as level() ==
+ * CRITICAL AND "host" == 'a'. Double quotes name a tag, and single quotes a text. This is a part of the validation of
+ * definitions (internal.h).
+ *
+ * The file finds wrong quotes, and matches that are never true or exclude recoveries. For the latter it evaluates the
+ * expression in three-valued logic, where a comparison with an unknown value may be either true or false. Only what is
+ * certain is reported. */
 #include "api/validation/internal.h"
 
 #include "lang/lambda/regex.h"
 
+/* The possible results of a condition when some of its values are unknown. */
 enum outcome { FALSE_ONLY = 1, TRUE_ONLY, EITHER };
 
+/* The values that are taken as known during an evaluation. All others are unknown. */
 struct assumption {
+    /* The result of level(). */
     enum kap_level level;
-    const struct kap_expr *subject; /* a tag, or a function such as taskName(), that has the value `text`; NULL: none */
+    /* A tag, or a function such as taskName(), that is assumed to have the value `text`. May be NULL. */
+    const struct kap_expr *subject;
     struct kap_str text;
 };
 
@@ -22,6 +31,7 @@ static bool is_level(const struct kap_expr *e)
     return e->kind == KAP_EXPR_CALL && kap_str_is(e->name, "level");
 }
 
+/* Returns true if `e` is a property of the event: a tag, or a function without arguments. */
 static bool is_subject(const struct kap_expr *e)
 {
     return e->kind == KAP_EXPR_REFERENCE || (e->kind == KAP_EXPR_CALL && e->nargs == 0);
@@ -32,7 +42,8 @@ static bool is_comparison(const struct kap_expr *e)
     return e->kind == KAP_EXPR_BINARY && e->op >= KAP_OP_EQ && e->op <= KAP_OP_NOT_MATCH;
 }
 
-/* KAP_MISSING: it is not known. */
+/* Returns the value of an operand under the assumption. The type of the result is KAP_MISSING if the value is
+ * unknown. */
 static struct kap_value find_value(const struct kap_expr *e, const struct assumption *a)
 {
     enum kap_level level = a->level;
@@ -45,6 +56,8 @@ static struct kap_value find_value(const struct kap_expr *e, const struct assump
     return (struct kap_value){ .type = KAP_MISSING };
 }
 
+/* Returns the outcome of a comparison. It is certain only for two integers, two strings, or a string and a regular
+ * expression. */
 static enum outcome compare_values(enum kap_op op, struct kap_value x, struct kap_value y)
 {
     bool holds;
@@ -61,6 +74,7 @@ static enum outcome compare_values(enum kap_op op, struct kap_value x, struct ka
     return holds ? TRUE_ONLY : FALSE_ONLY;
 }
 
+/* Evaluates a condition under the assumption. Anything but literals, comparisons, NOT, AND and OR gives EITHER. */
 static enum outcome find_outcome(const struct kap_expr *e, const struct assumption *a)
 {
     if (is_literal(e, KAP_BOOL))
@@ -76,6 +90,7 @@ static enum outcome find_outcome(const struct kap_expr *e, const struct assumpti
     return left == decisive || right == decisive ? decisive : left == right ? left : EITHER;
 }
 
+/* Returns true unless `e` is certainly false at every alert level. */
 static bool holds_at_some_level(const struct kap_expr *e, struct assumption a)
 {
     for (int level = KAP_LEVEL_OK; level <= KAP_LEVEL_CRITICAL; level++) {
@@ -86,7 +101,8 @@ static bool holds_at_some_level(const struct kap_expr *e, struct assumption a)
     return false;
 }
 
-/* Whether `part` requires a value with which the whole is false. `tries` bounds the work for a huge expression. */
+/* Returns true if `part` requires a value that makes `whole` false, as in "host" == 'a' AND "host" == 'b'. `tries`
+ * limits the number of evaluations, for a huge expression. */
 static bool contradicts_whole(const struct kap_expr *part, const struct kap_expr *whole, int *tries)
 {
     if (part->op == KAP_OP_AND)
@@ -104,13 +120,16 @@ static bool is_text_function(const struct kap_expr *e)
     return e->kind == KAP_EXPR_CALL && (kap_str_is(e->name, "taskName") || kap_str_is(e->name, "name"));
 }
 
-/* Logs often have a tag "level", but with values in lower case. */
+/* Returns true if `text` is an alert level in its exact spelling, such as CRITICAL. Other spellings do not count,
+ * because logs often have a real tag "level" with values in lower case. */
 static bool is_level_name(struct kap_str text)
 {
     enum kap_level level;
     return kap_level_parse(text, &level) && kap_str_is(text, kap_level_name(level));
 }
 
+/* Checks the comparison of `x` with `y` for a common mistake, such as wrong quotes or a * that is meant as a wildcard.
+ * Warns and returns false if it finds one. The caller tries both orders of the operands. */
 static bool check_operands(struct validation *v, enum kap_op op, const struct kap_expr *x, const struct kap_expr *y)
 {
     const bool is_equality = op == KAP_OP_EQ || op == KAP_OP_NE;
@@ -136,7 +155,7 @@ static bool check_operands(struct validation *v, enum kap_op op, const struct ka
     return false;
 }
 
-/* False: a comparison has the wrong quotes, which has been reported. */
+/* Runs check_operands() on all comparisons in `e`. Returns false after the first warning. */
 static bool check_quotes(struct validation *v, const struct kap_expr *e)
 {
     if (!e || (e->kind != KAP_EXPR_BINARY && e->kind != KAP_EXPR_UNARY))
@@ -147,13 +166,16 @@ static bool check_quotes(struct validation *v, const struct kap_expr *e)
     return check_quotes(v, e->left) && check_quotes(v, e->right);
 }
 
-/* People on call and incidents get their recoveries by default, and programs may not want them. */
+/* Returns true if a handler that notifies people would never send a recovery, because its match excludes the level OK
+ * and always-end is not set. Other handlers are not reported: people on call and incident services get recoveries by
+ * default, and programs may not need them. */
 static bool withholds_recoveries(const struct kap_handler *h, const struct kap_expr *e)
 {
     return h->rules.deliver == KAP_DELIVER_NEWEST && h->rules.end == KAP_END_UNSET && !h->type->escalates &&
            find_outcome(e, &(struct assumption){ KAP_LEVEL_OK }) == FALSE_ONLY;
 }
 
+/* Warns if the match has a type error, is never true, or withholds recoveries. */
 static void check_outcomes(struct validation *v, const struct kap_handler *h, const struct kap_expr *e)
 {
     int tries = 64;
@@ -177,12 +199,15 @@ void validation_check_match(struct validation *v, const struct kap_handler *h, c
     kap_tick_lambda_free(parsed);
 }
 
-/* A comparison with '' asks whether the tag is missing, so it does not need the tag. */
+/* Returns true if `e` is a regular expression or a string that is not empty. A comparison with '' tests whether a tag
+ * is missing, so it does not need the tag. */
 static bool is_text(const struct kap_expr *e)
 {
     return e && (is_literal(e, KAP_REGEX) || (is_literal(e, KAP_STRING) && e->value.s.n));
 }
 
+/* Adds the tags that `e` needs to `tags`: those that are compared with a text or passed to a string function.
+ * `is_used_as_text` says that `e` itself is in such a position. "alertname" is left out. */
 static void add_tags(const struct kap_expr *e, bool is_used_as_text, json_t *tags)
 {
     if (!e || e->kind == KAP_EXPR_LITERAL)

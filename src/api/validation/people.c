@@ -1,9 +1,15 @@
-/* Mistakes in people and schedules, and in the names by which they are referred to. */
+/* Validates the people and schedules for on-call duty, and the references to them by name. This is a part of the
+ * validation of definitions (internal.h).
+ *
+ * A name must exist in the *proposal*, which has the definitions that are being checked, or among the stored
+ * definitions. If the proposal lists a kind as "complete", it removes all stored definitions of that kind that it does
+ * not contain. */
 #include "api/validation/internal.h"
 
 #include "oncall/oncall.h"
 #include "oncall/schedule.h"
 
+/* Returns true if the JSON object `ids` has the key `name`. The IDs of people are compared without regard to case. */
 static bool has_id(json_t *ids, enum kap_oncall_kind kind, struct kap_str name)
 {
     for (void *it = json_object_iter(ids); it && kind == KAP_ONCALL_PERSON; it = json_object_iter_next(ids, it))
@@ -12,6 +18,7 @@ static bool has_id(json_t *ids, enum kap_oncall_kind kind, struct kap_str name)
     return json_object_getn(ids, name.p, name.n);
 }
 
+/* Adds an error about a person whom the proposal removes although the current schedule names them. */
 static void refuse_removal(struct validation *v, struct kap_str person)
 {
     const struct subject schedule = v->subject;
@@ -22,6 +29,8 @@ static void refuse_removal(struct validation *v, struct kap_str person)
     v->subject = schedule;
 }
 
+/* Checks that the person or schedule `name` will exist after the proposal. Reports nothing if that cannot be known,
+ * because the stored ones are not available and the proposal is not complete. */
 static void check_reference(struct validation *v, enum kap_oncall_kind kind, struct kap_str name)
 {
     const char *kinds = kind == KAP_ONCALL_PERSON ? "people" : "schedules",
@@ -44,6 +53,7 @@ void validation_require_schedule(struct validation *v, struct kap_str name)
     check_reference(v, KAP_ONCALL_SCHEDULE, name);
 }
 
+/* Checks the service of a contact, which is a handler that notifies one person. */
 static void check_contact(void *ctx, const struct kap_handler *contact)
 {
     validation_check_service(ctx, contact->type, contact->options);
@@ -56,6 +66,7 @@ void validation_check_person(struct validation *v, const json_t *body)
         validation_refuse(v, "invalid", err.msg);
 }
 
+/* Checks the references to `people`. `seen` has the names that were already checked, so that each is reported once. */
 static void check_people(struct validation *v, struct kap_people people, struct kap_map *seen)
 {
     for (size_t i = 0; i < people.n; i++)
@@ -82,7 +93,6 @@ void validation_check_schedule(struct validation *v, const json_t *body)
     kap_schedule_free(s);
 }
 
-/* People whom the proposal removes, while stored schedules or overrides still name them. */
 void validation_check_removals(struct validation *v)
 {
     if (!v->site->oncall || !validation_is_listed(v, "complete", "people"))

@@ -1,4 +1,6 @@
-/* Mistakes in tasks and templates. */
+/* Validates tasks and templates, as a part of the validation of definitions (internal.h). It evaluates each script with
+ * its vars, and checks that the services and topics which the nodes name exist. Mistakes are added as findings (errors
+ * and warnings) to the struct validation. */
 #include "api/validation/internal.h"
 
 #include "alerts/state/topics.h"
@@ -9,6 +11,7 @@
 #include "stream/nodes/nodes.h"
 #include "tasks/outlines.h"
 
+/* Adds a warning of the script's evaluation as a finding, with its position. */
 static void on_script_warning(void *ctx, int line, int character, const char *message)
 {
     struct validation *v = ctx;
@@ -18,6 +21,8 @@ static void on_script_warning(void *ctx, int line, int character, const char *me
     v->subject.line = 0;
 }
 
+/* Checks what a node refers to: elements of the configuration, and the services of its handlers. An alert node without
+ * any handler of its own or of the configuration must publish to a topic that has one. */
 static void check_node(struct validation *v, const struct kap_graph_node *node)
 {
     static const struct {
@@ -48,7 +53,8 @@ static void check_node(struct validation *v, const struct kap_graph_node *node)
         validation_require_handler(v, kap_alert_topic(node));
 }
 
-/* `rule` has the script and its type. */
+/* Evaluates a script, and checks its nodes unless it is a template. `definition` is a JSON object with "script" and
+ * "type", and `values` has the vars or is NULL. */
 static void check_script(struct validation *v, const json_t *definition, const json_t *values, bool is_template)
 {
     const struct kap_str type = kap_json_get_str(definition, "type");
@@ -83,6 +89,8 @@ void validation_check_template(struct validation *v, const json_t *body)
     check_script(v, body, NULL, true);
 }
 
+/* Checks a task that is made from a template. The template comes from the proposal that is being validated, or else
+ * from the stored ones. */
 static void check_templated_task(struct validation *v, const char *template_id, const json_t *vars)
 {
     json_t *definition = json_incref(json_object_get(json_object_get(v->proposal, "templates"), template_id));
@@ -95,7 +103,8 @@ static void check_templated_task(struct validation *v, const char *template_id, 
     json_decref(definition);
 }
 
-/* A change without vars keeps the stored ones. */
+/* A body without vars is checked with the stored vars, because such an update keeps them. A body that is JSON null
+ * stands for the stored task. */
 void validation_check_task(struct validation *v, const json_t *body)
 {
     json_t *stored = v->site->tasks ? kap_tasks_get_rule(v->site->tasks, KAP_DEFINITION_TASK, kap_str(v->subject.id))

@@ -1,4 +1,11 @@
-/* Mistakes between the rules and the handlers of a topic. */
+/* Finds mistakes between the tasks that publish to a topic and the topic's handlers:
+ * - The topic has no handler.
+ * - A handler's match (the expression that selects its events) needs a tag that the alerts of a task lack.
+ * - Two alert nodes produce the same event IDs, so that their alerts cannot be told apart.
+ *
+ * This is a part of the validation of definitions (internal.h). It compares the *proposed* definitions, which are being
+ * checked, with each other and with the stored ones that will remain. Alert nodes are represented by their *outlines*,
+ * which summarize their topic, tags and event IDs. */
 #include "api/validation/internal.h"
 
 #include "alerts/state/routing.h"
@@ -6,8 +13,10 @@
 #include "base/mem.h"
 #include "tasks/outlines.h"
 
-enum { DROPPING_TASKS_MAX = 5 }; /* that are named for one handler */
+/* The maximum number of stored tasks that are reported for dropping the tags of one handler. */
+enum { DROPPING_TASKS_MAX = 5 };
 
+/* Adds a handler to a topic, with its parsed match. An invalid match is treated as none; another check reports it. */
 static void add_topic_handler(struct validation *v, struct known_topic *t, struct known_handler h, struct kap_str match)
 {
     if (match.n && kap_tick_lambda_parse(match, &h.match, NULL) != KAP_OK)
@@ -16,11 +25,13 @@ static void add_topic_handler(struct validation *v, struct known_topic *t, struc
     t->handlers[t->nhandlers++] = h;
 }
 
+/* Adds the match of a stored handler to the JSON object `ctx`, under the handler's ID. */
 static void copy_match(void *ctx, const struct kap_handler_spec *spec)
 {
     json_object_set_new(ctx, spec->id, json_string(spec->match));
 }
 
+/* Returns the entry of a topic. A new entry starts with the stored handlers that the proposal keeps. */
 static struct known_topic *get_topic(struct validation *v, struct kap_str name)
 {
     struct known_topic *t = kap_map_get(v->topics, name);
@@ -54,7 +65,8 @@ void validation_require_handler(struct validation *v, struct kap_str topic)
         validation_warn(v, "no-handler", "the topic %.*s has no handler, so nobody is notified", KAP_STR_ARG(topic));
 }
 
-/* Reports each tag that is not yet a key of `reported`, and adds it there. */
+/* Warns about each tag that the match of `h` needs and that the alert node `a` of `task` drops. Tags that are keys of
+ * `reported` are skipped, and newly reported ones are added there. */
 static void check_tags(struct validation *v, const struct known_handler *h, const char *task,
                        const struct kap_alert_outline *a, json_t *reported)
 {
@@ -77,7 +89,8 @@ static void check_tags(struct validation *v, const struct known_handler *h, cons
     json_decref(tags);
 }
 
-/* Nodes of one task that read the same data may set the levels of one alert on purpose. */
+/* Warns, once for each proposed node `own`, if it has the same event IDs as the node `other` of `task`. Nodes of one
+ * task that read the same measurement are exempt, because they may set the levels of one alert on purpose. */
 static void check_ids(struct validation *v, struct known_alert *own, const char *task,
                       const struct kap_alert_outline *other)
 {
@@ -115,6 +128,8 @@ void validation_add_alerts(struct validation *v, const struct kap_graph *g)
     }
 }
 
+/* Checks an alert node of a stored task against the proposed alert nodes and handlers of its topic, unless the proposal
+ * replaces or removes that task. */
 static void check_stored_alert(void *ctx, struct kap_str task, const struct kap_alert_outline *a)
 {
     struct validation *v = ctx;

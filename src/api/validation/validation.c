@@ -1,4 +1,5 @@
-/* The order of the checks, and their findings. */
+/* Runs the validation of a proposal (a set of new or changed definitions), and collects its findings (errors and
+ * warnings). validation.h shows both formats, and the other files of this folder check one kind of definition each. */
 #include "api/validation/internal.h"
 
 #include "base/json_member.h"
@@ -49,6 +50,8 @@ bool validation_keeps_stored(const struct validation *v, const char *kinds, cons
     return !validation_is_listed(v, "complete", kinds) && !json_object_get(json_object_get(v->proposal, kinds), id);
 }
 
+/* Handlers get two passes. The first only registers them with their topics, so that the checks of tasks and of other
+ * handlers can find them. */
 json_t *kap_validate_proposal(const struct kap_validation_site *site, const json_t *proposal)
 {
     static const struct {

@@ -1,18 +1,28 @@
-/* The validation of definitions, behind `kapacitor check`, `define` and `apply`, the API and the console's forms.
+/* Finds mistakes in definitions (tasks, handlers, ..) and between them, without storing anything. It is used by
+ * `kapacitor check`, `define` and `apply`, by the API, and by the forms of the console.
  *
- * A *proposal* has definitions by kind and ID, as the API takes them. A task that is null stands for the stored one:
- *     {"templates": {ID: ..}, "tasks": {ID: ..}, "handlers": {"TOPIC/ID": ..}, "people": {ID: ..}, "schedules": {ID: ..},
- *      "inhibitions": {ID: ..}, "complete": ["tasks"], "configures": ["slack"]}
- * Of the kinds in "complete" no other definitions will exist. The sections in "configures" are about to be changed.
- * A *finding* is an error if the server refuses the definition, and else a warning:
- *     {"kind": "task", "id": "cpu", "severity": "warning", "check": "dropped-tag", "message": "..", "line": 3, "character": 6}
- * Names are looked up only where all of them are known. Threads: any but the loop's. */
+ * The input is a *proposal*: definitions by kind and ID, each in the format that the API takes. A task that is null
+ * stands for the stored one.
+ *     {"templates": {ID: ..}, "tasks": {ID: ..}, "handlers": {"TOPIC/ID": ..}, "people": {ID: ..},
+ *      "schedules": {ID: ..}, "inhibitions": {ID: ..}, "complete": ["tasks"], "configures": ["slack"]}
+ * For the kinds in "complete", the proposal replaces all stored definitions. The configuration sections in "configures"
+ * are about to be changed, so nothing is checked against them.
+ *
+ * The output is a list of *findings*. A finding is an error if the server would refuse the definition, and otherwise a
+ * warning.
+ *     {"kind": "task", "id": "cpu", "severity": "warning", "check": "dropped-tag", "message": "..",
+ *      "line": 3, "character": 6}
+ * A name is reported as unknown only if all names of its kind are known. The functions may be called on any thread but
+ * the control loop. */
 #ifndef KAP_API_VALIDATION_VALIDATION_H
 #define KAP_API_VALIDATION_VALIDATION_H
 
 #include "alerts/notify/handler_instance.h"
 
-struct kap_validation_site { /* All but the registry may be NULL, which means that it is not known. */
+/* What a proposal is checked against: the registry of node types, and the server's configuration and stored
+ * definitions. All but the registry may be NULL, which means that they are not known, as in a client without a
+ * server. */
+struct kap_validation_site {
     const struct kap_registry *registry;
     const struct kap_config *config;
     struct kap_tasks *tasks;
@@ -20,12 +30,14 @@ struct kap_validation_site { /* All but the registry may be NULL, which means th
     struct kap_oncall *oncall;
 };
 
-/* Returns the array of findings, which is the caller's. */
+/* Validates a proposal, and returns the JSON array of findings, which the caller owns. */
 json_t *kap_validate_proposal(const struct kap_validation_site *site, const json_t *proposal);
-/* Makes the handler, unless a server would refuse it with any configuration. */
+/* Creates a handler from its definition to check it, and stores it in `ret` for the caller to release. Fails if a
+ * server would refuse the handler whatever its configuration is. */
 enum kap_status kap_validate_handler(const struct kap_handler_spec *spec, struct kap_handler **ret,
                                      struct kap_error *err);
-/* The kind that an unknown kind of handler probably stands for: the name in scripts ("email"), or a similar one. NULL: none. */
+/* Returns the kind of handler that the unknown name `kind` probably means: the one that has this name in scripts (such
+ * as "email"), or one with a similar spelling. Returns NULL if there is no such kind, or if `kind` is valid. */
 const char *kap_suggest_handler_kind(const char *kind);
 
 #endif

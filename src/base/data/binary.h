@@ -1,6 +1,12 @@
-/* The reader and the writer of our binary formats: unsigned LEB128 numbers (zigzag if signed), little-endian numbers of a fixed
- * size, length-prefixed bytes, and values with their type. kap_put_*() write into space that was reserved, and kap_add_*()
- * append to a buffer. Readers check all input; after the first error every read fails. */
+/* Encodes and decodes the building blocks of this project's binary formats, such as the input log and forwarded points:
+ * - varints: unsigned LEB128 numbers (`u64`), which are zigzag-encoded first if they are signed (`i64`)
+ * - little-endian numbers of a fixed size (`le32`, `le64`, `f64`)
+ * - strings: the length as a varint, then the bytes
+ * - values: one byte for the type, then the value
+ *
+ * The kap_put functions write into memory that the caller has reserved, and the kap_add functions append to a growing
+ * buffer. The kap_get functions check all input. After the first error every read fails, so a caller can check once at
+ * the end. There is no shared state. */
 #ifndef KAP_BASE_DATA_BINARY_H
 #define KAP_BASE_DATA_BINARY_H
 
@@ -10,9 +16,10 @@
 
 #include <endian.h>
 
-enum { KAP_U64_BYTES = 10 }; /* of the longest number */
+enum { KAP_U64_BYTES = 10 }; /* Size of the longest varint. */
 
-/* Signed numbers near zero become small ones. Both work on the bits, so a difference may have overflowed. */
+/* Zigzag encoding maps 0, -1, 1, -2, .. to 0, 1, 2, 3, .., so that small negative numbers get short varints. Both
+ * directions work on unsigned bits, so the input may be a difference that has overflowed. */
 static inline uint64_t kap_zigzag(uint64_t i)
 {
     return i << 1 ^ -(i >> 63);
@@ -23,7 +30,7 @@ static inline uint64_t kap_unzigzag(uint64_t u)
     return u >> 1 ^ -(u & 1);
 }
 
-/* --- writing: returns the position after the written bytes --- */
+/* --- Writing into reserved memory: each function returns the address after the written bytes --- */
 
 static inline char *kap_put_u64(char *to, uint64_t u)
 {
@@ -38,8 +45,8 @@ static inline char *kap_put_i64(char *to, int64_t i)
     return kap_put_u64(to, kap_zigzag((uint64_t)i));
 }
 
-/* Most strings are so short that a call of memcpy() takes longer than the copy. They are copied as two words that may
- * overlap. */
+/* Copies `n` bytes. Most strings are so short that a call of memcpy() takes longer than the copy, so these are copied
+ * as two words that may overlap. */
 static inline char *kap_put_bytes(char *to, const char *from, size_t n)
 {
     if (n >= 8 && n <= 16) {
@@ -65,12 +72,13 @@ static inline char *kap_put_str(char *to, struct kap_str s)
     return kap_put_bytes(kap_put_u64(to, s.n), s.p, s.n);
 }
 
-/* Upper bound of the encoded size. */
+/* Returns an upper bound of the bytes that kap_put_value() writes. */
 static inline size_t kap_value_max_bytes(const struct kap_value *v)
 {
     return 1 + KAP_U64_BYTES + (v->type == KAP_STRING ? v->s.n : 0);
 }
 
+/* Writes the type and the value. A regex cannot be stored, and is written as a missing value. */
 static inline char *kap_put_value(char *to, const struct kap_value *v)
 {
     const enum kap_type type = v->type == KAP_REGEX ? KAP_MISSING : v->type;
@@ -88,12 +96,12 @@ static inline char *kap_put_value(char *to, const struct kap_value *v)
     return to;
 }
 
-/* --- appending to a buffer --- */
+/* --- Appending to a buffer --- */
 
 static inline void kap_add_u64(struct kap_buf *b, uint64_t u)
 {
     char bytes[KAP_U64_BYTES];
-    if (u < 0x80) /* the usual case, which needs no call of memcpy() */
+    if (u < 0x80) /* The usual case needs no call of memcpy(). */
         kap_buf_addc(b, (char)u);
     else
         kap_buf_addn(b, bytes, (size_t)(kap_put_u64(bytes, u) - bytes));
@@ -120,9 +128,9 @@ static inline void kap_add_le64(struct kap_buf *b, uint64_t u)
     kap_buf_addn(b, &(uint64_t){ htole64(u) }, sizeof u);
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
-/* These two are for places whose bytes are known to exist. */
+/* kap_le32_at() and kap_le64_at() check no bounds: the caller must know that the bytes exist. */
 static inline uint32_t kap_le32_at(const char *p)
 {
     uint32_t u;
@@ -137,11 +145,16 @@ static inline uint64_t kap_le64_at(const char *p)
     return le64toh(u);
 }
 
+/* A cursor over encoded bytes. Each read takes a label `what` for error messages, and returns zero or an empty string
+ * if it fails. */
 struct kap_reader {
+    /* The bytes that have not been read yet. */
     struct kap_str in;
-    const char *bad; /* what was being read at the first error; NULL: no error */
+    /* Label of the first read that failed, or NULL if none has. */
+    const char *bad;
 };
 
+/* Records an error, unless there is one already, and drops the remaining input. */
 static inline void kap_reader_fail(struct kap_reader *r, const char *what)
 {
     if (!r->bad)
@@ -183,7 +196,7 @@ static inline int64_t kap_get_i64(struct kap_reader *r, const char *what)
     return (int64_t)kap_unzigzag(kap_get_u64(r, what));
 }
 
-/* The next n bytes, borrowed from the input. */
+/* Reads the next `n` bytes. The result points into the input. */
 static inline struct kap_str kap_get_raw(struct kap_reader *r, uint64_t n, const char *what)
 {
     if (n > r->in.n || r->bad) {
@@ -212,7 +225,8 @@ static inline double kap_get_f64(struct kap_reader *r, const char *what)
     return (struct kap_value){ .i = (int64_t)kap_get_le64(r, what) }.f;
 }
 
-/* The number of items that follow, each of at least one byte. */
+/* Reads the number of items in a list. Each item takes at least one byte, so a number above the remaining bytes is an
+ * error. The caller can therefore allocate by the result, even if the input is damaged. */
 static inline size_t kap_get_count(struct kap_reader *r, const char *what)
 {
     const uint64_t n = kap_get_u64(r, what);
@@ -223,17 +237,19 @@ static inline size_t kap_get_count(struct kap_reader *r, const char *what)
     return (size_t)n;
 }
 
-/* Borrowed from the input. */
+/* Reads a string. The result points into the input. */
 static inline struct kap_str kap_get_bytes(struct kap_reader *r, const char *what)
 {
     return kap_get_raw(r, kap_get_u64(r, what), what);
 }
 
+/* Reads a string and copies it into the arena. */
 static inline struct kap_str kap_get_str(struct kap_reader *r, struct kap_arena *arena, const char *what)
 {
     return kap_arena_str(arena, kap_get_bytes(r, what));
 }
 
+/* Reads what kap_put_value() wrote. A string is copied into the arena. */
 static inline struct kap_value kap_get_value(struct kap_reader *r, struct kap_arena *arena)
 {
     struct kap_value v = { .type = (enum kap_type)kap_get_byte(r, "value") };

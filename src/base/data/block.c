@@ -1,3 +1,5 @@
+/* Implements blocks, which are batches of points that do not belong to a task yet (base/data/block.h). The points are
+ * in a growing array, and their fields and strings in the block's arena. */
 #include "base/data/block.h"
 
 #include "base/mem.h"

@@ -1,25 +1,36 @@
-/* A batch that belongs to no task yet: what a query answers for one series, or one record of a .brpl file.
- * Its group is made by the shard that takes it (stream/runtime/offline_runner.h, stream/engine/engine.h), by the names of its tags.
- * Ownership: owned by its maker; points, fields and strings live in its arena. Threads: one at a time. */
+/* A block is a batch of points that does not belong to a task yet: the result of a query for one series, or one record
+ * of a batch recording (a .brpl file). It has no group (base/data/group.h), because groups exist only within a task.
+ * The task instance that receives the block derives the group from the block's tags.
+ *
+ * The creator owns a block, and one thread at a time uses it. */
 #ifndef KAP_BASE_DATA_BLOCK_H
 #define KAP_BASE_DATA_BLOCK_H
 
 #include "base/data/point.h"
 
 struct kap_block {
+    /* The measurement. */
     const struct kap_sym *name;
-    const struct kap_tags *tags; /* referenced */
-    bool by_name;                /* the measurement is a part of the group */
-    bool has_time;               /* false: time_ns is not known */
-    int64_t time_ns;             /* of the batch */
-    struct kap_point *points;    /* group NULL */
+    /* The tags that identify the batch. The block holds a reference. */
+    const struct kap_tags *tags;
+    /* The measurement is part of the group's identity. */
+    bool by_name;
+    /* `time_ns` is known. */
+    bool has_time;
+    /* The time of the batch as a whole. */
+    int64_t time_ns;
+    /* Their `group` is NULL. */
+    struct kap_point *points;
     size_t n, cap;
+    /* Holds the fields and strings of the points. */
     struct kap_arena *arena;
 };
 
+/* Returns an empty block, which takes its own reference to `tags`. */
 struct kap_block *kap_block_new(const struct kap_sym *name, const struct kap_tags *tags, bool by_name);
-void kap_block_free(struct kap_block *b); /* NULL is fine */
-/* A copy of fields and strings; tags NULL: the block's, else referenced. Nulls are left out. */
+void kap_block_free(struct kap_block *b); /* Accepts NULL. */
+/* Appends a point. Fields and strings are copied, and fields with a missing value are left out. The point takes a
+ * reference to `tags`, or to the block's tags if `tags` is NULL. */
 void kap_block_add(struct kap_block *b, int64_t time_ns, const struct kap_tags *tags, const struct kap_field *fields,
                    size_t nfields);
 

@@ -1,11 +1,15 @@
-/* From parsed points to cells, and from cells to values. Threads: plain data. */
+/* Helpers for code that reads the field values of parsed points (base/data/line.h).
+ *
+ * A cell (union kap_cell) holds one value in eight bytes, without its type. The type is in the point's shape, which is
+ * the list of its field names and types. The functions only read their arguments, so any thread may call them. */
 #ifndef KAP_BASE_DATA_CELL_H
 #define KAP_BASE_DATA_CELL_H
 
 #include "base/data/line.h"
 #include "base/data/value.h"
 
-/* By members, as kap_value_set() does it, and for the same reason. */
+/* Converts a cell of the given type into a value. It assigns member by member, because copying a whole struct that was
+ * just written in parts stalls the processor. */
 static inline void kap_cell_get(enum kap_type type, union kap_cell c, struct kap_value *ret)
 {
     ret->type = type;
@@ -14,10 +18,11 @@ static inline void kap_cell_get(enum kap_type type, union kap_cell c, struct kap
     else if (type == KAP_BOOL)
         ret->b = c.i != 0;
     else
-        ret->i = c.i; /* floats have the same bits */
+        ret->i = c.i; /* This copies the bits of a float too. */
 }
 
-/* The value of the k-th field of a parsed point. */
+/* Returns the value of the k-th field of a point of the batch, whether it is stored in the batch's cells or in the
+ * point's shape. */
 static inline union kap_cell kap_line_cell(const struct kap_line_batch *b, const struct kap_line_point *p, uint32_t k)
 {
     if (!p->shape->has_values)
@@ -28,7 +33,7 @@ static inline union kap_cell kap_line_cell(const struct kap_line_batch *b, const
     return (union kap_cell){ .i = v->type == KAP_BOOL ? v->b : v->i };
 }
 
-/* The length of all its string values. */
+/* Returns the total length of the point's string values. */
 static inline size_t kap_line_string_bytes(const struct kap_line_batch *b, const struct kap_line_point *p)
 {
     size_t n = 0;

@@ -1,3 +1,5 @@
+/* Implements the table of a task's groups (base/data/group.h, base/data/group_census.h). One hash table interns the
+ * lists of dimensions. A second one finds a group by its dimensions and their values. */
 #include "base/data/group.h"
 
 #include "base/buf.h"
@@ -7,8 +9,8 @@
 #include "base/table.h"
 #include "base/data/tags_private.h"
 
-/* Dimensions are kept once for each distinct list (and measurement, where that is one), so that groups of one groupBy share
- * them and compare by pointer. */
+/* An interned list of dimensions. There is one for each distinct list, and for each measurement if that is a dimension.
+ * Groups share these objects, so that dimensions can be compared by pointer. */
 struct dims {
     uint64_t hash;
     struct kap_dims d;
@@ -16,9 +18,12 @@ struct dims {
 };
 
 struct kap_groups {
+    /* Hash tables of struct kap_group and of struct dims. */
     struct kap_table groups, dims;
-    uint32_t limit;         /* indices handed out so far */
-    uint32_t *free_indices; /* indices given back, the last one is taken first */
+    /* Number of distinct indices assigned so far. */
+    uint32_t limit;
+    /* Stack of the indices of freed groups, for reuse. */
+    uint32_t *free_indices;
     uint32_t nfree, cap_free;
 };
 
@@ -27,7 +32,8 @@ struct kap_groups *kap_groups_new(void)
     return KAP_NEW(struct kap_groups);
 }
 
-/* Tags that no point has in this form stand before the group, in one piece with it, and their values are parts of its id. */
+/* Frees a group. If the group has a tag set of its own, that set lies directly before it in the same allocation, and
+ * releasing the set frees both. */
 static void free_group(struct kap_group *g)
 {
     const struct kap_tags *tags = g->tags;
@@ -51,6 +57,7 @@ void kap_groups_free(struct kap_groups *gs)
     kap_free(gs);
 }
 
+/* Returns the shared copy of the dimensions, and creates it if necessary. */
 static const struct dims *intern_dims(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name)
 {
     uint64_t hash = dims->by_name ? name->hash : 0;
@@ -71,6 +78,7 @@ static const struct dims *intern_dims(struct kap_groups *gs, const struct kap_di
     return d;
 }
 
+/* Returns the value of a tag, or "" if the set lacks it. */
 static struct kap_str get_tag_value(const struct kap_tags *tags, const struct kap_sym *key)
 {
     const struct kap_str *v = kap_tags_get(tags, key);
@@ -88,6 +96,7 @@ static uint64_t hash_group(const struct dims *d, const struct kap_tags *tags)
     return h;
 }
 
+/* Returns whether a point with these tags belongs to `g` when it is grouped by `d`. */
 static bool matches_group(const struct kap_group *g, const struct dims *d, const struct kap_tags *tags)
 {
     if (g->dims != &d->d)
@@ -116,7 +125,7 @@ static void write_group_id(struct kap_buf *b, const struct kap_dims *d, const st
     }
 }
 
-/* The values of the dimensions as parts of the id, which stands at `text`. */
+/* Fills `v` with one tag for each dimension. The values point into the group's ID, which is at `text`. */
 static void make_tags_from_id(const struct kap_dims *d, const struct kap_tags *tags, const char *text,
                               struct kap_tag *v)
 {
@@ -129,7 +138,7 @@ static void make_tags_from_id(const struct kap_dims *d, const struct kap_tags *t
     }
 }
 
-/* The point's own tags are those of the group when they are the dimensions. */
+/* Returns whether the tag keys are exactly the dimensions. The group can then share the point's tag set. */
 static bool are_tags_the_dims(const struct kap_dims *d, const struct kap_tags *tags)
 {
     if (d->n != tags->n)
@@ -140,6 +149,8 @@ static bool are_tags_the_dims(const struct kap_dims *d, const struct kap_tags *t
     return true;
 }
 
+/* Creates a group with one reference. If it cannot share `tags`, its own tag set is put before it in the same
+ * allocation. */
 static struct kap_group *new_group(const struct kap_dims *d, const struct kap_tags *tags)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 };
@@ -220,6 +231,7 @@ static bool differs_in_tag(const struct kap_group *g, const struct kap_tag *tag)
     return !kap_str_eq(get_tag_value(g->tags, tag->key), tag->val);
 }
 
+/* Each of the groups with the fewest differences from `g` votes for the tags in which it differs. */
 const struct kap_sym *kap_groups_find_varying_tag(const struct kap_groups *gs, const struct kap_group *g)
 {
     const struct kap_tags *tags = g->tags;

@@ -1,26 +1,39 @@
-/* Groups: what a groupBy splits a stream into. One object per distinct group of a running task, so that
- * within a task equality is pointer equality. Created through the task's kap_groups, which hands out small
- * dense indices; nodes use kap_group.index to find their state. The id is what users see: "nil" without
- * dimensions, else "dc=x,host=a" (dimension names sorted, a missing tag is an empty value); by measurement:
- * "NAME\ndc=x,host=a" (or NAME alone without dimensions). Ownership: shared, counted; nodes that keep state
- * for a group hold a reference through the run time (node.h). Threads: the task shard's worker. */
+/* The groups into which groupBy splits a stream. The tags to group by are the dimensions, and each combination of their
+ * values is a group. A running task has one table of groups (struct kap_groups) with one object for each, so equal
+ * groups have equal pointers. Each group has a small index, by which the task's nodes find their state for it.
+ *
+ * The ID of a group is what users see:
+ *    "nil"                  no dimensions
+ *    "dc=x,host=a"          sorted by name; a missing tag has an empty value
+ *    "NAME\ndc=x,host=a"    also grouped by measurement; only "NAME" if there are no dimensions
+ *
+ * Groups are reference-counted. The runtime (stream/runtime/node.h) holds a reference while a node keeps state for a
+ * group. Only the worker thread that runs the task instance uses its groups. */
 #ifndef KAP_BASE_DATA_GROUP_H
 #define KAP_BASE_DATA_GROUP_H
 
 #include "base/data/tags.h"
 
-struct kap_dims { /* what a groupBy asks for; names sorted in byte order, unique */
+/* What a groupBy groups by. */
+struct kap_dims {
+    /* The measurement is a dimension too. */
     bool by_name;
     uint32_t n;
+    /* The `n` tag keys, unique and sorted in byte order. */
     const struct kap_sym **names;
-    const struct kap_sym *name; /* of a group: its measurement when by_name, else NULL */
+    /* In the dimensions of a group with `by_name`, its measurement. Otherwise NULL. */
+    const struct kap_sym *name;
 };
 
-struct kap_group { /* there may be millions */
+/* One group. A task may have millions, so the struct is kept small. */
+struct kap_group {
     uint32_t refs;
-    uint32_t index; /* dense within the task; reused after the group is gone */
+    /* Unique within the task, and reused after the group is freed. */
+    uint32_t index;
     const struct kap_dims *dims;
-    const struct kap_tags *tags; /* of the dimensions, "" for those that its points lack */
+    /* One tag for each dimension. The value is "" if the points lack the tag. */
+    const struct kap_tags *tags;
+    /* Length of `id`, which is not terminated. */
     uint32_t nid;
     char id[];
 };
@@ -33,12 +46,15 @@ static inline struct kap_str kap_group_id(const struct kap_group *g)
 struct kap_groups;
 
 struct kap_groups *kap_groups_new(void);
+/* Frees the table and all groups in it, even those that are still referenced. Accepts NULL. */
 void kap_groups_free(struct kap_groups *gs);
-/* Finds or makes the group of a point with this name and these tags. Returned with one reference. */
+/* Finds or creates the group of a point with this measurement and these tags. The caller gets one reference. */
 struct kap_group *kap_groups_get(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name,
                                  const struct kap_tags *tags);
 struct kap_group *kap_group_ref(struct kap_group *g);
+/* Releases a reference, and frees the group with the last one. `g` may be NULL. */
 void kap_group_unref(struct kap_groups *gs, struct kap_group *g);
-uint32_t kap_groups_limit(const struct kap_groups *gs); /* all indices are below it */
+/* Returns a number that is above the index of every group, for sizing arrays. */
+uint32_t kap_groups_limit(const struct kap_groups *gs);
 
 #endif

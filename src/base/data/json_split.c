@@ -1,6 +1,9 @@
+/* Implements the splitter for streams of JSON documents (base/data/json_split.h). It buffers bytes and counts the
+ * brackets outside of strings. A document is complete when its first bracket is closed. */
 #include "base/data/json_split.h"
 
-/* The position after the end of the current document in `p`; 0: it continues. */
+/* Scans `n` bytes and updates the state. Returns the offset after the end of the current document, or 0 if the document
+ * continues. */
 static size_t find_end(struct kap_json_split *s, const char *p, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -24,6 +27,7 @@ static size_t find_end(struct kap_json_split *s, const char *p, size_t n)
     return 0;
 }
 
+/* Passes the buffered document to `fn`, unless it is only white space, and empties the buffer. */
 static enum kap_status emit_document(struct kap_json_split *s, kap_json_split_fn fn, void *ctx, struct kap_error *err)
 {
     const struct kap_str text = kap_str_trim(kap_buf_str(&s->text));

@@ -1,27 +1,34 @@
-/* Cuts a stream of JSON documents that arrives in pieces into the documents, wherever the pieces end:
- * InfluxDB's chunked answers and the records of .brpl files. Only brackets and strings are looked at; what a
- * document holds is its reader's affair. Ownership: embedded by value; kap_json_split_done() frees. Threads:
- * one at a time. */
+/* Splits a stream of JSON documents into single documents, wherever the chunks of the stream are cut. It is used for
+ * InfluxDB's chunked responses and for batch recordings (.brpl files). The splitter only tracks brackets and strings;
+ * the callback parses and validates each document.
+ *
+ * Initialize the struct with zeros, and release it with kap_json_split_done(). One thread at a time uses it. */
 #ifndef KAP_BASE_DATA_JSON_SPLIT_H
 #define KAP_BASE_DATA_JSON_SPLIT_H
 
 #include "base/buf.h"
 
 struct kap_json_split {
-    size_t max_bytes; /* of one document; 0: no limit */
+    /* Size limit of one document, or 0 for no limit. */
+    size_t max_bytes;
+    /* The part of the current document that has arrived. */
     struct kap_buf text;
+    /* Number of open brackets and braces. */
     int depth;
+    /* Whether the scan is inside a string, and directly after a backslash in it. */
     bool in_string, escaped;
 };
 
-/* A complete document, borrowed for the call. A failure ends the feeding. */
+/* Receives a complete document, which is valid only during the call. If it returns an error, splitting stops with that
+ * error. */
 typedef enum kap_status (*kap_json_split_fn)(void *ctx, struct kap_str document, struct kap_error *err);
 
-/* KAP_ELIMIT: a document has more than max_bytes. KAP_EINVAL: a stray closing bracket. */
+/* Processes the next chunk, and calls `fn` for each document that it completes. Returns KAP_ELIMIT if a document is
+ * larger than `max_bytes`, and KAP_EINVAL at a closing bracket that was never opened. */
 enum kap_status kap_json_split_feed(struct kap_json_split *s, struct kap_str piece, kap_json_split_fn fn, void *ctx,
                                     struct kap_error *err);
-/* The end of the stream: hands over a last document that is no object or array; KAP_EINVAL: "unexpected end
- * of JSON input" inside one. */
+/* Ends the stream, and passes any remaining text to `fn` as a last document, such as a bare number. Returns KAP_EINVAL
+ * if the stream ends inside an object, array or string. */
 enum kap_status kap_json_split_end(struct kap_json_split *s, kap_json_split_fn fn, void *ctx, struct kap_error *err);
 void kap_json_split_done(struct kap_json_split *s);
 

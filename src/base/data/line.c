@@ -1,5 +1,9 @@
-/* The parser of line protocol. A parsed point takes 32 bytes, and 8 for each value. All points of a write with the
- * same fields share one list of field names and types. */
+/* The core of the line protocol parser (base/data/line.h): batches of points, units of time, error messages, and the
+ * loop that passes each line to the fast path (line_fast_path.c) or else to the slow path (line_slow_path.c).
+ * base/data/line_private.h describes the internal functions.
+ *
+ * A parsed point takes 32 bytes, and 8 more for each value. Points with the same fields share one shape, which lists
+ * the field names and types. */
 #include "base/data/cell.h"
 #include "base/data/line_private.h"
 
@@ -8,13 +12,17 @@
 #include <stdio.h>
 
 enum {
+    /* Bytes of a bad line that an error message quotes. */
     SHOWN_LINE_MAX = 1700,
-    SUFFIX_BYTES = 32, /* "and N more" */
+    /* Space that the message reserves for "and N more". */
+    SUFFIX_BYTES = 32,
+    /* Assumed length of a line, for estimating the number of points in a body. */
     SHORT_LINE_BYTES = 48,
-    EXPECTED_BYTES_MAX = 1 << 20, /* of what is announced may come less */
+    /* Limit on the announced size of a body for preallocation, since less may arrive. */
+    EXPECTED_BYTES_MAX = 1 << 20,
 };
 
-/* ---- batches ---- */
+/* --- Batches --- */
 
 void kap_line_batch_clear(struct kap_line_batch *b)
 {
@@ -114,7 +122,7 @@ void kap_line_push_own_shape(struct kap_line_parser *lp, struct kap_series *s, i
     b->points[b->n++] = (struct kap_line_point){ s, time_ns, shape, 0, s->id };
 }
 
-/* ---- series ---- */
+/* --- Series --- */
 
 enum kap_status kap_line_get_series(struct kap_line_parser *lp, struct kap_str key, struct kap_series **ret,
                                     struct kap_error *err)
@@ -128,7 +136,7 @@ enum kap_status kap_line_get_series(struct kap_line_parser *lp, struct kap_str k
     return KAP_OK;
 }
 
-/* ---- bodies ---- */
+/* --- Parsing a body --- */
 
 struct kap_line_parser *kap_line_parser_new(void)
 {
@@ -148,7 +156,7 @@ void kap_line_parser_free(struct kap_line_parser *lp)
     kap_free(lp);
 }
 
-/* The first name of a unit is that of InfluxDB 1. */
+/* The names of the units of timestamps. The first name of each unit is the one that InfluxDB 1 uses. */
 static const struct {
     const char *name;
     int64_t ns;
@@ -160,9 +168,9 @@ static const struct {
     { "nanoseconds", 1 },
     { "u", 1000 },
     { "us", 1000 },
-    { "\xc2\xb5", 1000 }, /* the micro sign */
+    { "\xc2\xb5", 1000 }, /* The micro sign. */
     { "\xc2\xb5s", 1000 },
-    { "\xce\xbc", 1000 }, /* the Greek letter */
+    { "\xce\xbc", 1000 }, /* The Greek letter mu. */
     { "\xce\xbcs", 1000 },
     { "microsecond", 1000 },
     { "microseconds", 1000 },
@@ -204,6 +212,7 @@ static int64_t round_down_to_unit(int64_t t_ns, int64_t unit_ns)
     return t_ns - (rest < 0 ? rest + unit_ns : rest);
 }
 
+/* Sets `err` to InfluxDB's message for a bad line. */
 static enum kap_status format_line_error(struct kap_str line, const struct kap_error *why, struct kap_error *err)
 {
     const struct kap_str shown = kap_strn(line.p, KAP_MIN(line.n, (size_t)SHOWN_LINE_MAX));
@@ -211,7 +220,7 @@ static enum kap_status format_line_error(struct kap_str line, const struct kap_e
                     shown.n < line.n ? "..." : "", KAP_ERROR_BYTES - SHOWN_LINE_MAX - 40, why->msg);
 }
 
-/* Each bad line has one of the message, until there is no room for all of the next. */
+/* Appends a bad line to the error message. Once one does not fit, no later one is added either. */
 static void append_line_error(struct kap_line_failures *f, struct kap_str line, const struct kap_error *why)
 {
     struct kap_error line_err;
@@ -236,11 +245,11 @@ void kap_line_reject(struct kap_line_parser *lp, struct kap_str text, const stru
         o->bad_line(o->bad_line_ctx, lp->out->n + f->n, text, why->msg);
 }
 
-/* Any line. */
+/* Parses one line with the slow path, and records its error if it has one. Empty lines and comments are skipped. */
 static void parse_line_slowly(struct kap_line_parser *lp, struct kap_str line)
 {
     struct kap_error why;
-    line.n -= line.n > 0 && line.p[line.n - 1] == '\r'; /* half of a line end of Windows */
+    line.n -= line.n > 0 && line.p[line.n - 1] == '\r'; /* Drop the CR of a Windows line ending. */
     if (line.n && line.p[0] != '#' && kap_line_parse_slow(lp, line, &why) != KAP_OK)
         kap_line_reject(lp, line, &why);
 }
@@ -266,8 +275,8 @@ const char *kap_line_read(struct kap_line_parser *lp, struct kap_str text, bool 
     return end;
 }
 
-/* Arrays that grow with the points are copied, and what they leave behind was touched in vain. Of what is not used nothing is touched:
- * the system gives memory by the page. */
+/* Sizes the arrays of a new batch for the expected body. Growing them step by step would copy them and touch memory in
+ * vain. Allocating too much is cheap, because the kernel provides a page only when it is first touched. */
 static void preallocate_batch(struct kap_line_batch *b, size_t body_bytes)
 {
     const size_t lines = KAP_MIN(body_bytes, (size_t)EXPECTED_BYTES_MAX) / SHORT_LINE_BYTES;

@@ -1,17 +1,23 @@
-/* Line protocol that arrives in pieces. Complete lines are parsed in place; a line that is cut in two is joined
- * first. */
+/* Parses line protocol that arrives in chunks (base/data/line.h) or in separate messages (base/data/line_message.h).
+ * Complete lines are parsed in place. A line that spans chunks is first joined in a buffer. The series cache is locked
+ * only while a chunk is parsed. */
 #include "base/data/line_private.h"
 
 #include "base/mem.h"
 #include "base/data/line_message.h"
 
-enum { REST_KEPT_BYTES = 64 << 10 }; /* room for longer lines is given back */
+enum { REST_KEPT_BYTES = 64 << 10 }; /* A larger buffer for incomplete lines is freed after the body. */
 
+/* The parser's state between the chunks of a body. */
 struct kap_line_chunks {
     struct kap_line_options opts;
+    /* Collects the errors until the body ends. */
     struct kap_error err;
-    struct kap_buf rest; /* of the pieces before: begins with a line that has not ended yet */
-    size_t retry_bytes;  /* so long it must be before it is read again: a newline in quotes did not end that line */
+    /* Unparsed text of earlier chunks. It begins with an incomplete line. */
+    struct kap_buf rest;
+    /* Length that `rest` must reach before it is parsed again. It is 0 unless a newline within quotes has failed to end
+     * the line. */
+    size_t retry_bytes;
 };
 
 void kap_line_chunks_free(struct kap_line_chunks *ps)
@@ -36,12 +42,13 @@ void kap_line_begin_chunks(struct kap_line_parser *lp, struct kap_series_cache *
     lp->failures.err = &ps->err;
 }
 
+/* Returns the part of `text` from `p` on. */
 static struct kap_str text_from(struct kap_str text, const char *p)
 {
     return kap_strn(p, (size_t)(text.p + text.n - p));
 }
 
-/* The rest: a line that may continue. */
+/* Parses the complete lines of `text`, and returns the remainder, which is a line that may continue. */
 static struct kap_str read_lines(struct kap_line_parser *lp, struct kap_str text)
 {
     const char *newline = memrchr(text.p, '\n', text.n);
@@ -50,18 +57,19 @@ static struct kap_str read_lines(struct kap_line_parser *lp, struct kap_str text
     return text_from(text, kap_line_read(lp, kap_strn(text.p, (size_t)(newline + 1 - text.p)), true));
 }
 
-/* Each time it is read in vain it has to become twice as long: so a long text in quotes is not read again with every piece. */
+/* Stores unparsed text for the next chunk. If the text contains a newline, it must double in length before the next
+ * attempt. Otherwise a long quoted string would be scanned again with every chunk. */
 static void save_rest(struct kap_line_chunks *ps, struct kap_str left)
 {
     ps->retry_bytes = left.n && memchr(left.p, '\n', left.n) ? 2 * left.n : 0;
-    ps->rest.n = 0; /* where it may lie itself: there is room */
+    ps->rest.n = 0; /* `left` may point into `rest`, which then is large enough and does not move. */
     if (left.n)
         memmove(kap_buf_reserve(&ps->rest, left.n), left.p, left.n);
     ps->rest.n = left.n;
 }
 
-/* The line that was cut in two, with the first newline of this piece. Returns the text after it; empty: the line
- * continues. */
+/* Completes the buffered line with the start of this chunk, and parses it. Returns the text after the chunk's first
+ * newline. If the line still continues, the whole chunk is buffered and the result is empty. */
 static struct kap_str complete_split_line(struct kap_line_parser *lp, struct kap_str text)
 {
     struct kap_line_chunks *ps = lp->chunks;
@@ -105,7 +113,7 @@ enum kap_status kap_line_end_chunks(struct kap_line_parser *lp, struct kap_error
     struct kap_line_chunks *ps = lp->chunks;
     kap_series_lock(lp->cache);
     (void)kap_line_read(lp, kap_buf_str(&ps->rest), false);
-    const enum kap_status st = kap_line_finish(lp); /* which completes the message */
+    const enum kap_status st = kap_line_finish(lp); /* This completes the message in `ps->err`. */
     if (st != KAP_OK && err)
         *err = ps->err;
     if (ps->rest.cap > REST_KEPT_BYTES)

@@ -1,12 +1,16 @@
-/* The form that nearly all lines have, in one pass. It guesses from the previous lines: the next series, the names
- * of the fields and their order, the time.
+/* The fast path of the line protocol parser (base/data/line_private.h). It parses ordinary lines in one pass, by
+ * predicting the series, the field keys and the timestamp from earlier lines and only verifying them. At anything
+ * unusual or invalid, a function returns NULL, 0 or false, and the line is left to the slow path. A layout holds the
+ * predicted field keys and types of one family (measurement). A shape is the list of field names and types that the
+ * resulting points share.
  *
- * Most functions exist several times. One form is for lines with others after them: reading stops at their newline
- * at the latest, so the end of the body need not be checked (`end` is NULL, and the compiler omits the checks).
- * Others are for processors with AVX2, and for the last lines.
+ * The line loop is inlined into several variants. Most lines have enough text after their newline that no read can pass
+ * the end of the body. For them `end` is NULL, and the compiler omits the bounds checks. There are further variants for
+ * the last lines of a body, for processors with AVX2, and for fields that are only validated because no task reads them
+ * (`wanted` is false).
  *
- * With AVX2 the ends of all values of a line are found at once. This makes it fast: the beginning of the next value
- * or line is known long before the previous one has been read, and the processor works on several at a time. */
+ * With AVX2, the ends of all values in 64 characters are found at once. The start of the next value or line is then
+ * known before the previous one has been converted, so the processor can work on several at a time. */
 #include "base/data/line_number.h"
 #include "base/data/line_private.h"
 #include "base/data/line_sorted.h"
@@ -18,16 +22,21 @@
 #endif
 
 enum {
+    /* Longer series keys and field keys are left to the slow path, which checks their combined length. */
     KEY_MAX = 30000,
-    PREFETCH_POINTS = 12, /* points */
-    /* characters that can be read behind the newline of a line without `end`: more than any of these reads at once */
+    /* Prefetch distance, in points. */
+    PREFETCH_POINTS = 12,
+    /* Bytes that must be readable after the newline of a line that is parsed without bounds checks. No function here
+     * reads that far ahead. */
     READ_AHEAD_BYTES = 96,
 };
+
+/* Declares a function that is inlined into each variant of the line loop, so that its constant arguments are folded. */
 #define ALWAYS_INLINE static inline __attribute__((always_inline))
 
-/* ---- series ---- */
+/* --- Series --- */
 
-/* First space, backslash or newline from p on; end if there is none. */
+/* Returns the first space, backslash or newline from `p` on, or `end` if there is none. */
 static const char *find_key_end(const char *p, const char *end)
 {
 #ifdef __SSE2__
@@ -46,6 +55,8 @@ static const char *find_key_end(const char *p, const char *end)
     return p;
 }
 
+/* Looks up the line's series in the cache, when the prediction was wrong. Returns NULL if the series is new or its key
+ * has escapes. */
 static struct kap_series *look_up_series(struct kap_line_parser *lp, const char *p)
 {
     const char *stop = find_key_end(p, lp->end);
@@ -55,6 +66,8 @@ static struct kap_series *look_up_series(struct kap_line_parser *lp, const char 
     return kap_series_find(lp->cache, lp->source, key, kap_series_hash(lp->source, key));
 }
 
+/* Makes `family` the current family and selects its layout, or none if its fields come in varying order. Returns false
+ * if the family belongs to another database or retention policy. */
 static __attribute__((noinline)) bool select_layout(struct kap_line_parser *lp, const struct kap_family *family)
 {
     struct kap_line_layout **at = &lp->layouts[(uintptr_t)family / 32 % KAP_LINE_LAYOUTS];
@@ -80,12 +93,14 @@ static __attribute__((noinline)) bool select_layout(struct kap_line_parser *lp, 
     return true;
 }
 
-/* Whether the text begins with the key of `s`, and a space. */
+/* Returns whether the text at `p` begins with the key of `s` and a space. */
 ALWAYS_INLINE bool starts_with_series(const struct kap_series *s, const char *p, const char *end)
 {
     return end - p > s->nkey && p[s->nkey] == ' ' && kap_line_bytes_equal(kap_strn(s->key, s->nkey), p);
 }
 
+/* Returns the series of the line at `p`, trying the predicted one first. Returns NULL if the line needs the slow
+ * path. */
 ALWAYS_INLINE struct kap_series *parse_series(struct kap_line_parser *lp, const char *p)
 {
     struct kap_series *s = lp->next;
@@ -100,9 +115,10 @@ ALWAYS_INLINE struct kap_series *parse_series(struct kap_line_parser *lp, const 
     return s->needs_slow_path || s->nkey > KEY_MAX ? NULL : s;
 }
 
-/* ---- keys of fields ---- */
+/* --- Field keys --- */
 
-/* A key without any character that means something: NULL for the others. */
+/* Returns the interned field key at `p`. Returns NULL if it contains a special character, is empty or too long, or
+ * exceeds the limit on names. */
 static const struct kap_sym *parse_plain_key(struct kap_line_parser *lp, const char *p)
 {
     const char *start = p, *end = lp->end;
@@ -121,7 +137,7 @@ static const struct kap_sym *parse_plain_key(struct kap_line_parser *lp, const c
     return kap_series_intern_name(lp->cache, kap_strn(start, (size_t)(p - start)));
 }
 
-/* The first words of `text`, which are to be compared. */
+/* Predicts `key` for a field. A key that takes more than 16 bytes with its '=' gets a pattern that never matches. */
 static void predict_key(struct kap_line_predicted_key *g, const struct kap_sym *key)
 {
     char text[16] = { 0 }, mask[16] = { 0 };
@@ -135,7 +151,7 @@ static void predict_key(struct kap_line_predicted_key *g, const struct kap_sym *
     memcpy(g->mask, mask, sizeof mask);
 }
 
-/* Whether the text at p is the key with its '='. */
+/* Returns whether the text at `p` is the predicted key and its '='. */
 ALWAYS_INLINE bool is_predicted_key(const struct kap_line_predicted_key *g, const char *p, const char *end)
 {
     return kap_has_bytes(p, end, 16) &&
@@ -150,7 +166,8 @@ KAP_WITH_AVX2 bool is_predicted_key_avx2(const struct kap_line_predicted_key *g,
 }
 #endif
 
-/* A long one, or at the end of the text, or not the same as last time. */
+/* Handles the key of field `number` when the quick comparison has failed, because the key is long, is near the end of
+ * the text, or has changed. A changed key becomes the new prediction. Returns false if the line needs the slow path. */
 static __attribute__((noinline)) bool parse_unpredicted_key(struct kap_line_parser *lp, uint32_t number, const char *p)
 {
     struct kap_line_layout *layout = lp->layout;
@@ -165,13 +182,15 @@ static __attribute__((noinline)) bool parse_unpredicted_key(struct kap_line_pars
     return true;
 }
 
+/* Predicts another type for a field, which invalidates the layout's shapes. */
 static __attribute__((noinline)) void change_type(struct kap_line_layout *layout, uint32_t number, enum kap_type type)
 {
     layout->keys[number].type = type;
     layout->valid_shapes = 0;
 }
 
-/* NULL: a key is there twice. */
+/* Creates the shape for the layout's first `n` fields, and caches it in the layout. Returns NULL if a key occurs
+ * twice. */
 static __attribute__((noinline)) const struct kap_line_shape *make_shape(struct kap_line_parser *lp, uint32_t n)
 {
     struct kap_line_layout *layout = lp->layout;
@@ -192,14 +211,15 @@ static __attribute__((noinline)) const struct kap_line_shape *make_shape(struct 
     return shape;
 }
 
-/* Of a line with the first n fields. */
+/* Returns the shape of a line that has the layout's first `n` fields. */
 ALWAYS_INLINE const struct kap_line_shape *get_shape(struct kap_line_parser *lp, uint32_t n)
 {
     return lp->layout->valid_shapes >> (n - 1) & 1 ? lp->layout->shapes[n - 1] : make_shape(lp, n);
 }
 
-/* ---- values ---- */
+/* --- Field values --- */
 
+/* Parses a quoted string that has no escapes or newlines. Returns the address after it, or NULL. */
 static const char *parse_string(struct kap_line_parser *lp, const char *p, struct kap_value *v)
 {
     const char *start = ++p, *end = lp->end;
@@ -227,7 +247,7 @@ static const char *parse_boolean(struct kap_line_parser *lp, const char *p, stru
     return is_valid ? p + n : NULL;
 }
 
-/* Any value. Returns its end. */
+/* Parses a value of any type. Returns the address after it, or NULL. */
 ALWAYS_INLINE const char *parse_value(struct kap_line_parser *lp, const char *p, struct kap_value *ret)
 {
     if (p == lp->end)
@@ -245,6 +265,8 @@ ALWAYS_INLINE const char *parse_value(struct kap_line_parser *lp, const char *p,
     }
 }
 
+/* Parses the value of field `number` into a cell when it is not a short number of the predicted type, and updates the
+ * predicted type. Returns the address after it, or NULL. */
 static const char *parse_unpredicted_value(struct kap_line_parser *lp, uint32_t number, const char *p,
                                            union kap_cell *ret)
 {
@@ -261,11 +283,13 @@ static const char *parse_unpredicted_value(struct kap_line_parser *lp, uint32_t 
     return p;
 }
 
-/* ---- lines ---- */
+/* --- Lines --- */
 
-/* Up to the space, newline or end behind the fields. Returns how many there are, 0: the line has another form. */
+/* Parses the fields at *line into the cells at `ret`, and advances *line to the space, newline or end of text after
+ * them. Returns the number of fields, or 0 if the line needs the slow path. */
 typedef uint32_t fields_fn(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret);
 
+/* The portable fields_fn. */
 ALWAYS_INLINE uint32_t parse_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
 {
     const struct kap_line_predicted_key *g = lp->layout->keys;
@@ -291,6 +315,8 @@ ALWAYS_INLINE uint32_t parse_fields(struct kap_line_parser *lp, const char **lin
 }
 
 #ifdef KAP_LINE_VECTORS
+/* Works like a fields_fn, but finds the ends of the values with AVX2. If `wanted` is false, the values are only
+ * validated. */
 KAP_WITH_AVX2 uint32_t scan_fields_avx2(struct kap_line_parser *lp, const char **line, bool wanted, union kap_cell *ret)
 {
     const struct kap_line_predicted_key *g = lp->layout->keys;
@@ -308,7 +334,7 @@ KAP_WITH_AVX2 uint32_t scan_fields_avx2(struct kap_line_parser *lp, const char *
             const char *end = parse_unpredicted_value(lp, n, p, &ret[n]);
             if (!end)
                 return 0;
-            if (end != stop) /* a string with a space, or the value is longer than what was looked at */
+            if (end != stop) /* The value is a string, or is longer than the part that was scanned. */
                 ends = kap_line_find_ends(from = stop = end);
         }
         ends = _blsr_u64(ends);
@@ -322,13 +348,15 @@ KAP_WITH_AVX2 uint32_t scan_fields_avx2(struct kap_line_parser *lp, const char *
     return 0;
 }
 
+/* The fields_fn for AVX2. */
 __attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
 parse_fields_avx2(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
 {
     return scan_fields_avx2(lp, line, true, ret);
 }
 
-/* Checks the fields in 64 characters at once. False: a value is not a number without sign and exponent, or a key is unusual. */
+/* Validates the fields at *line, 64 characters at a time, and advances *line past them. Returns false if a key is
+ * unusual, or if a value is anything but a number without sign and exponent. */
 KAP_WITH_AVX2 bool skip_plain_numbers(const char **line)
 {
     for (const char *from = *line;;) {
@@ -348,8 +376,9 @@ KAP_WITH_AVX2 bool skip_plain_numbers(const char **line)
     }
 }
 
-/* Fields that no task reads are only checked. A measurement with other values than plain numbers is likely to have them
- * again, so the rest of its lines in the batch are checked value by value, and not twice. */
+/* The fields_fn for AVX2 if no task reads the fields, which are then only validated. A measurement that had values
+ * other than plain numbers is likely to have them again. Its remaining lines in the batch are therefore checked value
+ * by value at once, and not twice. */
 __attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
 validate_fields_avx2(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
 {
@@ -365,6 +394,8 @@ validate_fields_avx2(struct kap_line_parser *lp, const char **line, const char *
 }
 #endif
 
+/* Parses a timestamp that differs from the previous one, and remembers its text. Returns the end of the line, or
+ * NULL. */
 static const char *parse_new_timestamp(struct kap_line_parser *lp, const char *p, int64_t *ret_ns)
 {
     uint64_t m = 0;
@@ -383,7 +414,8 @@ static const char *parse_new_timestamp(struct kap_line_parser *lp, const char *p
     return stop;
 }
 
-/* Writers send many points of one moment. */
+/* Parses the timestamp, and returns the end of the line or NULL. Clients send many points with the same time, so the
+ * text is first compared with the previous timestamp. */
 ALWAYS_INLINE const char *parse_timestamp(struct kap_line_parser *lp, const char *p, const char *end, int64_t *ret_ns)
 {
     const uint32_t n = lp->time.n;
@@ -395,7 +427,8 @@ ALWAYS_INLINE const char *parse_timestamp(struct kap_line_parser *lp, const char
     return parse_new_timestamp(lp, p, ret_ns);
 }
 
-/* The rest of a line whose fields have no usual order. Returns what parse_line() does. */
+/* Parses the fields and timestamp of a line whose measurement has no fixed order of fields, and appends the point with
+ * its fields sorted. Returns the end of the line, or NULL. */
 static __attribute__((noinline)) const char *parse_shuffled_line(struct kap_line_parser *lp, struct kap_series *s,
                                                                  const char *p)
 {
@@ -423,7 +456,7 @@ static __attribute__((noinline)) const char *parse_shuffled_line(struct kap_line
     return p;
 }
 
-/* Returns the line's end; NULL: it has another form, or is wrong. */
+/* Parses one line and appends its point. Returns the end of the line, or NULL if the line needs the slow path. */
 ALWAYS_INLINE const char *parse_line(struct kap_line_parser *lp, const char *p, const char *end, bool wanted,
                                      fields_fn *read_fields)
 {
@@ -435,7 +468,8 @@ ALWAYS_INLINE const char *parse_line(struct kap_line_parser *lp, const char *p, 
     KAP_GROW(b->cells, b->cap_cells, b->ncells + KAP_LINE_FIELDS);
     KAP_GROW(b->points, b->cap, b->n + 1);
     if (wanted) {
-        __builtin_prefetch(b->points + b->n + PREFETCH_POINTS, 1); /* a worker had it last */
+        /* A worker's processor last had this memory in its cache. */
+        __builtin_prefetch(b->points + b->n + PREFETCH_POINTS, 1);
         __builtin_prefetch(b->cells + b->ncells + PREFETCH_POINTS * 2, 1);
     }
     if (__builtin_expect(wanted && !lp->layout, 0))
@@ -457,7 +491,8 @@ ALWAYS_INLINE const char *parse_line(struct kap_line_parser *lp, const char *p, 
     return p;
 }
 
-/* Lines that begin before `limit`. Blank ones, comments and white space in front are for the careful parser. */
+/* Parses the lines that begin before `limit`, and returns the start of the first one that it has not parsed. It stops
+ * at empty lines, comments and leading white space, which all begin with a character up to '#'. */
 ALWAYS_INLINE const char *parse_lines(struct kap_line_parser *lp, const char *p, const char *end, const char *limit,
                                       bool wanted, fields_fn *read_fields)
 {

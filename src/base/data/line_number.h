@@ -1,8 +1,10 @@
-/* Numbers in line protocol, up to eight characters at a time. For line_fast_path.c.
+/* Fast parsing of the numbers in InfluxDB line protocol. Only line_fast_path.c includes this file. A function here
+ * gives up on any unusual spelling, which is then left to more general code.
  *
- * A word of eight characters, each minus '0', has a byte below 10 for each digit. See D. Lemire, "Quickly parsing
- * eight digits" (2018), for the conversion of such a word into a number. Big-endian machines examine each
- * character. */
+ * The portable functions handle eight characters at once in a 64-bit word. After an XOR of each byte with '0', exactly
+ * the digits are below 10. For the conversion of such a word into a number, see D. Lemire, "Quickly parsing eight
+ * digits" (2018). Big-endian machines examine one character at a time. On x86-64, further functions use AVX2 to handle
+ * 16 or 64 characters at once. They describe sets of characters by bit masks, in which bit i stands for p[i]. */
 #ifndef KAP_BASE_DATA_LINE_NUMBER_H
 #define KAP_BASE_DATA_LINE_NUMBER_H
 
@@ -12,16 +14,19 @@
 #include <string.h>
 #ifdef __x86_64__
 #include <immintrin.h>
+/* Defined if the AVX2 functions are compiled in. */
 #define KAP_LINE_VECTORS 1
 #endif
 
+/* A word that has `byte` in each of its eight bytes. */
 #define KAP_EIGHT(byte) (UINT64_C(0x0101010101010101) * (byte))
 
-/* Powers of ten that a double holds exactly. */
+/* The powers of ten that a double represents exactly. */
 static const double kap_exact_power[] = { 1e0,  1e1,  1e2,  1e3,  1e4,  1e5,  1e6,  1e7,  1e8,  1e9,  1e10, 1e11,
                                           1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22 };
 
-/* `end` NULL: a newline comes before the end of the text, and enough behind it. */
+/* The next three functions check bounds. `end` is the end of the text. It is NULL if the caller knows that a newline
+ * and enough further bytes follow, and the compiler then removes the check. */
 static inline __attribute__((always_inline)) bool kap_at_end(const char *p, const char *end)
 {
     return end && p == end;
@@ -43,13 +48,14 @@ static inline uint64_t kap_load_eight(const char *p)
     return word;
 }
 
-/* The lowest bit that is set is in the first byte that is no digit; 0: all are. */
+/* Takes eight characters that were XORed with '0'. Returns 0 if all are digits. Otherwise the lowest set bit of the
+ * result lies in the first byte that is not a digit. */
 static inline uint64_t kap_find_non_digits(uint64_t word)
 {
     return ((word + KAP_EIGHT(0x06)) | word) & KAP_EIGHT(0xf0);
 }
 
-/* Of eight digits, the first in the lowest byte. */
+/* Converts eight digit values (0 to 9) into a number. The lowest byte has the most significant digit. */
 static inline uint64_t kap_convert_eight_digits(uint64_t word)
 {
     word = word * 2561 >> 8;
@@ -57,7 +63,8 @@ static inline uint64_t kap_convert_eight_digits(uint64_t word)
     return (word & UINT64_C(0x0000ffff0000ffff)) * UINT64_C(42949672960001) >> 32;
 }
 
-/* Behind the digits that begin at p; *m wraps around after 19 of them. */
+/* Appends the digits at `p` to the decimal number *m, and returns the address after them. *m may overflow after 19
+ * digits. */
 static inline const char *kap_line_parse_digits(const char *p, const char *end, uint64_t *m)
 {
 #if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
@@ -67,7 +74,7 @@ static inline const char *kap_line_parse_digits(const char *p, const char *end, 
         if (other) {
             const unsigned n = (unsigned)__builtin_ctzll(other) / 8;
             if (n)
-                *m = *m * power[n] + kap_convert_eight_digits(word << (64 - 8 * n)); /* zeros in front */
+                *m = *m * power[n] + kap_convert_eight_digits(word << (64 - 8 * n)); /* The shift adds leading zeros. */
             return p + n;
         }
         *m = *m * 100000000 + kap_convert_eight_digits(word);
@@ -79,7 +86,8 @@ static inline const char *kap_line_parse_digits(const char *p, const char *end, 
     return p;
 }
 
-/* By members: a value that is made whole is copied over the stack, and waits for it. */
+/* These two setters assign member by member. Assigning a whole struct would copy it through the stack and stall the
+ * processor. */
 static inline void kap_value_put_f(struct kap_value *to, double f)
 {
     to->type = KAP_FLOAT;
@@ -91,8 +99,9 @@ static inline void kap_value_put_i(struct kap_value *to, int64_t i)
     to->i = i;
 }
 
-/* Most numbers: up to seven digits and perhaps a point, no sign. Ten characters can be read. Returns the position
- * after them, where the number may continue: the caller has to check. NULL: another form. */
+/* Parses the most common numbers: no sign, up to seven digits, and an optional decimal point or suffix i. Ten
+ * characters must be readable at `p`. Returns the address after the parsed characters, or NULL if the text has another
+ * form. The caller must check that the value ends there, because a longer number is parsed only in part. */
 static inline __attribute__((always_inline)) const char *kap_line_parse_short_number(const char *p,
                                                                                      struct kap_value *ret)
 {
@@ -101,9 +110,9 @@ static inline __attribute__((always_inline)) const char *kap_line_parse_short_nu
     const uint64_t other = kap_find_non_digits(word);
     if (!other)
         return NULL;
-    const unsigned leading_bits = (unsigned)__builtin_ctzll(other) & ~7u; /* in bits */
+    const unsigned leading_bits = (unsigned)__builtin_ctzll(other) & ~7u; /* 8 times the number of leading digits. */
     p += leading_bits / 8;
-    if (*p == '.') { /* the digits behind it move up to those in front */
+    if (*p == '.') { /* Remove the point by moving the later digits up by one byte. */
         const uint64_t front = (UINT64_C(1) << leading_bits) - 1;
         word = (word & front) | (word >> 8 & ~front);
         const unsigned n = (unsigned)__builtin_ctzll(kap_find_non_digits(word) | UINT64_C(0xf0) << 56) & ~7u;
@@ -129,6 +138,7 @@ static inline __attribute__((always_inline)) const char *kap_line_parse_short_nu
 }
 
 #ifdef KAP_LINE_VECTORS
+/* Declares an inline function that may only be called on a processor with AVX2. */
 #define KAP_WITH_AVX2 __attribute__((target("avx2,bmi,bmi2,prfchw"), always_inline)) static inline
 
 KAP_WITH_AVX2 __m128i kap_load_sixteen(const void *p)
@@ -136,14 +146,15 @@ KAP_WITH_AVX2 __m128i kap_load_sixteen(const void *p)
     return _mm_loadu_si128(p);
 }
 
-/* The number of `n` digits, and perhaps a point behind the first `whole`, in characters that are less '0'. */
+/* Converts `n` digits into an integer, and skips a decimal point after the first `nleading` of them. '0' has been
+ * subtracted from each character of `text`. */
 KAP_WITH_AVX2 uint64_t kap_convert_digits_avx2(__m128i text, unsigned nleading, size_t n)
 {
-    /* Which character goes where, so that the last digit is the last of sixteen; -1 puts a zero. */
+    /* Shuffle pattern that right-aligns the digits in 16 bytes. -1 yields a zero. */
     static const signed char order[32] = { -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
                                            0,  1,  2,  3,  4,  5,  6,  7,  8,  9,  10, 11, 12, 13, 14, 15 };
     __m128i from = kap_load_sixteen(order + n);
-    from = _mm_sub_epi8(from, _mm_cmpgt_epi8(from, _mm_set1_epi8((char)(nleading - 1)))); /* past the point */
+    from = _mm_sub_epi8(from, _mm_cmpgt_epi8(from, _mm_set1_epi8((char)(nleading - 1)))); /* Skip the point. */
     const __m128i digits = _mm_shuffle_epi8(text, from);
     const __m128i twos = _mm_maddubs_epi16(digits, _mm_set1_epi16(1 << 8 | 10));
     const __m128i fours = _mm_madd_epi16(twos, _mm_set1_epi32(1 << 16 | 100));
@@ -152,18 +163,19 @@ KAP_WITH_AVX2 uint64_t kap_convert_digits_avx2(__m128i text, unsigned nleading, 
     return (both & UINT32_MAX) * 100000000 + (both >> 32);
 }
 
-/* Most numbers: up to fifteen characters, no sign, that end at `end`. Sixteen can be read. Without `wanted` the
- * number is only checked. Returns FLOAT or INT; MISSING: another form. */
+/* Parses the number from `p` to `end` if it has no sign and at most 15 characters. 16 characters must be readable at
+ * `p`. Returns KAP_FLOAT or KAP_INT, or KAP_MISSING if the text has another form. If `wanted` is false, the number is
+ * only checked and *ret is not set. */
 KAP_WITH_AVX2 enum kap_type kap_line_parse_number_avx2(const char *p, const char *end, bool wanted, union kap_cell *ret)
 {
     const size_t n = (size_t)(end - p);
     const __m128i text = _mm_sub_epi8(kap_load_sixteen(p), _mm_set1_epi8('0'));
-    const __m128i is_other = _mm_adds_epu8(text, _mm_set1_epi8(128 - 10)); /* in the highest bit */
+    const __m128i is_other = _mm_adds_epu8(text, _mm_set1_epi8(128 - 10)); /* Non-digits get the top bit set. */
     const unsigned other = _bzhi_u32((unsigned)_mm_movemask_epi8(is_other), (unsigned)n);
     const size_t ndigits = n - (other != 0);
     if (n > 15 || ndigits == 0 || (other & (other - 1)) != 0)
         return KAP_MISSING;
-    const unsigned nleading = _tzcnt_u32(other | 1U << n); /* digits in front of what is none */
+    const unsigned nleading = _tzcnt_u32(other | 1U << n); /* Number of digits before the first other character. */
     const bool is_float = (other == 0) | (p[nleading] == '.');
     if (!is_float && (p[nleading] != 'i' || nleading != ndigits))
         return KAP_MISSING;
@@ -175,7 +187,8 @@ KAP_WITH_AVX2 enum kap_type kap_line_parse_number_avx2(const char *p, const char
     return is_float ? KAP_FLOAT : KAP_INT;
 }
 
-/* The places, lowest bit first, of all among the next 64 characters that can end a value, and of others up to ','. */
+/* Returns a mask of the next 64 characters whose code is at most that of ','. These include all that can end a value
+ * (comma, space and newline), and a few others. */
 KAP_WITH_AVX2 uint64_t kap_line_find_ends(const char *p)
 {
     const __m256i most = _mm256_set1_epi8(',');
@@ -186,7 +199,7 @@ KAP_WITH_AVX2 uint64_t kap_line_find_ends(const char *p)
     return (uint64_t)high << 32 | low;
 }
 
-/* The places of the characters from `least` to `most` among the next 64. */
+/* Returns a mask of the next 64 characters that lie in the range from `least` to `most`. */
 KAP_WITH_AVX2 uint64_t kap_line_find_range(const char *p, char least, char most)
 {
     uint64_t mask = 0;
@@ -202,7 +215,8 @@ KAP_WITH_AVX2 uint64_t kap_line_find_range(const char *p, char least, char most)
     return mask;
 }
 
-/* Whether 20 bits in a row are set. A shorter integer with its i is not out of range. */
+/* Returns whether the mask has 20 consecutive bits set. An integer that is shorter, with its suffix i, cannot be out of
+ * range. */
 static inline bool kap_line_has_long_value(uint64_t values)
 {
     values &= values >> 1;
@@ -212,24 +226,30 @@ static inline bool kap_line_has_long_value(uint64_t values)
     return (values & values >> 4) != 0;
 }
 
-/* Whether the characters before the place `stop` are fields whose keys have no escapes, and whose values are digits, perhaps with one
- * point after the first or an i at the end. `ends` has a bit for the character after each field.
- * If a field has no '=' or several, the difference includes its end or an '=', which no number has. */
+/* Returns whether the first `stop` characters consist only of plain fields: the key is not empty and has no escapes,
+ * and the value is digits, with either one decimal point after the first digit or the suffix i, or neither. `ends` has
+ * a bit for the character after each field.
+ *
+ * The subtraction `ends - starts` sets the bits of all values. If a field has no '=' or several, the result includes
+ * the field's end or an '=', and the check fails because no number contains these. */
 KAP_WITH_AVX2 bool kap_line_are_plain_fields(const char *p, uint64_t ends, unsigned stop)
 {
     const uint64_t equals = _bzhi_u64(kap_line_find_range(p, '=', '='), stop), starts = equals << 1;
     const uint64_t bad_keys = _bzhi_u64(kap_line_find_range(p, '\\', '\\'), stop) | (equals & (ends << 1 | 1));
     const uint64_t values = ends - starts, digits = values & kap_line_find_range(p, '0', '9'), others = values ^ digits;
     const uint64_t allowed = kap_line_find_range(p, '.', '.') | (kap_line_find_range(p, 'i', 'i') & ends >> 1);
-    /* The carry of the sum stops at the first character of each value that is no digit. */
+    /* In `digits + starts`, the carry stops at the first character of each value that is not a digit. */
     return (bad_keys | (starts & ~digits) | (others & ~((digits + starts) & allowed))) == 0 &&
            !kap_line_has_long_value(values);
 }
 #endif
 
-/* [-]digits[.digits], [-]digits followed by i, or digits followed by u, without an exponent, at most 19 digits, with the end of a value behind it. A
- * double made of two exact ones by one division is correctly rounded (W. Clinger, "How to read floating point numbers
- * accurately", 1990). NULL: another form, or no number. */
+/* Parses a number without an exponent and with at most 19 digits: [-]digits[.digits], [-]digits with the suffix i, or
+ * digits with the suffix u. The value must end after it. Returns the address after the number, or NULL if the text has
+ * another form.
+ *
+ * Dividing two exactly represented doubles gives a correctly rounded result (W. Clinger, "How to read floating point
+ * numbers accurately", 1990). */
 static inline const char *kap_line_parse_number(const char *p, const char *end, struct kap_value *ret)
 {
     const char *start = p;

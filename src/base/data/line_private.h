@@ -1,4 +1,12 @@
-/* Between line.c, line_fast_path.c, line_slow_path.c, packed.c and remote_write.c. */
+/* The internals of the line protocol parser (base/data/line.h). They are shared by its source files, and by the readers
+ * of binary formats that produce the same batches of points (packed.c, logged_read.c, remote_write.c).
+ *
+ * The fast path (line_fast_path.c) parses ordinary lines in one pass. It predicts the series, the field keys and the
+ * timestamp from earlier lines, and only verifies the prediction. The slow path (line_slow_path.c) parses all other
+ * lines and reports errors.
+ *
+ * A series key is the start of a line ("cpu,host=a"), and a family is all series of one measurement. A shape is a list
+ * of field names and types, and a cell holds one field value. A parser is used by one thread at a time. */
 #ifndef KAP_BASE_DATA_LINE_PRIVATE_H
 #define KAP_BASE_DATA_LINE_PRIVATE_H
 
@@ -11,97 +19,130 @@
 #include <emmintrin.h>
 #endif
 
-enum { KAP_LINE_LAYOUTS = 32 }; /* measurements whose lines are remembered */
+enum { KAP_LINE_LAYOUTS = 32 }; /* Number of measurements for which a parser keeps predictions. */
+/* The latest valid timestamp, in nanoseconds. */
 #define KAP_LINE_TIME_MAX (INT64_MAX - 1)
 
-/* A field's key with the '=' behind it, to be compared at once. */
+/* The predicted key and type of one field, prepared so that the key and its '=' can be compared in one step. */
 struct kap_line_predicted_key {
     const struct kap_sym *key;
-    /* sixteen characters of the line, with the mask, are this text; a text that cannot be: no guess */
+    /* The key matches if the next 16 characters of the line, ANDed with `mask`, equal `text`. If there is no prediction
+     * or the key is too long, `text` has a value that never matches. */
     uint64_t text[2], mask[2];
-    uint32_t n;         /* with the '=' */
-    enum kap_type type; /* of the value */
+    /* Length of the key and its '='. */
+    uint32_t n;
+    /* Type of the field's value. */
+    enum kap_type type;
 };
 
-/* What the lines of a measurement look like: most have the same fields in the same order. */
+/* The predicted fields of one measurement. Most of its lines have the same fields in the same order. */
 struct kap_line_layout {
     const struct kap_family *family;
     struct kap_line_predicted_key keys[KAP_LINE_FIELDS];
-    const struct kap_line_shape *shapes[KAP_LINE_FIELDS]; /* of the first 1, 2, .. fields */
-    uint64_t valid_shapes;                                /* bit set: that shape is there, and right */
-    uint64_t batch;                                       /* that they belong to */
-    uint64_t mixed_batch; /* the latest in which a line that no task reads had other values than plain numbers */
+    /* shapes[i] is the shape of a line that has the first i + 1 keys. */
+    const struct kap_line_shape *shapes[KAP_LINE_FIELDS];
+    /* Bit i is set if shapes[i] exists and is up to date. */
+    uint64_t valid_shapes;
+    /* Number of the batch that owns `shapes`. */
+    uint64_t batch;
+    /* Number of the latest batch in which a line that was only validated (option `discard`) had values other than plain
+     * numbers. */
+    uint64_t mixed_batch;
 };
 
-/* The bad lines of a body. */
+/* The errors in the body that is being parsed. */
 struct kap_line_failures {
+    /* Status of the latest bad line, or KAP_OK. */
     enum kap_status st;
-    size_t n, nquoted;     /* named: in the message */
-    struct kap_error *err; /* NULL: no message is needed */
+    /* Number of bad lines, and how many of them the message quotes. */
+    size_t n, nquoted;
+    /* Receives the message. May be NULL. */
+    struct kap_error *err;
 };
 
-struct kap_line_chunks; /* line_chunks.c */
+struct kap_line_chunks; /* Defined in line_chunks.c. */
 
 struct kap_line_parser {
-    /* this call's */
+    /* The arguments of the current parse. */
     struct kap_series_cache *cache;
     const struct kap_source *source;
     const struct kap_line_options *opts;
     struct kap_line_batch *out;
-    const char *end;          /* of the body */
-    const char *last_newline; /* with enough text after it to read on without checks of the end; NULL: there is none */
+    /* End of the text that is being parsed. */
+    const char *end;
+    /* The last newline after which enough text follows to parse the lines before it without bounds checks, or NULL. */
+    const char *last_newline;
+    /* The time for lines without a timestamp, and the largest valid timestamp in the unit of the body. */
     int64_t default_ns, max_timestamp;
     struct kap_line_failures failures;
-    struct kap_line_chunks *chunks; /* NULL: no body came in pieces yet */
-    /* guesses from the lines before */
+    /* State for a body that arrives in chunks. NULL until it is first needed. */
+    struct kap_line_chunks *chunks;
+    /* The cache's series by ID, for looking up the predicted series. */
     const struct kap_series_ids *ids;
-    struct kap_series *last, *next;  /* the line's before, and that which followed it last time; NULL: none */
-    const struct kap_family *family; /* of the line before; NULL: there was none */
-    struct kap_line_layout *layout;  /* of that measurement; NULL: its fields are shuffled */
+    /* The series of the previous line, and the series that followed it last time, which is the prediction. Each may be
+     * NULL. */
+    struct kap_series *last, *next;
+    /* Family of the previous line, or NULL. */
+    const struct kap_family *family;
+    /* Predictions for `family`, or NULL if its fields come in varying order. */
+    struct kap_line_layout *layout;
+    /* The predictions of recent families, indexed by a hash of the family's address. */
     struct kap_line_layout *layouts[KAP_LINE_LAYOUTS];
+    /* Number of the current batch. It grows with each parse. */
     uint64_t nbatches;
     struct {
-        /* eight characters each of the text with its newline, the second from the ninth on */
+        /* The previous timestamp with its newline, as text: its first eight characters, its second eight, and its last
+         * eight. */
         uint64_t first, ninth, last;
-        uint32_t n; /* with the newline; 0: no guess yet */
+        /* Length of that text, or 0 if there is none yet. */
+        uint32_t n;
         int64_t ns;
     } time;
     struct kap_buf scratch;
     struct {
         struct kap_field *v;
         size_t n, cap;
-    } fields;              /* of a line that is read with care */
-    uint32_t *field_slots; /* of a line with many fields: by its key each field's number, from 1 */
-    size_t nfield_slots;   /* a power of two */
+        /* The fields of the line that the slow path is parsing. */
+    } fields;
+    /* Hash table that finds duplicate keys in a line with many fields. A slot has 1 + an index of `fields`, or 0 if it
+     * is free. */
+    uint32_t *field_slots;
+    /* Size of that table, a power of two. */
+    size_t nfield_slots;
 };
 
-/* Every parse begins with the first and ends with the second, which returns whether there were bad lines. The series cache is
- * locked between them. */
+/* Every parse starts with kap_line_begin(), which clears `out` and takes the read lock of the series cache. It ends
+ * with kap_line_finish(), which releases the lock, completes the error message, and returns an error if there were bad
+ * lines. */
 void kap_line_begin(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
                     const struct kap_line_options *opts, struct kap_line_batch *out);
 enum kap_status kap_line_finish(struct kap_line_parser *lp);
-/* Notes what cannot be taken; `text` is named in the message. */
+/* Records that a line or point was rejected. The error message quotes `text`. */
 void kap_line_reject(struct kap_line_parser *lp, struct kap_str text, const struct kap_error *why);
-/* Reads lines. With `more` the text ends with a newline and others follow it: a line that this newline does not end, as it is in
- * quotes, is not read. Returns where that begins; the end of the text: there is none. */
+/* Parses the lines of `text` into the batch, and returns where it has stopped, which is normally the end of the text.
+ * `more` means that the text ends with a newline and that more will follow. If this newline is within quotes, the last
+ * line is incomplete: it is not parsed, and its start is returned. */
 const char *kap_line_read(struct kap_line_parser *lp, struct kap_str text, bool more);
-void kap_line_chunks_free(struct kap_line_chunks *ps); /* NULL is fine */
+void kap_line_chunks_free(struct kap_line_chunks *ps); /* Accepts NULL. */
+/* Prepares the fast path for a new text. */
 void kap_line_begin_fast_path(struct kap_line_parser *lp, struct kap_str body);
-/* Lines from p on, up to the first that does not have the usual form (its beginning is returned), or all (past the end). */
+/* Parses lines from `p` on with the fast path. Returns the start of the first line that needs the slow path, or an
+ * address at or after the end of the text if all lines were parsed. */
 const char *kap_line_parse_fast(struct kap_line_parser *lp, const char *p);
-/* The next line is of series `s`, which is lp->next. */
+/* Records that the current line belongs to the predicted series `s`, and predicts the series of the next line. */
 static inline void kap_line_advance_series(struct kap_line_parser *lp, struct kap_series *s)
 {
     const uint32_t next_id = atomic_load_explicit(&s->next_id, memory_order_relaxed);
     kap_series_mark_used(s);
     lp->last = s;
     lp->next = next_id < lp->ids->n ? lp->ids->v[next_id] : NULL;
-    if (lp->next) { /* it will be asked for soon */
+    if (lp->next) { /* The next line is likely to need this series. */
         __builtin_prefetch(lp->next);
         __builtin_prefetch((const char *)lp->next + 64);
     }
 }
-/* The same of any other. */
+/* Records that the current line belongs to `s`, which was not predicted, so that `s` is predicted after the previous
+ * series next time. */
 static inline void kap_line_learn_series(struct kap_line_parser *lp, struct kap_series *s)
 {
     if (lp->last && atomic_load_explicit(&lp->last->next_id, memory_order_relaxed) != s->id)
@@ -116,7 +157,7 @@ static inline __m128i kap_line_compare_sixteen(const void *a, const void *b)
 }
 #endif
 
-/* Whether the text at p, of which as much can be read, is `s`. */
+/* Returns whether the bytes at `p` equal `s`. At least `s.n` bytes must be readable there. */
 static inline __attribute__((always_inline)) bool kap_line_bytes_equal(struct kap_str s, const char *p)
 {
     uint64_t x, y;
@@ -137,7 +178,7 @@ static inline __attribute__((always_inline)) bool kap_line_bytes_equal(struct ka
             if (x != y)
                 return false;
         }
-        memcpy(&x, s.p + s.n - 8, 8); /* some of the last eight bytes may be looked at twice */
+        memcpy(&x, s.p + s.n - 8, 8); /* These bytes may overlap those already compared. */
         memcpy(&y, p + s.n - 8, 8);
         return x == y;
     }
@@ -156,31 +197,34 @@ static inline __attribute__((always_inline)) bool kap_line_bytes_equal(struct ka
     return i == s.n;
 }
 
-/* The unit in which a time is of our days, as InfluxDB 3 guesses it. */
+/* Guesses the unit of a timestamp as InfluxDB 3 does: it chooses the unit that gives a date near the present. Returns
+ * nanoseconds per unit. */
 static inline int64_t kap_line_guess_unit(uint64_t units)
 {
     return units < 5000000000 ? 1000000000 : units < 5000000000000 ? 1000000 : units < 5000000000000000 ? 1000 : 1;
 }
 
-/* Looks the key part up, adds it when it is new. */
+/* Looks up the series with this key in the cache, adds it if it is new, and updates the prediction. */
 enum kap_status kap_line_get_series(struct kap_line_parser *lp, struct kap_str key, struct kap_series **ret,
                                     struct kap_error *err);
-/* A point with fields of its own. */
+/* Appends a point whose values are stored in a shape of its own instead of in cells. The array is copied, but the text
+ * of strings is not. */
 void kap_line_push_own_shape(struct kap_line_parser *lp, struct kap_series *s, int64_t time_ns,
                              const struct kap_field *fields, size_t n);
-extern const struct kap_line_shape kap_line_no_fields; /* of all points if no task reads the fields */
-/* Names and types are filled in by the caller. */
+extern const struct kap_line_shape kap_line_no_fields; /* The shape of points whose fields are discarded. */
+/* Allocates a shape with `n` fields in the batch's arena. The caller fills in the names and types. */
 struct kap_line_shape *kap_line_shape_new(struct kap_line_batch *b, size_t n);
-struct kap_str kap_line_copy_text(struct kap_line_batch *b, struct kap_str s); /* a copy */
-/* for a cell; the text is not copied */
+/* Copies text into the batch's arena. */
+struct kap_str kap_line_copy_text(struct kap_line_batch *b, struct kap_str s);
+/* Allocates a struct kap_str in the batch's arena, for a cell to point to. The text is not copied. */
 const struct kap_str *kap_line_box_string(struct kap_line_batch *b, struct kap_str s);
 
-/* Any line, without its newline and leading white space. */
+/* Parses one line with the slow path and appends its point. `line` has neither leading white space nor its newline. */
 enum kap_status kap_line_parse_slow(struct kap_line_parser *lp, struct kap_str line, struct kap_error *err);
-/* End of the line that starts at p: quotes in the field part may hold newlines, a backslash hides what
- * follows. */
+/* Returns the newline that ends the line starting at `p`, or `end`. A newline within a quoted field value or after a
+ * backslash does not end the line. */
 const char *kap_line_find_end(const char *p, const char *end);
-/* Sets *ret to the time of a timestamp in units; unit_ns 0: as in struct kap_line_options. */
+/* Converts a timestamp to nanoseconds, and fails if it is out of range. If `unit_ns` is 0, the unit is guessed. */
 enum kap_status kap_line_convert_time(int64_t units, int64_t unit_ns, int64_t *ret_ns, struct kap_error *err);
 
 #endif

@@ -1,5 +1,10 @@
-/* The parser that follows the format step by step: the order of its checks decides which of several mistakes
- * in a line is reported, as users and tests of the reference know it. */
+/* The slow path of the line protocol parser (base/data/line_private.h). It handles every line that the fast path
+ * leaves, including all invalid ones, and follows the format step by step. A line is first validated, and then its
+ * fields are converted.
+ *
+ * The scan functions validate the part of the line `s` that begins at index *i, and advance *i past it. The order of
+ * their checks decides which of several mistakes in a line is reported. That order and the messages match Kapacitor
+ * 1.5.7, as its users and tests expect. */
 #include "base/data/line_private.h"
 #include "base/data/line_sorted.h"
 
@@ -10,6 +15,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+/* The earliest valid timestamp, in nanoseconds. */
 #define TIME_MIN (INT64_MIN + 2)
 
 const char *kap_line_find_end(const char *p, const char *end)
@@ -48,8 +54,9 @@ static bool is_char_at(struct kap_str s, size_t i, char c)
     return i < s.n && s.p[i] == c;
 }
 
-/* ---- measurement and tags ---- */
+/* --- Measurement and tags --- */
 
+/* The part of the line that comes next. */
 enum part { TAG_KEY, TAG_VALUE, FIELDS };
 
 static enum kap_status scan_measurement(struct kap_str s, size_t *i, enum part *next, struct kap_error *err)
@@ -111,6 +118,7 @@ static enum kap_status scan_tag_value(struct kap_str s, size_t *i, enum part *ne
     return kap_fail(err, KAP_EINVAL, "missing fields");
 }
 
+/* Validates the series key, which consists of the measurement and the tags. */
 static enum kap_status scan_key(struct kap_str s, size_t *i, struct kap_error *err)
 {
     enum part next = FIELDS;
@@ -122,7 +130,7 @@ static enum kap_status scan_key(struct kap_str s, size_t *i, struct kap_error *e
     return KAP_OK;
 }
 
-/* ---- fields ---- */
+/* --- Fields --- */
 
 static enum kap_status fail_invalid_number(struct kap_error *err)
 {
@@ -155,11 +163,13 @@ static enum kap_status check_unsigned(struct kap_str digits, struct kap_error *e
                     KAP_STR_ARG(digits), KAP_STR_ARG(digits));
 }
 
-/* What makes up a number, seen from its characters. */
+/* What the characters of a number show: the suffix i, the suffix u, a decimal point, an exponent. */
 struct number {
     bool is_int, is_unsigned, has_point, has_exponent;
 };
 
+/* Scans the characters of the number that begins at `start`, and describes them in *n. Returns false at an invalid
+ * character. */
 static bool scan_digits(struct kap_str s, size_t *i, size_t start, struct number *n)
 {
     for (; *i < s.n && s.p[*i] != ',' && s.p[*i] != ' '; ++*i) {
@@ -236,8 +246,8 @@ static enum kap_status scan_bool(struct kap_str s, size_t *i, struct kap_error *
     return KAP_OK;
 }
 
-/* The value after the '=' at i: its first character decides what it must be. Strings are left to the caller.
- */
+/* Validates the value after the '=' at *i. Its first character decides its type. For a string, *i stops at the opening
+ * quote and the caller scans the rest. */
 static enum kap_status scan_value(struct kap_str s, size_t *i, struct kap_error *err)
 {
     const size_t eq = *i;
@@ -284,6 +294,7 @@ static enum kap_status scan_fields(struct kap_str s, size_t *i, struct kap_error
     return KAP_OK;
 }
 
+/* Returns the index of the first unescaped '=' from `i` on, or the length of `s`. */
 static size_t find_equals(struct kap_str s, size_t i)
 {
     const size_t start = i;
@@ -292,6 +303,7 @@ static size_t find_equals(struct kap_str s, size_t i)
     return i;
 }
 
+/* Returns the index of the comma that ends the value at `i`, or the length of `s`. */
 static size_t find_value_end(struct kap_str s, size_t i)
 {
     bool quoted = false;
@@ -306,7 +318,7 @@ static size_t find_value_end(struct kap_str s, size_t i)
     return KAP_MIN(i, s.n);
 }
 
-/* What a backslash may hide in a field key. */
+/* Returns whether a backslash escapes this character in a field key. */
 static bool is_escapable_in_key(char c)
 {
     return c == ',' || c == '"' || c == ' ' || c == '=';
@@ -334,6 +346,7 @@ static struct kap_str unescape_string(struct kap_str s, struct kap_buf *buf)
     return kap_buf_str(buf);
 }
 
+/* Converts an unsigned number to a signed integer. One that is too large is clamped, which is recorded in the batch. */
 static struct kap_value convert_unsigned(struct kap_line_batch *b, const struct kap_sym *key, struct kap_str digits)
 {
     int64_t v = 0;
@@ -344,6 +357,7 @@ static struct kap_value convert_unsigned(struct kap_line_batch *b, const struct 
     return kap_value_i(v);
 }
 
+/* Converts the text of a value that has been validated. */
 static struct kap_value convert_value(struct kap_line_parser *lp, const struct kap_sym *key, struct kap_str s)
 {
     struct kap_value v = { .type = KAP_MISSING };
@@ -368,8 +382,10 @@ static struct kap_value convert_value(struct kap_line_parser *lp, const struct k
     return v;
 }
 
+/* From this number of fields on, duplicate keys are found with a hash table instead of a linear search. */
 enum { FEW_FIELDS = 64 };
 
+/* Returns the slot of the hash table that has this key, or else the free slot for it. */
 static uint32_t *find_slot(const struct kap_line_parser *lp, const struct kap_field *fields, const struct kap_sym *key)
 {
     size_t i = ((uintptr_t)key >> 4) * 0x9e3779b97f4a7c15 >> 20 & (lp->nfield_slots - 1);
@@ -378,7 +394,8 @@ static uint32_t *find_slot(const struct kap_line_parser *lp, const struct kap_fi
     return &lp->field_slots[i];
 }
 
-/* Half of the places stay free. */
+/* Enters the last of the `n` fields into the hash table. The table is rebuilt when a line first needs it, and when it
+ * has to grow to stay half empty. */
 static void index_last_field(struct kap_line_parser *lp, const struct kap_field *fields, size_t n)
 {
     if (n > FEW_FIELDS && n * 2 < lp->nfield_slots) {
@@ -407,7 +424,7 @@ static struct kap_field *find_field(const struct kap_line_parser *lp, struct kap
     return NULL;
 }
 
-/* Sets a field; of equal keys the last value counts, at the place of the first. */
+/* Adds a field to the current line. If its key occurs twice, the last value is kept at the position of the first. */
 static void set_field(struct kap_line_parser *lp, const struct kap_sym *key, struct kap_value v)
 {
     struct kap_field *existing = find_field(lp, lp->fields.v, lp->fields.n, key);
@@ -421,6 +438,7 @@ static void set_field(struct kap_line_parser *lp, const struct kap_sym *key, str
         index_last_field(lp, lp->fields.v, lp->fields.n);
 }
 
+/* Converts the validated fields in `s` into `lp->fields`. */
 static enum kap_status convert_fields(struct kap_line_parser *lp, struct kap_str s, struct kap_error *err)
 {
     lp->fields.n = 0;
@@ -440,6 +458,8 @@ static enum kap_status convert_fields(struct kap_line_parser *lp, struct kap_str
     return KAP_OK;
 }
 
+/* Checks InfluxDB's limit on the combined length of the series key (`nkey`), a separator of 4 bytes, and each field
+ * key. */
 static enum kap_status check_key_lengths(struct kap_str fields, size_t nkey, struct kap_error *err)
 {
     for (size_t i = 0; i < fields.n;) {
@@ -452,7 +472,7 @@ static enum kap_status check_key_lengths(struct kap_str fields, size_t nkey, str
     return KAP_OK;
 }
 
-/* ---- time ---- */
+/* --- Timestamp --- */
 
 enum kap_status kap_line_convert_time(int64_t units, int64_t unit_ns, int64_t *ret_ns, struct kap_error *err)
 {
@@ -465,6 +485,7 @@ enum kap_status kap_line_convert_time(int64_t units, int64_t unit_ns, int64_t *r
     return KAP_OK;
 }
 
+/* Parses the rest of the line from index `i` on. A line without a timestamp gets the default time. */
 static enum kap_status parse_time(struct kap_line_parser *lp, struct kap_str s, size_t i, int64_t *ret_ns,
                                   struct kap_error *err)
 {

@@ -1,4 +1,6 @@
-/* Finds the shape of a set of fields by a hash that does not depend on their order. */
+/* Implements shared shapes for measurements whose fields come in varying order (base/data/line_sorted.h). The shape of
+ * a set of fields is found by a hash that does not depend on their order, so a known set needs no sorting. Sets are
+ * published in the family with a compare-and-swap, without a lock. */
 #include "base/data/line_sorted.h"
 
 #include "base/mem.h"
@@ -9,9 +11,13 @@
 
 enum { SLOTS = 2 * KAP_LINE_FIELDS };
 
-struct kap_field_set { /* Its shape follows it in the same allocation. */
+/* A set of fields that a family has had. Its sorted shape follows this struct in the same allocation. */
+struct kap_field_set {
+    /* Hash of the names and types, independent of their order. */
     uint64_t hash;
-    uint8_t slots[SLOTS]; /* by the ID of a name: 1 + its index in the shape; 0: free */
+    /* Hash table by the symbol ID of a field name. A slot has 1 + the field's index in the shape, or 0 if it is
+     * free. */
+    uint8_t slots[SLOTS];
 };
 
 static inline struct kap_line_shape *get_shape(struct kap_field_set *set)
@@ -19,7 +25,7 @@ static inline struct kap_line_shape *get_shape(struct kap_field_set *set)
     return (struct kap_line_shape *)(void *)(set + 1);
 }
 
-/* For its atomic members. */
+/* Casts const away, so that the family's atomic members can be updated. */
 static struct kap_family *get_writable(const struct kap_family *family)
 {
     return (struct kap_family *)(uintptr_t)family;
@@ -64,7 +70,8 @@ static inline union kap_cell make_cell(struct kap_line_batch *b, const struct ka
     return (union kap_cell){ .i = v->type == KAP_BOOL ? v->b : v->i };
 }
 
-/* False: they are not the fields of this set. */
+/* Stores the values at `ret` in the order of the set's shape. Returns false if the names or types differ from those of
+ * the set. */
 static bool store_in_set(struct kap_line_batch *b, struct kap_field_set *set, const struct kap_field *fields,
                          uint32_t n, union kap_cell *ret)
 {
@@ -83,7 +90,8 @@ static bool store_in_set(struct kap_line_batch *b, struct kap_field_set *set, co
     return n == shape->n;
 }
 
-/* Returns the shared copy of the shape, or the shape if another thread has taken the place. */
+/* Publishes a copy of the shape as the family's set number `index`, and returns the copy. Returns the original shape if
+ * another thread has filled that entry first. */
 static const struct kap_line_shape *share_shape(const struct kap_line_shape *shape, uint64_t hash, size_t index)
 {
     const size_t bytes = sizeof *shape + shape->n * sizeof *shape->fields;

@@ -1,16 +1,22 @@
-/* Telegraf writes the fields of each line in another order. Once a measurement has had one set of fields in two orders, its
- * fields are sorted by name, and equal sets share a shape that lives as long as the series cache. Private to base/data.
- * Threads: all. A shared shape never changes. */
+/* Support for clients such as Telegraf that write the fields of each line in a different order. The line protocol
+ * parser shares one shape (a list of field names and types) among points with the same fields in the same order, so
+ * each such line would need a new shape.
+ *
+ * Once a family (a measurement) has had the same fields in two orders, it is marked as shuffled. From then on its
+ * fields are sorted by name, and equal sets of fields share a shape that lives as long as the series cache. Private to
+ * base/data. The functions are thread-safe, and a shared shape never changes. */
 #ifndef KAP_BASE_DATA_LINE_SORTED_H
 #define KAP_BASE_DATA_LINE_SORTED_H
 
 #include "base/data/line.h"
 
-/* Sets `is_shuffled` of the family if it has recently had these fields in another order. */
+/* Records the order of these fields, and sets the family's `is_shuffled` if it has recently had the same fields in
+ * another order. */
 void kap_line_note_order(const struct kap_family *family, const struct kap_field *fields, size_t n);
+/* Sorts fields by name. */
 void kap_line_sort_fields(struct kap_field *fields, size_t n);
-/* Stores the values of at most KAP_LINE_FIELDS fields in the order of the returned shape. `fields` may be reordered.
- * NULL: a name occurs twice. */
+/* Returns the sorted shape for `n` fields (at most KAP_LINE_FIELDS), and stores their values at `ret` in the order of
+ * that shape. `fields` may be reordered. Returns NULL if a name occurs twice. */
 const struct kap_line_shape *kap_line_store_sorted(struct kap_line_batch *b, const struct kap_family *family,
                                                    struct kap_field *fields, uint32_t n, union kap_cell *ret);
 

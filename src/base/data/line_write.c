@@ -1,3 +1,5 @@
+/* Writes points as InfluxDB line protocol (base/data/line.h). A table says which characters must be escaped in which
+ * part of a line. */
 #include "base/data/line.h"
 
 #include "base/mem.h"
@@ -5,9 +7,10 @@
 
 #include <math.h>
 
+/* Further bit masks for the parts of a line, beside enum kap_line_place: a string value, and all kinds of names. */
 enum { IN_STRING = 8, IN_NAMES = KAP_LINE_MEASUREMENT | KAP_LINE_TAG | KAP_LINE_FIELD_KEY };
 
-/* For each character, the places in a line where it cannot be written as it is. */
+/* For each character, the parts of a line in which it cannot be written unchanged. */
 static const uint8_t special_in[256] = {
     [','] = IN_NAMES,
     [' '] = IN_NAMES,
@@ -22,7 +25,8 @@ static inline bool is_special(char c, unsigned place)
     return special_in[(unsigned char)c] & place;
 }
 
-/* Backslashes are kept, except where they would escape what follows them. */
+/* Writes a run of backslashes, unless a parser would take it as an escape of what follows. `rest` is the remainder of
+ * the name. */
 static void write_backslashes(struct kap_buf *b, struct kap_str run, struct kap_str rest, enum kap_line_place place)
 {
     const bool would_escape = rest.n == 0 ||
@@ -49,7 +53,8 @@ static void write_escaped_name(struct kap_buf *b, struct kap_str s, enum kap_lin
     }
 }
 
-/* Most names need no escapes, which is checked while they are copied. */
+/* Most names need no escapes. So the name is checked while it is copied, and is written again only if it has a special
+ * character. */
 void kap_line_write_name(struct kap_buf *b, struct kap_str s, enum kap_line_place place)
 {
     char *to = kap_buf_reserve(b, s.n);
@@ -89,6 +94,7 @@ static inline void write_key(struct kap_buf *b, char separator, const struct kap
     memcpy(to + 1 + n, "=", sizeof "=");
 }
 
+/* Writes a string value in quotes, with quotes and backslashes escaped. */
 static void write_string(struct kap_buf *b, struct kap_str s)
 {
     size_t written = 0;
@@ -130,6 +136,7 @@ static void write_value(struct kap_buf *b, const struct kap_value *v)
     }
 }
 
+/* Returns whether line protocol can express the value. */
 static bool is_writable(const struct kap_value *v)
 {
     return v->type != KAP_MISSING && v->type != KAP_REGEX && !(v->type == KAP_FLOAT && !isfinite(v->f));

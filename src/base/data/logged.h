@@ -1,87 +1,113 @@
-/* Points as the input log stores them. The form is that of base/data/packed.h, but names are stored once for many writes:
- * a block of *names* adds to a dictionary, and blocks of *points* refer to it by numbers.
+/* Encodes and decodes points in the format of the input log (inputs/log), which keeps received points on the local disk
+ * so that tasks can catch up after a restart.
  *
- *   names   ('f' database policy measurement | 's' family key | 't' family n (field type)...)...
- *           Families, series and shapes are each numbered from 0, in this order.
- *   points  n span... point...
- *   span    family, its number of points, the oldest time, and the distance to the newest
- *   point   head [shape] [time] value...
- *   head    the zigzag distance from the series after the previous point's << 2 | 2 if a shape follows | 1 if a time follows
- *   time    the difference to the previous time, modulo 2^64
- *   value   a float; a signed number; a byte of a boolean; the bytes of a string
- *   float   its 8 bytes, the most significant first. Or KAP_LOGGED_SHORT + n and the first n of them, if the others are
- *           zero, as in whole numbers; n = 7 stands for all 8
+ * The format resembles that of base/data/packed.h, but names are stored only once for many writes. A block of names
+ * extends a dictionary, and blocks of points refer to its entries by number. The dictionary has families (a measurement
+ * in a database and retention policy), series, and shapes (lists of field names and types). Each kind is numbered from
+ * 0 in order of appearance.
  *
- * A block of points depends on no other block of points, and its spans tell whether it is worth reading.
- * Numbers and bytes are those of base/data/binary.h. Ownership: the caller's. Threads: one at a time. */
+ *    names   ('f' database policy measurement | 's' family key | 't' family n (field type)...)...
+ *    points  n span... point...
+ *    span    family, its number of points, the oldest time, the distance to the newest time
+ *    point   head [shape] [time] value...
+ *    head    distance << 2, plus 2 if a shape follows, plus 1 if a time follows. The distance is the zigzag-encoded
+ *            difference between the point's series number and the previous point's series number + 1
+ *    time    the difference to the previous point's time, modulo 2^64
+ *    value   a float, a signed varint, one byte for a boolean, or a string
+ *    float   its 8 bytes, the most significant first. Or the byte KAP_LOGGED_SHORT + n and only the first n bytes,
+ *            if the others are zero, as in whole numbers; n = 7 stands for all 8
+ *
+ * A block of points depends on no other block of points, and a reader can tell from its spans whether to skip it.
+ * Varints and strings are encoded as in base/data/binary.h. The caller owns writers and dictionaries, and uses each
+ * from one thread at a time. */
 #ifndef KAP_BASE_DATA_LOGGED_H
 #define KAP_BASE_DATA_LOGGED_H
 
 #include "base/data/line.h"
 
-struct kap_reader; /* base/data/binary.h */
+struct kap_reader; /* Defined in base/data/binary.h. */
 
-enum { KAP_LOGGED_TIME = 1, KAP_LOGGED_SHAPE = 2, KAP_LOGGED_SERIES_SHIFT = 2 }; /* in the head of a point */
-enum { KAP_LOGGED_SHORT = 0xf8 }; /* as the first byte of a float it would mean less than -1e269 */
+/* The flags in the head of a point, and the shift of its series distance. */
+enum { KAP_LOGGED_TIME = 1, KAP_LOGGED_SHAPE = 2, KAP_LOGGED_SERIES_SHIFT = 2 };
+/* A first byte from this value on marks a shortened float. Among full floats, only those below -1e269 and some NaNs
+ * begin so. */
+enum { KAP_LOGGED_SHORT = 0xf8 };
 
-struct kap_logged_span { /* the points of one measurement */
+/* Summary of the points that one family has in a block. */
+struct kap_logged_span {
+    /* The family's number in the dictionary. */
     uint32_t family;
     uint64_t points;
     int64_t oldest_ns, newest_ns;
 };
+
+/* These two functions encode and decode one span. */
 void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s);
 struct kap_logged_span kap_logged_get_span(struct kap_reader *in);
 
-/* --- writing --- */
+/* --- Writing --- */
 
 struct kap_logged_writer;
 
+/* Creates an encoder. It remembers which names it has written, so its blocks of names must be read in order. */
 struct kap_logged_writer *kap_logged_writer_new(void);
-void kap_logged_writer_free(struct kap_logged_writer *w); /* NULL is fine */
+void kap_logged_writer_free(struct kap_logged_writer *w); /* Accepts NULL. */
 
-struct kap_logged_blocks {        /* borrowed from the writer until its next call */
-    struct kap_str names;         /* "": the dictionary has all of them */
-    struct kap_str spans, points; /* the two parts of the block of points */
+/* An encoded batch. The bytes belong to the writer, and are valid until its next call. */
+struct kap_logged_blocks {
+    struct kap_str names;         /* The block of new names. Empty if the dictionary had all of them. */
+    struct kap_str spans, points; /* The two parts of the block of points, to be stored in this order. */
 };
+
+/* Encodes the points of a batch. */
 struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const struct kap_line_batch *b);
 
-/* --- reading --- */
+/* --- Reading --- */
 
 struct kap_logged_family {
     struct kap_str db, rp, name;
-    const struct kap_source *source; /* is set by the caller; NULL: its points are left out */
+    /* The caller sets this to read the family. While it is NULL, the family's points are skipped. */
+    const struct kap_source *source;
 };
 
 struct kap_logged_series {
     uint32_t family;
-    struct kap_str key;        /* as in a line */
-    struct kap_series *cached; /* in the cache; NULL: it was not looked up yet */
+    struct kap_str key;        /* The series key as in line protocol, such as "cpu,host=a". */
+    struct kap_series *cached; /* The series in the cache, or NULL until it is looked up. */
 };
 
 struct kap_logged_shape {
     uint32_t family, n;
-    struct kap_field *fields;    /* names and types; a name beyond the limit of the cache is NULL */
-    struct kap_line_shape *copy; /* in the batch that is being read */
+    /* Names and types. A key is NULL if it exceeded the cache's limit on distinct names. */
+    struct kap_field *fields;
+    /* The copy of this shape in the latest batch that used it. */
+    struct kap_line_shape *copy;
+    /* Number of the batch that owns `copy`. */
     uint64_t batch;
 };
 
-struct kap_logged_names { /* zeroed at first, except for the cache */
+/* A reader's dictionary. Initialize it with zeros, and set `cache`. */
+struct kap_logged_names {
     struct kap_series_cache *cache;
+    /* Keeps the series that were looked up from being freed. */
     struct kap_series_pin *pin;
     struct kap_arena *arena;
     struct kap_logged_family *families;
     struct kap_logged_series *series;
     struct kap_logged_shape *shapes;
     size_t nfamilies, families_cap, nseries, series_cap, nshapes, shapes_cap;
+    /* Number of blocks of points read so far. */
     uint64_t nbatches;
 };
 
-bool kap_logged_read_names(struct kap_logged_names *names, struct kap_str block); /* false: it is damaged */
+/* Adds a block of names to the dictionary. Returns false if the block is damaged. */
+bool kap_logged_read_names(struct kap_logged_names *names, struct kap_str block);
 void kap_logged_names_done(struct kap_logged_names *names);
-/* The series of a family with a source. NULL: the cache refuses it. */
+/* Returns the cached series for a number of the dictionary, and adds it to the cache if necessary. Its family must have
+ * a `source`. Returns NULL if the cache rejects the series. */
 struct kap_series *kap_logged_get_series(struct kap_logged_names *names, size_t number);
-/* Replaces the points of the batch. The names hold their series, and the batch has no pin. False: the block is damaged, and
- * the batch is empty. */
+/* Replaces the points in `out` with those of the block. The batch has no pin of its own, so its series are valid only
+ * as long as `names`. Returns false and leaves the batch empty if the block is damaged. */
 bool kap_logged_read_points(struct kap_logged_names *names, struct kap_str block, struct kap_line_batch *out);
 
 #endif

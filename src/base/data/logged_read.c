@@ -1,3 +1,6 @@
+/* Decodes the blocks of names and of points that the input log stores. base/data/logged.h describes the format and its
+ * terms. Blocks of names extend a dictionary. Its series are looked up in the series cache only when a point needs
+ * them. */
 #include "base/data/logged.h"
 
 #include "base/mem.h"
@@ -15,8 +18,9 @@ struct kap_logged_span kap_logged_get_span(struct kap_reader *in)
     return s;
 }
 
-/* --- names --- */
+/* --- Blocks of names --- */
 
+/* Reads the number of a dictionary entry, and fails the reader unless it is below `count`. */
 static uint32_t get_number(struct kap_reader *in, size_t count, const char *what)
 {
     const uint64_t number = kap_get_u64(in, what);
@@ -25,6 +29,7 @@ static uint32_t get_number(struct kap_reader *in, size_t count, const char *what
     return (uint32_t)number;
 }
 
+/* This function and the next two each read one entry and append it to the dictionary. */
 static void get_family(struct kap_logged_names *names, struct kap_reader *in)
 {
     struct kap_logged_family f = { 0 };
@@ -110,17 +115,21 @@ struct kap_series *kap_logged_get_series(struct kap_logged_names *names, size_t 
     return s->cached;
 }
 
-/* --- points --- */
+/* --- Blocks of points --- */
 
+/* The state while one block of points is decoded. */
 struct block_reader {
     struct kap_logged_names *names;
     struct kap_line_batch *out;
     struct kap_reader in;
+    /* The previous point's series number + 1. */
     uint64_t next_series;
+    /* Shape and time of the previous point, which apply until a point has new ones. */
     struct kap_logged_shape *shape;
     int64_t time_ns;
 };
 
+/* Reads a float in its full or shortened form, and returns its bits. */
 static inline uint64_t get_float(struct kap_reader *in)
 {
     uint64_t bytes = 0;
@@ -138,6 +147,7 @@ static inline uint64_t get_float(struct kap_reader *in)
     return __builtin_bswap64(bytes);
 }
 
+/* Reads one field value. A string is copied into the batch only if `is_wanted` is set. */
 static inline union kap_cell get_cell(struct block_reader *r, enum kap_type type, bool is_wanted)
 {
     switch (type) {
@@ -151,7 +161,9 @@ static inline union kap_cell get_cell(struct block_reader *r, enum kap_type type
     }
 }
 
-/* NULL: a name of it was refused. A point with too many fields for cells has a shape of its own, with its values. */
+/* Returns the batch's copy of the current shape, and creates it on first use. A point with more than KAP_LINE_FIELDS
+ * fields gets a copy of its own that also holds its values. Returns NULL if a field name exceeded the limit on
+ * names. */
 static const struct kap_line_shape *get_batch_shape(struct block_reader *r)
 {
     struct kap_logged_shape *s = r->shape;
@@ -170,6 +182,8 @@ static const struct kap_line_shape *get_batch_shape(struct block_reader *r)
     return s->copy;
 }
 
+/* Reads one point and appends it to the batch. It is skipped if its family has no source, or if the cache rejects its
+ * series or a name. */
 static void get_point(struct block_reader *r)
 {
     struct kap_logged_names *names = r->names;
@@ -188,7 +202,8 @@ static void get_point(struct block_reader *r)
     }
     r->next_series = number + 1;
     struct kap_series *s = names->families[r->shape->family].source ? kap_logged_get_series(names, number) : NULL;
-    KAP_GROW(b->cells, b->cap_cells, b->ncells + r->shape->n + 1); /* cells exist also for a point without fields */
+    /* The + 1 allocates `cells` even for a point without fields. */
+    KAP_GROW(b->cells, b->cap_cells, b->ncells + r->shape->n + 1);
     for (uint32_t k = 0; k < r->shape->n; k++)
         b->cells[b->ncells + k] = get_cell(r, r->shape->fields[k].v.type, s != NULL);
     const struct kap_line_shape *shape = s ? get_batch_shape(r) : NULL;

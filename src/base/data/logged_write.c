@@ -1,54 +1,77 @@
+/* Encodes batches of points for the input log. base/data/logged.h describes the format and its terms.
+ *
+ * The writer assigns a dictionary number to each family, series and shape, and emits its name when it first occurs.
+ * Points are written in runs, which are consecutive points with the same family and shape. A tight loop handles the
+ * most common points. */
 #include "base/data/logged.h"
 
 #include "base/mem.h"
 #include "base/data/binary.h"
 #include "base/data/cell.h"
 
-/* Numbers things by a hash of 64 bits. Their addresses would not do, as series leave the cache and shapes end with
- * their batch. */
+/* A hash table that assigns consecutive numbers to families, series or shapes. These are identified by a 64-bit hash.
+ * Their addresses would not work, because series are evicted from the cache and shapes are freed with their batch. */
 struct numbering {
-    uint64_t *hashes; /* by number */
+    /* The hash of each item, indexed by its number. */
+    uint64_t *hashes;
     size_t n;
-    uint32_t *slots; /* 1 + a number; 0: free */
+    /* A slot has 1 + the number of an item, or 0 if it is free. */
+    uint32_t *slots;
+    /* There are 2^bits slots. */
     unsigned bits;
 };
 
+/* Where the span (the summary within a block) of a family is. */
 struct family_span {
-    uint64_t block; /* the latest one with points of it */
-    size_t span;    /* in that block */
+    uint64_t block; /* Number of the latest block that has points of the family. */
+    size_t span;    /* Index of its span in that block. */
 };
 
 struct kap_logged_writer {
     struct numbering families, series, shapes;
+    /* Indexed by the number of a family. */
     struct family_span *family_spans;
+    /* The spans of the current block. */
     struct kap_logged_span *spans;
     size_t families_cap, nspans, spans_cap;
+    /* Number of the current block, from 1. */
     uint64_t nblocks;
+    /* The encoded output for the current batch. */
     struct kap_buf names, span_bytes, points;
-    size_t next_series; /* the number after that of the previous point */
+    /* The previous point's series number + 1. */
+    size_t next_series;
+    /* The previous point's time. */
     int64_t time_ns;
 };
 
-struct run { /* neighbouring points with one family and shape */
+/* What is common to a run, that is, to consecutive points with the same family and shape. */
+struct run {
     const struct kap_family *family;
     const struct kap_line_shape *shape;
     uint64_t family_hash;
+    /* Their numbers in the dictionary. */
     uint32_t family_number, shape_number;
+    /* Index in the writer's `spans`. */
     size_t span;
     bool has_strings;
-    bool only_numbers; /* and their values are in cells */
-    uint64_t floats;   /* then: a bit for each field that is a float */
+    /* All values are floats or integers, and are stored in cells. */
+    bool only_numbers;
+    /* With `only_numbers`, bit k is set if field k is a float. */
+    uint64_t floats;
 };
 
+/* The most points for one call of put_usual_points(), the prefetch distance in items, the number of series from which
+ * on they are prefetched, and the size of the cache of runs. */
 enum { USUAL_AT_A_TIME = 256, PREFETCH_AHEAD = 16, PREFETCH_MIN_SERIES = 8192, CACHED_RUNS = 16 };
 
-/* Agents write their measurements in turn, so most runs are like an earlier one of the block. */
+/* A cache of the recent runs of a block. Agents alternate between their measurements, so most runs are like an earlier
+ * one. */
 struct run_cache {
     struct run v[CACHED_RUNS];
     size_t n;
 };
 
-/* --- the dictionary --- */
+/* --- The dictionary --- */
 
 static uint64_t mix(uint64_t hash, uint64_t v)
 {
@@ -56,19 +79,21 @@ static uint64_t mix(uint64_t hash, uint64_t v)
     return hash ^ hash >> 32;
 }
 
+/* Returns the index of the slot at which the search for a hash begins. */
 static size_t first_slot_index(const struct numbering *t, uint64_t hash)
 {
     return (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - t->bits));
 }
 
-/* The slots of a million series do not fit into the processor's caches. */
+/* Prefetches the slot for a hash, because the slots of a million series do not fit into the processor's caches. */
 static void prefetch_slot(const struct numbering *t, uint64_t hash)
 {
     if (t->slots)
         __builtin_prefetch(&t->slots[first_slot_index(t, hash)], 1);
 }
 
-/* `is_new`: no slot has this hash, so none is compared. */
+/* Returns the slot that has this hash, or else the free slot for it. `is_new` promises that no slot has it, which saves
+ * the comparisons. */
 static uint32_t *find_slot(const struct numbering *t, uint64_t hash, bool is_new)
 {
     const size_t mask = ((size_t)1 << t->bits) - 1;
@@ -91,6 +116,7 @@ static void numbering_grow(struct numbering *t)
     }
 }
 
+/* Returns the number of the item with this hash, and assigns the next number if the item is new. */
 static uint32_t assign_number(struct numbering *t, uint64_t hash, bool *ret_is_new)
 {
     if (2 * t->n >= (size_t)1 << t->bits || !t->slots)
@@ -110,6 +136,7 @@ static void numbering_done(struct numbering *t)
     kap_free(t->slots);
 }
 
+/* Sets the family's number and hash in `run`. A new family is added to the block of names. */
 static void register_family(struct kap_logged_writer *w, const struct kap_family *f, struct run *run)
 {
     bool is_new;
@@ -125,6 +152,7 @@ static void register_family(struct kap_logged_writer *w, const struct kap_family
     kap_add_str(&w->names, kap_sym_str(f->name));
 }
 
+/* Sets the shape's number and properties in `run`. A new shape is added to the block of names. */
 static void register_shape(struct kap_logged_writer *w, const struct kap_line_shape *shape, struct run *run)
 {
     bool is_new;
@@ -149,7 +177,8 @@ static void register_shape(struct kap_logged_writer *w, const struct kap_line_sh
     }
 }
 
-/* Returns the head of a point that is not of the series after the previous one's. */
+/* Looks up a series that is not the successor of the previous point's series, and adds it to the block of names if it
+ * is new. Returns the point's head without flags. */
 static __attribute__((noinline)) uint64_t register_series(struct kap_logged_writer *w, const struct kap_series *s,
                                                           uint64_t hash, uint32_t family)
 {
@@ -164,9 +193,10 @@ static __attribute__((noinline)) uint64_t register_series(struct kap_logged_writ
     return (number >= next ? 2 * (number - next) : 2 * (next - number) - 1) << KAP_LOGGED_SERIES_SHIFT;
 }
 
-/* --- points --- */
+/* --- Points --- */
 
-/* Writes up to 9 bytes, also where the float takes fewer. */
+/* Writes a float, in the shortened form if its lowest two bytes are zero. It may overwrite up to 9 bytes, even if the
+ * encoding is shorter. */
 static inline char *put_float(char *to, uint64_t bits)
 {
     const uint64_t bytes = __builtin_bswap64(bits);
@@ -200,6 +230,7 @@ static inline char *put_values(char *to, const struct kap_line_batch *b, const s
     return to;
 }
 
+/* Returns the index of the family's span in the current block, and adds the span if necessary. */
 static size_t get_span_index(struct kap_logged_writer *w, uint32_t family)
 {
     struct family_span *f = &w->family_spans[family];
@@ -225,6 +256,7 @@ static __attribute__((noinline)) void init_run(struct kap_logged_writer *w, cons
     ret->span = get_span_index(w, ret->family_number);
 }
 
+/* Returns the run that begins with point `p`, from the cache if possible. A full cache is emptied. */
 static const struct run *get_run(struct kap_logged_writer *w, struct run_cache *cache, const struct kap_line_point *p)
 {
     for (const struct run *run = cache->v; run < cache->v + cache->n; run++)
@@ -235,19 +267,20 @@ static const struct run *get_run(struct kap_logged_writer *w, struct run_cache *
     return &cache->v[cache->n++];
 }
 
-/* `before`: a guess of its distance from its tags. */
+/* Prefetches a series and the hash of its tags. `tags_offset` is an estimate of how far the tags lie before the
+ * series. */
 static inline void prefetch_series(const struct kap_series *s, uint32_t tags_offset)
 {
     __builtin_prefetch(s);
     __builtin_prefetch((const void *)((uintptr_t)s - tags_offset + offsetof(struct kap_tags, hash)));
 }
 
-/* The usual points from the i-th on: each is of the series after the previous one's, with the same time and shape.
- * Returns their number. */
+/* Writes the usual points from the i-th on, and returns their number. A usual point has the same time and shape as the
+ * previous point, and the next series number, so its head is 0. The run must have only numbers. */
 static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_writer *w, const struct kap_line_batch *b,
                                                          size_t i, const struct run *run)
 {
-    const struct kap_line_point *const first = b->points + i, *p = first; /* copies, to be kept in registers */
+    const struct kap_line_point *const first = b->points + i, *p = first; /* Local copies can stay in registers. */
     const struct kap_line_shape *shape = run->shape;
     const struct kap_family *family = run->family;
     const size_t most = KAP_MIN(KAP_MIN(b->n - i, w->series.n - w->next_series), (size_t)USUAL_AT_A_TIME);
@@ -274,7 +307,7 @@ static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_write
     return (size_t)(p - first);
 }
 
-/* Returns the head of the i-th point, without its flags. */
+/* Returns the head of the i-th point without its flags, and advances `next_series`. */
 static inline uint64_t make_series_head(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
                                         const struct run *run)
 {
@@ -289,6 +322,7 @@ static inline uint64_t make_series_head(struct kap_logged_writer *w, const struc
     return register_series(w, p->series, hash, run->family_number);
 }
 
+/* Writes any point, and extends the time range of its span. */
 static inline void put_point(struct kap_logged_writer *w, const struct kap_line_batch *b,
                              const struct kap_line_point *p, const struct run *run, uint64_t head)
 {
@@ -337,7 +371,7 @@ struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const str
     w->nblocks++;
     w->nspans = w->next_series = 0;
     w->time_ns = 0;
-    struct run_cache cache; /* It is not zeroed, as a block may have only one point. */
+    struct run_cache cache; /* The array is not zeroed, as a block may have only one point. */
     cache.n = 0;
     for (size_t i = 0; i < b->n;)
         i = put_run(w, b, i, get_run(w, &cache, &b->points[i]));
@@ -347,7 +381,7 @@ struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const str
     return (struct kap_logged_blocks){ kap_buf_str(&w->names), kap_buf_str(&w->span_bytes), kap_buf_str(&w->points) };
 }
 
-/* --- life --- */
+/* --- Creation and destruction --- */
 
 struct kap_logged_writer *kap_logged_writer_new(void)
 {

@@ -1,7 +1,14 @@
+/* Implements the MessagePack reader and writer (base/data/msgpack.h). Each object begins with a tag byte. The tags are
+ * defined in https://github.com/msgpack/msgpack/blob/master/spec.md, and the main ones are:
+ *
+ *    00-7f, e0-ff  small integer    c0     nil            cc-cf  uint 8 to 64    dc, dd  array 16, 32
+ *    80-8f         small map        c2, c3 false, true    d0-d3  int 8 to 64     de, df  map 16, 32
+ *    90-9f         small array      c4-c6  bin 8 to 32    d9-db  str 8 to 32
+ *    a0-bf         short string     ca, cb float 32, 64   c7-c9, d4-d8  extension */
 #include "base/data/msgpack.h"
 #include "base/mem.h"
 
-/* ---- reading ---- */
+/* --- Reading --- */
 
 static void fail(struct kap_msgpack_reader *r, enum kap_msgpack_state why)
 {
@@ -9,6 +16,7 @@ static void fail(struct kap_msgpack_reader *r, enum kap_msgpack_state why)
         r->state = why;
 }
 
+/* Consumes `n` bytes and returns their address. Returns NULL if they are missing or the reader has failed. */
 static const uint8_t *take(struct kap_msgpack_reader *r, size_t n)
 {
     if (r->state != KAP_MSGPACK_OK)
@@ -22,6 +30,7 @@ static const uint8_t *take(struct kap_msgpack_reader *r, size_t n)
     return p;
 }
 
+/* Consumes a big-endian number of `width` bytes. */
 static uint64_t take_be(struct kap_msgpack_reader *r, size_t width)
 {
     const uint8_t *p = take(r, width);
@@ -36,7 +45,8 @@ bool kap_msgpack_is_nil(const struct kap_msgpack_reader *r)
     return r->state == KAP_MSGPACK_OK && r->at < r->n && r->p[r->at] == 0xc0;
 }
 
-/* Counts of maps and lists: a fixed form of 16 values, then 16 and 32 bits. */
+/* Reads the element count of a map or array. `fix` is the tag of the form with up to 15 elements, and `wide` that of
+ * the form with a 16-bit count. The form with a 32-bit count has the tag `wide` + 1. */
 static uint32_t take_count(struct kap_msgpack_reader *r, uint8_t fix, uint8_t wide)
 {
     const uint8_t *tag = take(r, 1);
@@ -62,7 +72,8 @@ uint32_t kap_msgpack_array(struct kap_msgpack_reader *r)
     return take_count(r, 0x90, 0xdc);
 }
 
-/* Length of a text or byte string whose first byte is `tag`; SIZE_MAX if it is none. */
+/* Reads the length of the text or byte string that begins with `tag`. Returns SIZE_MAX if the tag is of another
+ * type. */
 static size_t take_raw_length(struct kap_msgpack_reader *r, uint8_t tag)
 {
     if ((tag & 0xe0) == 0xa0)
@@ -92,7 +103,8 @@ struct kap_str kap_msgpack_raw(struct kap_msgpack_reader *r)
     return p ? kap_strn((const char *)p, n) : (struct kap_str){ NULL, 0 };
 }
 
-/* Any integer. A negative one sets *negative and is returned as its two's complement. */
+/* Reads an integer of any width, or nil or a boolean as 0 or 1. A negative one sets *negative and is returned as its
+ * two's complement. */
 static uint64_t take_integer(struct kap_msgpack_reader *r, bool *negative)
 {
     *negative = false;
@@ -228,8 +240,8 @@ static uint64_t skip_head(struct kap_msgpack_reader *r)
 struct kap_str kap_msgpack_skip(struct kap_msgpack_reader *r)
 {
     const size_t start = r->at;
-    /* A counter instead of recursion: nesting costs no stack. Each object takes a byte at least, so a count
-     * beyond the bytes that are left can be given up early. */
+    /* A counter replaces recursion, so that deep nesting cannot overflow the stack. Each object takes at least one
+     * byte, so the loop can stop as soon as more objects are announced than bytes are left. */
     for (uint64_t todo = 1; todo > 0 && r->state == KAP_MSGPACK_OK;) {
         todo = todo - 1 + skip_head(r);
         if (r->state == KAP_MSGPACK_OK && todo > r->n - r->at)
@@ -240,6 +252,7 @@ struct kap_str kap_msgpack_skip(struct kap_msgpack_reader *r)
     return kap_strn((const char *)r->p + start, r->at - start);
 }
 
+/* Reads protocol versions from an array of integers or from bytes. Surplus numbers are ignored. */
 static void get_vsn(struct kap_msgpack_reader *r, struct kap_msgpack_vsn *vsn)
 {
     struct kap_msgpack_vsn got = { .n = 0 };
@@ -261,6 +274,7 @@ static void get_vsn(struct kap_msgpack_reader *r, struct kap_msgpack_vsn *vsn)
     *vsn = got;
 }
 
+/* Decodes the next object into field `f` of the struct at `out`. */
 static void get_field(struct kap_msgpack_reader *r, const struct kap_msgpack_field *f, char *out)
 {
     void *const at = out + f->offset;
@@ -321,8 +335,9 @@ void kap_msgpack_get(struct kap_msgpack_reader *r, const struct kap_msgpack_stru
     }
 }
 
-/* ---- writing ---- */
+/* --- Writing --- */
 
+/* Appends a tag and a big-endian number of `width` bytes. */
 static void put_be(struct kap_buf *b, uint8_t tag, uint64_t v, size_t width)
 {
     char bytes[9] = { (char)tag };
@@ -331,6 +346,7 @@ static void put_be(struct kap_buf *b, uint8_t tag, uint64_t v, size_t width)
     kap_buf_addn(b, bytes, 1 + width);
 }
 
+/* Appends the header of a map or array. `fix` and `wide` are as in take_count(). */
 static void put_count(struct kap_buf *b, size_t n, uint8_t fix, uint8_t wide)
 {
     if (n < 16)
@@ -407,6 +423,8 @@ void kap_msgpack_put_nil(struct kap_buf *b)
     kap_buf_addc(b, (char)0xc0);
 }
 
+/* Returns the value of a numeric field, or the length of any other field. So the result is 0 exactly if the field is
+ * empty. */
 static uint64_t get_field_number(const struct kap_msgpack_field *f, const char *in)
 {
     const void *const at = in + f->offset;

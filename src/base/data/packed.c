@@ -1,3 +1,7 @@
+/* Encodes and decodes packed points. base/data/packed.h describes the format and its terms.
+ *
+ * Both directions have a general function for any point, and a tight loop for usual points. A usual point has the same
+ * time and shape as the previous one and the next series index, so its head is the single byte NEXT_SERIES. */
 #include "base/data/packed.h"
 
 #include "base/prefetch.h"
@@ -6,10 +10,14 @@
 #include "base/data/cell.h"
 #include "base/data/line_private.h"
 
+/* The flags in the head of a point, the shift of its series number, and the head of a usual point. */
 enum { HAS_TIME = 1, HAS_SHAPE = 2, SERIES_SHIFT = 2, NEXT_SERIES = 1 << SERIES_SHIFT };
-enum { USUAL_AT_A_TIME = 256, PREFETCH_POINTS = 64 /* points */ };
 
-/* The number in the head of a point whose series is known, and the reverse. `next`: the index after the previous point's. */
+/* The most points in one pass of a tight loop, and the prefetch distance in points. */
+enum { USUAL_AT_A_TIME = 256, PREFETCH_POINTS = 64 };
+
+/* These two functions convert between the index of a known series and its number in the head of a point. `next` is the
+ * previous point's series index + 1. */
 static uint64_t encode_series_index(size_t index, size_t next)
 {
     return 1 + (index >= next ? 2 * (index - next) : 2 * (next - index) - 1);
@@ -20,16 +28,20 @@ static uint64_t decode_series_index(uint64_t number, size_t next)
     return number % 2 ? next + (number - 1) / 2 : next - number / 2;
 }
 
-/* ---- writing ---- */
+/* --- Writing --- */
 
-/* The series or shapes that were written, in their order. */
+/* The series or shapes that have been written, with a hash table that finds the index of each by its address. */
 struct item_table {
+    /* The items in order of appearance. */
     const void **v;
     size_t n;
-    uint32_t *slots; /* 1 + an index of `v`, by the hash of the pointer; 0: free */
+    /* A slot has 1 + an index of `v`, or 0 if it is free. */
+    uint32_t *slots;
+    /* There are 2^bits slots. */
     unsigned bits;
 };
 
+/* Returns the slot that has the item, or else the free slot for it. */
 static uint32_t *find_slot(const struct item_table *w, const void *item)
 {
     const size_t mask = ((size_t)1 << w->bits) - 1;
@@ -49,7 +61,7 @@ static void item_table_grow(struct item_table *w)
         *find_slot(w, w->v[i]) = (uint32_t)i + 1;
 }
 
-/* Returns the index of the item. *ret_is_new: it was added. */
+/* Returns the index of the item. An unknown item is added, which sets *ret_is_new. */
 static size_t item_table_intern(struct item_table *w, const void *item, bool *ret_is_new)
 {
     if (2 * w->n >= (size_t)1 << w->bits || !w->slots)
@@ -71,14 +83,19 @@ static void item_table_done(struct item_table *w)
 
 struct writer {
     struct item_table series, shapes;
-    size_t earlier_shapes; /* of other batches in the same body */
-    size_t next_series;    /* the index after that of the previous point */
+    /* Number of shapes that earlier batches have put into the same body. */
+    size_t earlier_shapes;
+    /* The previous point's series index + 1. */
+    size_t next_series;
+    /* Shape and time of the previous point. */
     const struct kap_line_shape *shape;
     int64_t time_ns;
-    size_t shape_bytes; /* the most that the present shape and its values take, without the text of strings */
+    /* Upper bound of the encoded size of `shape` and one point's values, without the text of strings. */
+    size_t shape_bytes;
     bool has_strings;
 };
 
+/* Makes `shape` the current shape, and computes how much space its points need. */
 static void use_shape(struct writer *w, const struct kap_line_shape *shape)
 {
     w->shape = shape;
@@ -90,6 +107,7 @@ static void use_shape(struct writer *w, const struct kap_line_shape *shape)
     }
 }
 
+/* Writes the head of a point, followed by the series key if the series is new. */
 static char *put_head(struct writer *w, char *to, const struct kap_series *s, unsigned flags)
 {
     bool is_new = false;
@@ -100,6 +118,7 @@ static char *put_head(struct writer *w, char *to, const struct kap_series *s, un
     return is_new ? kap_put_str(to, kap_strn(s->key, s->nkey)) : to;
 }
 
+/* Writes a reference to a known shape, or the definition of a new one. */
 static char *put_shape(struct writer *w, char *to, const struct kap_line_shape *shape)
 {
     bool is_new;
@@ -134,8 +153,7 @@ static char *put_values(char *to, const struct kap_line_batch *b, const struct k
     return to;
 }
 
-/* The usual points from the i-th on: each is of the series after the previous one's, with the same time and shape, and
- * without strings. Returns their number. */
+/* Writes the usual points from the i-th on, unless they have strings. Returns their number. */
 static size_t put_usual_points(struct writer *w, const struct kap_line_batch *b, size_t i, struct kap_buf *out)
 {
     const struct kap_line_shape *shape = w->shape;
@@ -146,7 +164,7 @@ static size_t put_usual_points(struct writer *w, const struct kap_line_batch *b,
     char *to = kap_buf_reserve(out, most * (1 + (size_t)nfields * KAP_U64_BYTES));
     if (!to)
         return 0;
-    const struct kap_line_point *p = b->points + i; /* copies of what the compiler could not keep in registers */
+    const struct kap_line_point *p = b->points + i; /* Local copies can stay in registers. */
     const void *const *series = w->series.v + w->next_series;
     const union kap_cell *cells = b->cells;
     const int64_t time_ns = w->time_ns;
@@ -196,25 +214,34 @@ void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
     kap_packed_append(&(struct kap_packed_body){ 0 }, b, out);
 }
 
-/* ---- reading ---- */
+/* --- Reading --- */
 
+/* A shape that the body has defined. */
 struct decoded_shape {
     struct kap_line_shape *shape;
-    uint64_t floats; /* a bit for each of the first 64 fields that is a float */
+    /* Bit k is set if field k is a float, for the first 64 fields. */
+    uint64_t floats;
+    /* Whether a point has used the shape yet, and whether all its fields are floats or integers. */
     bool is_used, only_numbers;
-    bool is_refused; /* a name is beyond the limit */
+    /* A field name exceeds the limit on names, so points of this shape are dropped. */
+    bool is_refused;
 };
 
 struct reader {
     struct kap_line_parser *lp;
     struct kap_reader in;
-    struct kap_series **series; /* NULL: it was refused */
+    /* The body's series by index. An entry is NULL if the cache has rejected the series. */
+    struct kap_series **series;
+    /* `next_series` is the previous point's series index + 1. */
     size_t nseries, series_cap, next_series;
     struct decoded_shape *shapes;
+    /* `shape` is the index of the current shape. */
     size_t nshapes, shapes_cap, shape;
     int64_t time_ns;
 };
 
+/* Returns the cached series for a key, trying the parser's prediction first. If the cache rejects it, records the error
+ * and returns NULL. */
 static struct kap_series *find_series(struct kap_line_parser *lp, struct kap_str key)
 {
     struct kap_series *s = lp->next;
@@ -229,6 +256,8 @@ static struct kap_series *find_series(struct kap_line_parser *lp, struct kap_str
     return NULL;
 }
 
+/* Resolves the series number from the head of a point, and reads the key of a new series. Returns NULL if the series
+ * was rejected or the input is damaged. */
 static struct kap_series *get_series(struct reader *r, uint64_t number)
 {
     if (number == 0) {
@@ -273,6 +302,7 @@ static struct decoded_shape get_new_shape(struct reader *r)
     return new;
 }
 
+/* Reads a reference to a shape or the definition of one, and makes it the current shape. */
 static void get_shape(struct reader *r)
 {
     const uint64_t number = kap_get_u64(&r->in, "shape");
@@ -299,7 +329,8 @@ static inline union kap_cell get_cell(struct reader *r, enum kap_type type)
     }
 }
 
-/* A point with too many fields for cells. Its values are behind the cells of the batch. */
+/* Appends a point with more than KAP_LINE_FIELDS fields, which needs a shape of its own. Its values have been read into
+ * the unused cells at the end of the batch. */
 static void push_wide_point(struct reader *r, struct kap_series *s, const struct kap_line_shape *shape)
 {
     struct kap_line_parser *lp = r->lp;
@@ -311,6 +342,7 @@ static void push_wide_point(struct reader *r, struct kap_series *s, const struct
     kap_line_push_own_shape(lp, s, r->time_ns, lp->fields.v, shape->n);
 }
 
+/* Reads any point, and appends it to the batch unless its series or shape was rejected. */
 static void get_point(struct reader *r)
 {
     struct kap_line_batch *b = r->lp->out;
@@ -326,7 +358,8 @@ static void get_point(struct reader *r)
     }
     struct decoded_shape *read = &r->shapes[r->shape];
     struct kap_line_shape *shape = read->shape;
-    KAP_GROW(b->cells, b->cap_cells, b->ncells + shape->n + 1); /* cells exist also for a point without fields */
+    /* The + 1 allocates `cells` even for a point without fields. */
+    KAP_GROW(b->cells, b->cap_cells, b->ncells + shape->n + 1);
     for (uint32_t k = 0; k < shape->n; k++)
         b->cells[b->ncells + k] = get_cell(r, shape->fields[k].v.type);
     if (!s || read->is_refused)
@@ -342,8 +375,9 @@ static void get_point(struct reader *r)
     b->ncells += shape->n;
 }
 
-/* Reads the values of a point that has only numbers; `floats` has a bit for each float. The input has KAP_U64_BYTES for
- * each. Returns the position after them; NULL: a number is damaged. */
+/* Reads the values of a point that has only numbers into the cells from `to` to `end`. `floats` has a bit for each
+ * float. KAP_U64_BYTES must be readable for each value. Returns the address after the values, or NULL if a varint is
+ * damaged. */
 static inline const char *get_numbers(const char *from, uint64_t floats, union kap_cell *to, const union kap_cell *end)
 {
     for (; to < end; to++, floats >>= 1) {
@@ -361,8 +395,7 @@ static inline const char *get_numbers(const char *from, uint64_t floats, union k
     return from;
 }
 
-/* The usual points: each is of the series after the previous one's, with the same time and shape, and its values are
- * numbers. Stops at the first other one. */
+/* Reads usual points whose values are all numbers, and stops at the first other point. */
 static __attribute__((noinline)) void get_usual_points(struct reader *r)
 {
     const struct decoded_shape *read = &r->shapes[r->shape];
@@ -377,7 +410,7 @@ static __attribute__((noinline)) void get_usual_points(struct reader *r)
                                 r->in.in.n / (1 + (size_t)nfields * KAP_U64_BYTES));
     KAP_GROW(b->cells, b->cap_cells, b->ncells + most * nfields);
     KAP_GROW(b->points, b->cap, b->n + most);
-    struct kap_series *const *series = r->series + r->next_series; /* copies, to be kept in registers */
+    struct kap_series *const *series = r->series + r->next_series; /* Local copies can stay in registers. */
     const struct kap_family *family = shape->family;
     struct kap_line_point *p = b->points + b->n, *const end = p + most;
     union kap_cell *cells = b->cells + b->ncells;
@@ -388,7 +421,7 @@ static __attribute__((noinline)) void get_usual_points(struct reader *r)
         const char *next = get_numbers(from + 1, floats, cells, cells + nfields);
         if (!next)
             break;
-        kap_prefetch_for_write(p + PREFETCH_POINTS); /* a worker had it last */
+        kap_prefetch_for_write(p + PREFETCH_POINTS); /* A worker's processor last had this memory in its cache. */
         kap_prefetch_for_write(cells + (size_t)2 * PREFETCH_POINTS);
         kap_prefetch(from + (size_t)8 * PREFETCH_POINTS);
         *p = (struct kap_line_point){ *series, time_ns, shape, first, (*series)->id };

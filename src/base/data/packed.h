@@ -1,33 +1,44 @@
-/* The points of a write in binary form, as members forward them. It takes a third of the bytes of line protocol, and no
- * numbers have to be parsed.
+/* Packed points: a compact binary encoding of a batch of parsed points (base/data/line.h). Members use it to forward
+ * writes to each other, and the engine to buffer input. It takes about a third of the bytes of line protocol, and no
+ * numbers have to be parsed from text.
  *
- *   point   head [key] [shape] [time] value...
- *   head    series << 2 | 2 if a shape follows | 1 if a time follows; else they are those of the previous point
- *   series  0: a new one, whose key follows ("cpu,host=a", as in a line). Else 1 + the zigzag distance from the series
- *           after the previous point's, in the order of their first points
- *   shape   0, the number of fields, and the name and type of each; or 1 + the index of an earlier shape
- *   time    the difference to the previous time, modulo 2^64
- *   value   8 bytes of a float; a signed number; a byte of a boolean; the bytes of a string
+ * A body is a sequence of points. Each series and each shape (a list of field names and types) is spelled out when it
+ * first occurs, and is later referred to by its index in order of appearance.
  *
- * Numbers and bytes are those of base/data/binary.h. Ownership and threads: as in base/data/line.h. */
+ *    point   head [key] [shape] [time] value...
+ *    head    series << 2, plus 2 if a shape follows, plus 1 if a time follows; otherwise the previous point's apply
+ *    series  0 for a new series, whose key follows ("cpu,host=a", as in line protocol). Otherwise 1 + the
+ *            zigzag-encoded difference between its index and the previous point's series index + 1
+ *    shape   0, the number of fields, and the name and type of each; or 1 + the index of an earlier shape
+ *    time    the difference to the previous point's time, modulo 2^64
+ *    value   the 8 bytes of a float, a signed varint, one byte for a boolean, or a string
+ *
+ * Varints and strings are encoded as in base/data/binary.h. A parser and a batch are each used by one thread at a
+ * time. */
 #ifndef KAP_BASE_DATA_PACKED_H
 #define KAP_BASE_DATA_PACKED_H
 
 #include "base/data/line.h"
 
-void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out); /* appends */
-/* As kap_line_parse(). A point with a name beyond the limit costs itself alone; of a damaged body nothing is taken. */
+/* Appends the batch to `out` as a complete body. */
+void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out);
+/* Decodes a body into `out`, as kap_line_parse() does for text. A point whose series or field names the cache rejects
+ * is dropped and reported in the error, while the others are kept. If the body is damaged, the result is KAP_EINVAL and
+ * the batch is empty. */
 enum kap_status kap_packed_parse(struct kap_line_parser *lp, struct kap_series_cache *cache,
                                  const struct kap_source *source, struct kap_str body,
                                  const struct kap_line_options *opts, struct kap_line_batch *out,
                                  struct kap_error *err);
 
-struct kap_packed_body { /* what further points of a body refer to; zeroed at first */
+/* The encoder's state between the batches of one body. Initialize it with zeros. */
+struct kap_packed_body {
+    /* Number of shapes in the body so far. */
     size_t nshapes;
+    /* Time of the body's last point. */
     int64_t time_ns;
 };
 
-/* As kap_packed_write(), for a body that is made of several batches. */
+/* Appends one more batch to a body that is built from several batches. */
 void kap_packed_append(struct kap_packed_body *body, const struct kap_line_batch *b, struct kap_buf *out);
 
 #endif

@@ -1,3 +1,5 @@
+/* Implements copies of points and batches (base/data/point.h). A copy is one allocation: the point, then its fields,
+ * then the text of its strings. */
 #include "base/data/point.h"
 
 #include "base/mem.h"
@@ -19,7 +21,8 @@ size_t kap_point_bytes(const struct kap_point *p)
     return n;
 }
 
-/* `c` has room for it. The references to tags and group are the caller's. */
+/* Copies `p` with its fields and strings into `c`, which has kap_point_bytes() of space. The caller takes the
+ * references to the tags and the group. */
 static void fill_copy(struct kap_point *c, const struct kap_point *p)
 {
     struct kap_field *fields = (struct kap_field *)(c + 1);
@@ -72,14 +75,16 @@ struct kap_point *kap_point_replace(struct kap_groups *gs, struct kap_point *old
     const size_t old_bytes = *bytes;
     *bytes = kap_point_bytes(p);
     if (!old || old_bytes != *bytes) {
-        struct kap_point *c = new_copy(p, *bytes); /* before the old one goes, whose group it may be */
+        /* Copy first, as `old` may hold the last reference to the group of `p`. */
+        struct kap_point *c = new_copy(p, *bytes);
         kap_point_free(gs, old);
         return c;
     }
     const struct kap_tags *tags = old->tags;
     struct kap_group *group = old->group;
     fill_copy(old, p);
-    if (old->tags != tags || old->group != group) { /* counting tags is dear while other workers read them */
+    /* Skip the reference counts if possible, as changing that of the tags is slow while other workers read them. */
+    if (old->tags != tags || old->group != group) {
         ref_tags_and_group(old);
         unref_tags_and_group(gs, tags, group);
     }

@@ -1,7 +1,11 @@
-/* Points and batch headers, as they travel between nodes.
- * Ownership: everything in a message is borrowed until the call that delivers it returns. A node that keeps a
- * point copies it (kap_point_copy, or columns of its own). Fields have no certain order; output that
- * shows fields sorts them by name. Field keys are unique within a point. Threads: the shard's worker. */
+/* Points and batches as the nodes of a running task pass them to each other. A point is one measurement with tags,
+ * fields and a time. A batch is a set of points of one group, such as a window. It is passed as a header followed by
+ * its points.
+ *
+ * All that a message points to is valid only until the call that delivers it returns. A node that keeps a point must
+ * copy it, with kap_point_copy() or into storage of its own. The field keys of a point are unique but in no particular
+ * order, so output that shows fields sorts them by name. Only the worker thread that runs the task instance uses its
+ * points. */
 #ifndef KAP_BASE_DATA_POINT_H
 #define KAP_BASE_DATA_POINT_H
 
@@ -15,41 +19,57 @@ struct kap_field {
 };
 
 struct kap_point {
-    int64_t time_ns;               /* the data's time */
-    const struct kap_sym *db, *rp; /* empty symbol inside batches */
-    const struct kap_sym *name;    /* measurement */
-    const struct kap_tags *tags;   /* all tags of the point */
+    /* The point's own timestamp, not its time of arrival. */
+    int64_t time_ns;
+    /* Database and retention policy. Both are the empty symbol within batches. */
+    const struct kap_sym *db, *rp;
+    /* The measurement. */
+    const struct kap_sym *name;
+    /* All tags of the point, not only those of its group. */
+    const struct kap_tags *tags;
+    /* The point's group within the task, or NULL if it has none yet. */
     struct kap_group *group;
     uint32_t nfields;
-    bool is_selected; /* on the way in only: see kap_node_run.route */
+    /* Set only on a point that enters a task: the engine's index has already found that the from() node selects it, so
+     * that node need not check again. */
+    bool is_selected;
     const struct kap_field *fields;
 };
 
+/* The header of a batch. */
 struct kap_batch_begin {
-    int64_t time_ns; /* tmax: the batch's time */
+    /* The time of the batch as a whole, which Kapacitor 1.5.7 calls tmax. */
+    int64_t time_ns;
+    /* The measurement. */
     const struct kap_sym *name;
-    struct kap_group *group; /* group->tags are the batch's tags */
-    uint32_t size_hint;      /* number of points to come if known, else 0 */
+    /* The group's tags are also the tags of the batch. */
+    struct kap_group *group;
+    /* Number of points that follow, or 0 if it is unknown. */
+    uint32_t size_hint;
 };
 
-const struct kap_value *kap_point_field(const struct kap_point *p, const struct kap_sym *key); /* NULL: none */
-/* A deep copy in one allocation (strings too); tags and group are referenced. Owned; free with
- * kap_point_free. */
+/* Returns the value of a field, or NULL if the point has no such field. */
+const struct kap_value *kap_point_field(const struct kap_point *p, const struct kap_sym *key);
+/* Copies a point with its fields and strings into one allocation, and takes references to its tags and group. The
+ * caller frees the copy with kap_point_free(). */
 struct kap_point *kap_point_copy(const struct kap_point *p);
-/* A copy in the place of `old` (NULL is fine), with its memory where that has the right size. *bytes: kap_point_bytes() of
- * the old one, then that of the copy. */
+/* Replaces the copy `old`, which may be NULL, with a copy of `p` and returns that. The memory is reused if the size is
+ * the same. *bytes must be the kap_point_bytes() of `old`, and is set to that of the new copy. */
 struct kap_point *kap_point_replace(struct kap_groups *gs, struct kap_point *old, size_t *bytes,
                                     const struct kap_point *p);
+/* Frees a copy and releases its references. `gs` is the table that its group belongs to. `p` may be NULL. */
 void kap_point_free(struct kap_groups *gs, struct kap_point *p);
+/* Returns the size of the allocation for a copy of the point. */
 size_t kap_point_bytes(const struct kap_point *p);
 
-/* A whole batch collected, for nodes that need all of it. */
+/* A complete batch in memory, for nodes that need all its points at once. */
 struct kap_batch {
     struct kap_batch_begin begin;
-    struct kap_point **points; /* each by kap_point_copy */
+    struct kap_point **points; /* Copies that the batch owns. */
     size_t n, cap;
 };
-void kap_batch_add(struct kap_batch *b, const struct kap_point *p); /* copies */
+void kap_batch_add(struct kap_batch *b, const struct kap_point *p); /* Appends a copy of the point. */
+/* Frees all points of the batch, and leaves `begin` unchanged. */
 void kap_batch_clear(struct kap_groups *gs, struct kap_batch *b);
 
 #endif

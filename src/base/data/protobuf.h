@@ -1,4 +1,6 @@
-/* Messages of protocol buffers, field by field and without a copy: https://protobuf.dev/programming-guides/encoding/ */
+/* A minimal reader for Protocol Buffers, used to parse Prometheus remote write requests. It iterates over the fields of
+ * a message without a schema, and neither copies nor allocates. There is no shared state. The wire format is described
+ * at https://protobuf.dev/programming-guides/encoding/ */
 #ifndef KAP_BASE_DATA_PROTOBUF_H
 #define KAP_BASE_DATA_PROTOBUF_H
 
@@ -7,22 +9,28 @@
 #include <stdint.h>
 #include <string.h>
 
+/* The wire types. KAP_PB_NUMBER is a varint, and KAP_PB_BYTES is preceded by its length. */
 enum { KAP_PB_NUMBER = 0, KAP_PB_EIGHT_BYTES = 1, KAP_PB_BYTES = 2, KAP_PB_FOUR_BYTES = 5 };
 
-/* A message that is read field by field. */
+/* A cursor over the unread part of a message. */
 struct kap_pb_message {
     const char *p, *end;
+    /* A field was malformed or truncated. */
     bool is_broken;
 };
 
 struct kap_pb_field {
-    uint64_t key;    /* its number and type */
-    uint64_t number; /* of KAP_PB_NUMBER and KAP_PB_EIGHT_BYTES */
+    /* The field number and wire type, to be compared with KAP_PB_FIELD(). */
+    uint64_t key;
+    /* The value of a KAP_PB_NUMBER field, or the unconverted bytes of a KAP_PB_EIGHT_BYTES field. */
+    uint64_t number;
+    /* The content of any field but a varint, such as a string or a nested message. */
     struct kap_pb_message bytes;
 };
 
 #define KAP_PB_FIELD(number, type) ((number) << 3 | (type))
 
+/* Reads a varint. Returns false if it is truncated or too long. */
 static inline bool kap_pb_read_varint(struct kap_pb_message *m, uint64_t *ret)
 {
     *ret = 0;
@@ -35,6 +43,7 @@ static inline bool kap_pb_read_varint(struct kap_pb_message *m, uint64_t *ret)
     return false;
 }
 
+/* Reads one field for kap_pb_next(). Returns false if it is malformed. */
 static inline bool kap_pb_read(struct kap_pb_message *m, struct kap_pb_field *f)
 {
     uint64_t n = 0;
@@ -60,7 +69,7 @@ static inline bool kap_pb_read(struct kap_pb_message *m, struct kap_pb_field *f)
     return true;
 }
 
-/* False: there is none left, or it cannot be read. */
+/* Reads the next field. Returns false at the end of the message, or after an error, which sets `is_broken`. */
 static inline bool kap_pb_next(struct kap_pb_message *m, struct kap_pb_field *f)
 {
     *f = (struct kap_pb_field){ 0 };
@@ -70,6 +79,7 @@ static inline bool kap_pb_next(struct kap_pb_message *m, struct kap_pb_field *f)
     return !m->is_broken;
 }
 
+/* Returns the unread bytes as a string that points into the input. */
 static inline struct kap_str kap_pb_text(const struct kap_pb_message *m)
 {
     return kap_strn(m->p, (size_t)(m->end - m->p));

@@ -1,3 +1,7 @@
+/* Parses Prometheus remote write requests of version 1.0 into points (base/data/remote_write.h). The labels of a series
+ * are rewritten as a series key of line protocol ("metric,label=value"), which is looked up in the series cache.
+ * Senders repeat their series in the same order, so the labels are first compared with the series that the parser
+ * predicts, which usually saves that work. */
 #include "base/data/remote_write.h"
 
 #include "base/duration.h"
@@ -9,7 +13,7 @@
 #include <endian.h>
 #include <math.h>
 
-/* --- prompb/remote.proto and types.proto of Prometheus --- */
+/* --- Protobuf messages, from prompb/remote.proto and types.proto of Prometheus --- */
 
 enum { REQUEST_SERIES = KAP_PB_FIELD(1, KAP_PB_BYTES) };
 enum { SERIES_LABEL = KAP_PB_FIELD(1, KAP_PB_BYTES), SERIES_SAMPLE = KAP_PB_FIELD(2, KAP_PB_BYTES) };
@@ -21,6 +25,7 @@ struct label {
     struct kap_str name, value;
 };
 
+/* Reads the next label of a series. Returns false if there is none left or the message is malformed. */
 static bool next_label(struct kap_pb_message *series, struct label *ret)
 {
     struct kap_pb_field f = { 0 }, part = { 0 };
@@ -39,16 +44,18 @@ static bool next_label(struct kap_pb_message *series, struct label *ret)
     return false;
 }
 
-/* Samples of a request mostly have one time. */
+/* The timestamp of the previous sample, encoded and decoded. Most samples of a request have the same time, which is
+ * then decoded only once. */
 struct sample_time {
     struct kap_str bytes;
     int64_t ms;
 };
 
-/* Value and time in a message below 128 bytes, as all senders write them. */
+/* Reads a sample in the form that all senders write: the value and then the time, in a message of less than 128 bytes.
+ * Returns false, and consumes nothing, if the next field has another form. */
 static inline bool read_usual_sample(struct kap_pb_message *series, double *value, struct sample_time *time)
 {
-    enum { AT_TIME = 11 }; /* after three keys, a length and the value */
+    enum { AT_TIME = 11 }; /* Offset of the time's key, after two keys, a length and the value. */
     const char *p = series->p;
     const size_t left = (size_t)(series->end - p);
     uint64_t bits, ms;
@@ -69,7 +76,7 @@ static inline bool read_usual_sample(struct kap_pb_message *series, double *valu
     return true;
 }
 
-/* The next one that is a number. */
+/* Reads the next sample that has a finite value. Returns false if there is none left or the message is malformed. */
 static inline bool next_sample(struct kap_pb_message *series, double *value, struct sample_time *time)
 {
     struct kap_pb_field f = { 0 }, part = { 0 };
@@ -94,15 +101,16 @@ static inline bool next_sample(struct kap_pb_message *series, double *value, str
     return false;
 }
 
-/* --- as line protocol has it --- */
+/* --- Series keys in line protocol --- */
 
-/* The measurement and tags of a series, and a space. False: it has no name. */
+/* Sets `key` to the measurement and tags of a series, followed by a space. Returns false if the series has no metric
+ * name or is malformed. */
 static bool write_key(struct kap_pb_message *series, struct kap_buf *key)
 {
     struct kap_pb_message labels = *series;
     struct label l = { KAP_STR(""), KAP_STR("") };
     kap_buf_reset(key);
-    while (!kap_str_eq(l.name, KAP_STR("__name__"))) /* most often the first one */
+    while (!kap_str_eq(l.name, KAP_STR("__name__"))) /* The name is usually the first label. */
         if (!next_label(&labels, &l)) {
             series->is_broken = labels.is_broken;
             return false;
@@ -134,14 +142,16 @@ uint64_t kap_remote_write_count_histograms(struct kap_str body)
     return n;
 }
 
+/* Returns an error if the request was malformed. */
 static enum kap_status check_request(const struct kap_pb_message *request, struct kap_error *err)
 {
     return request->is_broken ? kap_fail(err, KAP_EINVAL, "the body is no WriteRequest of Prometheus") : KAP_OK;
 }
 
-/* --- the usual series: all parts are short, its labels are those of the series that was guessed --- */
+/* --- Fast path: comparing the labels with the predicted series --- */
 
-/* Skips a label if its name is `name`, in a message below 128 bytes. */
+/* Consumes the next field if it is a label with this name and value, in a message of less than 128 bytes. Returns
+ * whether it was. */
 static inline bool consume_label(struct kap_pb_message *m, struct kap_str name, struct kap_str value)
 {
     const size_t n = name.n + value.n + 4;
@@ -154,7 +164,7 @@ static inline bool consume_label(struct kap_pb_message *m, struct kap_str name, 
     return true;
 }
 
-/* Goes past the labels if they are those of s. */
+/* Consumes the labels of `series` if they are exactly the measurement and tags of `s`. Returns whether they were. */
 static bool consume_labels_of(const struct kap_series *s, struct kap_pb_message *series)
 {
     const struct kap_tags *tags = kap_series_tags(s);
@@ -164,14 +174,16 @@ static bool consume_labels_of(const struct kap_series *s, struct kap_pb_message 
     for (uint32_t i = 0; i < tags->n; i++)
         if (!consume_label(&m, kap_sym_str(tags->v[i].key), tags->v[i].val))
             return false;
-    if (m.p < m.end && *m.p == SERIES_LABEL) /* it has more */
+    if (m.p < m.end && *m.p == SERIES_LABEL) /* The series has further labels. */
         return false;
     *series = m;
     return true;
 }
 
-/* --- as points --- */
+/* --- Making points --- */
 
+/* Sets *ret to the cached series for these labels, or to NULL if the series has no metric name or is malformed. After
+ * an error, the rejected key is in `lp->scratch`. */
 static enum kap_status find_series(struct kap_line_parser *lp, struct kap_pb_message *series, struct kap_series **ret,
                                    struct kap_error *err)
 {
@@ -189,10 +201,11 @@ static enum kap_status find_series(struct kap_line_parser *lp, struct kap_pb_mes
     return kap_line_get_series(lp, key, ret, err);
 }
 
-/* All of these are in the range of times. */
+/* A timestamp in milliseconds of a smaller magnitude is always valid, and needs no further check. */
 #define SAFE_TIME_MS INT64_C(9000000000000)
 
-/* A series that cannot be taken, or a sample whose time is out of range, costs itself alone. */
+/* Appends a point for each sample of a series. A rejected series, or a sample whose time is out of range, is reported
+ * and does not affect the others. */
 static void add_series_points(struct kap_line_parser *lp, struct kap_pb_message *series,
                               const struct kap_line_shape *shape, struct sample_time *time)
 {
@@ -220,6 +233,7 @@ static void add_series_points(struct kap_line_parser *lp, struct kap_pb_message 
     }
 }
 
+/* Appends the points of all series. Returns an error only if the request is malformed. */
 static enum kap_status add_all_points(struct kap_line_parser *lp, struct kap_str body, struct kap_error *err)
 {
     struct kap_line_shape *one = kap_line_shape_new(lp->out, 1);

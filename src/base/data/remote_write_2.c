@@ -1,5 +1,9 @@
-/* Each text of a request stands once in a table, which labels point into. Written as a request of 1.0 it takes the same way as all
- * others, with texts that repeat as often as they are meant: hence the limit. */
+/* Converts a Prometheus remote write request of version 2.0 into one of version 1.0 (base/data/remote_write.h), so that
+ * one parser handles both.
+ *
+ * Version 2.0 stores each string once in a symbol table, and labels refer to it by index. Version 1.0 repeats the
+ * strings in every series. A small request can therefore become very large, which is why the output has a size limit.
+ * Functions that return bool return false for malformed input. */
 #include "base/mem.h"
 #include "base/data/binary.h"
 #include "base/data/protobuf.h"
@@ -7,30 +11,36 @@
 
 #include <endian.h>
 
-/* io/prometheus/write/v2/types.proto of Prometheus */
+/* Field keys from io/prometheus/write/v2/types.proto of Prometheus. */
 enum { REQUEST_SYMBOL = KAP_PB_FIELD(4, KAP_PB_BYTES), REQUEST_SERIES = KAP_PB_FIELD(5, KAP_PB_BYTES) };
 enum { SERIES_REFS = KAP_PB_FIELD(1, KAP_PB_BYTES), SERIES_REF = KAP_PB_FIELD(1, KAP_PB_NUMBER) };
 enum { SERIES_SAMPLE = KAP_PB_FIELD(2, KAP_PB_BYTES), SERIES_HISTOGRAM = KAP_PB_FIELD(3, KAP_PB_BYTES) };
 enum { SERIES_EXEMPLAR = KAP_PB_FIELD(4, KAP_PB_BYTES) };
 enum { SAMPLE_VALUE = KAP_PB_FIELD(1, KAP_PB_EIGHT_BYTES), SAMPLE_TIME = KAP_PB_FIELD(2, KAP_PB_NUMBER) };
 
+/* The state of one conversion. */
 struct translation {
     struct kap_str body;
-    uint32_t *symbols; /* where their lengths stand in the body: a table of texts may be larger than all else */
+    /* For each symbol, the offset of its length prefix in `body`. Offsets keep this array small, as the symbols may be
+     * most of the request. */
+    uint32_t *symbols;
     size_t nsymbols, symbols_cap;
-    uint32_t *refs; /* of one series: names and values in turn */
+    /* The symbol indices of the current series: label names and values in turn. */
+    uint32_t *refs;
     size_t nrefs, refs_cap;
-    struct kap_buf series, part; /* as 1.0 has them */
+    /* The current series, and its current label or sample, encoded as version 1.0. */
+    struct kap_buf series, part;
     struct kap_remote_write_counts counts;
 };
 
+/* Appends a length-delimited protobuf field. */
 static void write_bytes(struct kap_buf *b, unsigned field, struct kap_str s)
 {
     kap_add_u64(b, KAP_PB_FIELD(field, KAP_PB_BYTES));
     kap_add_str(b, s);
 }
 
-/* False: the table has no such place. */
+/* Looks up a string in the symbol table. Returns false if the index is out of range. */
 static bool get_symbol(const struct translation *t, uint32_t ref, struct kap_str *ret)
 {
     uint64_t n;
@@ -39,10 +49,11 @@ static bool get_symbol(const struct translation *t, uint32_t ref, struct kap_str
     struct kap_pb_message m = { t->body.p + t->symbols[ref], t->body.p + t->body.n, false };
     if (!kap_pb_read_varint(&m, &n))
         return false;
-    *ret = kap_strn(m.p, n); /* it was read before */
+    *ret = kap_strn(m.p, n); /* read_symbols() has checked this length. */
     return true;
 }
 
+/* Records where each string of the symbol table is in the body. */
 static bool read_symbols(struct translation *t)
 {
     struct kap_pb_message request = { t->body.p, t->body.p + t->body.n, false };
@@ -67,6 +78,7 @@ static bool add_ref(struct translation *t, uint64_t ref)
     return ref < t->nsymbols;
 }
 
+/* Reads a packed list of symbol indices. */
 static bool add_refs(struct translation *t, struct kap_pb_message *packed)
 {
     uint64_t ref;
@@ -76,6 +88,7 @@ static bool add_refs(struct translation *t, struct kap_pb_message *packed)
     return true;
 }
 
+/* Appends the labels in `refs` to the current series, with their strings spelled out. */
 static bool write_labels(struct translation *t)
 {
     struct kap_str name, value;
@@ -92,7 +105,8 @@ static bool write_labels(struct translation *t)
     return true;
 }
 
-/* With both members, which senders leave out where they are 0. */
+/* Appends a sample to the current series. It always writes both value and time, although senders omit a field that is
+ * 0. */
 static bool write_sample(struct translation *t, struct kap_pb_message *sample)
 {
     uint64_t value = 0, time_ms = 0;
@@ -104,7 +118,7 @@ static bool write_sample(struct translation *t, struct kap_pb_message *sample)
             time_ms = f.number;
     kap_buf_reset(&t->part);
     kap_add_u64(&t->part, SAMPLE_VALUE);
-    kap_buf_addn(&t->part, &value, sizeof value); /* in the order in which it came */
+    kap_buf_addn(&t->part, &value, sizeof value); /* The bytes are still in wire order. */
     kap_add_u64(&t->part, SAMPLE_TIME);
     kap_add_u64(&t->part, time_ms);
     write_bytes(&t->series, 2, kap_buf_str(&t->part));
@@ -112,6 +126,7 @@ static bool write_sample(struct translation *t, struct kap_pb_message *sample)
     return !sample->is_broken;
 }
 
+/* Converts one series into `t->series`, and counts its samples, histograms and exemplars. */
 static bool write_series(struct translation *t, const struct kap_pb_message *series)
 {
     struct kap_pb_message labels = *series, samples = *series;

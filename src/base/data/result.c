@@ -1,3 +1,6 @@
+/* Builds the rows of InfluxDB's query result format from points and batches, and writes them as JSON
+ * (base/data/result.h). A row is a table with one column for each field or extra tag, and one line of values for each
+ * point. */
 #include "base/data/result.h"
 
 #include "base/gotime.h"
@@ -12,7 +15,7 @@ static int column_cmp(const void *a, const void *b)
     return kap_str_cmp(*(const struct kap_str *)a, *(const struct kap_str *)b);
 }
 
-/* arena NULL: it gets one of its own. */
+/* Creates an empty row in `arena`, or with an arena of its own if that is NULL. */
 static struct kap_row *new_row(struct kap_arena *arena, const struct kap_sym *name, const struct kap_tags *tags)
 {
     struct kap_row *r = arena ? KAP_ARENA_NEW(arena, struct kap_row) : KAP_NEW(struct kap_row);
@@ -23,7 +26,8 @@ static struct kap_row *new_row(struct kap_arena *arena, const struct kap_sym *na
     return r;
 }
 
-/* The columns are those of the first point: its fields, and its tags that are not in the row's tags. */
+/* Sets the columns from the first point: "time", and then in sorted order its fields and those of its tags that the
+ * row's tags lack. */
 static void set_columns(struct kap_row *r, const struct kap_point *p)
 {
     r->columns = KAP_ARENA_ARRAY(r->arena, struct kap_str, 1 + p->nfields + p->tags->n);
@@ -38,6 +42,7 @@ static void set_columns(struct kap_row *r, const struct kap_point *p)
     r->ncolumns = n;
 }
 
+/* Returns the value with its string, if it has one, copied into the row's arena. */
 static struct kap_value copy_value(struct kap_row *r, struct kap_value v)
 {
     if (v.type == KAP_STRING)
@@ -45,6 +50,7 @@ static struct kap_value copy_value(struct kap_row *r, struct kap_value v)
     return v;
 }
 
+/* Returns a copy of the value of the point's tag named `column`, or a missing value. */
 static struct kap_value get_tag_cell(struct kap_row *r, const struct kap_point *p, struct kap_str column)
 {
     for (uint32_t i = 0; i < p->tags->n; i++)
@@ -53,6 +59,7 @@ static struct kap_value get_tag_cell(struct kap_row *r, const struct kap_point *
     return (struct kap_value){ .type = KAP_MISSING };
 }
 
+/* Returns a copy of the point's value for a column. A field takes precedence over a tag of the same name. */
 static struct kap_value get_cell(struct kap_row *r, const struct kap_point *p, struct kap_str column)
 {
     for (uint32_t i = 0; i < p->nfields; i++)
@@ -61,6 +68,7 @@ static struct kap_value get_cell(struct kap_row *r, const struct kap_point *p, s
     return get_tag_cell(r, p, column);
 }
 
+/* Up to this number of fields, a linear search for each column is fast enough. */
 enum { FEW_FIELDS = 32 };
 
 static int field_cmp(const void *a, const void *b)
@@ -69,7 +77,8 @@ static int field_cmp(const void *a, const void *b)
     return kap_str_cmp(kap_sym_str((*x)->key), kap_sym_str((*y)->key));
 }
 
-/* Fields in the order of the columns, so that each is looked at once. */
+/* Fills the values of a point with many fields. It sorts the fields like the columns and merges both lists, which
+ * avoids quadratic time. */
 static void set_many_values(struct kap_row *r, const struct kap_point *p, struct kap_value *to)
 {
     const struct kap_field **sorted = KAP_ARRAY(const struct kap_field *, p->nfields);
@@ -89,6 +98,7 @@ static void set_many_values(struct kap_row *r, const struct kap_point *p, struct
     kap_free((void *)sorted);
 }
 
+/* Fills `to` with the point's value for each column. */
 static void set_values(struct kap_row *r, const struct kap_point *p, struct kap_value *to)
 {
     to[0] = kap_value_time(p->time_ns);
@@ -144,7 +154,7 @@ void kap_row_free(struct kap_row *r)
     kap_free(r);
 }
 
-/* False: JSON has no number for it. */
+/* Appends a value as JSON. For a NaN or an infinity, it appends null and returns false. */
 static bool add_value(struct kap_buf *out, const struct kap_value *v)
 {
     switch (v->type) {
@@ -183,6 +193,7 @@ static void add_tags(struct kap_buf *out, const struct kap_tags *tags)
     kap_buf_addc(out, '}');
 }
 
+/* Appends "columns" and "values". Returns false if a value is NaN or infinite. */
 static bool add_table(struct kap_buf *out, const struct kap_row *r)
 {
     bool ok = true;

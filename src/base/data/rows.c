@@ -1,7 +1,10 @@
+/* Implements access to rows, which are several points in columnar form (base/data/rows.h). Columns come from a bump
+ * allocator. The column of an original field is gathered from the points when it is first read, and is then cached. */
 #include "base/data/rows.h"
 
 #include "base/data/cell.h"
 
+/* Alignment of columns in bytes, which suits vector instructions. */
 enum { ALIGN = 32 };
 
 void *kap_rows_alloc(const struct kap_rows *r, size_t bytes)

@@ -1,3 +1,6 @@
+/* Implements the series cache (base/data/series.h): a hash table of series under a read-write lock, eviction with the
+ * second-chance clock algorithm, and the parser for series keys. Evicted series are freed by epochs, so that readers
+ * need no reference count on each series. */
 #include "base/data/series.h"
 
 #include "base/buf.h"
@@ -8,27 +11,37 @@
 #include "base/data/tags_private.h"
 #include "base/lock.h"
 
-/* A pin marks a period. It ends when series leave the cache. The series that left in a period are freed when
- * neither this period nor an earlier one is pinned. */
+/* An epoch, which all pins taken during it share. An epoch ends when series are evicted. These series are freed once
+ * neither this epoch nor an earlier one is pinned. */
 struct kap_series_pin {
+    /* Number of pins that have not been released. */
     _Atomic size_t holders;
-    struct kap_series *evicted;  /* linked by `retired` */
-    struct kap_series_pin *next; /* later */
+    /* The series evicted at the end of this epoch, linked by `retired`. */
+    struct kap_series *evicted;
+    /* The next later epoch. */
+    struct kap_series_pin *next;
 };
 
 struct kap_series_cache {
+    /* Protects the tables, `ids`, `clock_hand` and the list of epochs. */
     kap_rwlock lock;
     struct kap_table series;
+    /* The number of series at which eviction starts. */
     size_t max;
     struct kap_series_ids ids;
     uint32_t cap_ids;
-    uint32_t clock_hand; /* of the clock, an id */
+    /* The ID that the eviction clock has checked last. */
+    uint32_t clock_hand;
+    /* Memory of all series that have not been freed yet. */
     _Atomic size_t bytes;
     size_t max_names;
-    struct kap_map *families; /* by the addresses of source and name */
+    /* The families, keyed by the addresses of their source and name. */
+    struct kap_map *families;
     struct kap_series_hooks hooks;
+    /* The first and last element of the list of epochs. */
     struct kap_series_pin *oldest, *current;
-    kap_mutex ids_lock; /* ids are given back from anywhere */
+    /* Protects the stack of free IDs below, because any thread may free a series. */
+    kap_mutex ids_lock;
     uint32_t *free_ids;
     uint32_t nfree_ids, cap_free_ids;
 };
@@ -36,7 +49,8 @@ struct kap_series_cache {
 struct kap_series_cache *kap_series_cache_new(size_t max, const struct kap_series_hooks *hooks)
 {
     struct kap_series_cache *c = KAP_NEW(struct kap_series_cache);
-    /* Parsers overlap all the time: a new series would wait for ever if readers went first. */
+    /* This lock prefers writers. Parsers overlap all the time, so adding a series would wait forever if readers went
+     * first. */
     kap_rwlock_init(&c->lock, "data/series");
     kap_mutex_init(&c->ids_lock, "data/series:ids");
     c->max = KAP_MAX(max, (size_t)16);
@@ -138,7 +152,8 @@ struct kap_series_pin *kap_series_pin(struct kap_series_cache *c)
     return p;
 }
 
-/* Removes series from the list that cannot be in use: those of the oldest ended periods without pins. */
+/* Removes the oldest epochs that have ended and are not pinned, and returns their evicted series, which cannot be in
+ * use. The caller holds the write lock. */
 static struct kap_series *collect_unpinned(struct kap_series_cache *c)
 {
     struct kap_series *list = NULL;
@@ -156,6 +171,7 @@ static struct kap_series *collect_unpinned(struct kap_series_cache *c)
     return list;
 }
 
+/* Passes a list of series to the `retired` hook, or frees them if there is none. The caller holds no lock. */
 static void retire_series(struct kap_series_cache *c, struct kap_series *list)
 {
     if (!list)
@@ -201,7 +217,8 @@ struct kap_series *kap_series_find(struct kap_series_cache *c, const struct kap_
     return NULL;
 }
 
-/* Under the write lock: series leave that were not used since the hand came by, until few enough are left. */
+/* Advances the eviction clock by up to `steps` IDs, until only `keep` series are left. It evicts each series that was
+ * not used since its last check. If any was evicted, a new epoch begins. The caller holds the write lock. */
 static void advance_clock(struct kap_series_cache *c, size_t steps, size_t keep)
 {
     const size_t before = c->series.n;
@@ -222,7 +239,7 @@ static void advance_clock(struct kap_series_cache *c, size_t steps, size_t keep)
     c->current = p;
 }
 
-/* Makes room: an eighth of the series leaves. */
+/* Evicts an eighth of the series from the full cache. */
 static void evict(struct kap_series_cache *c)
 {
     advance_clock(c, 2 * (size_t)c->ids.n, c->max - c->max / 8);
@@ -250,7 +267,7 @@ static uint32_t allocate_id(struct kap_series_cache *c)
     return id;
 }
 
-/* ---- the key part of a line ---- */
+/* --- Parsing a series key --- */
 
 void kap_series_limit_names(struct kap_series_cache *c, size_t max_names)
 {
@@ -264,7 +281,7 @@ const struct kap_sym *kap_series_intern_name(struct kap_series_cache *c, struct 
     const struct kap_sym *y = kap_sym_find(name);
     if (y)
         return y;
-    /* IDs are consecutive, so the newest one is the number of series. */
+    /* Symbol IDs are consecutive, so the newest ID is the number of interned names. */
     static _Atomic uint32_t newest;
     if (atomic_load_explicit(&newest, memory_order_relaxed) >= c->max_names)
         return NULL;
@@ -273,7 +290,7 @@ const struct kap_sym *kap_series_intern_name(struct kap_series_cache *c, struct 
     return y;
 }
 
-/* End of the part of s from i on that `stop` ends, where it is not escaped. */
+/* Returns the index of the first unescaped `stop` from `i` on, or the length of `s`. */
 static size_t scan_to(struct kap_str s, size_t i, char stop)
 {
     while (i < s.n && !(s.p[i] == stop && (i == 0 || s.p[i - 1] != '\\')))
@@ -281,7 +298,8 @@ static size_t scan_to(struct kap_str s, size_t i, char stop)
     return i;
 }
 
-/* Undoes \, \= \<space> and, in measurements and field keys, \" ; every other backslash stays. */
+/* Removes the backslash before a comma, an equals sign or a space, and with `quotes` also before a quote. Other
+ * backslashes stay. The result is `s` itself, or points into `buf`. */
 static struct kap_str unescape(struct kap_str s, bool quotes, struct kap_buf *buf)
 {
     if (!memchr(s.p, '\\', s.n))
@@ -296,6 +314,7 @@ static struct kap_str unescape(struct kap_str s, bool quotes, struct kap_buf *bu
     return kap_buf_str(buf);
 }
 
+/* A tag as it is written in the key, with its escapes. */
 struct raw_tag {
     struct kap_str key, val;
 };
@@ -305,13 +324,16 @@ static int raw_cmp(const void *a, const void *b)
     return kap_str_cmp(((const struct raw_tag *)a)->key, ((const struct raw_tag *)b)->key);
 }
 
+/* The `n` tags of a key, before and after unescaping. */
 struct key_parts {
     struct raw_tag *raw;
     struct kap_tag *tags;
     size_t n, cap;
-    struct kap_buf *vals; /* unescaped values, which tags[] points into */
+    /* Buffers for the unescaped values, which `tags` may point into. One more serves as scratch space for the keys. */
+    struct kap_buf *vals;
 };
 
+/* Splits the key from index `i` on into `k->raw`. */
 static void split_tags(struct kap_str key, size_t i, struct key_parts *k)
 {
     while (i < key.n) {
@@ -330,6 +352,7 @@ static enum kap_status fail_too_many_names(struct kap_error *err)
     return kap_fail(err, KAP_ELIMIT, "too many distinct names of measurements, tags and fields");
 }
 
+/* Sorts the raw tags, rejects duplicates, and unescapes them into `k->tags`. */
 static enum kap_status make_tags(struct kap_series_cache *c, struct key_parts *k, struct kap_error *err)
 {
     if (k->n == 0)
@@ -370,12 +393,14 @@ static enum kap_status parse_key(struct kap_series_cache *c, struct kap_str key,
     return make_tags(c, k, err);
 }
 
+/* Returns whether `part` points into the memory of `of`. */
 static bool points_into(struct kap_str part, struct kap_str of)
 {
     return part.p >= of.p && part.p + part.n <= of.p + of.n;
 }
 
-/* Values that stand in the key as they are are found there; others follow it. */
+/* Allocates a series with this layout: the tag set, the struct, the key, and the tag values that had to be unescaped.
+ * All other values point into the key. */
 static struct kap_series *new_series(const struct kap_family *f, struct kap_str key, uint64_t hash,
                                      const struct key_parts *k)
 {
@@ -405,6 +430,7 @@ static struct kap_series *new_series(const struct kap_family *f, struct kap_str 
     return s;
 }
 
+/* Returns the family of a measurement, and creates it if necessary. The caller holds the write lock. */
 static struct kap_family *get_family(struct kap_series_cache *c, const struct kap_source *source,
                                      const struct kap_sym *name)
 {
@@ -421,6 +447,7 @@ static struct kap_family *get_family(struct kap_series_cache *c, const struct ka
     return f;
 }
 
+/* Records whether all series of the family have the same tag keys. */
 static void track_tag_keys(struct kap_family *f, const struct kap_tags *tags)
 {
     uint64_t hash = 0;
@@ -432,7 +459,7 @@ static void track_tag_keys(struct kap_family *f, const struct kap_tags *tags)
         f->has_varied_keys = true;
 }
 
-/* Under the write lock. */
+/* Creates a series and enters it into the cache. The caller holds the write lock. */
 static struct kap_series *insert_series(struct kap_series_cache *c, struct kap_family *f, struct kap_str key,
                                         uint64_t hash, const struct key_parts *k)
 {

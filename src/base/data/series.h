@@ -1,12 +1,14 @@
-/* The series cache: for each distinct key part of a line ("cpu,host=a,dc=x", as its bytes arrived) of a
- * database and policy one object with all that is worked out from it once: measurement, tag set, and whatever
- * the engine hangs on it. It is a cache: when it is full the least used series leave (second-chance clock)
- * and come back as new objects when they are seen again. Ids are dense and are reused, so that arrays can be
- * indexed by them.
+/* The series cache, which lets the parsers of incoming points skip the measurement and tags of a series that they have
+ * seen before. It maps a series key ("cpu,host=a,dc=x", byte for byte as it arrived) in a database and retention policy
+ * to one object with the parsed measurement and tag set. Series have small IDs that are reused, so the engine can keep
+ * its own data for them in arrays.
  *
- * Life time: who uses series holds a pin from before the look-up until after the last use. A series that left
- * the cache is handed to `retired` (or freed) when all pins of its time are gone. Threads: all. Look-ups of
- * known series run in parallel under a read lock that the caller takes for many of them. */
+ * When the cache is full, series that were not used recently are evicted with the second-chance clock algorithm. An
+ * evicted series comes back as a new object when it is seen again. A user of series holds a pin from before the lookup
+ * until after the last use. An evicted series is freed, or passed to the `retired` hook, only when all pins from before
+ * its eviction have been released.
+ *
+ * The cache is thread-safe. Lookups run in parallel under a read lock, which the caller takes once for many of them. */
 #ifndef KAP_BASE_DATA_SERIES_H
 #define KAP_BASE_DATA_SERIES_H
 
@@ -16,45 +18,62 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-/* The source of points: a database and a policy. Owned by the engine; lives as long as the cache. */
+/* A database and retention policy to which points are written. The engine owns it, and it must live as long as the
+ * cache. */
 struct kap_source {
     const struct kap_sym *db, *rp;
-    uint32_t id; /* part of the look-up key */
+    uint32_t id; /* Distinguishes the sources in the hash of a series. */
 };
 
-/* What all series of one measurement of one source have in common. */
+/* A family is all series of one measurement in one source. It lives as long as the cache. */
 struct kap_family {
     const struct kap_source *source;
+    /* The measurement. */
     const struct kap_sym *name;
-    void *user;                   /* the engine's */
-    uint64_t keys_hash;           /* of the tag keys of its first series; 0: it has none yet */
-    _Atomic bool has_varied_keys; /* a later series has had other tag keys */
-    /* See base/data/line_sorted.h. Points of further sets of fields are sorted one by one. */
+    /* Free for the owner of the cache, to be set in the `family_added` hook. */
+    void *user;
+    /* Hash of the tag keys of the first series, or 0 until there is one. */
+    uint64_t keys_hash;
+    /* A later series has had other tag keys than the first. */
+    _Atomic bool has_varied_keys;
+    /* The same fields have arrived in different orders, so the parser sorts them by name (base/data/line_sorted.h). */
     _Atomic bool is_shuffled;
+    /* Counts the entries written to the ring `orders`. */
     _Atomic uint8_t norders;
+    /* Sorted sets of fields that points share. Points with further sets are sorted one by one. */
     struct kap_field_set *_Atomic sets[16];
-    _Atomic uint64_t orders[4]; /* hashes of the latest sets of names, and of their order */
+    /* Recent lists of field names. Each entry has a hash of the set in its upper half, and a hash of the order in its
+     * lower half. */
+    _Atomic uint64_t orders[4];
 };
 
-/* There may be millions, so they are small: a series stands right behind its tags, in one piece with them, and the values
- * of the tags are parts of its key. */
+/* One series. There may be millions, so it is kept small: it lies directly after its tag set in one allocation, and the
+ * tag values point into its key. */
 struct kap_series {
     const struct kap_family *family;
     union {
-        uint32_t hash;              /* while it is in the cache */
-        struct kap_series *retired; /* list, once it has left */
+        /* Hash of the key and source, while the series is in the cache. */
+        uint32_t hash;
+        /* Next in a list of evicted series, after the eviction. */
+        struct kap_series *retired;
     };
     uint32_t id;
-    _Atomic uint32_t next_id; /* of the series that followed it last time: a guess */
-    uint32_t tags_offset;     /* bytes from its tags to it */
+    /* ID of the series that followed this one in the input last time. The parser uses it as a prediction. */
+    _Atomic uint32_t next_id;
+    /* Distance in bytes from the start of the tag set to this struct. */
+    uint32_t tags_offset;
+    /* Length of `key`, which is not terminated. */
     uint16_t nkey;
-    _Atomic bool was_used; /* since the clock's hand last came by */
-    bool
-        needs_slow_path; /* two backslashes before a space, or a newline: where such a line ends is for the careful parser */
+    /* The series was used since the eviction clock last checked it. */
+    _Atomic bool was_used;
+    /* The key contains a newline, or two backslashes before a space. Only the parser's slow path finds the end of such
+     * a line correctly. */
+    bool needs_slow_path;
     char key[];
 };
 
-static inline const struct kap_tags *kap_series_tags(const struct kap_series *s) /* the series has one reference */
+/* Returns the tag set of the series. The series holds a reference to it, and the caller gets none. */
+static inline const struct kap_tags *kap_series_tags(const struct kap_series *s)
 {
     return (const struct kap_tags *)(const void *)((const char *)s - s->tags_offset);
 }
@@ -62,53 +81,62 @@ static inline const struct kap_tags *kap_series_tags(const struct kap_series *s)
 struct kap_series_cache;
 struct kap_series_pin;
 
+/* Optional callbacks to the owner of the cache. */
 struct kap_series_hooks {
     void *ctx;
-    /* The first series of a family was added, and is not visible to others yet; under the write lock. */
+    /* Called under the write lock when a family is created, before other threads can see it. */
     void (*family_added)(void *ctx, struct kap_family *f);
-    /* Series that are not in use any more, linked by `retired`: free each with kap_series_free(), at any time and
-     * from any thread. No lock is held. */
+    /* Receives evicted series that are no longer in use, linked by `retired`. The owner must free each with
+     * kap_series_free(), at any time and from any thread. It is called without the cache's lock. */
     void (*retired)(void *ctx, struct kap_series *list);
 };
 
-/* hooks may be NULL. */
+/* Creates a cache for up to `max` series. `hooks` may be NULL. */
 struct kap_series_cache *kap_series_cache_new(size_t max, const struct kap_series_hooks *hooks);
-void kap_series_cache_free(struct kap_series_cache *c); /* no pins are left */
+void kap_series_cache_free(struct kap_series_cache *c); /* All pins must have been released. */
 size_t kap_series_cache_len(struct kap_series_cache *c);
 size_t kap_series_cache_bytes(struct kap_series_cache *c);
+/* Frees a series that was passed to the `retired` hook, and makes its ID available again. */
 void kap_series_free(struct kap_series_cache *c, struct kap_series *s);
 
+/* Returns a pin. No series that is in the cache now or later is freed until the pin is released. Pinning and unpinning
+ * take the lock themselves. */
 struct kap_series_pin *kap_series_pin(struct kap_series_cache *c);
 void kap_series_unpin(struct kap_series_cache *c, struct kap_series_pin *pin);
 
-void kap_series_lock(struct kap_series_cache *c); /* for look-ups; many may hold it */
+void kap_series_lock(struct kap_series_cache *c); /* Takes the read lock, which lookups need. */
 void kap_series_unlock(struct kap_series_cache *c);
+/* Returns the hash that kap_series_find() and kap_series_add() expect. */
 uint64_t kap_series_hash(const struct kap_source *source, struct kap_str key);
-/* With the lock held. NULL: not known. */
+/* Returns the series and marks it as used, or returns NULL if it is not in the cache. The caller holds the read
+ * lock. */
 struct kap_series *kap_series_find(struct kap_series_cache *c, const struct kap_source *source, struct kap_str key,
                                    uint64_t hash);
-/* With the lock held: all series by their ids, with holes. The list itself stays where it is. */
+/* All cached series by ID, with NULL for unused IDs. Read it only under the read lock. The address of this struct never
+ * changes. */
 struct kap_series_ids {
     struct kap_series **v;
     uint32_t n;
 };
 const struct kap_series_ids *kap_series_ids(const struct kap_series_cache *c);
-/* For who finds a series there. */
+/* Marks a series as used, which protects it from eviction. Call it for a series that was found by its ID. */
 static inline void kap_series_mark_used(struct kap_series *s)
 {
     if (!atomic_load_explicit(&s->was_used, memory_order_relaxed))
         atomic_store_explicit(&s->was_used, true, memory_order_relaxed);
 }
-/* With the lock held, which it gives up for a moment. Fails
- * on duplicate tags and on too many names; the key is otherwise taken to be well-formed. */
+/* Parses the key and adds its series, or returns the series that another thread has just added. The caller holds a pin
+ * and the read lock. The lock is released for a moment to take the write lock. Fails on duplicate tags and on too many
+ * distinct names, and otherwise assumes that the key is well-formed. */
 enum kap_status kap_series_add(struct kap_series_cache *c, const struct kap_source *source, struct kap_str key,
                                uint64_t hash, struct kap_series **ret, struct kap_error *err);
-/* Checks the next `n` series and removes those that were not used since the last check. If it reaches all series
- * every few minutes, the cache contains the active series, not all that ever existed. */
+/* Checks the next `n` IDs, and evicts the series that were not used since their last check. If the calls cover all
+ * series every few minutes, the cache holds only the active series, and not all that ever existed. */
 void kap_series_age(struct kap_series_cache *c, size_t n);
-/* Bounds the number of distinct names (kap_sym) that input may make; 0: no bound. */
+/* Limits the number of distinct names of measurements, tags and fields that input may create, because interned names
+ * (struct kap_sym) are never freed. 0 means no limit. */
 void kap_series_limit_names(struct kap_series_cache *c, size_t max_names);
-/* Interns a name of the input under that bound; NULL: it would pass it. */
+/* Interns a name from the input. Returns NULL if the name is new and the limit is reached. */
 const struct kap_sym *kap_series_intern_name(struct kap_series_cache *c, struct kap_str name);
 
 #endif

@@ -1,3 +1,5 @@
+/* Implements immutable, reference-counted tag sets (base/data/tags.h, base/data/tags_private.h). A set is one
+ * allocation: the header, the sorted tags, and then the text of the values. */
 #include "base/data/tags_private.h"
 #include <stdatomic.h>
 
@@ -7,6 +9,7 @@
 static struct kap_tags empty = { .refs = 1 };
 const struct kap_tags *const kap_tags_empty = &empty;
 
+/* Casts const away, so that the reference count can be changed. */
 static struct kap_tags *get_mutable(const struct kap_tags *t)
 {
     return (struct kap_tags *)(uintptr_t)t;
@@ -18,8 +21,8 @@ static uint64_t mix_hash(uint64_t h, uint64_t x)
     return h ^ (h >> 32);
 }
 
-/* Stable insertion of `tag` by key; a key that is there already takes the new value. Sets are small, and
- * those that arrive are nearly always sorted, which costs one comparison each. */
+/* Inserts a tag at its sorted position, or replaces the value if the key exists. Insertion sort is enough, because sets
+ * are small and nearly always arrive sorted, which costs one comparison for each tag. */
 static void insert_tag(struct kap_tags *t, struct kap_tag tag)
 {
     uint32_t at = t->n;

@@ -1,12 +1,15 @@
-/* Tag sets that are made in place, as the head of a larger piece of memory. Private to the data room. */
+/* Builds a tag set (base/data/tags.h) at the start of a larger allocation. Series and groups use this to share one
+ * allocation with their tags, which saves memory when there are millions of them. Private to base/data. */
 #ifndef KAP_BASE_DATA_TAGS_PRIVATE_H
 #define KAP_BASE_DATA_TAGS_PRIVATE_H
 
 #include "base/data/tags.h"
 
-/* Begins a set at `piece`, which is of kap_small_alloc() and goes away with the last reference, with all that stands behind the
- * set: there the values have to be. `v`: sorted by key, each once. */
+/* Initializes a tag set with one reference at the start of `piece`, which must come from kap_small_alloc(). The whole
+ * allocation is freed with the set's last reference. `v` must be sorted by key and have no duplicate keys. The text of
+ * the values is not copied, and must lie in the same allocation, after the set. */
 void kap_tags_init_in_place(void *piece, const struct kap_tag *v, size_t n);
+/* Returns the size of a set of `n` tags, without the text of the values. */
 static inline size_t kap_tags_base_bytes(size_t n)
 {
     return sizeof(struct kap_tags) + n * sizeof(struct kap_tag);

@@ -1,3 +1,4 @@
+/* Implements the type names and the comparison of the values of fields and expressions (base/data/value.h). */
 #include "base/data/value.h"
 
 const char *kap_type_name(enum kap_type t)

@@ -1,3 +1,6 @@
+/* Start and stop of the alert service (alerts.h), and its main cycle. After any input, and when the timer fires,
+ * run_due_work() runs the replicated log and the alert table on the control loop, and passes the resulting deliveries
+ * to the dispatcher. This file also deletes the alert state of finished tasks. alerts_impl.h has the types. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/burst.h"
@@ -25,7 +28,7 @@ void kap_alerts_schedule_work(struct kap_alerts *a)
     kap_loop_post(a->opts.loop, run_due_work, a);
 }
 
-/* --- topic states in the format of the cluster and the store --- */
+/* --- Stored states, and the callbacks of the topics --- */
 
 void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret)
 {
@@ -51,6 +54,7 @@ void alerts_topic_drop(void *ctx, struct kap_str topic)
     kap_topics_delete(((const struct kap_alerts *)ctx)->topics, topic);
 }
 
+/* Deletes the state of an event ID that has not changed for a long time from the replicated log and the outbox. */
 static void on_forgotten(void *ctx, struct kap_str topic, struct kap_str id)
 {
     struct kap_alerts *a = ctx;
@@ -59,6 +63,7 @@ static void on_forgotten(void *ctx, struct kap_str topic, struct kap_str id)
         kap_alert_db_drop_state(a->db, topic, id);
 }
 
+/* Frees what the dispatcher and the history keep about a handler whose task was removed. */
 static void forget_handler(void *ctx, struct kap_str topic, struct kap_str id)
 {
     struct kap_alerts *a = ctx;
@@ -66,7 +71,8 @@ static void forget_handler(void *ctx, struct kap_str topic, struct kap_str id)
     kap_history_forget_handler(a->opts.history, topic, id);
 }
 
-/* The store is being read, so the history gets it by the queue, as a change without a topic. */
+/* Reports a loaded alert that ended too long ago to be listed. The outbox is being read at this time, so the history
+ * gets the alert through its queue, as a change without a topic. */
 static void on_past_alert(void *ctx, const struct kap_event *ev)
 {
     const struct kap_alert_change c = { .alert = { .task = kap_sym_str(kap_sym(ev->task)), .time_ns = ev->time_ns },
@@ -87,8 +93,9 @@ static void on_topic_deleted(void *ctx, struct kap_str topic)
     kap_alerts_schedule_work(a);
 }
 
-/* --- the dispatcher --- */
+/* --- The dispatcher --- */
 
+/* Releases the processed outcomes after they were confirmed. */
 static void release_processed(struct kap_alerts *a)
 {
     for (size_t i = 0; i < a->nprocessed; i++) {
@@ -98,7 +105,6 @@ static void release_processed(struct kap_alerts *a)
     a->nprocessed = 0;
 }
 
-/* Passes on what the inputs since the last call have requested. */
 void alerts_dispatch_all(struct kap_alerts *a)
 {
     if (a->dispatch && a->nannouncements)
@@ -114,13 +120,13 @@ void alerts_dispatch_all(struct kap_alerts *a)
     release_processed(a);
 }
 
-/* --- tasks and handlers --- */
+/* --- Tasks and handlers --- */
 
 struct forget_call {
     struct kap_alerts *a;
     struct kap_str task;
     int64_t last_run_ns;
-    bool awaits_leader; /* This is the result of the call. */
+    bool awaits_leader; /* Result: another member leads, so the caller has to wait for the deletion. */
 };
 
 static bool follows_leader(const struct kap_alerts *a)
@@ -132,7 +138,7 @@ static bool follows_leader(const struct kap_alerts *a)
 static void forget_on_loop(void *arg)
 {
     struct forget_call *c = arg;
-    alerts_read_all(c->a); /* processes its last events */
+    alerts_read_all(c->a); /* The last events of the task come first. */
     kap_topics_forget_task(c->a->topics, c->task, c->last_run_ns);
     c->awaits_leader = follows_leader(c->a);
 }
@@ -144,8 +150,8 @@ void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t l
         (void)kap_alerts_await_commands(a);
 }
 
-/* Returns a time that separates the task's finished runs from later ones, or 0 if it is not known. It comes from the definition and
- * not from the clock, because another member may have begun a run of which this member has not heard yet. */
+/* Returns a time that separates the task's finished runs from later ones, or 0 if it is not known. It comes from the
+ * definition and not from the clock, because another member may have begun a run that this member does not know yet. */
 static int64_t find_last_finished_run(struct kap_tasks *tasks, struct kap_str task)
 {
     struct kap_task_copy copy;
@@ -155,7 +161,8 @@ static int64_t find_last_finished_run(struct kap_tasks *tasks, struct kap_str ta
         disabled_run_ns = copy.run_ns;
         kap_task_copy_done(&copy);
     }
-    const int64_t enabled_run_ns = kap_tasks_enabled_run(tasks, task); /* It may have been enabled before the copy. */
+    /* The task may have been enabled before the copy was made. */
+    const int64_t enabled_run_ns = kap_tasks_enabled_run(tasks, task);
     return enabled_run_ns ? enabled_run_ns - 1 : disabled_run_ns;
 }
 
@@ -163,7 +170,7 @@ struct forget_runs_call {
     struct kap_alerts *a;
     struct kap_str topic, task;
     enum kap_topic_use use;
-    bool awaits_leader; /* This is the result of the call. */
+    bool awaits_leader; /* Result: another member leads, so the caller has to wait for the deletion. */
 };
 
 static void forget_runs_on_loop(void *arg)
@@ -172,7 +179,7 @@ static void forget_runs_on_loop(void *arg)
     struct kap_alerts *a = c->a;
     if (a->is_closed || !a->tasks)
         return;
-    alerts_read_all(a); /* processes the last events of the run */
+    alerts_read_all(a); /* The last events of the run come first. */
     const int64_t last_run_ns = c->use == KAP_TOPIC_CLOSED_ALONE ? INT64_MAX
                                                                  : find_last_finished_run(a->tasks, c->task);
     const bool has_asked = last_run_ns && kap_topics_forget_runs(a->topics, c->topic, c->task, last_run_ns);
@@ -182,7 +189,8 @@ static void forget_runs_on_loop(void *arg)
 void kap_alerts_forget_runs(struct kap_alerts *a, struct kap_str topic, enum kap_topic_use use)
 {
     const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
-    const struct kap_str scope = KAP_STR("main:"); /* A replay deletes its topics when it ends. */
+    /* Only the topics of live tasks have this prefix. A replay deletes its own topics when it ends. */
+    const struct kap_str scope = KAP_STR("main:");
     if (alert->persist_topics || !kap_str_has_prefix(topic, scope))
         return;
     const char *task = topic.p + scope.n, *colon = memchr(task, ':', topic.n - scope.n);
@@ -194,6 +202,7 @@ void kap_alerts_forget_runs(struct kap_alerts *a, struct kap_str topic, enum kap
         (void)kap_alerts_await_commands(a);
 }
 
+/* Fills in what a handler of that type needs from the server: its identity, URLs, callbacks and configuration. */
 static void fill_handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
     struct kap_alerts *a = ctx;
@@ -219,13 +228,14 @@ void kap_alerts_set_overrides(struct kap_alerts *a, const struct kap_overrides *
     a->overrides = overrides;
 }
 
-/* --- timers --- */
+/* --- The main cycle --- */
 
 static void on_timer(uv_timer_t *timer)
 {
     kap_alerts_schedule_work(timer->data);
 }
 
+/* Ends a drain that is in progress, and posts its callback. */
 static void finish_drain(struct kap_alerts *a)
 {
     if (!a->on_drained)
@@ -236,17 +246,20 @@ static void finish_drain(struct kap_alerts *a)
     kap_loop_post(a->opts.loop, drained, a->drained_ctx);
 }
 
+/* Passes the members of a new view to the cluster, which shows them in the API. */
 static void publish_view(struct kap_alerts *a)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
-    const uint64_t views = kap_replog_stats(a->replog).views; /* their numbers may be equal */
+    /* Views are counted, as two views may have the same number. */
+    const uint64_t views = kap_replog_stats(a->replog).views;
     if (views == a->shown_views)
         return;
     a->shown_views = views;
     kap_cluster_set_alert_members(a->cluster, ids, kap_replog_view(a->replog, ids, KAP_COUNT(ids)));
 }
 
-/* The last member that stops publishes what `aggregate` handlers have collected. Until then the other members do. */
+/* Makes `aggregate` handlers publish what they have collected if this is the last member that stops. Until then the
+ * other members publish it. */
 static void finish_topics(struct kap_alerts *a)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
@@ -257,6 +270,7 @@ static void finish_topics(struct kap_alerts *a)
     kap_topics_finish(a->topics);
 }
 
+/* Does all work that is due in the replicated log and the alert table, and sets the timer for the next deadline. */
 static void run_due_work(void *arg)
 {
     struct kap_alerts *a = arg;
@@ -287,13 +301,15 @@ static void run_due_work(void *arg)
     uv_timer_start(&a->timer, on_timer, (uint64_t)wait_ms, 0);
 }
 
-/* --- life --- */
+/* --- Start and stop --- */
 
+/* Logs a warning about a new handler whose events cannot be delivered. */
 static void on_precheck_warning(void *ctx, struct kap_str topic, const struct kap_handler *h, const char *why)
 {
     kap_log(KAP_LOG_WARN, "alert", why, kap_kv_n("topic", topic), kap_kv_n("handler", h->id));
 }
 
+/* Creates the topics, the dispatcher and the dead letters. */
 static void make_topics(struct kap_alerts *a, bool persist)
 {
     const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
@@ -331,7 +347,7 @@ static void make_topics(struct kap_alerts *a, bool persist)
     a->dead_letters = kap_dead_letters_new(a->db, a->dispatch, kap_str(a->opts.identity->server_id));
 }
 
-/* "http://serverA:9092/kapacitor/v1": the base of links in notifications. */
+/* Builds the base URLs for links in notifications, such as "http://serverA:9092/kapacitor/v1" for the API. */
 static void add_api_url(struct kap_alerts *a)
 {
     const struct kap_config_http *http = kap_config_section(a->opts.config, "http");
@@ -399,6 +415,7 @@ void kap_alerts_detach(struct kap_alerts *a)
     kap_alerts_resume(a);
 }
 
+/* Drops the last events of a removed member's tasks, and then accepts events again. */
 static void become_idle(void *arg)
 {
     struct kap_alerts *a = arg;
@@ -420,7 +437,7 @@ void kap_alerts_resume(struct kap_alerts *a)
 
 void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *ctx), void *ctx)
 {
-    finish_drain(a); /* ends an earlier drain */
+    finish_drain(a); /* This ends an earlier drain. */
     a->on_drained = done;
     a->drained_ctx = ctx;
     a->are_topics_finished = false;
@@ -451,7 +468,7 @@ static void store_if_needed(void *alerts)
         kap_alerts_store(a);
 }
 
-/* A disk that fails is reported by the outbox. */
+/* Errors are ignored, as the outbox itself reports a failing disk. */
 void kap_alerts_await_stored(struct kap_alerts *a)
 {
     struct kap_error ignored;
@@ -539,7 +556,8 @@ void kap_alerts_set_members(struct kap_alerts *a, const struct kap_member_life *
 
 void kap_alerts_receive_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes)
 {
-    alerts_read_inbox(a); /* the member that has loaded the state also needs the events from before */
+    /* The inbox comes first, as a member that has loaded a state also needs the events from before it. */
+    alerts_read_inbox(a);
     kap_replog_receive(a->replog, member, bytes);
     kap_alerts_schedule_work(a);
 }

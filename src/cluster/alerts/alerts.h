@@ -1,7 +1,12 @@
-/* The path of alert events in this process: from alert nodes through the log of the leader, the durable outbox and the
- * topics to the dispatcher, and the results of deliveries back. Connects alert/, delivery/ and store/alert_db on the
- * control loop. Threads: as documented for each function. Ownership: owned by the daemon; options are borrowed until
- * freed. */
+/* The alert service carries alert events through this process. Alert nodes pass it their events. It submits them to the
+ * replicated log, whose leader accepts each event once for the whole cluster. Accepted events update the alert table,
+ * and the leader passes them to the dispatcher, which notifies the handlers. The outbox keeps undelivered events on
+ * disk.
+ *
+ * The service owns these parts, and connects them on the control loop. It also runs the replicated log for the other
+ * modules that use it.
+ *
+ * Ownership: the daemon owns the service, which borrows its options. Threads: as each function says. */
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_H
 #define KAP_CLUSTER_ALERTS_ALERTS_H
 
@@ -15,7 +20,7 @@
 #include "base/loop.h"
 #include "config/definitions/overrides.h"
 
-#define KAP_TASK_ALERTS_TOPIC "kapacitor" /* of the alerts about the server's own problems */
+#define KAP_TASK_ALERTS_TOPIC "kapacitor" /* The topic of the alerts about the server's own problems. */
 
 struct kap_alerts;
 
@@ -26,83 +31,103 @@ struct kap_alerts_options {
     const struct kap_identity *identity;
     const char *data_dir;
     struct kap_str hostname;
-    struct kap_history *history; /* receives all changes */
+    struct kap_history *history; /* Receives all changes of alerts. */
 };
 
 struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts);
-/* Opens the outbox and loads its events. Nothing is delivered before kap_alerts_start(). */
+/* Opens the outbox, and loads its events. Nothing is delivered before kap_alerts_start(). */
 enum kap_status kap_alerts_open(struct kap_alerts *a, struct kap_error *err);
-/* The state after an event, in the format of the store. */
+/* Appends the state of an event ID whose latest event is `last`, in the format of the outbox. */
 void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret);
-/* Between a packed row (alerts/state/table.h) and its stored state, which begins with a hash for earlier versions. */
+/* These two convert between an encoded row of the alert table (alerts/state/table.h) and its stored state, which begins
+ * with a hash for earlier releases. The result of kap_alerts_unwrap_row() points into `state`. */
 void kap_alerts_wrap_row(struct kap_str packed, struct kap_buf *out);
 struct kap_str kap_alerts_unwrap_row(struct kap_str state);
+/* Begins to run the replicated log, and to deliver. Call it on the control loop's thread. */
 void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster);
-/* Work has entered or left the quarantine (base/quarantine.h). The loop's thread. */
+/* Reports that work has entered or left the quarantine (base/quarantine.h), and replays the dead letters that were
+ * released. Call it on the control loop. */
 void kap_alerts_quarantine_changed(struct kap_alerts *a);
-/* Hands over pending deliveries to other members, then calls done(ctx), after for_ns at most. The loop's thread. */
+/* Begins a drain: passes the pending deliveries to other members, because this one stops or is removed. Calls done(ctx)
+ * afterwards, or after `for_ns` at the latest. Call it on the control loop. */
 void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *ctx), void *ctx);
-void kap_alerts_resume(struct kap_alerts *a); /* after a drain: the member stays in the cluster */
-/* Waits until the log has the events that this member's tasks have raised so far. False: that takes too long. Any thread but the
- * loop's. */
+/* Lets this member deliver again after a drain, as it stays in the cluster. Call it on the control loop. */
+void kap_alerts_resume(struct kap_alerts *a);
+/* Waits until the replicated log has the events that this member's tasks have raised so far. Returns false after five
+ * seconds without that. Any thread but the control loop. */
 bool kap_alerts_await_logged(struct kap_alerts *a);
-/* The same, and then until this member's disk has those that are pending. */
+/* Does the same, and then waits until those events that are pending are on this member's disk. */
 void kap_alerts_await_stored(struct kap_alerts *a);
-/* Before the end: kap_alerts_store() passes all pending events and states to the outbox, on the loop's thread.
- * kap_alerts_flush() waits until they are on disk. */
+/* These two are for a stop. kap_alerts_store() passes all pending events and states to the outbox, on the control
+ * loop's thread. kap_alerts_flush() waits until they are on disk. */
 void kap_alerts_store(struct kap_alerts *a);
 void kap_alerts_flush(struct kap_alerts *a);
-void kap_alerts_close(struct kap_alerts *a); /* timers; the loop's thread */
-void kap_alerts_free(struct kap_alerts *a);  /* after the loop has drained; NULL is fine */
+/* Stops the timers and the dispatcher, and closes the outbox. Call it on the control loop's thread. */
+void kap_alerts_close(struct kap_alerts *a);
+/* Frees the service after the control loop has run all posted calls. Accepts NULL. */
+void kap_alerts_free(struct kap_alerts *a);
 
-/* The configuration overrides for handlers. To be called before handlers are defined. Borrowed. */
+/* Sets the configuration overrides for handlers, which are borrowed. Call it before handlers are defined. */
 void kap_alerts_set_overrides(struct kap_alerts *a, const struct kap_overrides *overrides);
 
-/* To be called before the start, when the tasks are loaded: events may be for handlers in the scripts of tasks that do
- * not run here. */
 struct kap_tasks;
+/* Sets the tasks, and loads the handlers that pending events need from the scripts of tasks, which may not run here.
+ * Call it when the tasks are loaded, before kap_alerts_start(). */
 void kap_alerts_set_tasks(struct kap_alerts *a, struct kap_tasks *tasks);
-/* The tasks whose limits messages name. Set NULL before they are freed. */
+/* Sets the tasks from whose scripts notifications quote thresholds. Set NULL before the tasks are freed. */
 void kap_alerts_set_scripts(struct kap_alerts *a, struct kap_tasks *tasks);
 
 struct kap_topics *kap_alerts_topics(struct kap_alerts *a);
-struct kap_str kap_alerts_console_url(const struct kap_alerts *a); /* the base of links in notifications */
-bool kap_alerts_is_store_failing(void *alerts); /* the store cannot be written at present; any thread, cheap */
+struct kap_str kap_alerts_console_url(const struct kap_alerts *a); /* Returns the base URL of links in notifications. */
+/* Returns true if the outbox cannot be written at present. It is cheap, and may be called on any thread. */
+bool kap_alerts_is_store_failing(void *alerts);
 struct kap_silences *kap_alerts_silences(struct kap_alerts *a);
-struct kap_stored_silences; /* config/definitions/silences.h */
-/* The store in which the leader removes silences that end with their alerts, and acknowledges alerts that join an
- * acknowledged incident. NULL: stops that, and waits for a change in progress. To be called while the loop runs. */
+struct kap_stored_silences; /* Defined in config/definitions/silences.h. */
+/* Sets the store of silences. There the leader removes silences that end with their alerts, and acknowledges alerts
+ * that join an acknowledged incident. NULL ends that, and waits for a change in progress, so the control loop must be
+ * running. */
 void kap_alerts_set_silence_store(struct kap_alerts *a, struct kap_stored_silences *stored);
 
-/* The users beside whom the keys of links in notifications are stored. NULL: notifications get no links to answer. */
-struct kap_users; /* config/definitions/users.h */
+struct kap_users; /* Defined in config/definitions/users.h. */
+/* Sets the store of users, which also holds the keys that sign action links. With NULL, notifications get no such links
+ * for acknowledging or silencing an alert. */
 void kap_alerts_set_link_store(struct kap_alerts *a, struct kap_users *users);
 
-/* For nodes, on any worker. Blocks while too many events are pending. */
+/* Queues an event of an alert node, and takes its own reference. Blocks while too many events are pending. Any worker
+ * thread. */
 void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev);
-/* Passes a command (alerts/state/table.h) to the leader, after the events that this thread has collected. Does not block. */
+/* Passes a command of an alert node (alerts/state/table.h) to the leader, after the events that this thread has
+ * collected. Does not block. */
 void kap_alerts_send_node_command(struct kap_alerts *a, struct kap_str command);
-/* While the bundle is open, events of this thread may be passed on in batches, the last one when the bundle is
- * closed. */
+/* Opens or closes a bundle for the calling thread. While it is open, the thread's events may be passed on in batches.
+ * Closing it passes on the rest. */
 void kap_alerts_set_bundling(struct kap_alerts *a, bool open);
 
-/* Returns when the events that were collected so far are submitted. Any thread. */
+/* Returns when the events that were collected so far are submitted to the replicated log. Any thread. */
 void kap_alerts_await_submitted(struct kap_alerts *a);
-/* Has the leader delete the alert state of a deleted task, whose last run began at `last_run_ns`. If this member has a leader, it
- * waits up to five seconds for the deletion, so that a new task with the same ID does not continue that state. Any thread but the
- * loop's. */
+/* Makes the leader delete the alert state of a deleted task, whose last run began at `last_run_ns`. If this member
+ * follows a leader, it waits up to five seconds for the deletion, so that a new task with the same ID does not continue
+ * that state. Any thread but the control loop. */
 void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns);
 
-/* For the cluster, on the loop's thread. */
-void kap_alerts_detach(struct kap_alerts *a);      /* this member was removed: the others deliver pending events */
-void kap_alerts_tasks_ended(struct kap_alerts *a); /* after that; any thread but the loop's */
+/* --- For the cluster, on the control loop unless noted --- */
+/* Reports that this member was removed from its cluster. The other members deliver its pending events, and new ones are
+ * dropped. */
+void kap_alerts_detach(struct kap_alerts *a);
+/* Reports that the tasks of the removed member have been disabled, so new events count again. Any thread but the
+ * control loop. */
+void kap_alerts_tasks_ended(struct kap_alerts *a);
+/* Sets the list of all members with their liveness. */
 void kap_alerts_set_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n);
-/* The replicated log, which also has the input of the cluster. After an input to it, kap_alerts_schedule_work() has it processed. */
+/* Returns the replicated log, which also orders the input of the cluster. Call kap_alerts_schedule_work() after passing
+ * it anything. */
 struct kap_replog *kap_alerts_get_replog(struct kap_alerts *a);
+/* Schedules a run of the replicated log, the alert table and the timers on the control loop. */
 void kap_alerts_schedule_work(struct kap_alerts *a);
+/* Passes a message of another member to the replicated log. */
 void kap_alerts_receive_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes);
 
-void kap_alerts_write_stats(struct kap_alerts *a,
-                            struct kap_stat_writer *w); /* statistics; any thread but the loop's */
+/* Writes the statistics. Any thread but the control loop. */
+void kap_alerts_write_stats(struct kap_alerts *a, struct kap_stat_writer *w);
 
 #endif

@@ -1,10 +1,12 @@
-/* The API of alerts: pending deliveries, dead letters, stuck handlers and statistics. */
+/* What the API shows of the alert service (alerts_api.h): pending deliveries, dead letters, stuck handlers and
+ * statistics. The functions run on the caller's thread, and make a synchronous call to the control loop for data that
+ * belongs to it. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/json_member.h"
 #include "base/mem.h"
 
-/* --- pending deliveries, for the API --- */
+/* --- Pending deliveries --- */
 
 size_t kap_alerts_each_pending(struct kap_alerts *a, size_t most,
                                void (*fn)(void *ctx, const struct kap_delivery_info *i), void *ctx)
@@ -12,12 +14,13 @@ size_t kap_alerts_each_pending(struct kap_alerts *a, size_t most,
     return kap_dispatch_each(a->dispatch, most, fn, ctx);
 }
 
-/* --- dead letters, for the API --- */
+/* --- Dead letters and stuck handlers --- */
 
+/* The arguments and the result of a call to the control loop about dead letters. */
 struct letter_call {
     struct kap_alerts *a;
     uint64_t id;
-    struct kap_event *ev; /* to replay; NULL: the letter is deleted */
+    struct kap_event *ev; /* The event to replay, or NULL if the letter is to be deleted. */
     struct kap_json *j;
     struct kap_error *err;
     enum kap_status status;
@@ -34,7 +37,7 @@ void kap_alerts_write_dead_letters(struct kap_alerts *a, struct kap_json *j)
     struct letter_call c = { .a = a, .j = j };
     if (kap_loop_call(c.a->opts.loop, list_on_loop, &c))
         return;
-    kap_json_array(j); /* the server is shutting down */
+    kap_json_array(j); /* The server is shutting down, so the list is empty. */
     kap_json_array_end(j);
 }
 
@@ -63,6 +66,7 @@ static void change_on_loop(void *arg)
                       : kap_dead_letters_delete(c->a->dead_letters, c->id, c->err);
 }
 
+/* Replays or deletes a dead letter on the control loop. */
 static enum kap_status change_letter(struct letter_call *c)
 {
     if (!kap_loop_call(c->a->opts.loop, change_on_loop, c))
@@ -101,12 +105,14 @@ struct stuck_call {
     void *ctx;
 };
 
+/* Passes a handler to the caller's function if it is stuck. */
 static void report_stuck(void *ctx, const struct kap_dispatch_stats *s)
 {
     const struct stuck_call *call = ctx;
     const int64_t now_ns = kap_clock_wall(call->a->opts.clock);
     int64_t since_ns = now_ns;
-    /* Between two attempts the dispatcher does not have the event, and another member may have it. */
+    /* Between two attempts the dispatcher does not have the event, and another member may have it. So the failing
+     * events count too. */
     const size_t failing = s->failing_ns ? kap_failing_count(call->a->failing, s->topic, s->handler, now_ns, &since_ns)
                                          : 0;
     const int64_t for_ns = KAP_MAX(s->stuck_ns, failing ? KAP_MIN(now_ns - since_ns, s->failing_ns) : 0);
@@ -124,8 +130,9 @@ void kap_alerts_each_stuck_handler(struct kap_alerts *a, void (*fn)(void *ctx, c
     kap_dispatch_each_stats(a->dispatch, report_stuck, &(struct stuck_call){ a, fn, ctx });
 }
 
-/* --- statistics --- */
+/* --- Statistics --- */
 
+/* The statistics that have to be read on the control loop. */
 struct stats {
     struct kap_alerts *a;
     struct kap_replog_stats replog;

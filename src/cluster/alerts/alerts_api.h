@@ -1,44 +1,59 @@
-/* Commands for the alert table, and the pending and failed deliveries of this member. Threads: any but the loop's. */
+/* The part of the alert service (alerts.h) that API requests and tasks use: sending commands to the leader's alert
+ * table, and inspecting this member's pending deliveries and dead letters. A dead letter is a delivery that was given
+ * up.
+ *
+ * Threads: any but the control loop. */
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_API_H
 #define KAP_CLUSTER_ALERTS_ALERTS_API_H
 
 #include "alerts/notify/dispatch.h"
 
 struct kap_alerts;
-struct kap_json; /* base/json.h */
+struct kap_json; /* Defined in base/json.h. */
 
-/* Passes a command (alerts/state/table.h) that does not come from a node to the leader. */
+/* Passes a command (alerts/state/table.h) that does not come from an alert node to the leader. Does not wait for its
+ * execution. */
 void kap_alerts_send_command(struct kap_alerts *a, struct kap_str command);
-/* Waits until the leader has executed the commands. False: it has not within five seconds, and will do so later. */
+/* Waits until the leader has executed the commands that this member has sent so far. Returns false if that takes more
+ * than five seconds; they are then executed later. */
 bool kap_alerts_await_commands(struct kap_alerts *a);
 
+/* What is happening to the task that an alert node's topic belongs to. */
 enum kap_topic_use {
     KAP_TOPIC_OPENS,        /* A replica of the task is about to start. */
     KAP_TOPIC_CLOSED,       /* A replica has stopped. Its run may continue on other members. */
-    KAP_TOPIC_CLOSED_ALONE, /* The task has stopped on a single server. */
+    KAP_TOPIC_CLOSED_ALONE, /* The task has stopped on a server without other members. */
 };
-/* With persist-topics = false, has the leader delete the rows that finished runs have left in the anonymous topic of an alert
- * node. Before the topic opens, it waits up to five seconds for that deletion, if this member has a leader. */
+/* With persist-topics = false, makes the leader delete the rows that finished runs of a task have left in the anonymous
+ * topic of one of its alert nodes. With KAP_TOPIC_OPENS it waits up to five seconds for that deletion, if this member
+ * follows a leader. */
 void kap_alerts_forget_runs(struct kap_alerts *a, struct kap_str topic, enum kap_topic_use use);
 
-/* A handler that has deliveries to make and makes none. Borrowed for the call. */
+/* A handler that has pending deliveries, and completes none. The strings are valid only during the callback. */
 struct kap_stuck_handler {
     struct kap_str topic, handler;
+    /* Number of its pending deliveries. */
     size_t waiting;
+    /* How long it has been stuck. */
     int64_t for_ns;
-    const char *error; /* of the latest attempt; "" */
+    /* The error of the latest attempt, or "". */
+    const char *error;
 };
 
-/* Includes handlers that have waited only for a moment. */
+/* Calls `fn` for each stuck handler, including those that have waited only for a moment. */
 void kap_alerts_each_stuck_handler(struct kap_alerts *a, void (*fn)(void *ctx, const struct kap_stuck_handler *s),
                                    void *ctx);
-/* Calls fn with the first `most` pending deliveries, while the dispatcher is blocked. Returns the number of all. */
+/* Calls `fn` for the first `most` pending deliveries, while the dispatcher is blocked. Returns the number of all
+ * pending deliveries. */
 size_t kap_alerts_each_pending(struct kap_alerts *a, size_t most,
                                void (*fn)(void *ctx, const struct kap_delivery_info *i), void *ctx);
 
-void kap_alerts_write_dead_letters(struct kap_alerts *a, struct kap_json *j); /* an array, the oldest first */
+/* Writes the dead letters as a JSON array, the oldest first. */
+void kap_alerts_write_dead_letters(struct kap_alerts *a, struct kap_json *j);
 size_t kap_alerts_count_dead_letters(struct kap_alerts *a);
-/* KAP_ENOTFOUND: there is no such letter. KAP_ESTATE: it is being replayed, or the server stops. */
+/* These two deliver a dead letter again, or delete it. They return KAP_ENOTFOUND if there is no such letter, and
+ * KAP_ESTATE if the server is stopping. A letter that is being replayed cannot be deleted, which also returns
+ * KAP_ESTATE. */
 enum kap_status kap_alerts_replay_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err);
 enum kap_status kap_alerts_drop_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err);
 

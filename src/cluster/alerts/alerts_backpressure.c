@@ -1,16 +1,19 @@
-/* Blocks tasks while they raise events faster than these are delivered or stored. The loop itself must not block, as
- * the other members would then regard this one as failed.
+/* Blocks tasks while they raise alert events faster than these are delivered or stored. Tasks then wait in
+ * kap_alerts_collect(). The control loop itself, on which this code runs, must not block, as the other members would
+ * regard this one as failed.
  *
- * Tasks may be 256 events ahead on a single server, and 1,024 in a cluster. An event that is delivered within
- * milliseconds, or within 0.2 s when other members have it too, is never written to the outbox. */
+ * Tasks may be 256 events ahead on a single server, and 1,024 in a cluster (backlog.h). An event is never written to
+ * the outbox on disk if it is delivered within milliseconds, or within 0.2 s when other members have it too. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/stopping.h"
 
-/* Pending events that exist only in the memory of this member. Events that are delivered within milliseconds are never stored, so
- * with fast handlers this limits how far tasks are ahead of them. With slow handlers tasks wait until the events are stored. */
+/* Maximum number of pending events that exist only in this member's memory. With fast handlers, events are never
+ * stored, so this limits how far tasks are ahead of the handlers. With slow handlers, tasks wait until the events are
+ * stored. */
 enum { AT_RISK_MAX = 256 };
 
+/* Updates whether too much waits to be written to the outbox, with hysteresis, and logs each change. */
 static void check_outbox(struct kap_alerts *a)
 {
     const bool was_full = a->backpressure.outbox_is_full;

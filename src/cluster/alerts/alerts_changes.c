@@ -1,13 +1,17 @@
-/* The work that follows changes of alerts and may have to wait: the history, and changes of stored silences and link keys. It
- * runs on the thread of alerts/state/changes.h. */
+/* The work that follows changes of alerts and may block, so that the control loop cannot do it: writing the history,
+ * changing stored silences, and storing the keys of action links. It runs on the history thread
+ * (alerts/state/changes.h). The last section records delivery attempts in the history. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"
 #include "alerts/state/group_event.h"
 #include "base/mem.h"
 
-enum { SWEEP_MS = 5000 }; /* a silence may name an alert that never changes again */
+/* Interval for checking the silences that end with their alerts, as a silence may name an alert that never changes
+ * again. */
+enum { SWEEP_MS = 5000 };
 
+/* Passes a change of an alert, or the result of a notification, to the history. */
 static void on_change(void *ctx, const struct kap_alert_change *c)
 {
     const struct kap_alerts *a = ctx;
@@ -17,8 +21,10 @@ static void on_change(void *ctx, const struct kap_alert_change *c)
         kap_history_add_change(a->opts.history, &c->alert, c->is_muted, c->is_stored);
 }
 
-/* --- alerts that join an acknowledged incident --- */
+/* --- Alerts that join an acknowledged incident --- */
 
+/* A queued request to acknowledge an alert with the author, note and expiry of its incident's acknowledgement. It lives
+ * in its own arena. */
 struct incident_ack {
     struct incident_ack *next;
     struct kap_arena *arena;
@@ -46,7 +52,7 @@ void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_st
     kap_alert_changes_wake(a->changes);
 }
 
-/* If this fails, the escalation of the alert continues. */
+/* Stores the acknowledgement, which is a kind of silence. If that fails, the escalation of the alert continues. */
 static void acknowledge_alert(struct kap_alerts *a, const struct incident_ack *c, const struct kap_listed_alert *alert)
 {
     const int64_t now_ns = kap_clock_wall(a->opts.clock);
@@ -66,6 +72,7 @@ static void acknowledge_alert(struct kap_alerts *a, const struct incident_ack *c
                       kap_kv_n("id", c->row.id), kap_kv_s("err", err.msg));
 }
 
+/* Acknowledges the queued alerts that are still open, and frees the queue. Without `can_store` it only frees it. */
 static void acknowledge_all(struct kap_alerts *a, bool can_store)
 {
     kap_lock(&a->lock);
@@ -82,20 +89,22 @@ static void acknowledge_all(struct kap_alerts *a, bool can_store)
     kap_listing_free(listing);
 }
 
-/* --- the thread --- */
+/* --- The history thread --- */
 
 static bool has_silence_ended(void *ctx, const struct kap_silence *s)
 {
     return kap_topics_is_silence_over(ctx, s);
 }
 
-/* 0: never */
+/* Returns the shorter of two delays, where 0 means never. */
 static int64_t get_earlier_delay(int64_t a, int64_t b)
 {
     return a && b ? KAP_MIN(a, b) : a + b;
 }
 
-/* It waits for the loop, so the loop must not take stored_lock while it runs. */
+/* Runs after each batch of changes: flushes the history, and updates the stored silences and keys. Returns in how many
+ * milliseconds to run again, or 0 for after the next change. It waits for the control loop while it holds
+ * `stored_lock`, so the running loop must not take that lock. */
 static int64_t on_changes_done(void *ctx)
 {
     struct kap_alerts *a = ctx;
@@ -130,9 +139,10 @@ void kap_alerts_set_silence_store(struct kap_alerts *a, struct kap_stored_silenc
     kap_unlock(&a->stored_lock);
 }
 
-/* --- on threads of the dispatcher --- */
+/* --- On threads of the dispatcher --- */
 
-/* The history of each alert shows the message of its group. */
+/* Records the attempt to send the message of a group of alerts once for each of these alerts, so that the history of
+ * each shows it. */
 static void record_group_attempt(struct kap_history *history, struct kap_dispatch_attempt t,
                                  const struct kap_dispatch_outcome *o)
 {
@@ -164,7 +174,8 @@ void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t)
     for (; rest.n && kap_event_is_group(rest.outcomes->ev); rest.outcomes++, rest.n--)
         record_group_attempt(a->opts.history, *t, rest.outcomes);
     kap_history_add_attempt(a->opts.history, &rest);
-    kap_alert_changes_wake(a->changes); /* to write the history, and a new key of links */
+    /* The history thread has to write the history, and possibly a new key of action links. */
+    kap_alert_changes_wake(a->changes);
 }
 
 bool alerts_describe_incidents(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out)

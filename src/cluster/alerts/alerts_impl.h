@@ -1,8 +1,25 @@
-/* What the files of cluster/alerts share. They are the server's driver of the alert table (alerts/state/table.h).
+/* Internal types and functions of the alert service (alerts.h), which carries alert events from the tasks to the
+ * handlers.
  *
- *   alerts            the loop's timer, start and stop       alerts_inbox     events, commands and outcomes from other threads
- *   alerts_delivery   src/protocol/replicated_log and the disk     alerts_table     what the table asks of the leader
- *   alerts_changes    the thread for history and silences    alerts_upgrade   what release 0.2.0 has stored */
+ * Other threads put events into an inbox. The control loop submits them to the replicated log, whose leader accepts
+ * each event once. Every member applies accepted events to its alert table (alerts/state/table.h), which has one row
+ * for each topic and event ID. The leader passes the deliveries to the dispatcher, whose outcomes return through the
+ * inbox. The outbox keeps undelivered events on disk. A command is a request that the leader executes on the table,
+ * such as to end an alert.
+ *
+ * Everything belongs to the control loop unless a comment names a lock or another thread.
+ *
+ * Files:
+ *   alerts.c                  start and stop, and the timer of the control loop
+ *   alerts_inbox.c            events, commands and outcomes from other threads
+ *   alerts_replog.c           the callbacks of the replicated log, and the outbox
+ *   alerts_table.c            the callbacks of the alert table
+ *   alerts_backpressure.c     blocks tasks that raise events too fast
+ *   alerts_changes.c          the work of the history thread: the history and stored silences
+ *   alerts_links.c            links in notifications
+ *   alerts_remote_handlers.c  handlers in the scripts of tasks that do not run here
+ *   alerts_api.c              pending deliveries, dead letters and statistics
+ *   alerts_upgrade.c          converts what release 0.2.0 has stored */
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_IMPL_H
 #define KAP_CLUSTER_ALERTS_ALERTS_IMPL_H
 
@@ -16,157 +33,240 @@
 #include "config/definitions/silences.h"
 #include "base/lock.h"
 
-/* Events queued for the loop, with references, linked by `next`. */
+/* A list of events that are linked by their `next`. It holds a reference to each. */
 struct events {
     struct kap_event *first, *last;
     size_t n;
 };
 
+/* An encoded command in the inbox. */
 struct command {
     struct command *next;
-    size_t after;    /* the number of events in the inbox that were collected before it */
-    bool is_of_node; /* it also follows the events that wait for their inhibitors */
+    size_t after;    /* Number of events in the inbox that precede the command. */
+    bool is_of_node; /* The command comes from an alert node, so it also follows the delayed events. */
     size_t n;
     char bytes[];
 };
 
-/* Queue from other threads to the loop, which takes all entries at once. */
+/* The queue from other threads to the control loop, which takes its whole content at once. */
 struct inbox {
     struct events events;
     struct command *commands, *last_command;
-    struct kap_dispatch_outcome *outcomes; /* with references and copies of errors */
+    /* Outcomes of deliveries. Each holds a reference to its event, and owns its error text. */
+    struct kap_dispatch_outcome *outcomes;
     size_t noutcomes, outcomes_cap;
+    /* A call of alerts_read_inbox() is posted to the loop. */
     bool is_posted;
 };
 
 struct kap_alerts {
     struct kap_alerts_options opts;
-    const struct kap_overrides *overrides; /* NULL until the definitions can be read */
+    /* The configuration overrides for handlers. NULL until the definitions can be read. */
+    const struct kap_overrides *overrides;
     struct kap_cluster *cluster;
-    _Atomic size_t nmembers; /* including this one */
+    /* Number of members, including this one. */
+    _Atomic size_t nmembers;
+    /* The outbox. NULL before kap_alerts_open() and after kap_alerts_close(). */
     struct kap_alert_db *db;
+    /* The topics with their handlers, and the alert table. */
     struct kap_topics *topics;
     struct kap_silences *silences;
+    /* The queue to the history thread. */
     struct kap_alert_changes *changes;
-    kap_mutex stored_lock;                       /* for the next two members */
-    struct kap_stored_silences *stored_silences; /* NULL: silences are not removed */
-    /* After its removal from a cluster, the alerts of this member are those of the others. It drops events until its
-     * tasks are disabled, and reviews no row until it has new alerts, or has merged its rows with those of other members. */
+    /* Guards `stored_silences`. The history thread holds it while it changes definitions. */
+    kap_mutex stored_lock;
+    /* The stored definitions of silences. While it is NULL, the history thread does not change them. */
+    struct kap_stored_silences *stored_silences;
+    /* After this member is removed from its cluster, its alerts belong to the other members.
+     * - ALERTS_ACTIVE: the normal state.
+     * - ALERTS_REMOVED: events are dropped until the tasks are disabled.
+     * - ALERTS_IDLE: no row is reconciled until there are new alerts, or the rows were merged with those of other
+     *   members. */
     enum { ALERTS_ACTIVE, ALERTS_REMOVED, ALERTS_IDLE } mode;
-    _Atomic bool is_deciding;           /* kap_replog_may_decide() */
-    _Atomic bool is_woken;              /* for the table, or it cannot be any more */
-    struct incident_ack *incident_acks; /* see alerts_changes.c; guarded by `lock` */
+    /* This member leads and may act on the table. It is a copy of kap_replog_may_decide() for other threads. */
+    _Atomic bool is_deciding;
+    /* A wake-up for the alert table is posted to the loop, or must not be posted because the service is not running. */
+    _Atomic bool is_woken;
+    /* Alerts that the history thread is to acknowledge, as they have joined an acknowledged incident. Guarded by
+     * `lock`. */
+    struct incident_ack *incident_acks;
+    /* The events whose deliveries have failed so far. */
     struct kap_failing *failing;
+    /* Number of events that were muted. */
     uint64_t silenced;
     struct kap_replog *replog;
-    uint64_t shown_views; /* number of views when the cluster was last given the present one */
+    /* The replicated log's count of views when the cluster was last given the current view. */
+    uint64_t shown_views;
     struct kap_dispatch *dispatch;
     struct kap_dead_letters *dead_letters;
+    /* The timers for the next due work, and for the time limit of a drain. */
     uv_timer_t timer, drain_timer;
+    /* `is_work_scheduled` is set while the call of kap_alerts_schedule_work() is posted to the loop. The others are set
+     * once the outbox has been read, by kap_alerts_start(), and by kap_alerts_close(). */
     bool is_work_scheduled, is_loaded, is_started, is_closed;
-    struct kap_tasks *tasks;        /* tasks with handlers in their scripts; NULL: not set yet */
-    struct kap_map *pending_topics; /* topics of events that were pending at the start; NULL: none */
+    /* The tasks, whose scripts may define handlers. NULL until kap_alerts_set_tasks(). */
+    struct kap_tasks *tasks;
+    /* The task topics that had pending events at the start, until their handlers are loaded. May be NULL. */
+    struct kap_map *pending_topics;
+    /* The base URL of this member's API. */
     struct kap_buf api_url;
-    struct kap_str console_url; /* the first one */
+    /* The first configured URL of the web console, or else this member's own. */
+    struct kap_str console_url;
     struct {
+        /* The configured URLs of the web console for links in notifications, and the arena that holds them. */
         struct kap_arena *arena;
         struct kap_strings consoles;
-        _Atomic unsigned down; /* bits of consoles whose member does not run */
+        /* Bit i is set if the member that serves console i is down. */
+        _Atomic unsigned down;
+        /* Notifications get action links, which acknowledge or silence an alert without a login. */
         bool has_action_links;
-        kap_mutex lock;          /* of `users`, which stored_lock guards as well */
-        struct kap_users *users; /* who has the keys of links; NULL: there are none */
+        /* Guards `users`. Changing that field requires `stored_lock` too, so either lock suffices for reading it. */
+        kap_mutex lock;
+        /* The store that has the keys for signing action links. While it is NULL, no action links are made. */
+        struct kap_users *users;
+        /* A key was made that has not been stored yet. */
         _Atomic bool has_new_key;
-        int64_t retry_ns; /* monotonic: when to store it */
+        /* Monotonic time of the next attempt to store it. */
+        int64_t retry_ns;
     } links;
     struct {
-        kap_mutex lock;          /* Held while a thread that sends reads `tasks`. */
-        struct kap_tasks *tasks; /* NULL: before their start and after their end */
+        /* Held while a thread of the dispatcher reads `tasks`. */
+        kap_mutex lock;
+        /* The tasks whose scripts notifications describe. NULL before they start, and after they end. */
+        struct kap_tasks *tasks;
     } scripts;
+    /* The handlers that are to get the current event. It is reused for each event. */
     struct kap_decision decision;
+    /* Events that wait briefly, so that an alert that inhibits them can be submitted first. */
     struct delayed {
         struct events events;
-        int64_t *due_ns; /* monotonic: for each of them, from `first` on */
+        /* The monotonic time at which each event is due, from index `first` on. */
+        int64_t *due_ns;
         size_t first, cap;
-    } delayed;                       /* see alerts_inbox.c */
-    struct old_records *old_records; /* see alerts_upgrade.c; NULL: there are none */
-    struct kap_buf encoded_row;      /* the encoded event, for the call */
+    } delayed;
+    /* What release 0.2.0 has stored about contacts, until it is converted at the start. May be NULL. */
+    struct old_records *old_records;
+    /* A scratch buffer for encoding a row. */
+    struct kap_buf encoded_row;
+    /* While a drain is in progress, the function to call when it ends. Otherwise NULL. */
     void (*on_drained)(void *ctx);
     void *drained_ctx;
-    bool are_topics_finished; /* what internal handlers had collected was published since the drain began */
-    struct kap_dispatch_delivery *deliveries; /* for the dispatcher, with references */
+    /* Since the drain began, internal handlers have published what they had collected. */
+    bool are_topics_finished;
+    /* Deliveries that are yet to be passed to the dispatcher. Each holds a reference to its event. */
+    struct kap_dispatch_delivery *deliveries;
     size_t ndeliveries, deliveries_cap;
-    struct kap_dispatch_position *announcements; /* positions to announce to it before; names are in the arena */
+    /* Positions of coming deliveries, which are announced to the dispatcher first. Their strings are in `names`. */
+    struct kap_dispatch_position *announcements;
     size_t nannouncements, announcements_cap;
     struct kap_arena *names;
-    struct kap_dispatch_outcome *processed; /* processed outcomes that have to be confirmed */
+    /* Outcomes that were processed, and are yet to be confirmed to the dispatcher. */
+    struct kap_dispatch_outcome *processed;
     size_t nprocessed, processed_cap;
-    kap_mutex lock; /* guards the inbox */
+    /* Guards `inbox`, `last_executed_command` and `blocks_tasks`. */
+    kap_mutex lock;
+    /* Broadcast when the inbox may have space again, when commands were executed, and when the service is closed. */
     pthread_cond_t progress;
     struct inbox inbox;
-    uint64_t last_sent_command, last_executed_command; /* numbers of this member's commands */
-    bool blocks_tasks;                                 /* the inbox takes no events of tasks */
+    /* The numbers of this member's latest command, and of the latest one that the leader has executed. */
+    uint64_t last_sent_command, last_executed_command;
+    /* The inbox accepts no events of tasks, which therefore wait. */
+    bool blocks_tasks;
+    /* The reasons for blocking tasks (alerts_backpressure.c). */
     struct backpressure {
+        /* With `outbox_is_full`, too much waits to be written to the outbox. With `is_at_risk`, too many pending events
+         * exist only in this member's memory. */
         bool outbox_is_full, is_at_risk;
         struct kap_backlog backlog;
     } backpressure;
 };
 
-/* alerts.c */
-/* Passes the requested deliveries to the dispatcher. */
+/* --- alerts.c --- */
+/* Passes the collected deliveries, announcements and confirmations to the dispatcher. */
 void alerts_dispatch_all(struct kap_alerts *a);
+/* Deletes a topic that another member has deleted. */
 void alerts_topic_drop(void *ctx, struct kap_str topic);
 
-/* alerts_inbox.c */
+/* --- alerts_inbox.c --- */
+/* Processes all outcomes, events and commands in the inbox. */
 void alerts_read_inbox(void *alerts);
-void alerts_read_all(void *alerts); /* also the events that wait for their inhibitors */
+void alerts_read_all(void *alerts); /* Does the same, and also submits all delayed events at once. */
+/* Processes only the outcomes in the inbox. */
 void alerts_read_outcomes(struct kap_alerts *a);
-void alerts_on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n); /* any thread */
+/* Adds the outcomes of deliveries to the inbox. May be called on any thread. */
+void alerts_on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n);
+/* Queues a copy of an event for another topic, on behalf of a `publish` handler. */
 void alerts_publish(void *ctx, struct kap_str topic, struct kap_event *ev);
-int64_t alerts_submit_delayed(struct kap_alerts *a, int64_t now_ns); /* returns when the next one is due */
+/* Submits the delayed events that are due at `now_ns`. Returns when the next one is due, or INT64_MAX. */
+int64_t alerts_submit_delayed(struct kap_alerts *a, int64_t now_ns);
+/* Wakes the threads that wait for this member's commands up to that number, which the leader has executed. */
 void alerts_on_executed(void *ctx, uint64_t number);
 
-/* alerts_table.c */
+/* --- alerts_table.c --- */
+/* Returns the callbacks for the alert table. */
 struct kap_alert_table_driver alerts_table_driver(struct kap_alerts *a);
-void alerts_execute_commands(struct kap_alerts *a); /* the commands that this member has got as the leader */
-int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns); /* returns when to call it again */
+/* Executes the commands that this member has received as the leader. */
+void alerts_execute_commands(struct kap_alerts *a);
+/* Executes commands, and on the leader sends what is due for the rows of the table. Returns when to call it again. */
+int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns);
+/* Records the result of a notification in its row. */
 void alerts_note_result(struct kap_alerts *a, const struct kap_notification_result *r);
 
-/* alerts_backpressure.c: blocks or releases the tasks that raise events. Returns when to check again. */
+/* --- alerts_backpressure.c --- */
+/* Blocks or releases the tasks that raise events. Returns when to check again. */
 int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns);
 
-/* alerts_changes.c */
+/* --- alerts_changes.c --- */
+/* Creates the queue to the history thread. */
 void alerts_changes_new(struct kap_alerts *a);
 void alerts_changes_free(struct kap_alerts *a);
+/* Queues the acknowledgement of an alert that has joined an acknowledged incident. */
 void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
                                int64_t expires_ns);
+/* Records a delivery attempt in the history. Runs on a thread of the dispatcher. */
 void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t);
+/* Appends the names of the incidents of the events. Returns true if those that are not OK belong to one incident. Runs
+ * on a thread of the dispatcher. */
 bool alerts_describe_incidents(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
-/* alerts_links.c */
+/* --- alerts_links.c --- */
 void alerts_links_new(struct kap_alerts *a);
+/* Looks up what a notification says about the rule in the script of the event's task. May be called on any thread. */
 void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret);
 void alerts_links_free(struct kap_alerts *a);
-void alerts_links_update_members(struct kap_alerts *a); /* members have failed or returned */
+/* Updates which consoles are down, after members have failed or returned. */
+void alerts_links_update_members(struct kap_alerts *a);
+/* Sets the console URLs and the maker of action links for a type of handler. May be called on any thread. */
 void alerts_links_fill_env(struct kap_alerts *a, const struct kap_handler_type *type, struct kap_handler_env *ret);
-/* Stores new keys, with stored_lock held. Returns in how many milliseconds to call it again; 0: not by itself. */
+/* Stores new keys of action links. The caller holds `stored_lock`. Returns in how many milliseconds to try again, or 0
+ * if there is no need. */
 int64_t alerts_links_store(struct kap_alerts *a);
 
-/* alerts_remote_handlers.c: notes an event that was read from the outbox, in binary form. */
+/* --- alerts_remote_handlers.c --- */
+/* Remembers the topic of an encoded event from the outbox, so that kap_alerts_set_tasks() loads its handlers. */
 void alerts_note_pending(struct kap_alerts *a, struct kap_str packed);
-/* Finds the handlers in the script of a task that does not run here. */
+/* Loads the handlers of a task's topic from the task's script. This is for a task that does not run here. */
 enum kap_status alerts_load_script_handlers(struct kap_alerts *a, struct kap_str topic, struct kap_error *err);
-void alerts_ensure_script_handlers(struct kap_alerts *a, const struct kap_event *ev); /* if its topic lacks them */
+/* Does the same for the topic of an event, if that topic lacks its handlers. */
+void alerts_ensure_script_handlers(struct kap_alerts *a, const struct kap_event *ev);
 
-/* alerts_upgrade.c */
+/* --- alerts_upgrade.c --- */
+/* Keeps a stored state for conversion if it is a record of release 0.2.0. Returns false for any other state. */
 bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str encoded);
-void alerts_convert_old(struct kap_alerts *a); /* when all states are loaded */
+/* Moves the data of release 0.2.0 into the rows. Call it when all states are loaded. */
+void alerts_convert_old(struct kap_alerts *a);
 
-/* alerts_replog.c */
+/* --- alerts_replog.c --- */
+/* Creates the replicated log. */
 void alerts_replog_new(struct kap_alerts *a);
+/* Loads the pending events, the rows and the dead letters from the outbox. */
 enum kap_status alerts_replog_load(struct kap_alerts *a, struct kap_error *err);
-struct kap_replog_event alerts_replog_make_event(struct kap_event *ev); /* takes the reference */
-/* Takes no reference. */
+/* Describes an event for the replicated log. The result takes over the caller's reference. */
+struct kap_replog_event alerts_replog_make_event(struct kap_event *ev);
+/* Submits an event to the replicated log. The caller keeps its reference. */
 void alerts_replog_submit(struct kap_alerts *a, struct kap_event *ev);
+/* Reports the outcome of a delivery attempt to the replicated log. */
 void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
-void alerts_update_lease(struct kap_alerts *a); /* passes the lease to the dispatcher */
+/* Passes the leader's lease to the dispatcher, which sends nothing after the lease ends. */
+void alerts_update_lease(struct kap_alerts *a);
 
 #endif

@@ -1,4 +1,7 @@
-/* How events, commands and the outcomes of deliveries get from other threads to the loop. */
+/* The inbox of the alert service, by which other threads pass work to the control loop: events from alert nodes,
+ * commands for the leader's alert table, and the outcomes of deliveries from the dispatcher. The loop takes the whole
+ * inbox at once, and passes its content to the replicated log. Events and commands keep their order. alerts_impl.h has
+ * the types, and declares the functions. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/state/group_event.h"
@@ -7,11 +10,12 @@
 #include "base/prefetch.h"
 #include "base/mem.h"
 
-#define INBOX_EVENTS_MAX 128       /* most events queued for the loop, which processes them within milliseconds */
-#define BUNDLE_EVENTS 128          /* events that a worker passes on at a time */
-#define LEADER_WAIT_NS (5 * KAP_S) /* how long a request waits for the leader */
+/* Tasks wait once the inbox has this many events. The loop processes them within milliseconds. */
+#define INBOX_EVENTS_MAX 128
+#define BUNDLE_EVENTS 128          /* Maximum number of events that a worker passes on at a time. */
+#define LEADER_WAIT_NS (5 * KAP_S) /* How long a caller waits for the leader. */
 
-/* With the lock held. */
+/* Makes the loop read the inbox, unless that is scheduled already. The caller holds `lock`. */
 static void post_inbox(struct kap_alerts *a)
 {
     if (a->inbox.is_posted)
@@ -20,24 +24,28 @@ static void post_inbox(struct kap_alerts *a)
     kap_loop_post(a->opts.loop, alerts_read_inbox, a);
 }
 
-/* --- outcomes from the dispatcher --- */
+/* --- Outcomes from the dispatcher --- */
 
 static void note_failure(void *a, const struct kap_notification_result *r)
 {
     alerts_note_result(a, r);
 }
 
+/* Records the outcome of an ordinary delivery attempt, and reports it to the replicated log. */
 static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
     if (o->verdict == KAP_RETRY)
         kap_failing_add(a->failing, o->ev, o->handler, kap_clock_wall(a->opts.clock));
     if (o->verdict == KAP_GIVE_UP)
         kap_dead_letters_add(a->dead_letters, o->ev, o->handler, o->error, kap_clock_wall(a->opts.clock));
-    if (o->verdict == KAP_RETRY && kap_replog_may_decide(a->replog)) /* other results come from the log */
+    /* Only a failed attempt is recorded in the table here. Final results come from the log. */
+    if (o->verdict == KAP_RETRY && kap_replog_may_decide(a->replog))
         kap_event_spread_result(o->ev, o->handler, KAP_RESULT_RETRYING, kap_clock_wall(a->opts.clock), note_failure, a);
     alerts_replog_report_outcome(a, o);
 }
 
+/* Handles an outcome, and keeps it for its confirmation. The replay of a dead letter is no delivery of the log, so its
+ * success is sent to the leader as a command. */
 static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
     if (a->dispatch && !kap_dead_letters_outcome(a->dead_letters, o->ev, o->handler, o->verdict, o->error)) {
@@ -51,11 +59,10 @@ static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outc
     a->processed[a->nprocessed++] = *o;
 }
 
-/* Called on a thread of the dispatcher. */
 void alerts_on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n)
 {
     struct kap_alerts *a = ctx;
-    for (size_t i = 0; i < n; i++) /* before taking the lock, on which others wait */
+    for (size_t i = 0; i < n; i++) /* This is done before taking the lock, for which other threads wait. */
         kap_event_ref(outcomes[i].ev);
     kap_lock(&a->lock);
     struct inbox *in = &a->inbox;
@@ -69,7 +76,7 @@ void alerts_on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, 
     kap_unlock(&a->lock);
 }
 
-/* Processes and frees the outcomes. */
+/* Processes the outcomes, and frees the array. */
 static void process_outcomes(struct kap_alerts *a, struct kap_dispatch_outcome *outcomes, size_t n)
 {
     kap_clock_freeze();
@@ -81,7 +88,7 @@ static void process_outcomes(struct kap_alerts *a, struct kap_dispatch_outcome *
     kap_clock_unfreeze();
     kap_free(outcomes);
     if (n && !a->is_closed)
-        kap_replog_tick(a->replog); /* starts deliveries that waited for these outcomes */
+        kap_replog_tick(a->replog); /* This starts the deliveries that have waited for these outcomes. */
     alerts_dispatch_all(a);
 }
 
@@ -102,9 +109,9 @@ void alerts_read_outcomes(struct kap_alerts *a)
         kap_free(outcomes);
 }
 
-/* --- on the loop --- */
+/* --- Events and commands, on the control loop --- */
 
-/* Adds an event, and a reference to it. */
+/* Appends an event to a list, and takes a reference to it. */
 static void events_add(struct events *to, struct kap_event *ev)
 {
     ev->next = NULL;
@@ -138,8 +145,10 @@ int64_t alerts_submit_delayed(struct kap_alerts *a, int64_t now_ns)
     return d->events.n ? d->due_ns[d->first] : INT64_MAX;
 }
 
-/* The tasks of an inhibitor and of the alerts that it inhibits run side by side, on the same data. So events with a category
- * wait for a moment, in which an inhibitor of the same or an earlier data time overtakes them. */
+/* Submits an event to the replicated log, or delays it if another alert may inhibit it.
+ *
+ * The task of an inhibiting alert and the tasks that it inhibits run in parallel on the same data. So an event with a
+ * category waits briefly, and an inhibiting event with the same or an earlier data time overtakes it. */
 static void submit_or_delay(struct kap_alerts *a, struct kap_event *ev)
 {
     struct delayed *d = &a->delayed;
@@ -155,6 +164,7 @@ static void submit_or_delay(struct kap_alerts *a, struct kap_event *ev)
     alerts_replog_submit(a, ev);
 }
 
+/* Passes a command to the replicated log. If the log refuses it, callers that wait for the command time out. */
 static void pass_command(struct kap_alerts *a, const struct command *c)
 {
     if (c->is_of_node)
@@ -167,7 +177,7 @@ static void pass_command(struct kap_alerts *a, const struct command *c)
         alerts_execute_commands(a);
 }
 
-/* Processes both in their order, and frees them. */
+/* Processes a list of events and a list of commands in the order of their arrival, and releases both. */
 static void process_events(struct kap_alerts *a, struct kap_event *ev, struct command *c)
 {
     kap_clock_freeze();
@@ -199,7 +209,8 @@ void alerts_read_inbox(void *arg)
     if (in.events.n >= INBOX_EVENTS_MAX)
         pthread_cond_broadcast(&a->progress);
     kap_unlock(&a->lock);
-    process_outcomes(a, in.outcomes, in.noutcomes); /* so that handlers continue while the events are processed */
+    /* Outcomes come first, so that handlers continue while the events are processed. */
+    process_outcomes(a, in.outcomes, in.noutcomes);
     process_events(a, in.events.first, in.commands);
     kap_alerts_schedule_work(a);
 }
@@ -210,9 +221,10 @@ void alerts_read_all(void *alerts)
     (void)alerts_submit_delayed(alerts, INT64_MAX);
 }
 
-/* --- from nodes --- */
+/* --- Events from alert nodes --- */
 
-/* Moves all events to the inbox. */
+/* Moves all events of a list to the inbox. With `may_wait`, it first waits while the inbox is full or tasks are
+ * blocked. */
 static void queue_events(struct kap_alerts *a, struct events *from, bool may_wait)
 {
     kap_lock(&a->lock);
@@ -230,7 +242,8 @@ static void queue_events(struct kap_alerts *a, struct events *from, bool may_wai
     *from = (struct events){ 0 };
 }
 
-/* Events that this worker has collected while it processes one message. */
+/* The events that this worker has collected while it processes one message. They are passed on together to save
+ * locking. */
 static _Thread_local struct bundle {
     bool is_open;
     struct events events;
@@ -250,14 +263,13 @@ void kap_alerts_set_bundling(struct kap_alerts *a, bool open)
         queue_events(a, &bundle.events, true);
 }
 
-/* A publish handler sends an event to another topic. Every member creates this event, and it is accepted once. On the
- * loop's thread. */
+/* Every member creates this event, and the leader accepts it once. */
 void alerts_publish(void *ctx, struct kap_str topic, struct kap_event *ev)
 {
     struct events one = { 0 };
     struct kap_event *derived = kap_event_derive(ev, topic);
     events_add(&one, derived);
-    queue_events(ctx, &one, false); /* without blocking, as the loop itself empties the queue */
+    queue_events(ctx, &one, false); /* This must not wait, as it runs on the loop, which empties the inbox. */
     kap_event_unref(derived);
 }
 
@@ -266,8 +278,9 @@ void kap_alerts_await_submitted(struct kap_alerts *a)
     kap_loop_call(a->opts.loop, alerts_read_all, a);
 }
 
-/* --- commands --- */
+/* --- Commands --- */
 
+/* Adds a copy of a command to the inbox, after the events that this thread has collected. */
 static void queue_command(struct kap_alerts *a, struct kap_str command, bool is_of_node)
 {
     struct command *c = kap_alloc(sizeof *c + command.n);
@@ -298,11 +311,14 @@ void alerts_on_executed(void *ctx, uint64_t number)
     kap_unlock(&a->lock);
 }
 
+/* The number of the command for whose execution a thread waits. One of the next two functions sets it on the control
+ * loop. */
 struct awaited {
     struct kap_alerts *a;
     uint64_t number;
 };
 
+/* Selects the latest command so far. */
 static void select_last_command(void *arg)
 {
     struct awaited *w = arg;
@@ -310,6 +326,7 @@ static void select_last_command(void *arg)
     w->number = w->a->last_sent_command;
 }
 
+/* Selects a number that is executed when the log has all events so far. */
 static void select_event_flush(void *arg)
 {
     struct awaited *w = arg;
@@ -319,6 +336,8 @@ static void select_event_flush(void *arg)
     kap_alerts_schedule_work(w->a);
 }
 
+/* Waits until the leader has executed the command that `set_number` selects. Returns false on a timeout, or if the
+ * service is closed. */
 static bool await_leader(struct kap_alerts *a, void (*set_number)(void *awaited))
 {
     struct awaited w = { a, UINT64_MAX };

@@ -1,4 +1,7 @@
-/* What notifications need beside their event: which members serve the web page, tokens to answer alerts, and the task's script. */
+/* Supplies what a notification needs beside its event: the URL of a web console that is up, the facts about the alert's
+ * rule from the task's script, and the token for action links. An action link is a signed link that acknowledges or
+ * silences an alert without a login. Notifications are built on the threads of the dispatcher, so this state has its
+ * own locks. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/link.h"
@@ -9,7 +12,7 @@
 #include "config/definitions/action_links.h"
 #include "tasks/rule_facts.h"
 
-#define STORE_RETRY_NS KAP_MINUTE /* after the store has refused a key */
+#define STORE_RETRY_NS KAP_MINUTE /* Pause after the store has refused a key. */
 
 void alerts_links_new(struct kap_alerts *a)
 {
@@ -40,7 +43,7 @@ void alerts_links_update_members(struct kap_alerts *a)
     atomic_store(&a->links.down, down);
 }
 
-/* --- scripts --- */
+/* --- The scripts of tasks --- */
 
 void kap_alerts_set_scripts(struct kap_alerts *a, struct kap_tasks *tasks)
 {
@@ -58,9 +61,10 @@ void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_ar
     kap_unlock(&a->scripts.lock);
 }
 
-/* --- tokens --- */
+/* --- Tokens of action links --- */
 
-/* Tests of a handler are no alerts: they have no ID of a handler. */
+/* Writes the signed token for the action links of an event to `ret`. Returns false if there is no store for the keys,
+ * or no handler ID, as in the test of a handler. */
 static bool make_token(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret)
 {
     struct kap_alerts *a = ctx;
@@ -93,7 +97,7 @@ void alerts_links_fill_env(struct kap_alerts *a, const struct kap_handler_type *
                                         .token = for_people && a->links.has_action_links ? make_token : NULL };
 }
 
-/* Waits for the store. */
+/* This blocks until the store has the key. */
 int64_t alerts_links_store(struct kap_alerts *a)
 {
     const int64_t now_ns = kap_clock_mono(a->opts.clock);
@@ -114,7 +118,7 @@ int64_t alerts_links_store(struct kap_alerts *a)
 
 void kap_alerts_set_link_store(struct kap_alerts *a, struct kap_users *users)
 {
-    kap_lock(&a->stored_lock); /* a key may be about to be stored */
+    kap_lock(&a->stored_lock); /* The history thread may be about to store a key. */
     kap_lock(&a->links.lock);
     a->links.users = users;
     kap_unlock(&a->links.lock);

@@ -1,7 +1,9 @@
-/* Handlers in the script of a task that does not run here. The task or its replay runs on other members, whose events this one may
- * have to deliver, or it was disabled while events were pending.
+/* Loads the handlers that are defined in the script of a task that does not run here. This member may have to deliver
+ * the task's events nevertheless: the task or its replay runs on other members, or it was disabled while events were
+ * pending.
  *
- * The handlers are looked up at the task's first event. */
+ * Such handlers belong to the anonymous topic of an alert node. They are loaded at the first event of that topic, or at
+ * the start for pending events. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/map.h"
@@ -18,7 +20,7 @@ void alerts_note_pending(struct kap_alerts *a, struct kap_str packed)
     kap_map_put(a->pending_topics, topic, a);
 }
 
-/* topic: "main:TASK:NODE" or "REPLAY:TASK:NODE" */
+/* The name of the topic is "main:TASK:NODE", or "REPLAY:TASK:NODE" with the ID of a replay. */
 enum kap_status alerts_load_script_handlers(struct kap_alerts *a, struct kap_str topic, struct kap_error *err)
 {
     const char *task = (const char *)memchr(topic.p, ':', topic.n) + 1, *end = topic.p + topic.n;
@@ -39,7 +41,7 @@ void alerts_ensure_script_handlers(struct kap_alerts *a, const struct kap_event 
     struct kap_error err;
     if (a->tasks && kap_topics_lacks_inlines(a->topics, ev) &&
         alerts_load_script_handlers(a, ev->topic, &err) != KAP_OK &&
-        ev->level != KAP_LEVEL_OK) /* the alerts of a deleted task are ended later */
+        ev->level != KAP_LEVEL_OK) /* A recovery is not logged, as the alerts of a task are ended after its deletion. */
         kap_log_often(KAP_LOG_WARN, "alert", "received an alert of an unknown task", kap_kv_n("topic", ev->topic),
                       kap_kv_s("err", err.msg));
 }

@@ -1,11 +1,16 @@
-/* Connects src/protocol/replicated_log with topics, the dispatcher, the disk and the cluster. On the loop's thread. */
+/* The callbacks of the replicated log (struct kap_replog_io in protocol/replicated_log/replog.h). That log is a state
+ * machine without I/O, which treats events and states as opaque. These functions connect it to the alert table, the
+ * dispatcher, the outbox on disk and the other members. They run on the control loop.
+ *
+ * The log has an event in two forms: decoded, as a struct kap_event, and encoded, as bytes. What the log calls the
+ * state of an event ID is a row of the alert table. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/group_event.h"
 #include "base/mem.h"
 
-/* --- events --- */
+/* --- Events and rows --- */
 
 struct kap_replog_event alerts_replog_make_event(struct kap_event *ev)
 {
@@ -13,9 +18,10 @@ struct kap_replog_event alerts_replog_make_event(struct kap_event *ev)
     if (!ev->source[0])
         kap_event_hash_source(ev, ev->source);
     const bool derived = ev->publish_count > 0 || ev->task.n == 0;
-    /* A published event has the `sequence` of its origin in the log, so that is equal on all members too. */
+    /* A published event has the `sequence` of the event from which it was made, so that is equal on all members too. */
     const bool is_of_entry = ev->is_of_entry || (ev->publish_count > 0 && ev->task.n > 0);
-    const bool is_group = kap_event_is_group(ev); /* It must not become a state, also when it is read from the disk. */
+    /* The message of a group of alerts must not become a row, even when it is read from the disk. */
+    const bool is_group = kap_event_is_group(ev);
     return (struct kap_replog_event){ .source = { ev->source[0], ev->source[1] },
                                       .topic = ev->topic,
                                       .id = ev->id,
@@ -48,6 +54,7 @@ void alerts_replog_submit(struct kap_alerts *a, struct kap_event *ev)
                       kap_kv_n("id", ev->id), kap_kv_s("err", err.msg));
 }
 
+/* Copies the key that the log has assigned into the decoded event, and returns that event. */
 static struct kap_event *copy_key(struct kap_event *ev, const struct kap_replog_event *e)
 {
     ev->key[0] = e->key.hi;
@@ -61,6 +68,7 @@ static void encode_event(void *ctx, const struct kap_replog_event *e, struct kap
     kap_event_encode(copy_key(e->decoded, e), ret);
 }
 
+/* Decodes an event. Returns a new reference, or NULL if the bytes are damaged. */
 static void *decode_event(void *ctx, const struct kap_replog_event *e)
 {
     struct kap_event *ev = NULL;
@@ -72,7 +80,7 @@ static void *decode_event(void *ctx, const struct kap_replog_event *e)
     return NULL;
 }
 
-/* Called for an event from the log of another member. */
+/* Decodes an event from the log of another member, and loads the handlers that delivering it needs. */
 static void *decode_to_deliver(void *ctx, const struct kap_replog_event *e)
 {
     struct kap_event *ev = decode_event(ctx, e);
@@ -81,6 +89,7 @@ static void *decode_to_deliver(void *ctx, const struct kap_replog_event *e)
     return ev;
 }
 
+/* Returns a new reference to the latest event of an event ID, or NULL if there is none. */
 static void *get_latest_event(void *ctx, struct kap_str topic, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
@@ -89,17 +98,21 @@ static void *get_latest_event(void *ctx, struct kap_str topic, struct kap_str id
     if (!kap_topics_get_encoded_event(((struct kap_alerts *)ctx)->topics, topic, id, &state) ||
         kap_event_decode(kap_buf_str(&state), &ev, &err) != KAP_OK)
         return NULL;
-    ev->topic = kap_arena_str(ev->arena, topic); /* the state may have been copied from another topic */
+    ev->topic = kap_arena_str(ev->arena, topic); /* The row may have been copied from another topic. */
     ev->id = kap_arena_str(ev->arena, id);
     return ev;
 }
 
+/* Compares two runs of a task, which are start times as decimal text. */
 static bool is_earlier_run(struct kap_str run, struct kap_str other)
 {
     int64_t run_ns, other_ns;
     return kap_str_to_i64(run, &run_ns) && kap_str_to_i64(other, &other_ns) && run_ns < other_ns;
 }
 
+/* Returns true if another run of the same task and group has raised the latest event of the ID, and is past this event.
+ * Within one log that has to be a later run. For an event from the other side of a partition, any other run with a
+ * later data time counts. */
 static bool is_superseded(void *ctx, const struct kap_replog_event *e, bool is_of_other_log)
 {
     struct kap_event *last = get_latest_event(ctx, e->topic, e->id);
@@ -112,9 +125,11 @@ static bool is_superseded(void *ctx, const struct kap_replog_event *e, bool is_o
     return is_past;
 }
 
-/* The winner has the runs of tasks that began before the partition. Its `stats` nodes, and so `deadman`, need no brought points, and
- * its `aggregate` handlers collect its own events. A member posts its own problems again while they last. Other posted alerts, and
- * ends by the table, would be lost. */
+/* Returns true if the winner of a partition raises this event itself, so that the losing side may retract it.
+ *
+ * The winner has the runs of tasks that began before the partition, and gets the resubmitted points. Its `stats` nodes,
+ * and so `deadman`, need no such points, and its `aggregate` handlers collect its own events. A member posts its own
+ * problems again while they last. Other posted alerts, and recoveries that the table has made, would be lost. */
 static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
                                 const struct kap_replog_partition_start *parting)
 {
@@ -130,6 +145,7 @@ static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
     return is_raised;
 }
 
+/* Returns true if the handler also succeeds on a machine without a network. */
 static bool is_local_handler(void *ctx, struct kap_str topic, struct kap_str handler)
 {
     struct kap_handler *h = kap_topics_find_handler(((const struct kap_alerts *)ctx)->topics, topic, handler);
@@ -150,6 +166,7 @@ static bool get_row(void *ctx, struct kap_str topic, struct kap_str id, struct k
     return kap_topics_pack_row(a->topics, (struct kap_row_name){ topic, id }, ret);
 }
 
+/* Replaces a row, or deletes it if `encoded` is empty. */
 static void set_row(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str encoded)
 {
     const struct kap_alerts *a = ctx;
@@ -158,6 +175,7 @@ static void set_row(void *ctx, struct kap_str topic, struct kap_str id, struct k
         kap_alert_db_drop_state(a->db, topic, id);
 }
 
+/* Merges the row of a joining member into the leader's. Returns false if they are equal. */
 static bool merge_row(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str encoded,
                       struct kap_replog_merge how)
 {
@@ -166,6 +184,7 @@ static bool merge_row(void *ctx, struct kap_str topic, struct kap_str id, struct
                                 (struct kap_row_merge){ how.is_newer, how.both_changed, how.has_delivered });
 }
 
+/* Makes an event the row of its ID, without notifying any handler. */
 static void set_row_from_event(void *ctx, const struct kap_replog_event *e)
 {
     const struct kap_alerts *a = ctx;
@@ -177,12 +196,14 @@ static void set_row_from_event(void *ctx, const struct kap_replog_event *e)
     kap_event_unref(ev);
 }
 
+/* Lists what internal handlers such as `aggregate` have collected, for a joining member. */
 static void each_collected(void *ctx, void (*fn)(void *fn_ctx, struct kap_str item), void *fn_ctx)
 {
     const struct kap_alerts *a = ctx;
     kap_topics_each_collected(a->topics, kap_clock_mono(a->opts.clock), fn, fn_ctx);
 }
 
+/* Adds one item of that list on the joining member. Returns false if it is damaged. */
 static bool take_collected(void *ctx, struct kap_str item)
 {
     const struct kap_alerts *a = ctx;
@@ -194,7 +215,7 @@ static void release_event(void *ctx, void *decoded)
     kap_event_unref(decoded);
 }
 
-/* Announces the event to the dispatcher, for the handlers that get all events in order. */
+/* Announces the position of an event to the dispatcher, for the handlers that get the events of all IDs in order. */
 static void announce_event(struct kap_alerts *a, const struct kap_event *ev, uint64_t order)
 {
     for (size_t i = 0; i < a->decision.nin_order; i++) {
@@ -208,6 +229,8 @@ static void announce_event(struct kap_alerts *a, const struct kap_event *ev, uin
     }
 }
 
+/* Applies an event to the alert table, and adds the handlers that are to get it to `ret`. The leader also writes a
+ * note, with which its followers apply the same decision. */
 static void decide_handlers(struct kap_alerts *a, const struct kap_replog_event *e, struct kap_event *ev,
                             struct kap_replog_handlers *ret)
 {
@@ -227,6 +250,8 @@ static void decide_handlers(struct kap_alerts *a, const struct kap_replog_event 
     announce_event(a, ev, e->index);
 }
 
+/* Applies an event that the log has accepted, on every member. A follower uses the leader's decision if the entry has
+ * one. Returns the decoded event, or NULL if it is damaged. */
 static void *accept_event(void *ctx, const struct kap_replog_event *e, struct kap_replog_handlers *ret)
 {
     struct kap_alerts *a = ctx;
@@ -237,7 +262,7 @@ static void *accept_event(void *ctx, const struct kap_replog_event *e, struct ka
     if (e->is_decided && ev->task.n == 0)
         kap_topics_note_published(a->topics, ev, kap_clock_mono(a->opts.clock));
     if (e->is_decided && e->note.n) {
-        alerts_ensure_script_handlers(a, ev); /* this member may have to deliver it */
+        alerts_ensure_script_handlers(a, ev); /* This member may have to deliver the event. */
         kap_topics_apply_as_follower(a->topics, ev, e->note, true, kap_clock_mono(a->opts.clock));
         a->silenced += e->is_muted;
     } else {
@@ -247,8 +272,8 @@ static void *accept_event(void *ctx, const struct kap_replog_event *e, struct ka
     return ev;
 }
 
-/* The table decides the previous level. It differs from that of the alert node after a silence, or in a topic that gets only some
- * of the events. */
+/* Writes the previous level that the table has determined into the encoded event. It differs from that of the alert
+ * node after a silence, or in a topic that gets only some of the events. */
 static void set_previous(void *ctx, const struct kap_replog_event *e, char *encoded)
 {
     const struct kap_event *ev = e->decoded;
@@ -256,7 +281,7 @@ static void set_previous(void *ctx, const struct kap_replog_event *e, char *enco
         kap_encoded_event_set_previous(encoded, e->encoded.n, ev->previous);
 }
 
-/* Called on followers when the leader sends a state to handlers without a new event. */
+/* Updates a follower's row when the leader notifies handlers of it without a new event. */
 static void on_accepted_again(void *ctx, const struct kap_replog_event *e, const char *const *handlers, size_t n)
 {
     struct kap_alerts *a = ctx;
@@ -266,11 +291,13 @@ static void on_accepted_again(void *ctx, const struct kap_replog_event *e, const
     kap_event_unref(ev);
 }
 
+/* The ID of a group's message whose delivery has ended. */
 struct ended_group {
     struct kap_alerts *a;
     struct kap_str id;
 };
 
+/* Records the result of a group's message for one of its alerts. */
 static void note_grouped_result(void *ctx, const struct kap_notification_result *r)
 {
     const struct ended_group *group = ctx;
@@ -278,7 +305,7 @@ static void note_grouped_result(void *ctx, const struct kap_notification_result 
     alerts_note_result(group->a, r);
 }
 
-/* False: the event is not the message of a group. */
+/* Records the result of a group's message for each alert in it. Returns false if the event is not such a message. */
 static bool note_group_result(struct kap_alerts *a, const struct kap_replog_event *e, struct kap_str handler,
                               enum kap_send_result result, int64_t wall_ns)
 {
@@ -292,6 +319,7 @@ static bool note_group_result(struct kap_alerts *a, const struct kap_replog_even
     return is_group;
 }
 
+/* Records the final result of a delivery in the alert table. It is called on every member. */
 static void on_delivery_ended(void *ctx, const struct kap_replog_event *e, struct kap_str handler,
                               enum kap_delivery_verdict verdict, int64_t wall_ns)
 {
@@ -312,6 +340,7 @@ static void on_delivery_ended(void *ctx, const struct kap_replog_event *e, struc
                                                                wall_ns });
 }
 
+/* Returns which undelivered events of an ID a handler still gets when there is a newer one. */
 static enum kap_delivery_keeps get_keep_rule(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler)
 {
     static const enum kap_delivery_keeps rules[] = {
@@ -321,20 +350,23 @@ static enum kap_delivery_keeps get_keep_rule(void *ctx, struct kap_str topic, st
     struct kap_handler *h = kap_topics_find_handler(a->topics, topic, handler);
     const enum kap_deliver deliver = h ? h->rules.deliver : KAP_DELIVER_ALL;
     kap_handler_unref(h);
-    /* The protocol knows only the previous level of an event's own group, and groups may share the ID. */
+    /* The log knows only the previous level within an event's own group, and several groups may share the ID. So the
+     * table decides whether the handler was sent an open alert. */
     if (deliver == KAP_DELIVER_INCIDENT &&
         kap_topics_is_open_at_handler(a->topics, (struct kap_row_name){ topic, id }, handler))
         return KAP_DELIVERY_KEEPS_NEWEST;
     return deliver < KAP_DELIVER_NEWEST ? KAP_DELIVERY_KEEPS_ALL : rules[deliver];
 }
 
-/* --- deliveries --- */
+/* --- Deliveries --- */
 
+/* Returns true if `handler` has the destination of the removed handler `former`. */
 static bool is_successor(void *ctx, struct kap_str topic, struct kap_str handler, struct kap_str former)
 {
     return kap_topics_is_successor(((const struct kap_alerts *)ctx)->topics, topic, handler, former);
 }
 
+/* Collects a delivery for the next call of alerts_dispatch_all(). */
 static void queue_delivery(void *ctx, const struct kap_replog_event *e, struct kap_str handler)
 {
     struct kap_alerts *a = ctx;
@@ -344,6 +376,7 @@ static void queue_delivery(void *ctx, const struct kap_replog_event *e, struct k
                                                                       e->accepted_ns };
 }
 
+/* Cancels a delivery. Returns false if it was already sent. */
 static bool cancel_delivery(void *ctx, const struct kap_replog_event *e, struct kap_str handler)
 {
     struct kap_alerts *a = ctx;
@@ -366,7 +399,7 @@ void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatc
         [KAP_GIVE_UP] = KAP_DELIVERY_GAVE_UP,
     };
     const struct kap_replog_key key = { o->ev->key[0], o->ev->key[1] };
-    if (o->is_late) /* An attempt that has failed may have arrived too. */
+    if (o->is_late) /* This applies to any verdict, as an attempt that has failed may have arrived too. */
         kap_replog_note_late(a->replog, o->ev->topic, o->ev->id);
     if (kap_replog_report_outcome(a->replog, key, o->handler,
                                   o->is_unreached ? KAP_DELIVERY_UNREACHED : verdicts[o->verdict]))
@@ -380,7 +413,7 @@ void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatc
     (void)kap_replog_send_command(a->replog, kap_buf_str(&command));
 }
 
-/* --- the disk --- */
+/* --- The outbox on disk --- */
 
 static void store_state(struct kap_alerts *a, const struct kap_replog_store *op)
 {
@@ -389,12 +422,13 @@ static void store_state(struct kap_alerts *a, const struct kap_replog_store *op)
     kap_alert_db_put_state(a->db, op->topic, op->id, op->index, kap_buf_str(&a->encoded_row));
 }
 
+/* Queues one change for the outbox. */
 static void store_change(void *ctx, const struct kap_replog_store *op)
 {
     struct kap_alerts *a = ctx;
     const struct kap_alert_key key = { op->key.hi, op->key.lo };
     if (!a->db)
-        return; /* the server is shutting down */
+        return; /* The server is shutting down. */
     if (op->kind == KAP_REPLOG_STORE_DONE || op->kind == KAP_REPLOG_STORE_DROP)
         kap_failing_end(a->failing, (const uint64_t[]){ op->key.hi, op->key.lo },
                         op->kind == KAP_REPLOG_STORE_DONE ? op->handler : KAP_STR(""));
@@ -432,6 +466,7 @@ static void load_event(void *ctx, struct kap_alert_key key, struct kap_str meta,
     kap_replog_load_event(a->replog, &e, meta, handlers, nhandlers);
 }
 
+/* Loads a stored state, which is the position of the log, a record of release 0.2.0, or a row. */
 static void load_state(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp, struct kap_str encoded)
 {
     struct kap_alerts *a = ctx;
@@ -448,8 +483,9 @@ static void load_state(void *ctx, struct kap_str topic, struct kap_str id, uint6
     if (!kap_packed_row_get_event(encoded, &event) || kap_event_decode(event, &ev, &err) != KAP_OK)
         return;
     struct kap_replog_event latest = alerts_replog_make_event(ev);
-    latest.is_derived |=
-        !ev->sequence; /* An end by the table has the time of the clock, which would make later points old. */
+    /* A recovery that the table has made has the time of the clock instead of the data, which would make later points
+     * look old. */
+    latest.is_derived |= !ev->sequence;
     latest.topic = topic;
     latest.id = id;
     kap_replog_load_state(a->replog, &latest, stamp, encoded);
@@ -475,7 +511,7 @@ enum kap_status alerts_replog_load(struct kap_alerts *a, struct kap_error *err)
     return status;
 }
 
-/* --- the cluster --- */
+/* --- Other members, and the creation of the log --- */
 
 static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
 {
@@ -484,6 +520,7 @@ static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
         kap_cluster_send(a->cluster, member, bytes);
 }
 
+/* Writes a report of the replicated log to the server's log, with a rate limit for each kind. */
 static void log_notice(void *ctx, const struct kap_replog_notice *n)
 {
     static const struct {

@@ -1,4 +1,7 @@
-/* What the alert table asks of the server: entries of the log, and facts about tasks and incidents. On the loop's thread. */
+/* The callbacks of the alert table (struct kap_alert_table_driver in alerts/state/table.h), which has one row for each
+ * topic and event ID. They turn the leader's decisions into entries of the replicated log, and supply facts about tasks
+ * and incidents. This file also makes the leader reconcile the rows: it compares each with what its handlers were sent,
+ * and sends the difference. Everything but wake_loop() runs on the control loop. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"
@@ -8,8 +11,10 @@
 
 #include <stdatomic.h>
 
-/* --- entries of the log --- */
+/* --- Entries of the replicated log --- */
 
+/* Appends an entry that sends the state of a row to one handler. If `handler` is empty, an internal handler has already
+ * got it. */
 static void notify_handler(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
 {
     const struct kap_alerts *a = ctx;
@@ -20,6 +25,7 @@ static void notify_handler(void *ctx, struct kap_event *ev, struct kap_str handl
     kap_replog_notify(a->replog, &e, &handler, handler.n > 0);
 }
 
+/* Appends an entry for a row that has changed without an event. A row that is gone is also deleted from the outbox. */
 static void on_row_changed(void *ctx, struct kap_row_name row, int64_t time_ns)
 {
     const struct kap_alerts *a = ctx;
@@ -29,6 +35,7 @@ static void on_row_changed(void *ctx, struct kap_row_name row, int64_t time_ns)
         kap_alert_db_drop_state(a->db, row.topic, row.id);
 }
 
+/* Appends an event that the table itself has made, such as a recovery. */
 static void raise_event(void *ctx, struct kap_event *ev)
 {
     const struct kap_alerts *a = ctx;
@@ -36,8 +43,8 @@ static void raise_event(void *ctx, struct kap_event *ev)
     kap_replog_accept(a->replog, &e);
 }
 
-/* The leader executes its own command directly. In the queue it would count as a new alert, with which a member that was removed
- * from its cluster begins to review rows again. */
+/* Has the leader execute a command. The leader executes its own directly. In the queue it would count as a new alert,
+ * with which a member that was removed from its cluster begins to reconcile rows again. */
 static void pass_command(void *ctx, struct kap_str command)
 {
     struct kap_alerts *a = ctx;
@@ -45,7 +52,8 @@ static void pass_command(void *ctx, struct kap_str command)
         kap_topics_execute(a->topics, command);
         return;
     }
-    (void)kap_replog_flush(a->replog); /* The command would overtake the events that were not offered yet. */
+    /* The command would otherwise overtake the events that were not offered to the leader yet. */
+    (void)kap_replog_flush(a->replog);
     kap_alerts_send_command(a, command);
 }
 
@@ -59,6 +67,7 @@ static bool has_pending(void *ctx, struct kap_row_name row)
     return kap_replog_has_pending(((const struct kap_alerts *)ctx)->replog, row.topic, row.id);
 }
 
+/* Queues the result of a notification for the history thread, which shows it on open web pages. */
 static void report_result(const struct kap_alerts *a, const struct kap_notification_result *r)
 {
     char *id = kap_strndup(r->row.id.p, r->row.id.n);
@@ -80,16 +89,19 @@ void alerts_note_result(struct kap_alerts *a, const struct kap_notification_resu
         kap_replog_state_changed(a->replog, r->row.topic, r->row.id, state.time_ns);
 }
 
-/* --- tasks and incidents --- */
+/* --- Tasks and incidents --- */
 
+/* Loads the handlers of a topic from the script of a task that does not run here. */
 static void load_handlers(void *ctx, struct kap_str topic)
 {
     struct kap_alerts *a = ctx;
     struct kap_error err;
     if (a->tasks)
-        (void)alerts_load_script_handlers(a, topic, &err); /* the rows of a deleted task know where their ends go */
+        /* Errors are ignored, as the rows of a deleted task have stored where their recoveries go. */
+        (void)alerts_load_script_handlers(a, topic, &err);
 }
 
+/* Reports whether a task runs, is disabled or is deleted. Returns false if the tasks are not loaded yet. */
 static bool get_task_facts(void *ctx, struct kap_str id, struct kap_task_facts *ret)
 {
     const struct kap_alerts *a = ctx;
@@ -102,6 +114,7 @@ static bool get_task_facts(void *ctx, struct kap_str id, struct kap_task_facts *
     return true;
 }
 
+/* Returns a new reference to the graph of a task, or NULL if there is none. */
 static struct kap_graph *get_task_graph(void *ctx, struct kap_str id)
 {
     const struct kap_alerts *a = ctx;
@@ -114,6 +127,8 @@ static struct kap_graph *get_task_graph(void *ctx, struct kap_str id)
     return g;
 }
 
+/* Lists up to `most` other open alerts of the alert's incident that did not begin after it, and returns their
+ * number. */
 static size_t list_earlier_alerts(void *ctx, const struct kap_listed_alert *alert, struct kap_arena *arena,
                                   struct kap_row_name *ret, size_t most)
 {
@@ -129,6 +144,8 @@ static size_t list_earlier_alerts(void *ctx, const struct kap_listed_alert *aler
     return n;
 }
 
+/* Returns the storm of an alert: the alerts of its task in the incident of one location. For an alert that has ended,
+ * it also reports whether others are still open. */
 static struct kap_storm find_storm(void *ctx, const struct kap_listed_alert *alert)
 {
     struct kap_incidents *all = kap_history_incidents(((const struct kap_alerts *)ctx)->opts.history);
@@ -144,7 +161,7 @@ static struct kap_storm find_storm(void *ctx, const struct kap_listed_alert *ale
     return ret;
 }
 
-/* --- reviews --- */
+/* --- Commands and reconciliation --- */
 
 static void on_woken(void *arg)
 {
@@ -153,6 +170,7 @@ static void on_woken(void *arg)
     kap_alerts_schedule_work(a);
 }
 
+/* Makes the control loop run the table, which has work. May be called on any thread. */
 static void wake_loop(void *ctx)
 {
     struct kap_alerts *a = ctx;

@@ -1,5 +1,6 @@
-/* Release 0.2.0 has stored two things beside the states of topics: what contacts were sent, under the topic "/notified", and the
- * times at which posted alerts expire, in the file "posted-alerts". The first start moves both into the rows of the table. */
+/* Converts the alert data of release 0.2.0 at the first start. That release stored two things beside the states of
+ * topics: what each contact of a person was sent, under the topic "/notified", and the times at which posted alerts
+ * expire, in the file "posted-alerts". Both move into the rows of the alert table, and are then deleted. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/activity.h"
@@ -11,9 +12,11 @@
 #include <unistd.h>
 
 #define NOTIFIED "/notified"
-#define BEGAN "/began" /* this contact has the beginning of the present occurrence */
+#define BEGAN "/began" /* The record of this pseudo-contact has the time at which the current alert began. */
+/* The format versions of the records and of the file, and how much of the file is read at most. */
 enum { NOTIFIED_VERSION = 1, ENDS_VERSION = 1, ENDS_BYTES = 256 << 20 };
 
+/* The level that a contact was last sent, and when. */
 struct old_record {
     enum kap_level level;
     int64_t at_ns;
@@ -21,8 +24,8 @@ struct old_record {
 
 struct old_records {
     struct kap_arena *arena;
-    struct kap_map
-        *by_key; /* struct old_record by "TOPIC\nEVENT\nCONTACT"; only the event ID may contain a line break */
+    /* Maps "TOPIC\nEVENT\nCONTACT" to a struct old_record. Only the event ID may contain a line break. */
+    struct kap_map *by_key;
 };
 
 bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str encoded)
@@ -43,6 +46,7 @@ bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct k
     return true;
 }
 
+/* Copies one record into its row, unless it reports a recovery or is from before the current alert began. */
 static void convert_contact(struct kap_alerts *a, struct kap_str key, const struct old_record *one)
 {
     const char *first = memchr(key.p, '\n', key.n), *last = memrchr(key.p, '\n', key.n);
@@ -60,7 +64,8 @@ static void convert_contact(struct kap_alerts *a, struct kap_str key, const stru
         kap_replog_store_state(a->replog, row.topic, row.id);
 }
 
-/* The store keeps the order of its changes, so the records go only when the rows are on disk. */
+/* Converts all records, and deletes them. The outbox keeps the order of its changes, so the records are deleted only
+ * when the rows are on disk. */
 static void convert_contacts(struct kap_alerts *a)
 {
     struct kap_str key;
@@ -71,7 +76,7 @@ static void convert_contacts(struct kap_alerts *a)
     kap_alert_db_drop_topic(a->db, KAP_STR(NOTIFIED));
 }
 
-/* False: the file is damaged. */
+/* Copies the expiry times from the content of the file into the rows. Returns false if the file is damaged. */
 static bool convert_expiry_times(struct kap_alerts *a, struct kap_str data)
 {
     struct kap_snap r;
@@ -86,6 +91,7 @@ static bool convert_expiry_times(struct kap_alerts *a, struct kap_str data)
     return !r.bad;
 }
 
+/* Converts the file if it exists, and deletes it once the rows are on disk. A damaged file is moved aside. */
 static void convert_file(struct kap_alerts *a)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("posted-alerts") });

@@ -1,14 +1,20 @@
+/* Limits the rate of alert events while many are waiting (backlog.h). Each period has an allowance of events, which
+ * applies only while the backlog is long. */
 #include "cluster/alerts/backlog.h"
 
 #include "base/mem.h"
 
+/* The smallest allowance of a period. */
 enum { ALLOWANCE_MIN = KAP_BACKLOG_MAX / 4 };
-/* Tasks continue early, as their next events take a round trip between the members before they can be delivered. */
+/* A long backlog counts as short again below this size. Tasks continue this early because their next events take a
+ * round trip between the members before they can be delivered. */
 enum { SHORT_AGAIN = KAP_BACKLOG_MAX / 8 * 7 };
 
-/* If many events have left the backlog in the last period, processors limit the rate and not an endpoint. Tasks then raise fewer
- * than are delivered, or the backlog and its cost would remain. So it is if the members are behind each other, although
- * few events leave then: each delivery waits for their answers. */
+/* Returns how many events may be raised in the next period.
+ *
+ * If many events have left the backlog in the last period, the processors limit the rate, and not an endpoint. Tasks
+ * must then raise fewer than are delivered, or the backlog and its cost would remain. The same applies if the members
+ * lag behind each other, although few events leave then, as each delivery waits for their confirmations. */
 static uint64_t compute_allowance(const struct kap_backlog *b, uint64_t raised, uint64_t waiting, uint64_t unconfirmed)
 {
     if (unconfirmed >= KAP_BACKLOG_MAX)

@@ -1,3 +1,5 @@
+/* The list of deliveries that were given up (dead_letters.h). Memory has only a summary of each letter. Its event stays
+ * in the outbox on disk until it is replayed. */
 #include "cluster/alerts/dead_letters.h"
 
 #include "base/duration.h"
@@ -8,24 +10,31 @@
 
 struct letter {
     uint64_t id;
-    int64_t time_ns;  /* when it was given up; wall clock */
-    int64_t event_ns; /* of the event's data */
+    /* Wall-clock time at which the delivery was given up. */
+    int64_t time_ns;
+    /* Time of the event's data. */
+    int64_t event_ns;
+    /* The topic, the event ID, the handler and the latest error. All are owned. */
     char *topic, *event, *handler, *error;
     enum kap_level level;
-    struct kap_event *replaying;   /* the event that was passed to the dispatcher; NULL: none */
-    struct kap_event *quarantined; /* its event, if it is to be replayed when a quarantine ends */
+    /* The event that the dispatcher is replaying, or NULL. */
+    struct kap_event *replaying;
+    /* A copy of the event if it is to be replayed when a quarantine ends, or NULL. */
+    struct kap_event *quarantined;
 };
 
 struct kap_dead_letters {
     struct kap_alert_db *db;
     struct kap_dispatch *dispatch;
-    struct letter *v; /* by ascending ID */
+    /* The letters in ascending order of their IDs. */
+    struct letter *v;
     size_t n, cap;
+    /* The highest ID so far, and the bits that identify this member in an ID. */
     uint64_t last_id, member;
 };
 
-/* The lowest bits of an ID identify the member, the others are the time of creation in milliseconds. An ID has 53 bits,
- * so that all JSON parsers read it exactly. */
+/* This many low bits of an ID identify the member, and the others are the time of creation in milliseconds. An ID has
+ * 53 bits, so that all JSON parsers read it exactly. */
 enum { MEMBER_BITS = 12 };
 
 struct kap_dead_letters *kap_dead_letters_new(struct kap_alert_db *db, struct kap_dispatch *dispatch,
@@ -58,6 +67,7 @@ void kap_dead_letters_free(struct kap_dead_letters *d)
     kap_free(d);
 }
 
+/* Deletes a letter from the list and from the disk. */
 static void delete_letter(struct kap_dead_letters *d, struct letter *l)
 {
     kap_alert_db_drop_dead(d->db, l->id);
@@ -66,7 +76,8 @@ static void delete_letter(struct kap_dead_letters *d, struct letter *l)
     memmove(l, l + 1, (--d->n - at) * sizeof *l);
 }
 
-/* A replay is recognised by the address of its event, so the letter must not share it with other deliveries. */
+/* Returns a deep copy of an event, or NULL. A replay is recognised by the address of its event, so the letter must not
+ * share it with other deliveries. */
 static struct kap_event *copy_event(const struct kap_event *ev)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
@@ -75,6 +86,7 @@ static struct kap_event *copy_event(const struct kap_event *ev)
     return kap_event_decode(kap_buf_str(&encoded), &copy, NULL) == KAP_OK ? copy : NULL;
 }
 
+/* Appends a letter to the list in memory. If the list is full, the oldest letter is deleted. */
 static void append_letter(struct kap_dead_letters *d, const struct kap_event *ev, uint64_t id, int64_t time_ns,
                           struct kap_str handler, struct kap_str error)
 {
@@ -157,7 +169,7 @@ enum kap_status kap_dead_letters_read(struct kap_dead_letters *d, uint64_t id, s
 static void replay_letter(struct kap_dead_letters *d, struct letter *l, struct kap_event *ev)
 {
     if (l->replaying)
-        return; /* the request was repeated, as the response was lost */
+        return; /* The request was repeated because its response was lost. */
     l->replaying = kap_event_ref(ev);
     kap_dispatch_send(d->dispatch, ev, kap_str(l->handler), 0);
 }

@@ -1,7 +1,10 @@
-/* Dead letters: deliveries that this member has given up because a retry cannot succeed (the endpoint rejects the
- * request, a template fails, the handler was removed). They are kept until they are replayed successfully, deleted, or
- * replaced by newer ones (KAP_DEAD_LETTERS_MAX).
- * Threads: the loop's. Ownership: owned by alerts.c; arguments of new() are borrowed. */
+/* Dead letters are deliveries that this member has given up because a retry cannot succeed: the endpoint rejects the
+ * request, a template fails, or the handler was removed. Operators list, replay and delete them through the API. A
+ * letter is kept in the outbox on disk until it is replayed successfully or deleted, or is the oldest of more than
+ * KAP_DEAD_LETTERS_MAX.
+ *
+ * Threads: the control loop. Ownership: the alert service (alerts.c) owns the list, which borrows the arguments of
+ * kap_dead_letters_new(). */
 #ifndef KAP_CLUSTER_ALERTS_DEAD_LETTERS_H
 #define KAP_CLUSTER_ALERTS_DEAD_LETTERS_H
 
@@ -13,27 +16,33 @@ enum { KAP_DEAD_LETTERS_MAX = 10000 };
 
 struct kap_dead_letters;
 
-/* IDs are unique across members, which have different `server_id`s. */
+/* Creates an empty list. The IDs of letters contain a hash of `server_id`, so that they differ between members. */
 struct kap_dead_letters *kap_dead_letters_new(struct kap_alert_db *db, struct kap_dispatch *dispatch,
                                               struct kap_str server_id);
-void kap_dead_letters_free(struct kap_dead_letters *d); /* NULL is fine */
-/* Adds a stored dead letter, at the start. */
+void kap_dead_letters_free(struct kap_dead_letters *d); /* Accepts NULL. */
+/* Adds a letter that was read from the outbox, at the start. */
 void kap_dead_letters_load(struct kap_dead_letters *d, const struct kap_alert_dead *letter);
+/* Adds and stores a letter for a delivery that was given up at `wall_ns`. */
 void kap_dead_letters_add(struct kap_dead_letters *d, const struct kap_event *ev, struct kap_str handler,
                           const char *error, int64_t wall_ns);
-/* Reads its event from the disk; the caller's. Any thread but the loop's, as it waits. Fails with KAP_ENOTFOUND. */
+/* Reads the event of a letter from the disk. The caller owns the reference. Returns KAP_ENOTFOUND if there is no such
+ * letter. It blocks, so call it on any thread but the control loop. */
 enum kap_status kap_dead_letters_read(struct kap_dead_letters *d, uint64_t id, struct kap_event **ret,
                                       struct kap_error *err);
-/* Passes that event to the dispatcher once; kap_dead_letters_outcome() handles the outcome. Fails with KAP_ENOTFOUND. */
+/* Passes the event from kap_dead_letters_read() to the dispatcher for one attempt, whose outcome
+ * kap_dead_letters_outcome() handles. Returns KAP_ENOTFOUND if there is no such letter. */
 enum kap_status kap_dead_letters_replay(struct kap_dead_letters *d, uint64_t id, struct kap_event *ev,
                                         struct kap_error *err);
-/* Replays those that were given up because they were quarantined, and are not any more. */
+/* Replays the letters that were given up because their delivery was quarantined, if it no longer is. */
 void kap_dead_letters_release(struct kap_dead_letters *d);
+/* Deletes a letter. Returns KAP_ENOTFOUND if there is none, and KAP_ESTATE while it is being replayed. */
 enum kap_status kap_dead_letters_delete(struct kap_dead_letters *d, uint64_t id, struct kap_error *err);
-/* True: the attempt was a replay, and was handled here. */
+/* Handles the outcome of a replay: success deletes the letter, and a failure updates its error. Returns false if the
+ * attempt was not a replay. */
 bool kap_dead_letters_outcome(struct kap_dead_letters *d, const struct kap_event *ev, struct kap_str handler,
                               enum kap_verdict verdict, const char *error);
-/* A list of objects, oldest first: id, time, topic, event, level, handler, error, replaying. */
+/* Writes an array with one object for each letter, the oldest first. The keys are id, time, event-time, topic, event,
+ * level, handler, error and replaying. */
 void kap_dead_letters_json(const struct kap_dead_letters *d, struct kap_json *j);
 size_t kap_dead_letters_len(const struct kap_dead_letters *d);
 

@@ -1,4 +1,7 @@
-/* The thread that passes the entries to the engine. A write is answered here too, so the tasks of this member have it then. */
+/* The apply thread of the cluster input, and the queue by which the control loop feeds it. The thread removes the
+ * copies from each entry of the replicated log, and passes the remaining points to the engine. It also acknowledges
+ * this member's committed writes, so the local tasks have a write by the time its client gets the response.
+ * cluster_input_impl.h explains the terms. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/log.h"
@@ -9,11 +12,11 @@
 #include "stream/engine/messages.h"
 
 enum {
-    FULL_BYTES = 8 << 20,    /* of entries that wait; then the leader is asked to add no more */
-    STUCK_BYTES = 128 << 20, /* then they are dropped */
+    FULL_BYTES = 8 << 20,    /* When this many bytes are queued, the leader is asked to add no more entries. */
+    STUCK_BYTES = 128 << 20, /* When this many bytes are queued, the entries among them are dropped. */
 };
 
-/* ---- the queue ---- */
+/* --- The queue --- */
 
 struct cluster_input_item *cluster_input_item_new(int kind, struct kap_str bytes)
 {
@@ -29,7 +32,7 @@ static size_t get_item_size(const struct cluster_input_item *item)
     return sizeof *item + item->n;
 }
 
-/* Under the lock, as is the next one. */
+/* Appends an item to the queue. The caller holds `lock`. */
 static void add_item(struct kap_cluster_input *o, struct cluster_input_item *item)
 {
     item->next = NULL;
@@ -38,7 +41,8 @@ static void add_item(struct kap_cluster_input *o, struct cluster_input_item *ite
     o->item_bytes += get_item_size(item);
 }
 
-/* This member then continues as if it had been away. */
+/* Drops all queued entries and queues a merge, so this member continues as if it had been away. The caller holds
+ * `lock`. */
 static void drop_entries(struct kap_cluster_input *o)
 {
     o->item_bytes = 0;
@@ -54,6 +58,7 @@ static void drop_entries(struct kap_cluster_input *o)
     add_item(o, joined);
 }
 
+/* Reports to the replicated log whether the queue is full. Runs on the control loop. */
 static void report_full(void *cluster_input)
 {
     struct kap_cluster_input *o = cluster_input;
@@ -88,7 +93,7 @@ void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_
         kap_free(item);
 }
 
-/* NULL: the thread is to end. */
+/* Waits for the next item, which the caller frees. Returns NULL once the thread is to end and the queue is empty. */
 static struct cluster_input_item *take_item(struct kap_cluster_input *o)
 {
     kap_lock(&o->lock);
@@ -120,14 +125,15 @@ bool cluster_input_pause(struct kap_cluster_input *o, int64_t ns)
     return !is_stopping(o);
 }
 
-/* ---- entries ---- */
+/* --- Applying entries --- */
 
 static void post_semaphore(void *sem)
 {
     sem_post(sem);
 }
 
-/* A stop does not wait for room: what is queued here is limited as well, and other members have committed it. */
+/* Waits until the engine has space for the input. A stop ends the wait and the input is applied anyway, as the queue is
+ * limited too, and other members have committed these entries. */
 static void await_engine_space(struct kap_cluster_input *o, const struct kap_input *in)
 {
     while (!is_stopping(o) && !kap_engine_has_capacity(o->opts.engine, in, post_semaphore, &o->engine_space)) {
@@ -136,6 +142,8 @@ static void await_engine_space(struct kap_cluster_input *o, const struct kap_inp
     }
 }
 
+/* Parses the points of an entry. Returns NULL for a tick, or if no point could be parsed. The caller owns the
+ * result. */
 static struct kap_input *parse_entry(struct kap_cluster_input *o, struct kap_str bytes)
 {
     struct kap_input *in = NULL;
@@ -150,7 +158,11 @@ static struct kap_input *parse_entry(struct kap_cluster_input *o, struct kap_str
     return in;
 }
 
-/* Returns how many of them are from clients. Missed points are from an input log, and have no trailer. */
+/* Removes the copies from the batch of an entry, and adds the other points to the dedup window. The caller holds
+ * `window_lock`.
+ *
+ * Returns the number of copies that clients have sent. Missed points that a merge applies are not counted. They come
+ * from another member's input log and have no trailer, so their markers are derived from the two windows. */
 static size_t remove_copies(struct kap_cluster_input *o, struct kap_str bytes, struct kap_line_batch *b,
                             int64_t position_ns)
 {
@@ -173,6 +185,7 @@ static size_t remove_copies(struct kap_cluster_input *o, struct kap_str bytes, s
     return copies;
 }
 
+/* Returns true, and logs an error, if the entry is quarantined because it has crashed the server before. */
 static bool is_quarantined(const struct kap_work *entry)
 {
     struct kap_error err;
@@ -183,7 +196,8 @@ static bool is_quarantined(const struct kap_work *entry)
     return true;
 }
 
-/* Points whose position is not their time count as a gap too, as a recovery could not place the timers between them. */
+/* Records a gap in the input log before the first entry. Points whose position is later than their time count as a gap
+ * too, as a crash recovery could not place the timers between them. */
 static void note_gap(struct kap_cluster_input *o, struct kap_str bytes, const struct kap_entry_time *at)
 {
     const bool is_ahead = bytes.n && at->position_ns > at->clock_ns;

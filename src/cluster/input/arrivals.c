@@ -1,3 +1,5 @@
+/* Numbers the equal points that this member receives (arrivals.h). The counts are kept in a private dedup window, and a
+ * number is released by recording a lower count. */
 #include "cluster/input/arrivals.h"
 
 #include "base/mem.h"
@@ -14,7 +16,8 @@ bool kap_arrivals_find_repeats(struct kap_arrivals *a, const struct kap_dedup_wr
             highest = KAP_MAX(highest, latest.number);
         }
     }
-    /* The newest ticket is the first one. */
+    /* The list begins with the newest write, so the search ends at the first write that is older than all records
+     * found. */
     for (struct kap_dedup_write *open = LIST_FIRST(&a->open), *next; open && open->first_record + open->n > lowest;
          open = next) {
         next = LIST_NEXT(open, link);
@@ -24,7 +27,12 @@ bool kap_arrivals_find_repeats(struct kap_arrivals *a, const struct kap_dedup_wr
     return highest > 0;
 }
 
-/* A client's first write of a point may repeat one that the previous process did not confirm, so it begins at 0 in any case. */
+/* Sets the number of a point, and records its new count. `first` is the number of the first record of the point's
+ * write.
+ *
+ * The number that the marker proposes applies only if the point has an own key, or was in an earlier write to this
+ * process. A client's first write of a point may repeat one that the previous process did not confirm, so it always
+ * begins at 0. */
 static void number_point(struct kap_arrivals *a, const struct kap_dedup_key *key, struct kap_dedup_marker *m,
                          uint64_t first)
 {

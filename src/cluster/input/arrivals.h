@@ -1,7 +1,11 @@
-/* Numbers the equal points that this member receives. The cluster counts a point as often as the member with the highest number.
- * So an equal point at the same member counts again, and one at another member is a copy. A write that its client will repeat
- * gives its numbers back.
- * Ownership: embedded by value; zeros are an empty table. Threads: one at a time. */
+/* Numbers the equal points that this member receives, so that the cluster can distinguish a repeated point from a copy.
+ *
+ * A client may send the same point to one member twice, and it then counts twice, as on a single server. A client may
+ * also send each point to all members, and it then counts once. So each member numbers its equal points 0, 1, 2.. in
+ * their dedup markers (dedup_markers.h), and the cluster counts each number once. If a write is not confirmed, its
+ * numbers are released, as its client will repeat it.
+ *
+ * Ownership: struct kap_arrivals is embedded by value, and is empty when zeroed. Threads: one at a time. */
 #ifndef KAP_CLUSTER_INPUT_ARRIVALS_H
 #define KAP_CLUSTER_INPUT_ARRIVALS_H
 
@@ -9,29 +13,42 @@
 
 #include <sys/queue.h>
 
-struct kap_dedup_write { /* the points of one write; zeros: they get no numbers */
+/* The dedup keys and markers of the points of one write. If it is zeroed, the points get no numbers. The write is open
+ * from its numbering until its client gets the result. */
+struct kap_dedup_write {
+    /* One key for each point. */
     struct kap_dedup_key *keys;
-    struct kap_dedup_marker
-        *markers; /* Before the numbering, `earlier` is the number at which to continue, if that is higher. */
+    /* One marker for each point. Before the numbering, `earlier` may hold a number at which to continue if this
+     * member's count is lower. */
+    struct kap_dedup_marker *markers;
     size_t n;
-    bool (*has_client_left)(void *ctx); /* whether its client has stopped waiting; NULL: there is no client */
+    /* Reports whether the client has stopped waiting, and is called with `ctx`. NULL if there is no client. */
+    bool (*has_client_left)(void *ctx);
     void *ctx;
 
-    uint64_t first_record; /* the number of its first record while it is open, else 0 */
+    /* While the write is open, the number of its first record in the table. Otherwise 0. */
+    uint64_t first_record;
     LIST_ENTRY(kap_dedup_write) link;
 };
 
 struct kap_arrivals {
+    /* How often this member has received each recent point. NULL at first; the owner frees it. */
     struct kap_dedup_window *table;
-    LIST_HEAD(kap_dedup_writes, kap_dedup_write) open; /* Their clients have no response yet. */
-    int64_t position_ns;                               /* of the latest ticket */
+    /* The writes whose clients have no response yet, the newest first. */
+    LIST_HEAD(kap_dedup_writes, kap_dedup_write) open;
+    /* Position at which the latest write was numbered. */
+    int64_t position_ns;
 };
 
-/* Whether this member has had one of the points. Closes the tickets with these points whose clients have left. */
+/* Returns true if this member has already received one of the points. Also closes the open writes that may contain
+ * these points and whose clients have left, which releases their numbers. */
 bool kap_arrivals_find_repeats(struct kap_arrivals *a, const struct kap_dedup_write *t);
-/* Sets the numbers of the marks. The writes must reach the log in the order of these calls. A ticket with a client is open afterwards. */
+/* Sets `earlier` in each marker, and opens the write if it has a client. Writes must reach the replicated log in the
+ * order of these calls. */
 void kap_arrivals_number_points(struct kap_arrivals *a, struct kap_dedup_write *t, int64_t position_ns);
-void kap_arrivals_close_write(struct kap_arrivals *a, struct kap_dedup_write *t, bool is_confirmed); /* if it is open */
+/* Closes the write if it is open. Unless the client got a confirmation, this releases the numbers of its points. */
+void kap_arrivals_close_write(struct kap_arrivals *a, struct kap_dedup_write *t, bool is_confirmed);
+/* Frees the keys and markers. The write must not be open. */
 void kap_dedup_write_done(struct kap_dedup_write *t);
 
 #endif

@@ -1,3 +1,6 @@
+/* Start and stop of the cluster input (cluster_input.h), its list of members, and its callbacks for the replicated log
+ * and the state transfer. The callbacks of the log run on the control loop, and queue items for the apply thread
+ * (apply.c). cluster_input_impl.h explains the terms. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
@@ -9,13 +12,13 @@
 
 #include <stdio.h>
 
-#define UNNOTICED_PARTITION_NS \
-    (15 * KAP_S) /* Members may differ in the input of this time before they notice that they have parted. */
-#define LAST_WRITES_NS KAP_S /* at a stop */
+/* Members may have had different input for this long before they notice a partition. */
+#define UNNOTICED_PARTITION_NS (15 * KAP_S)
+#define LAST_WRITES_NS KAP_S /* How long a stop waits for the last writes to be committed. */
 
-/* ---- members and views ---- */
+/* --- Members and views --- */
 
-/* Under the lock. NULL: it is not listed. */
+/* Returns the other member with that ID, or NULL if it is not listed. The caller holds `lock`. */
 static struct cluster_input_member *find_listed_member(struct kap_cluster_input *o, struct kap_str id)
 {
     for (size_t i = 0; i < o->nmembers; i++)
@@ -57,7 +60,11 @@ bool cluster_input_is_in_sync(const struct kap_cluster_input *o)
     return o->synced_epoch == o->epoch;
 }
 
-/* A member that has not merged has not exchanged its input with the view, so it is still apart since the earlier position. */
+/* Copies the current view from the replicated log, and records up to which position each member that has left it had
+ * the same input.
+ *
+ * That position advances only if this member was in sync (`has_merged`). Otherwise it has not exchanged its input with
+ * the view, and the earlier position still applies. */
 static void update_view(struct kap_cluster_input *o, bool has_merged)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
@@ -86,6 +93,8 @@ static void update_view(struct kap_cluster_input *o, bool has_merged)
         kap_transfer_members_changed(o->state_transfer);
 }
 
+/* Switches between input through the replicated log and direct input. `position_ns` is the position of the input so
+ * far. */
 static void set_has_members(struct kap_cluster_input *o, bool has_members, int64_t position_ns)
 {
     struct cluster_input_item *item = cluster_input_item_new(has_members ? ITEM_HAS_MEMBERS : ITEM_ALONE, KAP_STR(""));
@@ -103,7 +112,7 @@ static void set_has_members(struct kap_cluster_input *o, bool has_members, int64
     cluster_input_queue_item(o, item);
 }
 
-/* `apart_ns`: of members that are new in the list. */
+/* Replaces the list of the other members. Those that are new in the list get `common_until_ns`. */
 static void set_members(struct kap_cluster_input *o, const struct kap_peer *peers, size_t n, int64_t common_until_ns)
 {
     struct cluster_input_member members[KAP_MEMBERS_MAX] = { 0 };
@@ -118,8 +127,9 @@ static void set_members(struct kap_cluster_input *o, const struct kap_peer *peer
     kap_unlock(&o->lock);
     if (n > 0 && !o->has_members)
         set_has_members(o, true, kap_engine_position(o->opts.engine));
-    else if (n > 0 &&
-             o->is_alone) /* Steady writes have kept it in the log. They must not let it win against the cluster. */
+    /* A steady flow of writes has kept this server on the replicated log while it had no members. These writes must not
+     * make its view win against that of the cluster. */
+    else if (n > 0 && o->is_alone)
         kap_replog_note_local_input(o->replog, 0, kap_engine_count(o->opts.engine) > 0);
     o->is_alone = n == 0;
     o->views = UINT64_MAX;
@@ -139,7 +149,8 @@ void kap_cluster_input_set_members(struct kap_cluster_input *o, const struct kap
     set_members(o, peers, npeers, kap_engine_position(o->opts.engine) - CLUSTER_INPUT_SPREAD_NS);
 }
 
-/* Once it is ready, the others know it. So the next member that is restarted first hands it the states of the tasks. */
+/* Once a member has been in sync, the others know it. So in a rolling restart, the next member to stop first transfers
+ * its task states to this one. */
 bool kap_cluster_input_is_not_ready(struct kap_cluster_input *o, struct kap_buf *why)
 {
     if (!o->has_members || o->synced_epoch != 0)
@@ -148,14 +159,14 @@ bool kap_cluster_input_is_not_ready(struct kap_cluster_input *o, struct kap_buf 
     return true;
 }
 
-/* ---- the replicated log, on the loop ---- */
+/* --- Callbacks of the replicated log, on the control loop --- */
 
 static void on_entry(void *cluster_input, const struct kap_replog_entry *e)
 {
     struct kap_cluster_input *o = cluster_input;
     if (!o->first_ns)
         o->first_ns = e->position_ns;
-    if (!o->has_all_responses) /* This is done once, as each join fetches the missed responses. */
+    if (!o->has_all_responses) /* This is needed only once, as each later join fetches the missed responses. */
         cluster_input_store_responses_from(o, o->responses_from_ns ? o->responses_from_ns : e->position_ns);
     o->has_all_responses = true;
     cluster_input_note_entry(o, e);
@@ -166,6 +177,7 @@ static void on_entry(void *cluster_input, const struct kap_replog_entry *e)
     cluster_input_queue_item(cluster_input, item);
 }
 
+/* Begins a new epoch when this member begins, joins or leaves a view. */
 static void on_view_change(void *cluster_input, enum kap_replog_step step)
 {
     struct kap_cluster_input *o = cluster_input;
@@ -184,6 +196,8 @@ static void on_view_change(void *cluster_input, enum kap_replog_step step)
     cluster_input_queue_item(o, item);
 }
 
+/* Handles the result of a proposed write. A committed write is acknowledged by the apply thread, after its entry. If
+ * the log took an equal write instead, the points of this one count as copies. */
 static void on_write_result(void *cluster_input, struct kap_replog_write *w, bool is_committed)
 {
     struct cluster_input_write *write = (struct cluster_input_write *)(void *)w;
@@ -206,6 +220,7 @@ static bool has_writes(struct kap_cluster_input *o)
     return has;
 }
 
+/* Follows changes of the view and of this member's side in a partition, after each run of the replicated log. */
 static void on_ticked(void *cluster_input)
 {
     struct kap_cluster_input *o = cluster_input;
@@ -216,11 +231,15 @@ static void on_ticked(void *cluster_input)
     if (views != o->views)
         update_view(o, cluster_input_is_in_sync(o));
     o->views = views;
-    if (o->is_alone && !has_writes(o)) /* Later writes would overtake them. */
+    if (o->is_alone && !has_writes(o)) /* Direct input has to wait for the pending writes, or it would overtake them. */
         set_has_members(o, false, 0);
 }
 
-/* A member brings only points from the time of the known ones. The oldest of those may be forgotten before it merges. */
+/* Returns the position after which the local tasks will evaluate points that a joining member resubmits, or 0 if some
+ * tasks do not run. The replicated log calls this on the winning side of a partition.
+ *
+ * A member resubmits only points from the time that the dedup window covers. The oldest sixteenth of that time is
+ * excluded, as it may expire before the merge. */
 static int64_t get_evaluated_after(void *cluster_input)
 {
     struct kap_cluster_input *o = cluster_input;
@@ -230,6 +249,11 @@ static int64_t get_evaluated_after(void *cluster_input)
     return since_ns + (o->applied_ns - since_ns) / 16;
 }
 
+/* Returns the position after which this member will resubmit its points, or INT64_MAX if it cannot. The replicated log
+ * calls this on the losing side of a partition.
+ *
+ * Returns 0 if the winner may not run all tasks: the `outside` members that it has lacked for `partitioned_ns` may be
+ * all replicas of a task that has not moved yet. */
 static int64_t get_resubmitted_after(void *cluster_input, size_t outside, int64_t partitioned_ns)
 {
     const struct kap_cluster_input *o = cluster_input;
@@ -238,7 +262,7 @@ static int64_t get_resubmitted_after(void *cluster_input, size_t outside, int64_
     return o->opts.log ? KAP_MAX(kap_input_log_stats(o->opts.log).complete_after_ns, 1) : INT64_MAX;
 }
 
-/* ---- for other parts ---- */
+/* --- Callbacks for the state transfer (struct kap_transfer_feed), and statistics --- */
 
 bool kap_cluster_input_has_members(struct kap_cluster_input *o)
 {
@@ -308,7 +332,7 @@ void kap_cluster_input_write_stats(struct kap_cluster_input *o, struct kap_stat_
     kap_stat_end(w);
 }
 
-/* ---- life ---- */
+/* --- Start and stop --- */
 
 enum kap_status kap_cluster_input_new(const struct kap_cluster_input_options *options, struct kap_cluster_input **ret,
                                       struct kap_error *err)
@@ -349,7 +373,8 @@ enum kap_status kap_cluster_input_start(struct kap_cluster_input *o, struct kap_
     return o->is_running ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread of the cluster's input");
 }
 
-/* Under the lock. The points that wait for a task may cause further writes, by `kapacitorLoopback`. */
+/* Returns true if writes are pending or may still come, as points that wait for a task may cause kapacitorLoopback
+ * writes. The caller holds `lock`. */
 static bool expects_writes(const struct kap_cluster_input *o)
 {
     return o->write_bytes > 0 || (o->has_members && !kap_engine_is_idle(o->opts.engine));
@@ -395,7 +420,8 @@ void kap_cluster_input_free(struct kap_cluster_input *o)
 {
     if (!o)
         return;
-    for (struct cluster_input_item *next; o->items; o->items = next) { /* The thread was not started. */
+    /* Items are left only if the thread was not started. */
+    for (struct cluster_input_item *next; o->items; o->items = next) {
         next = o->items->next;
         kap_free(o->items);
     }

@@ -1,7 +1,11 @@
-/* One order of input for all members. Writes become entries of the replicated log (protocol/replicated_log/input.h). A thread
- * reads the entries, leaves out the copies of known points (cluster/input/dedup_window.h), and passes the others to the engine.
- * A server without other members does not use any of this.
- * Ownership: owned by the daemon; options are borrowed. Threads: as each function says. */
+/* The cluster input gives the tasks of all members the same points in the same order, so that all replicas of a task
+ * compute the same results.
+ *
+ * Each write (writes.h) becomes an entry of the replicated log (protocol/replicated_log/input.h). On every member a
+ * thread reads the entries, leaves out copies of points that the cluster has already had (dedup_window.h), and passes
+ * the other points to the engine. The points of a server without other members bypass all this.
+ *
+ * Ownership: the daemon owns the object, which borrows its options. Threads: as each function says. */
 #ifndef KAP_CLUSTER_INPUT_CLUSTER_INPUT_H
 #define KAP_CLUSTER_INPUT_CLUSTER_INPUT_H
 
@@ -13,41 +17,55 @@
 struct kap_cluster_input;
 
 struct kap_cluster_input_options {
-    const char *self; /* the member's ID */
+    /* The ID of this member. */
+    const char *self;
     struct kap_loop *loop;
     struct kap_peers *peers;
-    struct kap_alerts *alerts; /* has the replicated log */
+    /* Owns the replicated log. */
+    struct kap_alerts *alerts;
     struct kap_engine *engine;
+    /* Is kept informed whether this member is on the majority side of a partition. */
     struct kap_standby_service *standby;
+    /* The services of nodes, which are needed to read sideload sources. */
     const struct kap_services *services;
     const char *data_dir;
-    struct kap_input_log *log; /* NULL: there is none */
-    /* With stored responses, tasks make all missing outputs after a crash. This needs stored alerts, or they would be sent again. */
+    /* The input log on disk, or NULL if there is none. */
+    struct kap_input_log *log;
+    /* The responses to the requests of tasks are stored in the input log, so that tasks make all missing outputs after
+     * a crash. This requires stored alerts, which would otherwise be sent again. */
     bool stores_responses;
+    /* Number of replicas of each task, or 0 if tasks run on all members. */
     int64_t task_redundancy;
     struct kap_definitions *definitions;
+    /* This member's clock, and the median of the clocks of all members. */
     const struct kap_clock *clock, *median_clock;
 };
 
-/* Sets *ret also when it fails. */
+/* Creates the cluster input. `*ret` is set even on failure, and must then be closed and freed as usual. */
 enum kap_status kap_cluster_input_new(const struct kap_cluster_input_options *options, struct kap_cluster_input **ret,
                                       struct kap_error *err);
-/* Before any input arrives, on the loop's thread. */
+/* Connects to the replicated log, and starts the thread. Call it on the control loop's thread before any input
+ * arrives. */
 enum kap_status kap_cluster_input_start(struct kap_cluster_input *o, struct kap_transfer *state_transfer,
                                         struct kap_error *err);
-/* Waits for a moment until the writes so far are committed. No entry reaches the engine afterwards. Not on a running loop. */
+/* Waits up to a second for the commit of the writes so far, and then ends the thread. No entry reaches the engine
+ * afterwards. Must not be called on the control loop while that runs. */
 void kap_cluster_input_stop(struct kap_cluster_input *o);
-void kap_cluster_input_refuse_writes(
-    struct kap_cluster_input *o);                          /* all writes, also those that wait; the loop's thread */
-void kap_cluster_input_close(struct kap_cluster_input *o); /* the loop's thread; NULL is fine */
-void kap_cluster_input_free(struct kap_cluster_input *o);  /* after the loop has drained; NULL is fine */
+/* Refuses all further writes, and those that are waiting. Call it on the control loop's thread. */
+void kap_cluster_input_refuse_writes(struct kap_cluster_input *o);
+/* Refuses all writes, and disconnects from the replicated log. Call it on the control loop's thread. Accepts NULL. */
+void kap_cluster_input_close(struct kap_cluster_input *o);
+/* Frees the object after the control loop has run all posted calls. Accepts NULL. */
+void kap_cluster_input_free(struct kap_cluster_input *o);
 
-/* Before the replicated log gets the same list. The loop's thread. */
+/* Sets the list of members. Call it on the control loop's thread, before the replicated log gets the same list. */
 void kap_cluster_input_set_members(struct kap_cluster_input *o, const struct kap_member_life *members, size_t n);
 
-/* The rest may be called on any thread. */
+/* --- Functions for any thread --- */
+/* Returns the callbacks by which the state transfer uses the cluster input. */
 struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *o);
-/* Appends why this member is not ready. Returns false if it is ready. */
+/* Returns true if this member has started and has not been in sync with its cluster yet. The reason is then appended to
+ * `why`. */
 bool kap_cluster_input_is_not_ready(struct kap_cluster_input *o, struct kap_buf *why);
 void kap_cluster_input_write_stats(struct kap_cluster_input *o, struct kap_stat_writer *w);
 

@@ -1,10 +1,33 @@
-/* What the files of cluster/input share:
- *   order      members and views, on the loop        writes     from any thread to the replicated log
- *   apply      the thread that reads the entries     merge      what that thread does after this member has joined a view
- *   databases  the settings of databases             responses  those of external systems, on the disk
- *   requests   to another member, for its input      recall     the known points after a start
- *   tickets    the marks of a write's points         trailers   these marks in an entry
- *   copies     what users learn about copies */
+/* Internal types and functions of the cluster input (cluster_input.h), which gives the tasks of all members the same
+ * points in the same order.
+ *
+ * A write passes three threads. The thread that received it encodes it and queues it. The control loop proposes it to
+ * the replicated log, and queues the entries of that log. The apply thread (named "cluster input") removes copies from
+ * each entry, passes the remaining points to the engine, and acknowledges this member's writes.
+ *
+ * Terms:
+ * - View: the members that reach each other and share one replicated log. Its first member is the leader.
+ * - Position: the place of an entry in the replicated log, expressed as a time that always increases.
+ * - Input log: this member's record on disk of the points that its engine has received, with their positions.
+ * - Dedup window: the hashes of the cluster's recent points (dedup_window.h). A point that it already has is a copy.
+ *   Each point of an entry has a dedup marker, which says when the point counts nevertheless (dedup_markers.h).
+ * - Merge: after joining a view, a member fetches the input that it has missed, and resubmits the points that only it
+ *   has. Afterwards it is in sync, which means that it has all input of its view.
+ * - Epoch: a local counter of this member's view changes. It shows whether a merge is still for the current view.
+ *
+ * Files:
+ *   cluster_input.c   start and stop, the list of members, and the callbacks of the replicated log
+ *   writes.c          encodes writes, proposes them, and reports their results
+ *   dedup_writes.c    chooses the dedup markers for the points of a write
+ *   trailers.c        stores these markers at the end of an entry
+ *   apply.c           the apply thread and its queue
+ *   merge.c           the steps of a merge
+ *   merge_requests.c  fetches the dedup window and the missed points from another member
+ *   dedup_restore.c   stores the dedup window, and restores it after a restart
+ *   copy_stats.c      counts copies, and warns about copies that cannot be recognised
+ *   databases.c       the settings of each database
+ *   responses.c       stores the responses to the requests of tasks in the input log
+ *   sideloads.c       reloads the sources of sideload nodes on all members */
 #ifndef KAP_CLUSTER_INPUT_CLUSTER_INPUT_IMPL_H
 #define KAP_CLUSTER_INPUT_CLUSTER_INPUT_IMPL_H
 
@@ -22,294 +45,491 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 
-/* The bytes of an entry are flags, database, policy, the time for lines without one, and the points. */
-enum { CLUSTER_INPUT_PACKED = 1 /* else line protocol */, CLUSTER_INPUT_OWN = 2 /* see struct kap_write */ };
-enum { CLUSTER_INPUT_RESUBMITTED = 16 }; /* see struct kap_entry_time */
-/* With this flag the entry has no points, and its time is the next run of a task: see kap_transfer_apply_change_entry(). */
+/* An entry consists of flags, a database, a retention policy, the time for lines that have none, and the points. An
+ * empty entry is a tick, which only makes time pass for tasks. The following constants are the flags.
+ * - CLUSTER_INPUT_PACKED: the points are in the format of base/data/packed.h instead of line protocol.
+ * - CLUSTER_INPUT_OWN: the server has made the points itself, as it does its statistics. */
+enum { CLUSTER_INPUT_PACKED = 1, CLUSTER_INPUT_OWN = 2 };
+
+/* A member that has joined the view resubmits these points from its former view. */
+enum { CLUSTER_INPUT_RESUBMITTED = 16 };
+/* The entry has no points, and marks where all replicas of a task change to the task's next run. Its time field
+ * identifies that run (kap_transfer_apply_change_entry()). A negative time marks a reload of sideload sources
+ * instead. */
 enum { CLUSTER_INPUT_CHANGE = 4 };
-/* The entry has a notice: its database is the subject, and its policy the kind as a digit. Release 0.3.0 reads an empty write. */
+/* The entry is a control entry, which announces a condition to all replicas (stream/engine/control_entries.h). Its
+ * database field has the subject, and its policy field the kind as a digit. Release 0.3.0 reads it as an empty
+ * write. */
 enum { CLUSTER_INPUT_CONTROL = 8 };
 enum {
-    CLUSTER_INPUT_TRAILER = 32 /* see trailers.c */,
-    CLUSTER_INPUT_RESENT = 64 /* see struct kap_dedup_window_entry */
+    /* The entry ends with a trailer (trailers.c). */
+    CLUSTER_INPUT_TRAILER = 32,
+    /* The sender has proposed this write in an earlier view, whose log may have it already. */
+    CLUSTER_INPUT_RESENT = 64
 };
 
-#define CLUSTER_INPUT_SPREAD_NS \
-    (2 * KAP_S) /* A point that is written to several servers reaches them within this time. */
+/* A point that a client writes to several members is assumed to reach all of them within this time. */
+#define CLUSTER_INPUT_SPREAD_NS (2 * KAP_S)
 
-struct cluster_input_trailer { /* zeros: the entry has none */
+/* The decoded trailer of an entry. The strings point into the entry. All fields are zero if the entry has no
+ * trailer. */
+struct cluster_input_trailer {
+    /* Size of the whole trailer in bytes. */
     size_t size;
+    /* The encoded dedup markers of the points, and the Kafka bookmark (inputs/log/bookmarks.h). Both may be empty. */
     struct kap_str markers, bookmark;
+    /* The `process_id` of the proposing member, and the hash by which the quarantine identifies the write. */
     uint64_t sender, content_hash;
 };
 
-struct cluster_input_origin { /* of a write */
+/* Where a write comes from. This determines the dedup markers of its points. */
+struct cluster_input_origin {
+    /* The write comes from an InfluxDB subscription. */
     bool is_subscription;
-    bool is_from_server; /* The server has made or scraped the points. */
+    /* The server has made or scraped the points. */
+    bool is_from_server;
+    /* The kapacitorLoopback node that has written the points, or NULL. */
     const struct kap_loop_origin *loop;
-    kap_has_client_left_fn has_client_left; /* NULL: no client waits for a response */
+    /* Reports whether the client has stopped waiting, and is called with `ctx`. NULL if no client waits for a
+     * response. */
+    kap_has_client_left_fn has_client_left;
     void *ctx;
-    const struct kap_cluster_input_messages *messages; /* NULL: it is not from Kafka */
+    /* The Kafka messages that contained the points, or NULL if the write is not from Kafka. */
+    const struct kap_cluster_input_messages *messages;
 };
 
+/* The dedup keys and markers of one write, with the options that apply to all its points. */
 struct cluster_input_dedup_write {
     struct kap_dedup_write points;
-    bool counts_once; /* Its points with a time are copies of any equal ones. */
-    const struct kap_cluster_input_messages
-        *messages; /* see struct cluster_input_origin; borrowed until its writes are queued */
+    /* A point that brings its own time is a copy of any equal point, even of one that arrived at this member. */
+    bool counts_once;
+    /* The Kafka messages of the write, or NULL. Borrowed until the write is queued. */
+    const struct kap_cluster_input_messages *messages;
 };
 
-struct cluster_input_dated_line { /* a recent line without a time */
+/* A recent line that had no time, so that the server assigned one. copy_stats.c looks for equal lines from other
+ * members. */
+struct cluster_input_dated_line {
+    /* The hash of the line without its time, and the `process_id` of the member that received it. */
     uint64_t hash, sender;
     int64_t position_ns;
 };
 
-struct cluster_input_client { /* waits for the writes into which its points were divided */
+/* A caller that waits for the result of its points. A large batch is split into several writes, which share one
+ * client. */
+struct cluster_input_client {
+    /* Called with `ctx` when all writes have completed. */
     kap_write_result_fn done;
     void *ctx;
+    /* Number of writes that have not completed yet. */
     _Atomic size_t pending_writes;
+    /* At least one write was not committed. */
     _Atomic bool is_refused;
     struct cluster_input_dedup_write dedup;
-    bool is_listed, is_cancelled; /* under the lock: see kap_cluster_input_cancel_wait() */
+    /* `is_listed` is set while the client is in the list `clients`. After `is_cancelled` is set, `done` must not be
+     * called. Both are guarded by `lock`. */
+    bool is_listed, is_cancelled;
     LIST_ENTRY(cluster_input_client) link;
 };
 
+/* A write of this member, from when it is queued until it is committed or refused. It becomes one entry. */
 struct cluster_input_write {
+    /* What the replicated log sees. It must be the first field, as the log's callback casts its address. */
     struct kap_replog_write proposal;
+    /* The encoded entry. */
     struct kap_buf bytes;
-    struct cluster_input_client *client; /* NULL: there is none */
-    struct cluster_input_write *next;    /* on the way to the loop */
+    /* The caller that waits for the result, or NULL. */
+    struct cluster_input_client *client;
+    /* Next write in the queue to the control loop. */
+    struct cluster_input_write *next;
+    /* Number of points in `bytes`. */
     size_t points;
+    /* The dedup markers of the points. They go into the trailer, as does the Kafka bookmark. */
     struct kap_dedup_marker_writer markers;
     struct kap_buf bookmark;
-    uint64_t identity;                     /* see struct kap_cluster_input_messages; 0: its digest serves as that */
-    TAILQ_ENTRY(cluster_input_write) link; /* while it has a trailer */
-    bool has_entry;                        /* False at its commit: the log has an equal write instead. */
-    bool is_repeated;                      /* A former view has committed it, so other members may have its points. */
+    /* Identifies Kafka messages for the quarantine. If it is 0, the digest of the write is used. */
+    uint64_t identity;
+    /* Link in the list `proposed`, while the write has a trailer. */
+    TAILQ_ENTRY(cluster_input_write) link;
+    /* This write has its own entry in the log. If it is committed without one, the log took an equal write instead. */
+    bool has_entry;
+    /* A former view has committed this write already, so other members may have its points. */
+    bool is_repeated;
 };
 
-struct cluster_input_item { /* for the thread that reads the entries */
+/* An item in the queue from the control loop to the apply thread. */
+struct cluster_input_item {
     struct cluster_input_item *next;
+    /* The kinds of items:
+     * - ITEM_ENTRY: an entry of the replicated log.
+     * - ITEM_COMMITTED: a write of this member was committed, and is to be acknowledged.
+     * - ITEM_BEGAN_VIEW: this member has begun a view of its own, which needs no merge.
+     * - ITEM_JOINED_VIEW: this member has joined a view or dropped entries, and has to merge.
+     * - ITEM_HAS_MEMBERS: the server has got other members, so it needs a dedup window.
+     * - ITEM_ALONE: the server has no other members any more. */
     enum { ITEM_ENTRY, ITEM_COMMITTED, ITEM_BEGAN_VIEW, ITEM_JOINED_VIEW, ITEM_HAS_MEMBERS, ITEM_ALONE } kind;
+    /* Position and time of an entry. ITEM_HAS_MEMBERS has only a position. */
     struct kap_entry_time at;
-    uint64_t digest; /* see struct kap_replog_entry */
+    /* Hash of an entry's write, as the replicated log reports it. */
+    uint64_t digest;
+    /* The epoch that begins with ITEM_BEGAN_VIEW or ITEM_JOINED_VIEW. */
     unsigned epoch;
+    /* The write of ITEM_COMMITTED, which the item owns. */
     struct cluster_input_write *committed;
+    /* The size and the content of an entry. */
     size_t n;
     char bytes[];
 };
 
+/* Another member of the cluster. */
 struct cluster_input_member {
     kap_uuid id;
+    /* The member is in this member's current view. */
     bool is_in_view;
-    int64_t common_until_ns; /* up to this position it has certainly had the same input as this member */
+    /* Up to this position the member has certainly had the same input as this one. */
+    int64_t common_until_ns;
 };
 
-struct cluster_input_response {    /* zeroed at first */
-    int64_t position_ns, clock_ns; /* of the latest entry that it covers */
-    int64_t common_until_ns;       /* up to here both members had the same input */
-    int64_t complete_after_ns;     /* It has all points after this position. */
+/* Another member's response to a merge request. Zero it before use, and release it with
+ * cluster_input_response_done(). */
+struct cluster_input_response {
+    /* Position and time of the latest entry that the responding member had applied. */
+    int64_t position_ns, clock_ns;
+    /* Up to this position both members have had the same input. */
+    int64_t common_until_ns;
+    /* The response has all points after this position. */
+    int64_t complete_after_ns;
+    /* The encoded dedup window of the responding member. */
     struct kap_str window;
-    struct kap_reader entries; /* see cluster_input_next_entry() */
+    /* The missed entries that cluster_input_next_entry() has not returned yet. */
+    struct kap_reader entries;
+    /* The whole response, into which the two fields above point. */
     struct kap_buf bytes;
 };
 
+/* Maximum number of earlier dedup windows that a merge keeps. */
 enum { CLUSTER_INPUT_FORMER_MAX = 4 };
 
+/* The state of a merge (merge.c). It belongs to the apply thread. */
 struct cluster_input_merge {
-    struct kap_dedup_window
-        *view_window; /* the known points of the view, up to the position `until_ns`; NULL: they are in use */
+    /* The dedup window of the joined view, as it was at the position `view_window_ns`. It replaces this member's window
+     * when that position is reached. NULL afterwards, and if there is no merge. */
+    struct kap_dedup_window *view_window;
+    /* The position of `view_window`, and the position up to which this member and the view had the same input. */
     int64_t view_window_ns, common_until_ns;
-    struct kap_dedup_window_exchange exchange; /* while missed points are applied or own ones are brought; else zeros */
-    /* Those that this member has used before, until the view has all of them. A merge may begin before that. */
+    /* Selects the missing points while missed points are applied or own points are resubmitted. It is zeroed at other
+     * times. */
+    struct kap_dedup_window_exchange exchange;
+    /* The dedup windows that this member used before. They keep its tasks from getting the resubmitted points a second
+     * time, and are freed when those points are committed. There are several if another merge begins before that. */
     struct kap_dedup_window *former_windows[CLUSTER_INPUT_FORMER_MAX];
     size_t nformer;
-    _Atomic size_t pending_resubmissions; /* writes of those points */
+    /* Number of resubmissions that have not completed yet. */
+    _Atomic size_t pending_resubmissions;
+    /* The epoch for which this merge runs. */
     unsigned epoch;
-    bool is_due; /* it begins with the next entry */
-    bool
-        is_abandoned; /* this member has left the view meanwhile, and lacks the input before the entries that are queued */
+    /* A merge is to begin before the next entry. */
+    bool is_due;
+    /* This member has left the view during the merge. It lacks the input before the queued entries, so these are
+     * skipped. */
+    bool is_abandoned;
 };
 
+/* The cluster input of this server. The first fields are constant after the start, or atomic. The later ones are
+ * grouped by the thread or lock that they belong to. */
 struct kap_cluster_input {
     struct kap_cluster_input_options opts;
     struct kap_transfer *state_transfer;
     struct kap_replog *replog;
-    const struct kap_clock *clock; /* of the cluster */
+    /* The cluster's clock. */
+    const struct kap_clock *clock;
 
+    /* Points go through the replicated log instead of straight to the engine. */
     _Atomic bool has_members;
-    _Atomic bool is_refusing_clients;  /* forwarded databases, as this member is being removed */
-    _Atomic bool is_tick_pending;      /* a tick is on its way */
-    _Atomic unsigned epoch;            /* counts how often this member has entered or left a view */
-    _Atomic unsigned synced_epoch;     /* the epoch in which it has all input of its view */
-    _Atomic int64_t applied_ns;        /* the position of the latest entry that the engine was given */
-    _Atomic int64_t window_since_ns;   /* kap_dedup_window_since() after that entry */
-    _Atomic int64_t joined_ns;         /* when this member last joined a view, by its wall clock */
-    _Atomic int64_t first_ns;          /* see kap_transfer_feed.first_position */
-    _Atomic int64_t merged_ns;         /* see kap_transfer_feed.merged_position */
-    _Atomic int64_t responses_from_ns; /* see kap_transfer_feed.loaded_responses */
+    /* This member is being removed, so it refuses writes to databases whose clients can use another member. */
+    _Atomic bool is_refusing_clients;
+    /* A tick has been queued, and has not completed yet. */
+    _Atomic bool is_tick_pending;
+    /* The epoch increases whenever this member enters or leaves a view, or drops entries. */
+    _Atomic unsigned epoch;
+    /* The latest epoch in which this member had all input of its view. The member is in sync while this equals
+     * `epoch`. */
+    _Atomic unsigned synced_epoch;
+    /* Position of the latest entry that was passed to the engine. */
+    _Atomic int64_t applied_ns;
+    /* The dedup window has all points after this position. It is updated with each entry. */
+    _Atomic int64_t window_since_ns;
+    /* Wall-clock time at which this member last joined a view. */
+    _Atomic int64_t joined_ns;
+    /* Position of the first entry that this process has received, or 0. */
+    _Atomic int64_t first_ns;
+    /* Position at which this member last got in sync. */
+    _Atomic int64_t merged_ns;
+    /* The responses to the requests for all points from this position on were loaded from the input log. It is 0 if
+     * none were. */
+    _Atomic int64_t responses_from_ns;
+    /* Statistics:
+     * - `sent`: writes that were proposed.
+     * - `received`: entries with points that were applied; `repeated`: those from which copies were removed.
+     * - `refused`: clients whose write was not confirmed.
+     * - `merges`: merges that began; `gaps`: those for which no member supplied the missed input. */
     _Atomic uint64_t sent, received, repeated, refused, merges, gaps;
-    _Atomic int64_t restored_until_ns; /* `arrivals` lacks the points up to this position */
-    uint64_t process_id;               /* a random number */
+    /* Points up to this position arrived before the dedup window was restored, so `arrivals` does not have them. */
+    _Atomic int64_t restored_until_ns;
+    /* A random number that identifies this process in trailers. */
+    uint64_t process_id;
 
     struct {
+        /* Number of points that were left out as copies. */
         _Atomic uint64_t points;
-        struct kap_map *by_database;                /* of uint64_t; under `lock` */
-        struct cluster_input_dated_line dated[256]; /* by hash; the thread's own */
+        /* The same number for each database, as uint64_t. Guarded by `lock`. */
+        struct kap_map *by_database;
+        /* Recent lines without a time, indexed by their hash. They belong to the apply thread. */
+        struct cluster_input_dated_line dated[256];
     } copies;
 
-    struct {             /* of the known points on the disk; see dedup_restore.c */
-        int64_t gap_ns;  /* the end of the input log's latest gap before it was stored */
-        int64_t next_ns; /* the earliest time for the next one */
+    /* When the dedup window was stored on disk, and when it may be stored again (dedup_restore.c). */
+    struct {
+        /* End of the input log's latest gap when the window was stored. */
+        int64_t gap_ns;
+        /* Earliest monotonic time at which to store it again. */
+        int64_t next_ns;
     } stored_window;
 
-    /* The loop's own. */
+    /* --- Fields of the control loop --- */
+    /* The replicated log's count of views when `view` was last updated. */
     uint64_t views;
     struct kap_random random;
-    TAILQ_HEAD(cluster_input_writes, cluster_input_write) proposed; /* the writes with a trailer */
-    bool has_all_responses;   /* The input log records a position from which it has all responses. */
-    bool is_closed, is_alone; /* alone: it has no members, but writes from the time when it had */
+    /* The proposed writes that have a trailer. */
+    TAILQ_HEAD(cluster_input_writes, cluster_input_write) proposed;
+    /* The input log has recorded the position from which it has all responses. */
+    bool has_all_responses;
+    /* `is_closed` is set by kap_cluster_input_close(). `is_alone` means that the list of members is empty;
+     * `has_members` then stays set until the remaining writes have completed. */
+    bool is_closed, is_alone;
 
-    /* The thread's own. */
+    /* --- Fields of the apply thread --- */
     pthread_t thread;
+    /* The thread was started, and has not been joined. */
     bool is_running;
+    /* Posted when the engine has space for input again, and at a stop. */
     sem_t engine_space;
     struct cluster_input_merge merge;
-    bool has_entries; /* since this server has had members; the input log has a gap before the first one */
+    /* An entry was applied since this server got other members. The input log has a gap before the first such entry. */
+    bool has_entries;
 
-    kap_mutex window_lock;           /* is held while an entry is passed on */
-    struct kap_dedup_window *window; /* NULL: this server has no members */
-    int64_t clock_ns;                /* of the latest entry */
+    /* Guards `window` and `clock_ns`. It is held while an entry is passed to the engine, so both match `applied_ns`. */
+    kap_mutex window_lock;
+    /* The dedup window, or NULL if this server has no other members. */
+    struct kap_dedup_window *window;
+    /* Time of the latest entry that was applied. */
+    int64_t clock_ns;
 
-    kap_mutex lock; /* of all that follows */
+    /* Guards all following fields. */
+    kap_mutex lock;
+    /* `has_items` wakes the apply thread. `write_completed` wakes the threads that wait for pending writes. */
     pthread_cond_t has_items, write_completed;
+    /* The queue for the apply thread. */
     struct cluster_input_item *items, *last_item;
+    /* Total size of the queued items. */
     size_t item_bytes;
-    LIST_HEAD(cluster_input_clients, cluster_input_client) clients; /* whose wait can be cancelled */
-    struct cluster_input_write *writes, *last_write;                /* for the loop */
-    size_t write_bytes;                                             /* of all writes without an answer */
-    uint64_t looped, looped_completed;                              /* writes with points of kapacitorLoopback */
-    bool is_posted, is_stopping, refuses_all_writes;                /* ended: writes are refused */
-    struct cluster_input_member members[KAP_MEMBERS_MAX];           /* the others */
+    /* The clients whose wait can be cancelled. */
+    LIST_HEAD(cluster_input_clients, cluster_input_client) clients;
+    /* The writes that the control loop has yet to propose. */
+    struct cluster_input_write *writes, *last_write;
+    /* Total size of the writes that have not completed. */
+    size_t write_bytes;
+    /* Numbers of queued and of completed writes with points of kapacitorLoopback. */
+    uint64_t looped, looped_completed;
+    /* - `is_posted`: a call of cluster_input_propose_all() is posted to the loop.
+     * - `is_stopping`: the apply thread is to end.
+     * - `refuses_all_writes`: the server is stopping, and accepts no more writes. */
+    bool is_posted, is_stopping, refuses_all_writes;
+    /* All members except this one. */
+    struct cluster_input_member members[KAP_MEMBERS_MAX];
     size_t nmembers;
+    /* The IDs of the members of the current view, the leader first. */
     kap_uuid view[KAP_MEMBERS_MAX];
     size_t nview;
-    struct kap_map *databases; /* of struct kap_database_settings */
+    /* Maps a database name to its struct kap_database_settings, unless it has the defaults. */
+    struct kap_map *databases;
+    /* Counts the equal points that this member has received. */
     struct kap_arrivals arrivals;
 };
 
+/* Returns the time of the cluster's clock. */
 static inline int64_t cluster_input_read_clock(const struct kap_cluster_input *o)
 {
     return kap_clock_wall(o->clock);
 }
 
+/* Returns the database of a batch, which must not be empty. */
 static inline struct kap_str cluster_input_get_database_name(const struct kap_line_batch *b)
 {
     return kap_sym_str(b->points[0].series->family->source->db);
 }
 
-/* cluster_input.c; any thread */
+/* --- cluster_input.c: members and the view (any thread) --- */
+/* Returns true if this member has all input of its view. */
 bool cluster_input_is_in_sync(const struct kap_cluster_input *o);
-/* False: that member is not in the view. */
+/* Copies what is known about another member to `ret`. Returns false if that member is not in the view. */
 bool cluster_input_find_member(struct kap_cluster_input *o, struct kap_str id, struct cluster_input_member *ret);
+/* Copies the IDs of the view's members, the leader first, and returns their number. */
 size_t cluster_input_copy_view(struct kap_cluster_input *o, kap_uuid ret[static KAP_MEMBERS_MAX]);
+/* Returns true if there is an RPC connection to the member. */
 bool cluster_input_is_linked(struct kap_cluster_input *o, const char *member);
 
-/* writes.c */
-void cluster_input_put_source(struct kap_buf *out, const struct kap_source *source); /* Packed points follow it. */
+/* --- writes.c: encoding and proposing writes (any thread, unless noted) --- */
+/* Appends the head of an entry for the database and policy of `source`. The caller appends packed points. */
+void cluster_input_put_source(struct kap_buf *out, const struct kap_source *source);
+/* Decodes an entry. The strings of `ret` point into `bytes`. Returns false if the entry is damaged. */
 bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret);
+/* Returns true if the entry has the flag CLUSTER_INPUT_RESUBMITTED. */
 bool cluster_input_is_resubmitted(struct kap_str bytes);
-struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t digest); /* of an entry */
-/* Takes the marks. `done` gets `o` as its context. */
+/* Returns the description by which crash reports and the quarantine (base/quarantine.h) identify an entry. */
+struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t digest);
+/* Proposes points that only this member has, during a merge. Takes ownership of `markers`. `done` gets `o` as its
+ * context. */
 void cluster_input_resubmit(struct kap_cluster_input *o, const struct kap_line_batch *b,
                             struct kap_dedup_marker *markers, kap_write_result_fn done);
-void cluster_input_end_resubmission(struct kap_cluster_input *o); /* newer writes may follow */
+/* Reports that the merge has resubmitted all points, so that the newer writes of this member may follow. */
+void cluster_input_end_resubmission(struct kap_cluster_input *o);
+/* Waits up to 2 s until the kapacitorLoopback writes queued so far have completed. Returns false on a timeout. */
 bool cluster_input_await_looped(void *cluster_input);
+/* Proposes a tick, unless one is pending. */
 void cluster_input_propose_tick(void *cluster_input);
+/* Proposes a control entry. */
 void cluster_input_propose_control_entry(void *cluster_input, struct kap_control_entry control);
-bool cluster_input_apply_control_entry(struct kap_cluster_input *o, struct kap_str bytes,
-                                       int64_t clock_ns); /* false: it is another entry */
+/* Passes a control entry to the engine, on the apply thread. Returns false if `bytes` is another kind of entry. */
+bool cluster_input_apply_control_entry(struct kap_cluster_input *o, struct kap_str bytes, int64_t clock_ns);
+/* Proposes the entry at which the replicas of a task change to the run `run_ns`. */
 void cluster_input_propose_change(void *cluster_input, int64_t run_ns);
-int64_t cluster_input_read_change(struct kap_str bytes); /* 0: it is another entry */
-void cluster_input_complete_write(struct kap_cluster_input *o, struct cluster_input_write *w,
-                                  bool is_committed); /* frees it */
+/* Returns the time field of an entry with the flag CLUSTER_INPUT_CHANGE, or 0 for any other entry. */
+int64_t cluster_input_read_change(struct kap_str bytes);
+/* Frees a write that was committed or refused. After the last write of a client, it reports the result to that
+ * client. */
+void cluster_input_complete_write(struct kap_cluster_input *o, struct cluster_input_write *w, bool is_committed);
+/* Handles a committed write whose entry this member has skipped. Queues it again if its sender will not repeat it, and
+ * refuses it otherwise. Takes ownership of `w`. */
 void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *o, struct cluster_input_write *w);
-void cluster_input_propose_all(void *cluster_input); /* on the loop */
+/* Proposes all queued writes to the replicated log, or refuses them after kap_cluster_input_refuse_writes(). Runs on
+ * the control loop. */
+void cluster_input_propose_all(void *cluster_input);
 
-/* apply.c */
+/* --- apply.c: the apply thread --- */
+/* Allocates an item with a copy of `bytes`. */
 struct cluster_input_item *cluster_input_item_new(int kind, struct kap_str bytes);
-void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_item *item); /* on the loop */
+/* Passes an item to the apply thread, and takes ownership of it. Runs on the control loop. */
+void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_item *item);
+/* The main function of the apply thread. */
 void *cluster_input_run_apply_thread(void *cluster_input);
+/* Removes the copies from an entry, and passes it to the engine. Blocks while the engine has no space. */
 void cluster_input_apply_entry(struct kap_cluster_input *o, struct kap_str bytes, uint64_t digest,
                                const struct kap_entry_time *at);
-bool cluster_input_pause(struct kap_cluster_input *o, int64_t ns); /* false: the thread is to end */
+/* Sleeps for `ns`. Returns false if the apply thread is to end. */
+bool cluster_input_pause(struct kap_cluster_input *o, int64_t ns);
 
-/* dedup_restore.c; on that thread, except for the first two */
+/* --- dedup_restore.c: the dedup window across restarts --- */
+/* Stores the dedup window on disk if the input log has had a new gap. The state transfer thread calls this
+ * periodically. */
 void cluster_input_store_window(void *cluster_input);
+/* Calls `fn` with the points of each entry of the input log in the range (after_ns, until_ns], until it returns false.
+ * Does nothing without an input log. Must not be called on the control loop. */
 void cluster_input_read_log(struct kap_cluster_input *o, int64_t after_ns, int64_t until_ns,
                             bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx);
-void cluster_input_store_window_at_stop(
-    struct kap_cluster_input *o); /* The calls of cluster_input_store_window() have ended. */
+/* Does the same as cluster_input_store_window() once more, when the apply thread ends. The periodic calls must have
+ * ended. */
+void cluster_input_store_window_at_stop(struct kap_cluster_input *o);
+/* Rebuilds the dedup window up to that position from the stored window and the input log. Runs on the apply thread. */
 void cluster_input_restore_window(struct kap_cluster_input *o, int64_t position_ns);
 
-/* merge.c; on that thread */
-bool cluster_input_is_failed_scrape(const struct kap_line_batch *b, size_t i); /* from that point on; any thread */
+/* --- merge.c: merging after a join (apply thread, unless noted) --- */
+/* Returns true if the points from index `i` on begin with the two that report a failed scrape. May be called on any
+ * thread. */
+bool cluster_input_is_failed_scrape(const struct kap_line_batch *b, size_t i);
+/* Fetches the view's dedup window, and applies the missed points. `first` is the entry that will be applied next. */
 void cluster_input_begin_merge(struct kap_cluster_input *o, const struct kap_entry_time *first);
-bool cluster_input_needs_merge(const struct cluster_input_merge *m,
-                               int64_t next_ns); /* before the entry of that position */
+/* Returns true if a merge has to begin before the entry at position `next_ns` is applied. */
+bool cluster_input_needs_merge(const struct cluster_input_merge *m, int64_t next_ns);
+/* Performs the next step of a merge if its condition is met. It is called after each item. */
 void cluster_input_continue_merge(struct kap_cluster_input *o);
+/* Declares this member in sync for the epoch of the merge, and notifies the state transfer. */
 void cluster_input_end_merge(struct kap_cluster_input *o);
 void cluster_input_free_former_windows(struct cluster_input_merge *m);
 
-/* merge_requests.c; any thread but the loop's */
+/* --- merge_requests.c: fetching missed input (any thread but the control loop) --- */
+/* Appends the response to the merge request of the member `to`. Fails with KAP_ESTATE if this member is not in sync
+ * with that one, and with KAP_ETIMEOUT if it has not reached the requested position yet. */
 enum kap_status cluster_input_serve_merge_request(void *cluster_input, struct kap_str to, struct kap_str request,
                                                   struct kap_buf *out, struct kap_error *err);
-/* Asks one member after the other, each of which must have reached that position. A failure leaves *ret zeroed. */
+/* Requests the dedup window and the missed points from one member of the view after the other, until one that has
+ * reached `position_ns` responds. Returns false, and zeroes `ret`, if none does. */
 bool cluster_input_request_input(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret);
-/* False: the response has no further entry up to that position. */
+/* Reads the next missed entry of a response. Returns false if there is no further entry up to the position
+ * `until_ns`. */
 bool cluster_input_next_entry(struct cluster_input_response *r, int64_t until_ns, int64_t *ret_position_ns,
                               struct kap_str *ret);
 void cluster_input_response_done(struct cluster_input_response *r);
 
-/* sideloads.c; the first one is in writes.c */
-/* The entry is an CLUSTER_INPUT_CHANGE with a negative time, which release 0.3.0 ignores. */
+/* --- sideloads.c: reloading the sources of sideload nodes --- */
+/* Proposes the entry at which all replicas switch to the reloaded values. `failures` lists the sources that keep their
+ * old values. The entry has the flag CLUSTER_INPUT_CHANGE and a negative time, so release 0.3.0 ignores it. Defined in
+ * writes.c. */
 void cluster_input_propose_reload(struct kap_cluster_input *o, struct kap_str failures, kap_write_result_fn done,
                                   void *ctx);
+/* Serves the RPC that makes this member read its sideload sources. The response lists those that failed. */
 enum kap_status cluster_input_read_sideloads(void *cluster_input, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                              struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                              struct kap_error *err);
+/* Applies a reload entry: later input sees the values that were read. Runs on the apply thread. */
 void cluster_input_apply_sideloads(struct kap_str bytes, const struct kap_entry_time *at);
 
-/* responses.c; on the loop */
-void cluster_input_store_responses_from(struct kap_cluster_input *o,
-                                        int64_t position_ns); /* 0: no more responses come */
+/* --- responses.c: responses to the requests of tasks (control loop) --- */
+/* Records in the input log that it will get the responses for all points from this position on. Position 0 withdraws
+ * that promise. */
+void cluster_input_store_responses_from(struct kap_cluster_input *o, int64_t position_ns);
+/* Adds the result `code` of the request `key` to the input log. */
 void cluster_input_store_response(void *cluster_input, uint64_t key, int64_t code);
+/* Loads the recent responses from the input log into the replicated log, at the start. */
 void cluster_input_load_responses(struct kap_cluster_input *o);
 
-/* dedup_writes.c; any thread but the loop's */
+/* --- dedup_writes.c: the dedup markers of a write (any thread but the control loop) --- */
+/* Computes the keys and markers for the points of a batch. The caller releases `ret->points` with
+ * kap_dedup_write_done(). */
 void cluster_input_make_dedup_write(struct kap_cluster_input *o, const struct kap_line_batch *b,
                                     const struct cluster_input_origin *from, struct cluster_input_dedup_write *ret);
-void cluster_input_number_dedup_write(
-    struct kap_cluster_input *o,
-    struct cluster_input_dedup_write *dedup); /* Hold the lock until its writes are queued. */
+/* Gives each point its number among the equal points that this member has received. The caller must hold `lock` until
+ * the write is queued, so that writes reach the log in the order of their numbers. */
+void cluster_input_number_dedup_write(struct kap_cluster_input *o, struct cluster_input_dedup_write *dedup);
 
-/* trailers.c; on the loop, except for the first one */
+/* --- trailers.c: the trailer of an entry (control loop, unless noted) --- */
+/* Decodes the trailer of an entry. May be called on any thread. */
 struct cluster_input_trailer cluster_input_read_trailer(struct kap_str bytes);
-void cluster_input_add_trailer(struct kap_cluster_input *o,
-                               struct cluster_input_write *w); /* before it is proposed; changes its digest */
-bool cluster_input_remove_trailer(struct kap_cluster_input *o, struct cluster_input_write *w); /* false: it has none */
-void cluster_input_flag_resent(struct kap_cluster_input *o); /* This member has left its view. */
+/* Appends the trailer to a write with points before it is proposed, and adjusts the write's digest. */
+void cluster_input_add_trailer(struct kap_cluster_input *o, struct cluster_input_write *w);
+/* Removes the trailer from a write that the replicated log has returned. Returns false if the write has none. */
+bool cluster_input_remove_trailer(struct kap_cluster_input *o, struct cluster_input_write *w);
+/* Sets CLUSTER_INPUT_RESENT in all proposed writes, after this member has left its view. */
+void cluster_input_flag_resent(struct kap_cluster_input *o);
+/* Sets `has_entry` in the proposed write from which the entry was made, if that write is this member's. */
 void cluster_input_note_entry(struct kap_cluster_input *o, const struct kap_replog_entry *e);
 
-/* copy_stats.c; the second one on the thread that reads the entries */
+/* --- copy_stats.c: statistics and warnings about copies --- */
+/* Adds points of an entry to the counts of copies, unless they were resubmitted or made by the server. May be called on
+ * any thread. */
 void cluster_input_count_copies(struct kap_cluster_input *o, struct kap_str entry, size_t points);
+/* Reports a problem if equal lines without a time arrive at several members, as each of them counts. Runs on the apply
+ * thread. */
 void cluster_input_check_dated_lines(struct kap_cluster_input *o, const struct kap_line_batch *b,
                                      const struct kap_dedup_window_entry *e, uint64_t sender);
 
-/* databases.c */
+/* --- databases.c: the settings of databases --- */
+/* Returns the settings of a database, or the defaults. Takes `lock`. */
 struct kap_database_settings cluster_input_get_database(struct kap_cluster_input *o, struct kap_str database);
-void cluster_input_free_by_database(struct kap_map *map); /* with its values; NULL is fine */
+void cluster_input_free_by_database(struct kap_map *map); /* Frees a map together with its values. Accepts NULL. */
+/* Loads the settings, and keeps them up to date when their definitions change. */
 enum kap_status cluster_input_watch_databases(struct kap_cluster_input *o, struct kap_error *err);
+/* Returns true if the clients of the database can use another member. Takes `lock`. */
 bool cluster_input_is_forwarded(struct kap_cluster_input *o, struct kap_str database);
 
 #endif

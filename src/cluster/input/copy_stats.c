@@ -1,4 +1,6 @@
-/* What users learn about copies: how many points were left out, and that lines without a time seem to count several times. */
+/* Statistics and warnings about copies, which are points that the cluster leaves out because it has had them already.
+ * This file counts them for each database. It also warns if equal lines without a time arrive at several members: each
+ * member assigns its own time, so they are not recognised as copies. cluster_input_impl.h declares the functions. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
@@ -27,7 +29,8 @@ uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_st
     return points;
 }
 
-/* The first such line of each entry is a sufficient sample, as the clients in question send each member the same body. */
+/* Only the first line without a time in each entry is checked. That is enough, as the clients in question send each
+ * member the same body. */
 void cluster_input_check_dated_lines(struct kap_cluster_input *o, const struct kap_line_batch *b,
                                      const struct kap_dedup_window_entry *e, uint64_t sender)
 {

@@ -1,5 +1,7 @@
-/* The settings of `kapacitor-ctl forwarding` and `equal-points`: definitions of the kind DATABASE. A database with the defaults has
- * none. In a definition "forward" is true unless it is given. */
+/* The per-database settings of the cluster input, which `kapacitor-ctl forwarding` and `kapacitor-ctl equal-points`
+ * change (struct kap_database_settings in writes.h). They are stored as JSON definitions of the kind
+ * KAP_DEFINITION_DATABASE, and cached in a map. A database with the default settings has no definition. Within a
+ * definition, "forward" is true if it is missing. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
@@ -20,11 +22,13 @@ bool kap_equal_points_parse(const char *name, enum kap_equal_points *ret)
     return false;
 }
 
+/* The callback of list_databases() and its context. */
 struct listing {
     kap_database_fn fn;
     void *ctx;
 };
 
+/* Parses the definition of one database, and passes its settings to the callback. */
 static bool list_database(void *listing, struct kap_str id, struct kap_str text)
 {
     const struct listing *l = listing;
@@ -63,6 +67,7 @@ void cluster_input_free_by_database(struct kap_map *map)
     kap_map_free(map);
 }
 
+/* Reloads the cache from the definitions. The old cache stays if they cannot be read. */
 static void read_databases(struct kap_cluster_input *o)
 {
     struct kap_map *all = kap_map_new();
@@ -76,6 +81,7 @@ static void read_databases(struct kap_cluster_input *o)
     cluster_input_free_by_database(all);
 }
 
+/* Reloads the cache. The warning about lines without a time ends once the user has chosen a rule for equal points. */
 static void on_change(void *cluster_input, enum kap_definition_kind kind, struct kap_str id, bool remote)
 {
     read_databases(cluster_input);

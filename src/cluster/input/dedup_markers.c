@@ -1,3 +1,5 @@
+/* The run-length encoding of dedup markers (dedup_markers.h). A run of default markers is written only when another
+ * marker follows it, so a typical entry needs no bytes for its markers. */
 #include "cluster/input/dedup_markers.h"
 
 #include "base/data/binary.h"

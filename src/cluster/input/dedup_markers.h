@@ -1,27 +1,36 @@
-/* A mark says under which condition a point of an entry counts. The member that has received the point sets it (arrivals.h), and
- * all members compare it with their known points (dedup_window.h).
+/* A dedup marker says whether a point in the replicated log counts, or is a copy of an equal point that the cluster has
+ * had already. The member that has received the point sets the marker (arrivals.h). Every member then compares it with
+ * its dedup window, which holds the hashes of recent points (dedup_window.h).
  *
- *   marks  run...: the number of points, and their kind, number and origin
- *
- * Pure functions. */
+ * The markers of an entry are run-length encoded. Each run has four integers: its number of points, and their `kind`,
+ * `earlier` and `origin`. All functions are pure. */
 #ifndef KAP_CLUSTER_INPUT_DEDUP_MARKERS_H
 #define KAP_CLUSTER_INPUT_DEDUP_MARKERS_H
 
 #include "base/buf.h"
 
-enum kap_dedup_marker_kind {                           /* These numbers are part of the protocol. */
-                             KAP_DEDUP_MARKER_WRITTEN, /* It is a copy if the cluster has counted more than `earlier` equal points. */
-                             KAP_DEDUP_MARKER_UNIQUE, /* It always counts. */
-                             KAP_DEDUP_MARKER_DATED,  /* It always counts, as the server has given it its time. */
-                             KAP_DEDUP_MARKER_TIMELESS, /* As WRITTEN, but it is compared without the time that the server has given it. */
-                             KAP_DEDUP_MARKER_LOOPED, /* As WRITTEN, but it is compared only with the points of its origin. */
-                             KAP_DEDUP_MARKER_KINDS,
+/* These numbers are part of the protocol. */
+enum kap_dedup_marker_kind {
+    /* The point is a copy if the cluster has counted more than `earlier` equal points. */
+    KAP_DEDUP_MARKER_WRITTEN,
+    /* The point always counts. */
+    KAP_DEDUP_MARKER_UNIQUE,
+    /* The point always counts, as the server has assigned its time. */
+    KAP_DEDUP_MARKER_DATED,
+    /* Like WRITTEN, but the point is compared without the time that the server has
+                              * assigned. */
+    KAP_DEDUP_MARKER_TIMELESS,
+    /* Like WRITTEN, but the point is compared only with those of the same kapacitorLoopback
+                              * node. */
+    KAP_DEDUP_MARKER_LOOPED,
+    KAP_DEDUP_MARKER_KINDS,
 };
 
-struct kap_dedup_marker { /* zeros: the point counts if the cluster has had no equal one */
+/* The marker of one point. A zeroed marker is the default: the point counts if the cluster has had no equal one. */
+struct kap_dedup_marker {
     enum kap_dedup_marker_kind kind;
-    uint32_t earlier; /* the number of equal points that its member has received before */
-    uint32_t origin;  /* of a looped point: a hash of its task and node */
+    uint32_t earlier; /* Number of equal points that the receiving member had before this one. */
+    uint32_t origin;  /* For a looped point, a hash of its task and node. */
 };
 
 static inline bool kap_dedup_marker_always_counts(const struct kap_dedup_marker *m)
@@ -29,20 +38,23 @@ static inline bool kap_dedup_marker_always_counts(const struct kap_dedup_marker 
     return m->kind == KAP_DEDUP_MARKER_UNIQUE || m->kind == KAP_DEDUP_MARKER_DATED;
 }
 
-static inline bool kap_dedup_marker_has_own_key(const struct kap_dedup_marker *m) /* see kap_hash_make_own_key() */
+/* Returns true if the point is compared by the key from kap_hash_make_own_key() instead of its plain hash. */
+static inline bool kap_dedup_marker_has_own_key(const struct kap_dedup_marker *m)
 {
     return m->kind == KAP_DEDUP_MARKER_TIMELESS || m->kind == KAP_DEDUP_MARKER_LOOPED;
 }
 
-struct kap_dedup_marker_writer { /* zeroed at first; the owner frees `bytes` */
-    struct kap_buf bytes;        /* stays empty while all marks are zeros */
-    size_t pending_defaults;     /* marks that are not written yet */
-    bool has_unique;             /* A point always counts. */
+/* Encodes the markers of one entry. Zero it before use. The owner frees `bytes`. */
+struct kap_dedup_marker_writer {
+    struct kap_buf bytes;    /* The encoded runs. They stay empty while all markers are the default. */
+    size_t pending_defaults; /* Number of default markers at the end that are not encoded yet. */
+    bool has_unique;         /* At least one of the points always counts. */
 };
 
-void kap_dedup_markers_append(struct kap_dedup_marker_writer *w, const struct kap_dedup_marker *v,
-                              size_t n); /* `v` NULL: zeros */
-/* Returns `n` marks, which the caller frees; NULL: all are zeros. Missing and damaged ones are zeros too. */
+/* Appends `n` markers. If `v` is NULL, they are default markers. */
+void kap_dedup_markers_append(struct kap_dedup_marker_writer *w, const struct kap_dedup_marker *v, size_t n);
+/* Decodes `n` markers into an array that the caller frees. Returns NULL if `bytes` is empty, which means that all are
+ * the default. Missing and damaged markers become the default too. */
 struct kap_dedup_marker *kap_dedup_markers_read(struct kap_str bytes, size_t n);
 
 #endif

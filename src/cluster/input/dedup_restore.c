@@ -1,5 +1,7 @@
-/* The known points after a start. They are read from the input log. That log lacks the points of the times in which this member was
- * away, and those that it has left out. So the member stores a copy of the known points after each such gap. */
+/* Restores the dedup window, the hashes of the cluster's recent points, after a restart. The window is rebuilt from the
+ * input log on disk. That log has gaps where this member was away, or where the log left out points. So the member
+ * stores the whole window after each gap, and a restart adds the later points of the log to it. cluster_input_impl.h
+ * declares the functions. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/log.h"
@@ -7,9 +9,12 @@
 #include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
 
+/* The name of the checkpoint that holds the stored window. */
 #define WINDOW_NAME KAP_STR("known-points")
+/* Pause after a failed attempt to store the window. */
 #define RETRY_NS (5 * KAP_S)
-/* One gap may follow another. So each copy is followed by a pause of this many times its duration. */
+/* One gap may follow another. So after storing the window, this member pauses for this many times as long as that
+ * took. */
 enum { PAUSE_FACTOR = 20 };
 
 void cluster_input_read_log(struct kap_cluster_input *o, int64_t after_ns, int64_t until_ns,
@@ -19,13 +24,15 @@ void cluster_input_read_log(struct kap_cluster_input *o, int64_t after_ns, int64
         kap_input_log_read_span(o->opts.log, o->opts.engine, after_ns, until_ns, fn, ctx);
 }
 
+/* Adds the points of one entry of the input log to a window. */
 static bool add_logged_points(void *window, int64_t position_ns, struct kap_line_batch *b)
 {
     kap_dedup_window_add(window, b, &(struct kap_dedup_window_entry){ position_ns, .is_counted = true });
     return true;
 }
 
-/* True: the copy and the input log have all known points up to that gap. */
+/* Writes the window to disk, unless the gap that ends at `gap_ns` is older than all of it. Returns true if the stored
+ * window and the input log together have all points of the window up to that gap. */
 static bool write_window(struct kap_cluster_input *o, int64_t gap_ns, bool has_stopped)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
@@ -51,7 +58,8 @@ static bool write_window(struct kap_cluster_input *o, int64_t gap_ns, bool has_s
     return is_stored;
 }
 
-/* While a gap lasts, the disk may be full or too slow, so the copy waits for the end of the gap or for the stop. */
+/* Stores the window if the input log has a new gap. While a gap lasts, the disk may be full or too slow, so this waits
+ * for the end of the gap or for the stop. */
 static void store_window_if_due(struct kap_cluster_input *o, bool has_stopped)
 {
     if (!o->opts.log || !o->has_members)
@@ -73,7 +81,8 @@ void cluster_input_store_window_at_stop(struct kap_cluster_input *o)
     store_window_if_due(o, true);
 }
 
-/* NULL: there is no copy from after that position. */
+/* Loads the stored window and its position. Returns NULL if there is no readable one with a position after `after_ns`.
+ * The caller owns the result. */
 static struct kap_dedup_window *load_window(struct kap_cluster_input *o, int64_t after_ns, int64_t *ret_position_ns)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
@@ -95,8 +104,9 @@ static struct kap_dedup_window *load_window(struct kap_cluster_input *o, int64_t
     return kap_dedup_window_read(kap_buf_str(&encoded));
 }
 
-/* With task-redundancy, an older release may have logged only some measurements. It has noted that as a gap, and stored no copy.
- * The states of tasks have the other points too, so other members must not bring these. */
+/* Returns true if an older release may have logged only some measurements, as it did with task-redundancy. It recorded
+ * that as a gap, and stored no window. The states of tasks contain the other points too, so other members must not
+ * resubmit those. */
 static bool may_have_logged_partly(struct kap_cluster_input *o, const struct kap_input_log_stats *log,
                                    int64_t window_ns)
 {
@@ -125,7 +135,7 @@ void cluster_input_restore_window(struct kap_cluster_input *o, int64_t position_
     kap_lock(&o->window_lock);
     kap_dedup_window_free(o->window);
     o->window = window;
-    /* A process that was killed has not logged its last points. */
+    /* A process that was killed has not logged its last points, so a margin is added. */
     o->restored_until_ns = last_ns ? KAP_MIN(last_ns + CLUSTER_INPUT_SPREAD_NS, position_ns) : position_ns;
     o->applied_ns = KAP_MAX(o->applied_ns, last_ns);
     kap_unlock(&o->window_lock);

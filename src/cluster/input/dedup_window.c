@@ -1,22 +1,27 @@
+/* The storage of the dedup window (dedup_window.h): blocks of point hashes in the order of their arrival, and a hash
+ * index that is built only for the blocks in which late points are looked up. dedup_window_impl.h describes the
+ * layout. */
 #include "cluster/input/dedup_window_impl.h"
 
 #include "base/mem.h"
 
 #include <stdlib.h>
 
-/* ---- the index ---- */
+/* --- The index --- */
 
-/* A number as slots have it: never 0. */
+/* Returns a record number as a slot stores it: the lower half, but never 0, which marks a free slot. */
 static uint32_t shorten_number(uint64_t number)
 {
     return (uint32_t)number ? (uint32_t)number : 1;
 }
 
+/* Restores the full record number from the lower half in a slot. */
 static uint64_t expand_number(const struct kap_dedup_window *k, uint32_t number)
 {
     return k->head.next - (uint32_t)((uint32_t)k->head.next - number);
 }
 
+/* Returns the hash of the record to which a slot refers, or 0 if its block is gone. */
 static uint64_t get_record_hash(const struct kap_dedup_window *k, uint32_t short_form)
 {
     const uint64_t number = expand_number(k, short_form);
@@ -30,6 +35,7 @@ static struct index_part *get_part(const struct kap_dedup_window *k, uint64_t ha
     return (struct index_part *)(uintptr_t)&k->index[(hash >> 1) % INDEX_PARTS];
 }
 
+/* Returns the slot at which the probing for a hash begins. */
 static size_t get_home_slot(const struct index_part *p, uint32_t high)
 {
     return (size_t)((uint64_t)(high * UINT32_C(0x9e3779b1)) * p->slots >> 32);
@@ -47,7 +53,8 @@ void dedup_window_prefetch_slot(const struct kap_dedup_window *k, uint64_t hash)
         __builtin_prefetch(&p->v[get_home_slot(p, (uint32_t)(hash >> 32))], 1);
 }
 
-/* NULL: there are none yet. A free one: there is no such point. */
+/* Returns the slot of a hash, or the free slot where it belongs. Returns NULL if that part of the index has no slots
+ * yet. */
 static struct slot *find_slot(const struct kap_dedup_window *k, uint64_t hash)
 {
     const struct index_part *p = get_part(k, hash);
@@ -76,7 +83,7 @@ static void resize_part(struct index_part *p, size_t slots)
     kap_free(old);
 }
 
-/* Of equal points the index has the latest one. */
+/* Adds a record to the index. For equal points the index keeps the latest record. */
 static void index_put(struct kap_dedup_window *k, uint64_t hash, uint64_t number)
 {
     struct index_part *p = get_part(k, hash);
@@ -88,7 +95,7 @@ static void index_put(struct kap_dedup_window *k, uint64_t hash, uint64_t number
         *s = (struct slot){ (uint32_t)(hash >> 32), shorten_number(number) };
 }
 
-/* Moves the slots behind it up, so that each can be found. */
+/* Frees a slot, and moves later slots back into the hole so that probing still finds them. A sparse part shrinks. */
 static void free_slot(struct index_part *p, size_t hole)
 {
     for (size_t i = get_next_slot(p, hole); p->v[i].number; i = get_next_slot(p, i)) {
@@ -105,6 +112,7 @@ static void free_slot(struct index_part *p, size_t hole)
         resize_part(p, p->slots / 2);
 }
 
+/* Adds those records of a block to the index that are not in it yet. */
 static void index_block(struct kap_dedup_window *k, struct record_block *p)
 {
     for (; p->indexed < p->n; p->indexed++) {
@@ -114,13 +122,15 @@ static void index_block(struct kap_dedup_window *k, struct record_block *p)
     }
 }
 
+/* Indexes a block if its times overlap the range. */
 static void index_if_within(struct kap_dedup_window *k, struct record_block *p, struct time_range t)
 {
     if (p->times.min_ns <= t.max_ns && t.min_ns <= p->times.max_ns)
         index_block(k, p);
 }
 
-/* The range at least doubles, so a backlog of many times causes few passes over the pieces. */
+/* Widens a range to include a time. The range at least doubles, so a backlog with many times causes few passes over the
+ * blocks. */
 static struct time_range widen_times(struct time_range t, int64_t time_ns)
 {
     int64_t width_ns, end_ns;
@@ -132,7 +142,7 @@ static struct time_range widen_times(struct time_range t, int64_t time_ns)
     return (struct time_range){ KAP_MIN(t.min_ns, end_ns), KAP_MAX(t.max_ns, end_ns) };
 }
 
-/* Indexes all pieces that may have points of this time. */
+/* Indexes all blocks that may have points of this time. */
 static void index_time(struct kap_dedup_window *k, int64_t time_ns)
 {
     if (time_ns < k->indexed_times.min_ns || time_ns > k->indexed_times.max_ns) {
@@ -150,6 +160,7 @@ static void free_block(struct record_block *p)
     kap_free(p);
 }
 
+/* Drops the oldest block, and removes its records from the index. */
 static void drop_oldest_block(struct kap_dedup_window *k)
 {
     struct record_block *old = k->blocks[0];
@@ -166,7 +177,7 @@ static void drop_oldest_block(struct kap_dedup_window *k)
     free_block(old);
 }
 
-/* ---- life ---- */
+/* --- Creation and properties --- */
 
 struct kap_dedup_window *kap_dedup_window_new(size_t max_points, int64_t since_ns)
 {
@@ -210,7 +221,7 @@ size_t kap_dedup_window_bytes(const struct kap_dedup_window *k)
     return bytes;
 }
 
-/* ---- points ---- */
+/* --- Adding and finding records --- */
 
 static struct time_range include_time(struct time_range t, int64_t time_ns)
 {
@@ -223,6 +234,7 @@ void kap_dedup_window_forget_before(struct kap_dedup_window *k, int64_t position
         drop_oldest_block(k);
 }
 
+/* Makes space for a new block, and drops the blocks that have expired by that position. */
 static void drop_old_blocks(struct kap_dedup_window *k, int64_t position_ns)
 {
     while (k->nblocks && k->nblocks >= k->head.max_blocks)
@@ -240,7 +252,7 @@ struct record_block *dedup_window_add_block(struct kap_dedup_window *k)
     return k->blocks[k->nblocks++] = p;
 }
 
-/* The piece that has room for the next record. */
+/* Returns the block that has space for the next record, and begins a new one if the last is full. */
 static struct record_block *get_open_block(struct kap_dedup_window *k, int64_t position_ns)
 {
     struct record_block *last = k->nblocks ? k->blocks[k->nblocks - 1] : NULL;
@@ -289,7 +301,8 @@ static int compare_notes(const void *a, const void *b)
     return ((const struct note *)a)->index - ((const struct note *)b)->index;
 }
 
-/* NULL: the record has none. In a series of equal lines it is the last one. */
+/* Returns the note of the record at `index` in a block, or NULL. The last note is tried first, as a run of equal lines
+ * always needs that one. */
 static const struct note *find_note(const struct record_block *p, uint16_t index)
 {
     if (p->nnotes == 0)

@@ -1,8 +1,12 @@
-/* The points that a cluster has had, and how often it has counted each. With them it recognises copies (dedup_markers.h).
+/* The deduplication window holds the hashes of the points that a cluster has had recently, and how often each was
+ * counted. Clients may send the same point to several members. The window and the point's marker (dedup_markers.h)
+ * decide whether a point counts, or is a copy that is left out.
  *
- * A point is known by its hash, for KAP_DEDUP_WINDOW_NS and up to a number of points. Any other point counts. The result depends only on
- * the entries, so members that read the same entries leave out the same points.
- * Ownership: the caller's. Threads: one at a time, also for searches. */
+ * A point stays in the window for KAP_DEDUP_WINDOW_NS, and up to a maximum number of points. A point that is not in the
+ * window always counts. The result depends only on the entries of the replicated log, so members that apply the same
+ * entries leave out the same points. A position is the place of an entry in that log, expressed as a time.
+ *
+ * Ownership: the caller owns a window. Threads: one at a time, even for lookups, which update the index. */
 #ifndef KAP_CLUSTER_INPUT_DEDUP_WINDOW_H
 #define KAP_CLUSTER_INPUT_DEDUP_WINDOW_H
 
@@ -10,73 +14,98 @@
 #include "cluster/input/hashes.h"
 
 #define KAP_DEDUP_WINDOW_NS (15 * KAP_MINUTE)
-/* A record has 8 bytes, and 16 more for a repeated point; the index of late points takes 11 to 22 more. A looped point has two
- * records. With 5 points a second and host they last for KAP_DEDUP_WINDOW_NS up to 930 hosts, and for 84 s with 10,000. */
+/* The usual maximum number of records. Each counted point adds one, and a point of kapacitorLoopback two. A record
+ * takes 8 bytes, 16 more for a repeated point, and 11 to 22 more once it is indexed for late points. With 5 points a
+ * second and host, the window covers KAP_DEDUP_WINDOW_NS for up to 930 hosts, and 84 s for 10,000. */
 enum { KAP_DEDUP_WINDOW_POINTS = 4 << 20 };
 
 struct kap_dedup_window;
 
-/* `since_ns`: the position after which it is given all points. */
+/* Creates an empty window. The caller will add all points after the position `since_ns`. */
 struct kap_dedup_window *kap_dedup_window_new(size_t max_points, int64_t since_ns);
-void kap_dedup_window_free(struct kap_dedup_window *k); /* NULL is fine */
+void kap_dedup_window_free(struct kap_dedup_window *k); /* Accepts NULL. */
 
-/* ---- the points of an entry ---- */
+/* --- Removing the copies from an entry --- */
 
+/* Describes the entry that a batch of points comes from. */
 struct kap_dedup_window_entry {
     int64_t position_ns;
-    struct kap_dedup_marker
-        *markers; /* one for each point, and they are removed with their points; NULL: all are zeros */
+    /* One marker for each point, or NULL if all are the default. A marker is removed together with its point. */
+    struct kap_dedup_marker *markers;
+    /* The version of the hash with which the points are recorded. */
     enum kap_hash_version version;
-    bool
-        is_resent; /* Its member has left a view since, whose log may have it. So no point counts regardless of its number. */
-    bool is_counted; /* Its points are from the input log, so none is a copy. */
+    /* The sender has left a view whose log may already have this write. So even points whose markers always count are
+     * compared by their numbers. */
+    bool is_resent;
+    /* The points come from the input log, so none is a copy. */
+    bool is_counted;
 };
 
-/* Both remove the copies from a batch. The first one records the others. No point is a copy of another one in its batch. */
+/* Both functions remove the copies from a batch. kap_dedup_window_add() also records the remaining points, whereas
+ * kap_dedup_window_remove_from() records nothing. A point is never a copy of another one in its batch. */
 void kap_dedup_window_add(struct kap_dedup_window *k, struct kap_line_batch *b, const struct kap_dedup_window_entry *e);
 void kap_dedup_window_remove_from(struct kap_dedup_window *k, struct kap_line_batch *b,
                                   const struct kap_dedup_window_entry *e);
 
-struct kap_dedup_window_exchange {      /* of the points of an input log, which has no marks */
-    struct kap_dedup_window *from, *to; /* of the log's member, and of the receiver */
-    struct kap_dedup_window *passed;    /* NULL at first; the caller frees it */
+/* The state of passing points from one member's input log to another member. An input log has no markers, so the
+ * windows of both members determine what the receiver lacks. */
+struct kap_dedup_window_exchange {
+    /* The windows of the member that has the log, and of the receiver. */
+    struct kap_dedup_window *from, *to;
+    /* Counts the repeated points that were passed so far. It is NULL at first, and the caller frees it. */
+    struct kap_dedup_window *passed;
 };
 
-/* Keeps each point as often as the receiver lacks it, over all batches of the exchange. Returns their marks, which the caller frees. */
+/* Removes from the batch what the receiver has already: over all batches of the exchange, each point is kept as often
+ * as the receiver lacks it. Returns the markers for the remaining points, which the caller frees. */
 struct kap_dedup_marker *kap_dedup_window_keep_missing(struct kap_dedup_window_exchange *x, struct kap_line_batch *b);
 
-/* ---- single records ---- */
+/* --- Single records --- */
 
+/* The latest record of a point. It is zeroed if the window does not have the point. */
 struct kap_dedup_record {
-    uint64_t number;     /* of the latest record of the point; 0: there is none */
-    int64_t position_ns; /* of that record; 0 if `count` is 1 and `has_own_key` is false */
+    /* Consecutive number of the record, from 1. */
+    uint64_t number;
+    /* Position of the record. A lookup returns 0 here if `count` is 1 and `has_own_key` is false. */
+    int64_t position_ns;
+    /* How often the point has been counted. */
     uint32_t count;
-    bool has_own_key; /* It was counted by kap_hash_make_own_key(). */
+    /* The point was counted under a key from kap_hash_make_own_key(). */
+    bool has_own_key;
 };
 
+/* Returns the latest record of a point. */
 struct kap_dedup_record kap_dedup_window_find(struct kap_dedup_window *k, const struct kap_dedup_key *p);
-void kap_dedup_window_put(struct kap_dedup_window *k, const struct kap_dedup_key *p,
-                          struct kap_dedup_record record); /* ignores `number` */
-/* Records the first points, as long as each is later than all others of its stream. Returns how many these are. */
+/* Appends a record for the point. The `number` of `record` is ignored. */
+void kap_dedup_window_put(struct kap_dedup_window *k, const struct kap_dedup_key *p, struct kap_dedup_record record);
+/* The fast path of kap_dedup_window_put(): records points with the count 1 as long as each is later than all others of
+ * its series and field set. Returns how many it has recorded. */
 size_t kap_dedup_window_put_newest(struct kap_dedup_window *k, const struct kap_dedup_key *points, size_t n,
                                    int64_t position_ns);
+/* Returns the number that the next record will get. */
 uint64_t kap_dedup_window_get_next_number(const struct kap_dedup_window *k);
+/* Drops the records from before a position. Records are dropped in blocks, so some may stay. */
 void kap_dedup_window_forget_before(struct kap_dedup_window *k, int64_t position_ns);
 
-int64_t
-kap_dedup_window_since(const struct kap_dedup_window *k); /* it has the hashes of all points after this position */
-void kap_dedup_window_note_gap(struct kap_dedup_window *k,
-                               int64_t position_ns); /* it may lack points up to this position */
+/* Returns the position after which the window has all points. */
+int64_t kap_dedup_window_since(const struct kap_dedup_window *k);
+/* Records that the window may lack points up to this position. */
+void kap_dedup_window_note_gap(struct kap_dedup_window *k, int64_t position_ns);
+/* Returns the approximate memory use of the window. */
 size_t kap_dedup_window_bytes(const struct kap_dedup_window *k);
 
-/* ---- for another member, or for the next process ---- */
+/* --- Encoding, for another member or the next process --- */
 
 enum kap_dedup_window_format {
-    KAP_DEDUP_WINDOW_FORMAT_1 = 1 /* of protocol 5; it has no counts */,
+    /* The format of protocol version 5, which has no counts. */
+    KAP_DEDUP_WINDOW_FORMAT_1 = 1,
+    /* The current format. */
     KAP_DEDUP_WINDOW_FORMAT = 2
 };
 
+/* Appends the window in the current format. */
 void kap_dedup_window_write(const struct kap_dedup_window *k, struct kap_buf *out);
-struct kap_dedup_window *kap_dedup_window_read(struct kap_str bytes); /* of either format; NULL: it is damaged */
+/* Decodes a window of either format, which the caller frees. Returns NULL if the bytes are damaged. */
+struct kap_dedup_window *kap_dedup_window_read(struct kap_str bytes);
 
 #endif

@@ -1,19 +1,27 @@
-/* Decides by the known points and the marks which points of an entry are copies. */
+/* Decides which points of an entry are copies, by comparing their dedup markers with the dedup window (dedup_window.h).
+ * A batch is hashed in chunks, and compacted in place: the points that count move to its front. */
 #include "cluster/input/dedup_window_impl.h"
 
 #include "base/mem.h"
 
+/* A cursor over a batch, which is at one chunk of its points. The functions below take an index `i` within that
+ * chunk. */
 struct batch_chunk {
     struct kap_line_batch *b;
     const struct kap_dedup_window_entry *entry;
-    uint64_t first; /* the number of the entry's first record */
-    size_t at, n;   /* of its points in the batch */
-    size_t kept;    /* points of the batch that stay, so far */
+    /* Number of the first record that this entry adds. Records from here on do not make a point a copy. */
+    uint64_t first;
+    /* Index of the chunk's first point in the batch, and the number of its points. */
+    size_t at, n;
+    /* Number of points of the batch that were kept so far. */
+    size_t kept;
     bool is_hashed[KAP_HASH_VERSIONS];
-    struct kap_dedup_key (*points)[POINTS_PER_CHUNK]; /* for each version; see hash_chunk() */
+    /* The keys of the chunk's points for each version of the hash. They are valid where `is_hashed` is set. */
+    struct kap_dedup_key (*points)[POINTS_PER_CHUNK];
 };
 
-/* In parts, so that the hashes stay in the processor's first cache. False: the batch has ended. */
+/* Advances to the next chunk, which is small enough for its hashes to stay in the processor's L1 cache. At the end it
+ * truncates the batch to the kept points, and returns false. */
 static bool next_chunk(struct batch_chunk *p)
 {
     p->at += p->n;
@@ -24,7 +32,8 @@ static bool next_chunk(struct batch_chunk *p)
     return p->n > 0;
 }
 
-/* The result is valid for the points that were not yet kept or left out. */
+/* Returns the keys of the chunk's points, and computes them on first use. They are valid only for the points that were
+ * not yet kept or left out. */
 static const struct kap_dedup_key *hash_chunk(struct batch_chunk *p, enum kap_hash_version version)
 {
     if (!p->is_hashed[version]) {
@@ -37,6 +46,7 @@ static const struct kap_dedup_key *hash_chunk(struct batch_chunk *p, enum kap_ha
     return p->points[version];
 }
 
+/* Keeps `n` points from index `i` on, by moving them and their markers behind those that were kept before. */
 static void keep_points(struct batch_chunk *p, size_t i, size_t n)
 {
     struct kap_dedup_marker *markers = p->entry->markers;
@@ -48,6 +58,7 @@ static void keep_points(struct batch_chunk *p, size_t i, size_t n)
     p->kept += n;
 }
 
+/* Looks up a point by one version of the hash. A version other than the entry's is skipped if no record has it. */
 static struct kap_dedup_record find_version(struct kap_dedup_window *k, struct batch_chunk *p, size_t i,
                                             enum kap_hash_version version)
 {
@@ -59,6 +70,7 @@ static struct kap_dedup_record find_version(struct kap_dedup_window *k, struct b
     return kap_dedup_window_find(k, &points[i]);
 }
 
+/* Returns the latest record of a point under either version of the hash. */
 static struct kap_dedup_record find_point(struct kap_dedup_window *k, struct batch_chunk *p, size_t i)
 {
     const struct kap_dedup_record current = find_version(k, p, i, KAP_HASH_CURRENT),
@@ -71,7 +83,7 @@ static struct kap_dedup_marker get_marker(const struct batch_chunk *p, size_t i)
     return p->entry->markers ? p->entry->markers[p->at + i] : (struct kap_dedup_marker){ 0 };
 }
 
-/* `had`: the tally of its content. */
+/* Returns true if the point is a copy. `latest` is the latest record of its plain hash. */
 static bool is_copy(struct kap_dedup_window *k, struct batch_chunk *p, size_t i, const struct kap_dedup_record *latest)
 {
     const struct kap_dedup_marker m = get_marker(p, i);
@@ -79,13 +91,15 @@ static bool is_copy(struct kap_dedup_window *k, struct batch_chunk *p, size_t i,
         return false;
     if (!kap_dedup_marker_has_own_key(&m))
         return latest->count > m.earlier && latest->number < p->first;
-    /* An input log has no origins, so a point from there may have any. */
+    /* A record that was restored from an input log has no own key, so it may stand for a point of any origin. */
     if (!latest->has_own_key && latest->count > (m.kind == KAP_DEDUP_MARKER_LOOPED ? m.earlier : 0))
         return true;
     const struct kap_dedup_key key = kap_hash_make_own_key(&hash_chunk(p, KAP_HASH_CURRENT)[i], &m);
     return kap_dedup_window_find(k, &key).count > m.earlier;
 }
 
+/* Records and keeps a point, unless it is a copy. A point with an own key is recorded under that key and under its
+ * plain hash. */
 static void add_point(struct kap_dedup_window *k, struct batch_chunk *p, size_t i)
 {
     const struct kap_dedup_record latest = find_point(k, p, i);
@@ -105,7 +119,8 @@ static void add_point(struct kap_dedup_window *k, struct batch_chunk *p, size_t 
     keep_points(p, i, 1);
 }
 
-/* The number of its first points that get a plain record if they are the newest of their streams. */
+/* Returns how many points at the start of the chunk may take the fast path, as they have the number 0 and no own
+ * key. */
 static size_t count_plain(const struct batch_chunk *p)
 {
     const struct kap_dedup_marker *markers = p->entry->markers;
@@ -154,7 +169,8 @@ void kap_dedup_window_remove_from(struct kap_dedup_window *k, struct kap_line_ba
     }
 }
 
-/* Sets the number of its mark. A record with the former hash may lack its count, so it stands for any number of points. */
+/* Returns true if the receiver of the exchange lacks the point, and sets the number in its marker. A record with the
+ * former hash may lack its count, so it stands for any number of equal points. */
 static bool pass_if_missing(struct kap_dedup_window_exchange *x, struct batch_chunk *p, size_t i)
 {
     const uint32_t received = find_version(x->to, p, i, KAP_HASH_CURRENT).count;

@@ -1,14 +1,15 @@
-/* The known points as bytes. Their structs are written as they are in memory.
+/* Encodes and decodes a dedup window (dedup_window.h), for the disk and for other members. The structs of
+ * dedup_window_impl.h are written as they are in memory. The index is not written, as it is rebuilt on demand.
  *
- *   format 1  head, piece..., (stream, 24 bytes about its intervals)...
- *   format 2  MAGIC, versions, head, piece..., (number of a piece's notes, note...)..., stream... */
+ *   format 1  head, block..., (newest time, 24 bytes about its intervals)...
+ *   format 2  MAGIC, versions, head, block..., (number of a block's notes, note...)..., newest time... */
 #include "cluster/input/dedup_window_impl.h"
 
 #include "base/mem.h"
 
 #define MAGIC KAP_STR("known 2\n")
 
-enum { FORMAT_1_INTERVAL_BYTES = 24 }; /* In format 1, these bytes follow each stream. They are skipped. */
+enum { FORMAT_1_INTERVAL_BYTES = 24 }; /* In format 1, these bytes follow each newest time. They are skipped. */
 
 void kap_dedup_window_write(const struct kap_dedup_window *k, struct kap_buf *out)
 {
@@ -31,6 +32,7 @@ void kap_dedup_window_write(const struct kap_dedup_window *k, struct kap_buf *ou
         kap_buf_addn(out, &k->newest_times.v[i], sizeof *k->newest_times.v);
 }
 
+/* Copies `n` bytes from the front of `from`, and consumes them. Returns false if there are too few. */
 static bool read_bytes(struct kap_str *from, void *to, size_t n)
 {
     if (from->n < n)
@@ -40,6 +42,8 @@ static bool read_bytes(struct kap_str *from, void *to, size_t n)
     return true;
 }
 
+/* Reads the blocks, and checks that their records are consecutive. Like the following functions, it returns false if
+ * the bytes are damaged. */
 static bool read_blocks(struct kap_dedup_window *k, struct kap_str *from)
 {
     while (k->nblocks < k->head.nblocks) {
@@ -69,6 +73,7 @@ static bool read_notes(struct kap_dedup_window *k, struct kap_str *from)
     return true;
 }
 
+/* Reads the table of newest times, which is all that is left of the bytes. Each element takes `size` bytes. */
 static bool read_newest_times(struct kap_dedup_window *k, struct kap_str from, size_t size)
 {
     const size_t n = from.n / size;

@@ -1,70 +1,104 @@
-/* What the files of the known points share: known (records and their index), known_entries (which points are copies) and
- * known_format (the stored form). */
+/* Internal layout of the dedup window (dedup_window.h), shared by dedup_window.c (records and their index),
+ * dedup_window_entries.c (which points are copies) and dedup_window_format.c (the encoded form).
+ *
+ * Each point that is counted appends a record: its 64-bit hash, with a consecutive number. Records are kept in blocks,
+ * and the oldest block is dropped as a whole. Most points are newer than all others of their series (newest_times.h)
+ * and need no search. So a block is added to the hash index only when a late point may be in it. */
 #ifndef KAP_CLUSTER_INPUT_DEDUP_WINDOW_IMPL_H
 #define KAP_CLUSTER_INPUT_DEDUP_WINDOW_IMPL_H
 
 #include "cluster/input/dedup_window.h"
 #include "cluster/input/newest_times.h"
 
+/* - BLOCK_RECORDS: number of records in a full block.
+ * - POINTS_PER_CHUNK: number of points that are hashed and recorded together.
+ * - INDEX_PARTS, SLOTS_MIN: number of parts of the index, and minimum number of slots of a part.
+ * - FETCH_AHEAD: by how many points a prefetch is ahead. */
 enum { BLOCK_RECORDS = 4095, POINTS_PER_CHUNK = 256, INDEX_PARTS = 64, SLOTS_MIN = 16, FETCH_AHEAD = 8 };
 
-struct time_range { /* a range of data times; empty if min_ns > max_ns */
+/* A range of point times. It is empty if min_ns > max_ns. */
+struct time_range {
     int64_t min_ns, max_ns;
 };
 #define NO_TIMES ((struct time_range){ INT64_MAX, INT64_MIN })
 
-struct note { /* the tally of a record, unless it has the count 1 and no origin */
+/* Extra data of a record. A record has no note if its count is 1 and its point has no own key. */
+struct note {
+    /* Position of the entry that added the record. */
     int64_t position_ns;
+    /* How often the point has been counted. */
     uint32_t count;
+    /* The index of the record in its block, and `has_own_key` of struct kap_dedup_record. */
     uint16_t index, has_own_key;
 };
 
-struct record_block { /* of consecutive points */
+/* A block of consecutive records. The encoded window contains this struct up to the used part of `hash`. */
+struct record_block {
+    /* Number of the first record. */
     uint64_t first;
-    int64_t latest_ns;       /* the position of its latest point */
-    struct time_range times; /* of its points */
+    /* Position of the latest record. */
+    int64_t latest_ns;
+    /* Range of the times of the block's points. */
+    struct time_range times;
+    /* Number of records in the block. */
     uint32_t n;
-    uint32_t indexed; /* the first so many are in the index */
+    /* Number of records, from the first one on, that are in the index. */
+    uint32_t indexed;
     uint64_t hash[BLOCK_RECORDS];
-    struct note *notes; /* ordered by index */
+    /* The notes of the records that have one, ordered by `index`. */
+    struct note *notes;
     size_t nnotes, notes_cap;
 };
 
+/* A slot of the index, which leads from a hash to its latest record. */
 struct slot {
-    uint32_t high;   /* the upper half of the hash */
-    uint32_t number; /* of the latest equal point; 0: the slot is free */
+    uint32_t high;   /* Upper half of the hash. */
+    uint32_t number; /* Lower half of the record's number, or 0 if the slot is free. */
 };
 
-struct index_part { /* of the index; open addressing. One grows at a time, which is no long pause */
+/* One part of the index: a hash table with linear probing. The parts grow separately, so growth causes no long
+ * pause. */
+struct index_part {
     struct slot *v;
+    /* Numbers of used slots and of all slots. */
     size_t used, slots;
 };
 
-struct head { /* what a copy has besides records and streams */
+/* The scalar fields of a window. The encoded window contains this struct as it is. */
+struct head {
+    /* Maximum number of blocks. */
     uint64_t max_blocks;
-    uint64_t next;                         /* number of the next point */
-    int64_t since_ns;                      /* see kap_dedup_window_since() */
-    int64_t forgotten_ns;                  /* INT64_MIN; a member of protocol 5 guesses at points up to this time */
-    uint64_t nblocks, nnewest, newest_cap; /* only in a copy */
+    /* Number that the next record will get. */
+    uint64_t next;
+    /* The window has all points after this position. */
+    int64_t since_ns;
+    /* Always INT64_MIN. A member of protocol version 5 would estimate whether points up to this time are copies. */
+    int64_t forgotten_ns;
+    /* Number of blocks, and size and capacity of the table of newest times. They are set only in the encoded window. */
+    uint64_t nblocks, nnewest, newest_cap;
 };
 
+/* Which versions of the point hash (hashes.h) the records have. */
 struct versions {
-    uint64_t end[KAP_HASH_VERSIONS]; /* the number after that of the latest record with each version of the hash */
-    int64_t current_ns;              /* the position of the latest record with the current one */
+    uint64_t end[KAP_HASH_VERSIONS]; /* For each version, the number after that of its latest record. */
+    int64_t current_ns;              /* Position of the latest record with the current version. */
 };
 
 struct kap_dedup_window {
     struct head head;
     struct versions versions;
-    struct record_block **blocks; /* the oldest first; all but the last one are full */
+    struct record_block **blocks; /* The oldest block comes first. All but the last one are full. */
     size_t nblocks, blocks_cap;
-    struct index_part index[INDEX_PARTS]; /* by hash. Records are added when a late point may be among them */
-    struct time_range indexed_times;      /* The full pieces that may have points of these times are in the index. */
+    struct index_part index[INDEX_PARTS]; /* Finds records by hash. A block is added when a late point may be in it. */
+    struct time_range indexed_times;      /* All full blocks that may have points of these times are in the index. */
     struct kap_newest_times newest_times;
 };
 
+/* Appends a block without notes. The caller initialises its other fields. */
 struct record_block *dedup_window_add_block(struct kap_dedup_window *k);
+/* Returns the number of the oldest record, or that of the next record if the window is empty. */
 uint64_t dedup_window_get_oldest_number(const struct kap_dedup_window *k);
-void dedup_window_prefetch_slot(const struct kap_dedup_window *k, uint64_t hash); /* into the processor's cache */
+/* Prefetches the index slot for a hash into the processor's cache. */
+void dedup_window_prefetch_slot(const struct kap_dedup_window *k, uint64_t hash);
 
 #endif

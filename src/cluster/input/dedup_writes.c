@@ -1,9 +1,13 @@
-/* Chooses the marks of a write's points, by their origin and the setting of their database. */
+/* Chooses the dedup markers for the points of a write, before it is proposed to the replicated log. A marker says when
+ * a point counts and when it is a copy (dedup_markers.h). Its kind follows from the origin of the write and the
+ * `equal-points` setting of the database. Its number is the count of equal points that this member has received before
+ * (arrivals.h). cluster_input_impl.h declares the functions. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
 #include "stream/runtime/services.h"
 
+/* Returns the marker of a point, without its number. `is_dated` means that the server has assigned the point's time. */
 static struct kap_dedup_marker choose_marker(const struct cluster_input_origin *from, enum kap_equal_points rule,
                                              bool is_dated)
 {
@@ -17,7 +21,8 @@ static struct kap_dedup_marker choose_marker(const struct cluster_input_origin *
     return (struct kap_dedup_marker){ KAP_DEDUP_MARKER_WRITTEN };
 }
 
-/* A point that the cluster has counted before the returned position is not the original of this one. */
+/* Returns the earliest position at which the cluster can have counted the original of this point. An equal point that
+ * was counted before is a different one, so this point is not its copy. */
 static int64_t find_earliest_original(struct kap_cluster_input *o, const struct cluster_input_origin *from,
                                       const struct kap_dedup_marker *m)
 {
@@ -27,7 +32,9 @@ static int64_t find_earliest_original(struct kap_cluster_input *o, const struct 
                                                 : o->restored_until_ns;
 }
 
-/* The numbers of a process or node that has started late are too low. They continue from the cluster's count. */
+/* Makes the numbers of the points continue from the cluster's counts, where the earlier points cannot be their
+ * originals. A process or loopback node that started after those points would otherwise use numbers that are too low,
+ * and its points would look like copies. */
 static void continue_counts(struct kap_cluster_input *o, const struct cluster_input_origin *from,
                             struct kap_dedup_write *t)
 {
@@ -40,6 +47,7 @@ static void continue_counts(struct kap_cluster_input *o, const struct cluster_in
     kap_unlock(&o->window_lock);
 }
 
+/* Returns true if this member has already received one of the points. */
 static bool find_repeats(struct kap_cluster_input *o, const struct kap_dedup_write *t)
 {
     kap_lock(&o->lock);
@@ -55,7 +63,8 @@ void cluster_input_make_dedup_write(struct kap_cluster_input *o, const struct ka
     if (b->n == 0 || from->is_subscription)
         return;
     const enum kap_equal_points rule = cluster_input_get_database(o, cluster_input_get_database_name(b)).equal_points;
-    /* The repetition of a write that its client has given up may have arrived already. */
+    /* If the client has given up, its repetition of this write may have arrived already, so the points count only
+     * once. */
     ret->counts_once = rule == KAP_EQUAL_POINTS_ONCE || (from->has_client_left && from->has_client_left(from->ctx));
     if (ret->counts_once && choose_marker(from, rule, b->assigned_ns != 0).kind == KAP_DEDUP_MARKER_WRITTEN)
         return;
@@ -71,10 +80,13 @@ void cluster_input_make_dedup_write(struct kap_cluster_input *o, const struct ka
             has_own_keys = true;
         }
     }
-    /* Messages that an earlier process has had may be read again, and are copies then. */
+    /* Kafka messages do not continue from the cluster's counts: those that an earlier process has read may be read
+     * again, and must then be copies. */
     if ((!from->loop && !from->messages && find_repeats(o, t)) || has_own_keys)
         continue_counts(o, from, t);
-    for (size_t i = 0; from->loop && i < b->n; i++) /* A node that is opened again may replay its points. */
+    /* A node that is opened again may replay its points. Separate keys for each opening restart its numbers, so these
+     * points are copies. */
+    for (size_t i = 0; from->loop && i < b->n; i++)
         t->keys[i].hash ^= from->loop->instance;
 }
 

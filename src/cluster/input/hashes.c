@@ -1,8 +1,11 @@
+/* Hashes points for the dedup window (hashes.h). Consecutive points usually have the same family (database, policy and
+ * measurement) and shape (names and types of fields), so those parts are hashed once for each such run. The hashes are
+ * stored and sent to other members, so they must not change. */
 #include "cluster/input/hashes.h"
 
 #include "base/prefetch.h"
 
-enum { FETCH_AHEAD = 64 }; /* points */
+enum { FETCH_AHEAD = 64 }; /* By how many points the prefetch is ahead. */
 
 static uint64_t mix(uint64_t hash, uint64_t v)
 {
@@ -18,7 +21,7 @@ static inline uint64_t scramble_bits(uint64_t v)
     return v ^ v >> 31;
 }
 
-/* The results for the fields of a point are added, so their order does not matter. */
+/* Hashes the value of one field. The results for the fields of a point are added, so their order does not matter. */
 static inline uint64_t hash_value(bool is_former, uint64_t field, uint64_t bits)
 {
     return is_former ? mix(field, bits) : scramble_bits(field ^ bits);
@@ -52,13 +55,17 @@ static uint64_t hash_fields(bool is_former, const struct kap_field *fields, uint
     return sum;
 }
 
-/* The part of the hashes that points with the same shape and family have in common. */
+/* The parts of the hashes that points with the same shape and family have in common. */
 struct shape_hashes {
     const struct kap_line_shape *shape;
     const struct kap_family *family;
+    /* The version of the hash is KAP_HASH_FORMER. */
     bool is_former;
+    /* The hashes of the family, of all field names, and of each field's name and type. The last are valid only with
+     * `has_only_numbers`. */
     uint64_t of_family, of_names, of_fields[KAP_LINE_FIELDS];
-    bool has_only_numbers; /* and their values are in cells */
+    /* All fields are floats or integers, and their values are in the cells of the batch. */
+    bool has_only_numbers;
 };
 
 static void hash_shape(struct shape_hashes *h, const struct kap_line_shape *shape, const struct kap_family *family)
@@ -77,11 +84,13 @@ static void hash_shape(struct shape_hashes *h, const struct kap_line_shape *shap
     }
 }
 
+/* Returns the key of a point. `fields` is the sum of the hashes of its fields. */
 static inline struct kap_dedup_key make_key(const struct shape_hashes *h, const struct kap_line_point *p,
                                             uint64_t fields)
 {
     const uint64_t series = mix(h->of_family, kap_series_tags(p->series)->hash);
-    /* In `series` an equal database and policy cancel. The time is a summand, so kap_hash_make_own_key() can take it out. */
+    /* In `series`, a database and a policy with equal names cancel out, so the database is added again. The time is a
+     * separate summand, which kap_hash_make_own_key() can subtract. */
     const uint64_t hash = h->is_former ? mix(mix(series, (uint64_t)p->time_ns), fields)
                                        : scramble_bits(series + h->family->source->db->hash + fields) +
                                              scramble_bits((uint64_t)p->time_ns);
@@ -95,14 +104,15 @@ static bool has_shape(const struct shape_hashes *h, const struct kap_line_point 
     return p->shape == h->shape && p->series->family == h->family;
 }
 
-/* These two hash the points from the i-th on that have the shape and family of `h`, and return the index after them. */
+/* Hashes the points from index `i` on that have the shape and family of `h`, and returns the index after them. This is
+ * the fast path for numeric fields. */
 static __attribute__((noinline)) size_t hash_numbers(const struct kap_line_batch *b, size_t i,
                                                      const struct shape_hashes *h, struct kap_dedup_key *restrict ret)
 {
     for (const uint32_t nfields = h->shape->n; i < b->n && has_shape(h, &b->points[i]); i++) {
         const union kap_cell *cells = b->cells + b->points[i].first_cell;
         uint64_t sum = 0;
-        kap_prefetch(b->points + i + FETCH_AHEAD); /* another processor may have parsed them */
+        kap_prefetch(b->points + i + FETCH_AHEAD); /* Another processor may have parsed the points. */
         kap_prefetch(cells + (size_t)2 * FETCH_AHEAD);
         for (uint32_t k = 0; k < nfields; k++)
             sum += hash_value(h->is_former, h->of_fields[k], (uint64_t)cells[k].i);
@@ -111,6 +121,7 @@ static __attribute__((noinline)) size_t hash_numbers(const struct kap_line_batch
     return i;
 }
 
+/* Does the same as hash_numbers() for fields of any type. */
 static size_t hash_values(const struct kap_line_batch *b, size_t i, const struct shape_hashes *h,
                           struct kap_dedup_key *ret)
 {

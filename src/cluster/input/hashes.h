@@ -1,23 +1,29 @@
-/* What identifies a point on all members: its database, policy, measurement, tags, time and fields, in any order.
- * Pure functions. */
+/* Computes the keys by which the dedup window (dedup_window.h) recognises equal points. The hash covers a point's
+ * database, retention policy, measurement, tags, time and fields, in any order of the fields, and is the same on all
+ * members. All functions are pure. */
 #ifndef KAP_CLUSTER_INPUT_HASHES_H
 #define KAP_CLUSTER_INPUT_HASHES_H
 
 #include "base/data/line.h"
 #include "cluster/input/dedup_markers.h"
 
+/* What identifies a point in the dedup window. */
 struct kap_dedup_key {
-    uint64_t hash; /* of the whole point */
+    /* Hash of the whole point. */
+    uint64_t hash;
     int64_t time_ns;
-    uint32_t series_hash; /* a hash of its series and the names of its fields */
+    /* Hash of the point's series and the names of its fields, under which newest_times.h tracks it. */
+    uint32_t series_hash;
 };
 
-/* Points that release 0.3.0 has stored have the former hash, in which changes of two fields may cancel. */
+/* The versions of the hash. Points that release 0.3.0 has stored have the former one, in which changes of two fields
+ * may cancel out. */
 enum kap_hash_version { KAP_HASH_CURRENT, KAP_HASH_FORMER, KAP_HASH_VERSIONS };
 
-/* One for each point. Only `hash` depends on the version. */
+/* Writes one key for each point of the batch to `ret`. Only `hash` depends on the version. */
 void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version version, struct kap_dedup_key *ret);
-/* What a timeless or looped point is compared by: its content without the time, or with the origin. */
+/* Derives the own key by which a point with a TIMELESS or LOOPED marker is compared. For the first kind it excludes the
+ * time, and for the second it includes the node that wrote the point. `p` must have the current version of the hash. */
 struct kap_dedup_key kap_hash_make_own_key(const struct kap_dedup_key *p, const struct kap_dedup_marker *m);
 
 #endif

@@ -1,20 +1,28 @@
-/* A member that has joined a view lacks some input of that view, and may have input that the view lacks.
+/* The merge of a member that has joined a view, as after a restart or a partition. The member lacks some input of that
+ * view, and may have input that the view lacks. A member that has all input of its view is in sync. The apply thread
+ * takes these steps:
  *
- *  1. It gets the known points of a member that is in step, and the points of that one's input log since they parted.
- *  2. Its tasks that also run on such a member stop, and will take their state from there.
- *  3. Its other tasks get the points that they have missed. It still leaves out the points that it knows itself.
- *  4. From the position of that member's known points on it uses these, as all members of the view do.
- *  5. It proposes the points of its own input log that are not among them. Its own tasks do not get those again.
- *     Its newer writes have waited for that, if it was cut off.
- *  6. When they are committed, it is in step. */
+ * 1. It fetches the dedup window (the hashes of recent points) of a member that is in sync, and the points that this
+ *    member has missed.
+ * 2. It stops the local tasks that also run on such a member. They will receive their state from there.
+ * 3. It passes the missed points to the other tasks. Copies are still recognised by this member's own window.
+ * 4. When it has applied the entries up to the position of the fetched window, it switches to that window, which all
+ *    members of the view use.
+ * 5. It resubmits the points of its own input log that the fetched window lacks. The local tasks do not get them again.
+ *    If this member was cut off, its newer writes have waited for this step.
+ * 6. When these points are committed, this member is in sync.
+ *
+ * cluster_input_impl.h has the state of a merge, and declares the functions. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "inputs/log/log.h"
 
+/* Pause before the members are asked again. */
 #define REQUEST_RETRY_NS (50 * KAP_MS)
-#define LEADER_WAIT_NS (2 * KAP_S) /* after which a leader continues without a member that is in step */
+/* After this time a leader continues without a response, as no other member is in sync. */
+#define LEADER_WAIT_NS (2 * KAP_S)
 
 static bool is_leader(struct kap_cluster_input *o)
 {
@@ -27,7 +35,8 @@ bool kap_cluster_input_is_leading(struct kap_cluster_input *o)
     return !o->has_members || (cluster_input_is_in_sync(o) && is_leader(o));
 }
 
-/* False: this member has left the view again, or no member of it is in step. */
+/* Requests the missed input until a member responds. Returns false if this member has left the view again or is
+ * stopping, or if it leads and no member is in sync. */
 static bool await_response(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret)
 {
     const int64_t until_ns = kap_clock_mono(o->opts.clock) + LEADER_WAIT_NS;
@@ -38,7 +47,8 @@ static bool await_response(struct kap_cluster_input *o, int64_t position_ns, str
     return true;
 }
 
-/* The input log has only positions, and notes a gap where they are not the times of the entries. Before it the time is estimated. */
+/* Returns the time of a missed entry. An input log has only positions, and records a gap where they differ from the
+ * times of the entries. Before the end of that gap, the time is estimated from the difference at the latest entry. */
 static int64_t get_missed_time(const struct cluster_input_response *r, int64_t position_ns)
 {
     return position_ns > r->complete_after_ns ? position_ns : position_ns - (r->position_ns - r->clock_ns);
@@ -50,6 +60,8 @@ static void end_exchange(struct cluster_input_merge *m)
     m->exchange = (struct kap_dedup_window_exchange){ 0 };
 }
 
+/* Applies the missed entries that precede the entry `first`. Those older than the own window are skipped, as copies
+ * among them could not be recognised. */
 static void apply_missed_entries(struct kap_cluster_input *o, struct cluster_input_response *r,
                                  const struct kap_entry_time *first)
 {
@@ -63,7 +75,8 @@ static void apply_missed_entries(struct kap_cluster_input *o, struct cluster_inp
                                           first->ahead_ns });
 }
 
-/* Only a member that has just started logs the missed points at their positions, as it has had no entries of another view. */
+/* Records whether the input log continues without a gap. That is possible only if this member has just started: it has
+ * had no entries of another view, so it logs the missed points at their original positions. */
 static void continue_input_log(struct kap_cluster_input *o, const struct cluster_input_response *r,
                                const struct kap_entry_time *first)
 {
@@ -76,8 +89,9 @@ static void continue_input_log(struct kap_cluster_input *o, const struct cluster
         kap_input_log_note_gap(o->opts.log, first->position_ns);
 }
 
-/* If the log passes the position of the other member's known points without an entry there, that member has had entries which the next
- * leader lacks. Their points will come again, and would be taken for copies. */
+/* A merge also begins again if the log passes the position of the fetched window without an entry there. The member
+ * that sent the window then had entries which the next leader lacks. Their points will arrive again, and that window
+ * would take them for copies. */
 bool cluster_input_needs_merge(const struct cluster_input_merge *m, int64_t next_ns)
 {
     return m->is_due || (m->view_window && next_ns > m->view_window_ns);
@@ -114,6 +128,7 @@ void cluster_input_begin_merge(struct kap_cluster_input *o, const struct kap_ent
     cluster_input_response_done(&response);
 }
 
+/* Counts a resubmission as completed, whatever its result. */
 static void on_resubmitted(void *cluster_input, enum kap_status status, const char *why)
 {
     ((struct kap_cluster_input *)cluster_input)->merge.pending_resubmissions--;
@@ -124,7 +139,8 @@ static bool has_measurement(const struct kap_line_point *p, const char *measurem
     return kap_str_is(kap_sym_str(p->series->family->name), measurement);
 }
 
-/* The input log does not mark scraped points, so they are recognised by the two that a scraper adds. */
+/* The input log does not mark scraped points, so a failed scrape is recognised by the two points that a scraper adds:
+ * `up` with the value 0, and `scrape_duration_seconds`. */
 bool cluster_input_is_failed_scrape(const struct kap_line_batch *b, size_t i)
 {
     if (i + 1 >= b->n)
@@ -136,7 +152,8 @@ bool cluster_input_is_failed_scrape(const struct kap_line_batch *b, size_t i)
     return (up->shape->has_values ? up->shape->fields[0].v.f : b->cells[up->first_cell].f) == 0;
 }
 
-/* `up = 0` is a conclusion of a member that may have had no network. The others have scraped these targets themselves. */
+/* Removes the reports of failed scrapes from a batch. `up = 0` is the conclusion of a member that may have had no
+ * network, and the other members have scraped these targets themselves. */
 static void remove_failed_scrapes(struct kap_line_batch *b)
 {
     size_t n = 0;
@@ -149,6 +166,7 @@ static void remove_failed_scrapes(struct kap_line_batch *b)
     b->n = n;
 }
 
+/* Resubmits those points of an entry of the input log that the view lacks. */
 static bool resubmit_missing(void *cluster_input, int64_t position_ns, struct kap_line_batch *b)
 {
     struct kap_cluster_input *o = cluster_input;
@@ -169,7 +187,8 @@ void cluster_input_free_former_windows(struct cluster_input_merge *m)
         kap_dedup_window_free(m->former_windows[--m->nformer]);
 }
 
-/* No other thread uses the known points while this member is not in step. */
+/* Resubmits the points that the view lacks, and then replaces this member's window with that of the view (steps 4 and
+ * 5). No other thread uses the window while this member is not in sync. */
 static void switch_to_view_window(struct kap_cluster_input *o)
 {
     struct cluster_input_merge *m = &o->merge;

@@ -1,9 +1,11 @@
-/* A member that has joined a view asks another one for the known points, and for the points since both parted.
+/* Both sides of the request by which a member that has joined a view fetches what it needs for its merge (merge.c): the
+ * dedup window of another member, and the points of that member's input log since the two last had the same input. The
+ * state transfer carries the messages in pieces.
  *
- *   request   kind, needs_all, position at which both parted, position to reach, last position that is wanted,
- *             and the latest format of known points that the member reads
- *   response  position, time of that entry, position at which both parted, has_all, complete_after, known points,
- *             and entries with positions
+ *   request   kind, needs_all, last common position, position that the responder must have reached, last position that is
+ *             wanted, latest format of the dedup window that the requester reads
+ *   response  position and time of the latest applied entry, last common position, has_all, position after which the points are
+ *             complete, dedup window, (position, entry)...
  *
  * `kind`, `needs_all` and `has_all` are constant. They are sent because release 0.4.0 expects them. */
 #include "cluster/input/cluster_input_impl.h"
@@ -11,24 +13,36 @@
 #include "base/data/packed.h"
 #include "inputs/log/feed.h"
 
-#define MISSED_NS (30 * KAP_S) /* The tasks of a member that is away for longer have moved to others. */
+/* A response has the points of at most this time. The tasks of a member that was away for longer have moved to
+ * others. */
+#define MISSED_NS (30 * KAP_S)
+/* No further entry is added to a response whose entries have reached this size. */
 enum { ENTRIES_BYTES = 64 << 20 };
 enum { KIND_MERGE = 0 };
 
+/* The last common position, the position that the responder must have reached, and the last position that is wanted. */
 struct request {
     int64_t common_until_ns, position_ns, until_ns;
 };
 
-/* ---- the member that answers ---- */
+/* --- Responding to a request --- */
 
-struct entries { /* The input log has a large entry in several parts. A task must not stop between them. */
+/* Collects the entries of a response. The input log returns a large entry in several batches. These are joined again,
+ * as a task must not stop between them. */
+struct entries {
+    /* The finished entries with their positions, and the entry that is being built. */
     struct kap_buf all, last;
-    struct kap_packed_body body; /* of `last` */
+    /* The state of packing the points of `last`. */
+    struct kap_packed_body body;
+    /* The database and policy of `last`. */
     const struct kap_source *source;
+    /* The position of `last`. */
     int64_t last_ns;
-    bool is_cut; /* The entries after `last_ns` are left out, as the response has ENTRIES_BYTES. */
+    /* The entries after `last_ns` are left out, as the response has reached ENTRIES_BYTES. */
+    bool is_cut;
 };
 
+/* Moves the entry that is being built to the finished ones. */
 static void end_entry(struct entries *e)
 {
     if (e->last.n > 0) {
@@ -39,12 +53,13 @@ static void end_entry(struct entries *e)
     e->body = (struct kap_packed_body){ 0 };
 }
 
+/* Adds a batch from the input log. Returns false when the response is full. */
 static bool add_points(void *entries, int64_t position_ns, struct kap_line_batch *b)
 {
     struct entries *e = entries;
     const struct kap_source *source = b->points[0].series->family->source;
-    if (position_ns != e->last_ns ||
-        source != e->source) { /* A converted journal may have several writes of one time. */
+    /* An input log that was converted from an old journal may have several writes at one position. */
+    if (position_ns != e->last_ns || source != e->source) {
         end_entry(e);
         e->is_cut = e->all.n >= ENTRIES_BYTES;
         if (e->is_cut)
@@ -69,7 +84,8 @@ static bool read_request(struct kap_str bytes, struct request *ret)
     return !in.bad && kind == KIND_MERGE && format >= KAP_DEDUP_WINDOW_FORMAT;
 }
 
-/* Under the lock of the known points. KAP_ETIMEOUT: the caller is to ask again. */
+/* Checks that this member can serve the request, and sets the positions and the time of the response. Returns
+ * KAP_ETIMEOUT if this member lags and the requester is to try again. The caller holds `window_lock`. */
 static enum kap_status check_request(struct kap_cluster_input *o, struct kap_str from, const struct request *r,
                                      struct cluster_input_response *ret, struct kap_error *err)
 {
@@ -117,8 +133,10 @@ enum kap_status cluster_input_serve_merge_request(void *cluster_input, struct ka
     return KAP_OK;
 }
 
-/* ---- the member that asks ---- */
+/* --- Making a request --- */
 
+/* Sends the request to one member, and decodes its response into `ret`. Fails if that member is not in the view or not
+ * connected. */
 static enum kap_status request_from_member(struct kap_cluster_input *o, const char *id, const struct request *r,
                                            struct cluster_input_response *ret)
 {
@@ -146,7 +164,7 @@ static enum kap_status request_from_member(struct kap_cluster_input *o, const ch
     return in.bad ? KAP_EIO : KAP_OK;
 }
 
-/* The leader is asked first, as it is ahead. */
+/* The leader is asked first, as it is ahead of the others. */
 bool cluster_input_request_input(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret)
 {
     const struct request r = { .position_ns = position_ns, .until_ns = INT64_MAX };

@@ -1,3 +1,5 @@
+/* The table of the newest point time of each series (newest_times.h): an array in the order of arrival, with a hash
+ * table to find its elements. Series that have left the dedup window are dropped when the array is full. */
 #include "cluster/input/newest_times.h"
 
 #include "base/mem.h"
@@ -14,6 +16,7 @@ size_t kap_newest_times_bytes(const struct kap_newest_times *t)
     return t->cap * (sizeof *t->v + 2 * sizeof *t->slots);
 }
 
+/* Returns the slot that has this hash, or the free slot where it belongs. */
 static uint32_t *find_slot(const struct kap_newest_times *t, uint32_t hash)
 {
     const size_t nslots = 2 * t->cap;
@@ -29,7 +32,7 @@ const struct kap_newest_time *kap_newest_times_find(const struct kap_newest_time
     return slot ? &t->v[slot - 1] : NULL;
 }
 
-/* The index of a stream, which is added if need be. */
+/* Returns the index of a series in `v`, and adds the series if it is new. The table must have space. */
 static size_t find_or_add_series(struct kap_newest_times *t, uint32_t hash)
 {
     uint32_t *slot = find_slot(t, hash);

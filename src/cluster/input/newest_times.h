@@ -1,38 +1,46 @@
-/* The newest time of each stream of points, which is a series with one set of field names.
+/* A table of the newest point time for each series and set of field names, below just called a series. It is the fast
+ * path of the dedup window (dedup_window.h): a point that is later than all others of its series cannot be a copy, so
+ * most points need no search. Any other point is called late.
  *
- * A point that is later than all others of its stream is new, so most points need no search among the known ones.
- * Streams with the same hash share an entry: some of their new points then look late, which costs a search.
- * Ownership: embedded by value; zeros are an empty table. Threads: one at a time. */
+ * Series with the same hash share an element. Some of their new points then look late, which only costs a search.
+ *
+ * Ownership: the table is embedded by value, and is empty when zeroed. Threads: one at a time. */
 #ifndef KAP_CLUSTER_INPUT_NEWEST_TIMES_H
 #define KAP_CLUSTER_INPUT_NEWEST_TIMES_H
 
 #include "cluster/input/hashes.h"
 
 struct kap_newest_time {
+    /* The `series_hash` of the points. */
     uint32_t hash;
-    uint32_t number; /* of its latest point; the lower half */
+    /* Lower half of the record number of the series' latest point. */
+    uint32_t number;
     int64_t newest_ns;
 };
 
 struct kap_newest_times {
-    struct kap_newest_time *v; /* in the order of their first points: clients usually repeat that order */
+    /* The series in the order of their first points. Clients usually repeat that order. */
+    struct kap_newest_time *v;
     size_t n, cap;
-    size_t next;     /* the index after that of the latest point's stream */
-    uint32_t *slots; /* open addressing, twice `cap` of them: 1 + an index of `v`; 0: free */
+    /* Index after that of the latest point's series, which is tried first for the next point. */
+    size_t next;
+    /* A hash table of 2 * `cap` slots with linear probing. A slot has 1 + an index of `v`, or 0 if it is free. */
+    uint32_t *slots;
 };
 
 void kap_newest_times_done(struct kap_newest_times *t);
+/* Returns the memory use of the table. */
 size_t kap_newest_times_bytes(const struct kap_newest_times *t);
-void kap_newest_times_set(struct kap_newest_times *t, const struct kap_newest_time *v, size_t n,
-                          size_t cap); /* n <= cap */
+/* Replaces the content with a copy of `n` elements, and sets the capacity to `cap`, which must be at least `n`. */
+void kap_newest_times_set(struct kap_newest_times *t, const struct kap_newest_time *v, size_t n, size_t cap);
 
-/* Makes room for `more` streams. It may forget streams whose latest point has a number below `oldest`. */
+/* Makes space for `more` series. It may drop series whose latest point has a record number below `oldest`. */
 void kap_newest_times_reserve(struct kap_newest_times *t, size_t more, uint32_t oldest);
-/* Records points with the numbers from `number` on, after kap_newest_times_reserve(). It stops at the first late point: one that
- * is not later than all others of its stream. Returns the index of that point, or `n`. */
+/* Records the times of points whose record numbers begin with `number`. Call kap_newest_times_reserve() first. It stops
+ * at the first late point, and returns the index of that point, or `n` if none is late. */
 size_t kap_newest_times_advance(struct kap_newest_times *t, const struct kap_dedup_key *points, size_t n,
                                 uint64_t number);
-const struct kap_newest_time *kap_newest_times_find(const struct kap_newest_times *t,
-                                                    uint32_t hash); /* NULL: it is not known */
+/* Returns the element of a series, or NULL if there is none. */
+const struct kap_newest_time *kap_newest_times_find(const struct kap_newest_times *t, uint32_t hash);
 
 #endif

@@ -1,5 +1,7 @@
-/* The responses to requests of tasks, in the input log. After a crash of all members no memory has them, and a task that continues
- * from its checkpoint could not tell the requests that were made from those that it still has to make. */
+/* Stores the responses to the requests of tasks, such as those of httpPost, in the input log, and loads them into the
+ * replicated log at the start. After a crash of all members, no member has them in memory. A task that continues from
+ * its checkpoint could then not tell the requests that were made from those that it still has to make.
+ * cluster_input_impl.h declares the functions. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
@@ -7,7 +9,8 @@
 #include "inputs/log/feed.h"
 #include "protocol/replicated_log/calls.h"
 
-/* The log is closed soon after a stop, while the loop still runs. Under the lock. */
+/* Returns true if responses are to be stored. That ends with a stop, as the input log is closed soon afterwards, while
+ * the control loop still runs. The caller holds `lock`. */
 static bool can_store_responses(const struct kap_cluster_input *o)
 {
     return o->opts.log && o->opts.stores_responses && !o->is_stopping;
@@ -35,7 +38,8 @@ void cluster_input_load_responses(struct kap_cluster_input *o)
     struct kap_peer other;
     if (!o->opts.log || !o->opts.stores_responses || kap_peers_list(o->opts.peers, &other, 1) == 0)
         return;
-    /* The other half of the table is for the responses that arrive until the tasks have read these. */
+    /* Only half of the table of responses is filled. The rest is for those that arrive until the tasks have read
+     * these. */
     const struct kap_logged_responses all = kap_input_log_read_responses(o->opts.log, KAP_RESPONSE_NS,
                                                                          KAP_RESPONSES_MAX / 2);
     for (size_t i = 0; i < all.n; i++)

@@ -1,5 +1,6 @@
-/* A reload of the sources of sideload nodes. Each member reads them, and then an entry makes all replicas change their values between the
- * same two points. A source that one member cannot read keeps its values on all. */
+/* Reloads the sources of sideload nodes in the whole cluster. First each member reads its sources. Then an entry of the
+ * replicated log makes all replicas switch to the new values between the same two points. A source that one member
+ * cannot read keeps its old values on all members. writes.h and cluster_input_impl.h declare the functions. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
@@ -25,6 +26,8 @@ void cluster_input_apply_sideloads(struct kap_str bytes, const struct kap_entry_
         kap_sideload_apply_sources(at->clock_ns, w.body);
 }
 
+/* Waits for a member's response, and appends the sources that it could not read to `failures`. Fails if there are any,
+ * or without a response. */
 static enum kap_status await_member(struct kap_peer_request *request, struct kap_buf *failures, struct kap_error *err)
 {
     Kap__Rpc__PeerAnswer *response;
@@ -35,7 +38,8 @@ static enum kap_status await_member(struct kap_peer_request *request, struct kap
     return st;
 }
 
-/* The tasks of a member that is away start again when it returns, and read their sources then. */
+/* Makes this member and all reachable ones read their sources in parallel, and returns the first failure. Members that
+ * are away need no reload, as their tasks start again when they return, and read their sources then. */
 static enum kap_status read_on_all_members(struct kap_cluster_input *o, struct kap_buf *failures, struct kap_error *err)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
@@ -54,6 +58,7 @@ static enum kap_status read_on_all_members(struct kap_cluster_input *o, struct k
     return st;
 }
 
+/* Lets a thread wait for the result of the reload entry. */
 struct commit {
     sem_t has_result;
     enum kap_status status;

@@ -1,15 +1,20 @@
-/* The trailer of an entry carries the marks of its points.
+/* The trailer at the end of an entry of the replicated log. It carries the dedup markers of the entry's points
+ * (dedup_markers.h), and for Kafka messages a bookmark, which says how far they have been read. A write has its trailer
+ * only while it is proposed. cluster_input_impl.h declares the functions.
  *
- *   trailer  [bookmark], marks, the size of both (4 bytes), the sending process (8), a hash of the entry without its trailer (8) */
+ *   trailer  [bookmark], markers, size of both (4 bytes), ID of the sending process (8), hash of the write for the quarantine (8)
+ */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
 
-#define HAS_BOOKMARK (1u << 31) /* in the size */
+#define HAS_BOOKMARK (1u << 31) /* This bit of the size is set if there is a bookmark. */
 enum {
+    /* Size of the last three fields of a trailer. */
     FIXED_BYTES = 20,
-    /* The log has equal writes of several members once, and only their own members count the others as copies. A smaller write
-     * gets an entry in any case, so each member can explain what became of a line that somebody has sent by hand. */
+    /* Equal writes of several members share one entry if they have at least this size. Only the member whose write was
+     * left out then counts its points as copies. A smaller write always gets its own entry, so that every member can
+     * explain what became of a line that somebody has sent by hand. */
     SHARED_BYTES = 256,
 };
 

@@ -1,4 +1,7 @@
-/* Writes of this member, from the thread that has received them to their answer. */
+/* The writes of this member in a cluster, from their arrival to their result (writes.h). The thread that has received
+ * the points encodes them as entries and queues these. The control loop proposes them to the replicated log. When the
+ * log has committed or refused all entries of a client, its callback gets the result. Ticks, task changes and control
+ * entries take the same path. cluster_input_impl.h explains the terms and the format of an entry. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/data/binary.h"
@@ -7,21 +10,29 @@
 #include "base/quarantine.h"
 #include "base/random.h"
 
-#define COMMIT_TIMEOUT_NS (8 * KAP_S) /* longer than it takes to replace a leader that hangs */
-#define LOOPED_WAIT_NS (2 * KAP_S)    /* for the commit of looped points */
-#define CONTROL_TIMEOUT_NS KAP_MINUTE /* for the commit of a notice, which waits behind the writes of an overload */
+/* A write is refused if it is not committed in this time, which is longer than it takes to replace a leader that
+ * hangs. */
+#define COMMIT_TIMEOUT_NS (8 * KAP_S)
+#define LOOPED_WAIT_NS (2 * KAP_S) /* How long cluster_input_await_looped() waits. */
+/* Time limit for the commit of a control entry, which has to wait behind the writes of an overload. */
+#define CONTROL_TIMEOUT_NS KAP_MINUTE
 #define NOT_COMMITTED \
     "this member does not reach the others, or the tasks are behind: try again at any member; the points count once"
 #define REMOVED "this member is being removed from its cluster: try another one"
 enum {
-    ENTRY_BYTES = 8 << 20,  /* a larger entry would delay the alerts behind it */
-    POINT_BYTES = 24 << 20, /* what a message between members can hold, and room for its head */
-    EARLY_BYTES = 8 << 20,  /* of all writes without an answer; then subscriptions wait for their commit too */
-    LINES_BYTES = 64 << 20, /* of all writes without an answer; then lines are not taken */
+    /* Batches are split at this size, as a larger entry would delay the alerts behind it. */
+    ENTRY_BYTES = 8 << 20,
+    /* Maximum size of a single point: what a message between members can hold, less space for its head. */
+    POINT_BYTES = 24 << 20,
+    /* Once this many bytes of writes are pending, subscriptions wait for their commit too. */
+    EARLY_BYTES = 8 << 20,
+    /* Once this many bytes of writes are pending, no more lines are accepted. */
+    LINES_BYTES = 64 << 20,
 };
 
-/* ---- the form of an entry ---- */
+/* --- The format of an entry --- */
 
+/* Appends the head of an entry: flags, database, retention policy and time. */
 static void put_head(struct kap_buf *out, unsigned flags, const struct kap_write *w)
 {
     char *to = kap_buf_reserve(out, (size_t)4 * KAP_U64_BYTES + w->db.n + w->rp.n);
@@ -68,7 +79,7 @@ struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t diges
                               trailer.size ? trailer.content_hash : digest };
 }
 
-/* ---- on the way to the loop ---- */
+/* --- Queueing and completing writes --- */
 
 static void write_free(struct cluster_input_write *w)
 {
@@ -78,6 +89,8 @@ static void write_free(struct cluster_input_write *w)
     kap_free(w);
 }
 
+/* Closes and frees the keys and markers of a client's write. The numbers of its points are released unless the write
+ * was committed and the client still waits, as the client will otherwise repeat it. */
 static void close_dedup_write(struct kap_cluster_input *o, struct kap_dedup_write *t, bool is_committed)
 {
     const bool is_confirmed = is_committed && !(t->has_client_left && t->has_client_left(t->ctx));
@@ -87,7 +100,7 @@ static void close_dedup_write(struct kap_cluster_input *o, struct kap_dedup_writ
     kap_dedup_write_done(t);
 }
 
-/* Under the lock. */
+/* Removes a client from the list of those whose wait can be cancelled. The caller holds `lock`. */
 static void unlist_client(struct cluster_input_client *c)
 {
     if (c->is_listed)
@@ -111,6 +124,7 @@ bool kap_cluster_input_cancel_wait(struct kap_cluster_input *o, const void *done
     return waited;
 }
 
+/* Reports the result to a client whose writes have all completed, and frees it. */
 static void complete_client(struct kap_cluster_input *o, struct cluster_input_client *c)
 {
     kap_lock(&o->lock);
@@ -166,7 +180,7 @@ void cluster_input_propose_all(void *cluster_input)
         kap_alerts_schedule_work(o->opts.alerts);
 }
 
-/* Under the lock. */
+/* Queues a write for the control loop, and takes ownership of it. The caller holds `lock`. */
 static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
     w->next = NULL;
@@ -178,8 +192,9 @@ static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w
     o->is_posted = true;
 }
 
-/* Its entry was skipped here, and the view that committed it may have had no other member. A client with a time limit repeats a refused
- * write. The sender of a subscription, a datagram or a scrape does not. */
+/* The entry of this write was skipped here, and the view that committed it may have had no other member, so its points
+ * may be lost. A client with a time limit repeats a refused write. The sender of a subscription, a datagram or a scrape
+ * does not, so this member does. */
 void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
     kap_lock(&o->lock);
@@ -267,9 +282,10 @@ bool cluster_input_apply_control_entry(struct kap_cluster_input *o, struct kap_s
     return true;
 }
 
-/* ---- parsed points ---- */
+/* --- Writes of parsed points --- */
 
-/* The next entry has the first points of the batch, which loses them. */
+/* Encodes the first points of `rest` as a new write, and removes them from `rest`. It tries `*points` of them, and
+ * halves that number until the entry fits ENTRY_BYTES or has a single point. */
 static struct cluster_input_write *encode_next_write(struct kap_line_batch *rest, unsigned flags, size_t *points)
 {
     struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
@@ -287,12 +303,14 @@ static struct cluster_input_write *encode_next_write(struct kap_line_batch *rest
     return w;
 }
 
-struct refusal { /* KAP_OK: there is none */
+/* Why a write was not queued. The status is KAP_OK if it was. */
+struct refusal {
     enum kap_status status;
-    const char *why; /* The client's response is made later, so this is a constant. */
+    const char *why; /* A string constant, as the client's response is made later. */
 };
 
-/* Under the lock. */
+/* Numbers the points of a batch, and distributes their markers over its list of writes, which begins with `w`. The
+ * caller holds `lock`. */
 static void add_markers(struct kap_cluster_input *o, struct cluster_input_dedup_write *dedup,
                         struct cluster_input_write *w)
 {
@@ -303,7 +321,8 @@ static void add_markers(struct kap_cluster_input *o, struct cluster_input_dedup_
     kap_free(KAP_STEAL(dedup->points.markers));
 }
 
-/* Takes the ticket. After a refusal `done` is not called. */
+/* Splits a batch into writes with the options `how`, and queues all or none of them. Takes ownership of the arrays of
+ * `dedup`. `done` gets the result later, unless a refusal is returned. */
 static struct refusal queue_points(struct kap_cluster_input *o, const struct kap_line_batch *b,
                                    const struct cluster_input_dedup_write *dedup, const struct kap_replog_write *how,
                                    kap_write_result_fn done, void *ctx)
@@ -326,7 +345,8 @@ static struct refusal queue_points(struct kap_cluster_input *o, const struct kap
                                                                  w->identity ? w->identity : w->proposal.digest);
         w->client = c;
         c->pending_writes++;
-        if (kap_is_quarantined(&work)) /* A client that repeated it would never get to its later points. */
+        /* This refusal is final: a client that repeated the write would never get to its later points. */
+        if (kap_is_quarantined(&work))
             refusal = (struct refusal){ KAP_EINVAL, "this write is " KAP_QUARANTINED ": see kapacitor-ctl crash list" };
         if (w->bytes.n > POINT_BYTES)
             refusal = (struct refusal){ KAP_ELIMIT, "in a cluster a point may have 24 MiB at most" };
@@ -358,7 +378,8 @@ static void ignore_result(void *ctx, enum kap_status status, const char *why)
 {
 }
 
-/* InfluxDB repeats no write of a subscription, so it has no use for the commit. While it waited, its writes would pile up, and
+/* Returns true if a subscription's write is acknowledged before its commit, as it is unless many writes are pending.
+ * InfluxDB never repeats such a write, so it has no use for the commit. While it waited, its writes would pile up, and
  * its writers would then send them in no order. */
 static bool is_acknowledged_early(struct kap_cluster_input *o, const struct kap_line_batch *b)
 {
@@ -396,7 +417,8 @@ void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input 
     kap_input_free(in);
 }
 
-/* With this function the ticket stays open, and so gives its numbers back after a refusal. */
+/* The callback that says whether the Kafka reader has left, which it never does. Having such a callback keeps the dedup
+ * write open, so that its numbers are released after a refusal. */
 static bool has_reader_left(void *ctx)
 {
     return false;
@@ -427,6 +449,7 @@ void cluster_input_resubmit(struct kap_cluster_input *o, const struct kap_line_b
         done(o, refusal.status, refusal.why);
 }
 
+/* Proposes the last resubmitted points, and lets the newer writes follow. Runs on the control loop. */
 static void release_writes(void *cluster_input)
 {
     struct kap_cluster_input *o = cluster_input;
@@ -442,9 +465,12 @@ void cluster_input_end_resubmission(struct kap_cluster_input *o)
     kap_loop_post(o->opts.loop, release_writes, o);
 }
 
-/* ---- lines ---- */
+/* --- Writes of line protocol --- */
 
-/* Lines that arrive while the loop is busy share an entry. Under the lock. */
+/* Returns the queued write to which the lines of `w` are to be appended. That is the last one if it has the same
+ * properties and enough space, so lines that arrive while the loop is busy share an entry. The caller holds `lock`.
+ *
+ * `is_of_side` means that the lines report a failed scrape, and are refused if this member leaves its view. */
 static struct cluster_input_write *get_write_for_lines(struct kap_cluster_input *o, const struct kap_write *w,
                                                        bool is_of_side)
 {
@@ -467,7 +493,7 @@ static struct cluster_input_write *get_write_for_lines(struct kap_cluster_input 
     return last;
 }
 
-/* Returns the number of their points. */
+/* Parses the lines unless that is done, and computes their dedup keys and markers. Returns the number of points. */
 static size_t make_dedup_write_for_lines(struct kap_cluster_input *o, const struct kap_write *w,
                                          struct cluster_input_dedup_write *ret)
 {
@@ -488,7 +514,9 @@ static size_t make_dedup_write_for_lines(struct kap_cluster_input *o, const stru
     return n;
 }
 
-/* A scrape that began while this member was cut off may time out after it has joined. The clock may have been set back. */
+/* Returns true if this member has joined a view after `wall_ns`. A scrape that began while the member was cut off may
+ * time out after the join, and its failure is then not reported. A join that seems to be in the future is ignored, as
+ * the clock was set back. */
 static bool has_joined_since(const struct kap_cluster_input *o, int64_t wall_ns)
 {
     const int64_t joined_ns = o->joined_ns;

@@ -1,70 +1,99 @@
-/* Passes writes to the replicated log of a cluster: see cluster_input.h. Threads: any but the loop's. */
+/* The entry points by which a cluster member accepts points: from HTTP clients, from Kafka, and as lines from its other
+ * inputs. They propose the points to the replicated log, from which all members get them in the same order
+ * (cluster_input.h). This header also has the per-database settings for such writes.
+ *
+ * Threads: any but the control loop. */
 #ifndef KAP_CLUSTER_INPUT_WRITES_H
 #define KAP_CLUSTER_INPUT_WRITES_H
 
 #include "base/error.h"
 #include "base/str.h"
 
-struct kap_input; /* stream/engine/engine.h */
+struct kap_input; /* Defined in stream/engine/engine.h. */
 struct kap_write;
 struct kap_cluster_input;
 
-/* What the client gets: KAP_OK when the write is committed and the tasks of this member have it, KAP_ELIMIT if a point is too
- * large, KAP_EINVAL if the write is quarantined, else a reason to try again. `why` is a constant. Called on any thread. */
+/* Receives the result of a write, on any thread. `why` explains a failure, and is a string constant. The status is:
+ * - KAP_OK if the write is committed, and the tasks of this member have it;
+ * - KAP_ELIMIT if a point is too large;
+ * - KAP_EINVAL if the write is quarantined;
+ * - any other value if the client should try again. */
 typedef void (*kap_write_result_fn)(void *ctx, enum kap_status status, const char *why);
-/* Whether the client has stopped waiting for its response. Called on any thread, until kap_write_result_fn is. */
+/* Returns true if the client has stopped waiting for its response. It is called on any thread, until the write has its
+ * result. */
 typedef bool (*kap_has_client_left_fn)(void *ctx);
 
-/* Makes the sideload nodes of all members read their sources again, and waits. KAP_EIO: a source or a member has failed, and the others
- * were reloaded. */
+/* Makes the sideload nodes of all members read their sources again, and waits for that. Returns KAP_EIO if a source or
+ * a member has failed; the other sources are reloaded nevertheless. Returns KAP_ETIMEOUT if the cluster has not
+ * confirmed the reload. */
 enum kap_status kap_cluster_input_reload_sideloads(struct kap_cluster_input *o, struct kap_error *err);
 
-bool kap_cluster_input_has_members(struct kap_cluster_input *o); /* false: points go straight to the engine */
-/* Why the clients of that database are to use another member, as a constant; NULL: they are not. */
+/* Returns false if this server has no other members, in which case points go straight to the engine. */
+bool kap_cluster_input_has_members(struct kap_cluster_input *o);
+/* Returns why the clients of that database have to use another member, as a string constant, or NULL if this member
+ * accepts them. */
 const char *kap_cluster_input_get_refusal(struct kap_cluster_input *o, struct kap_str database);
-/* Takes input that was parsed with kap_write.is_ordered. `must_be_taken`: its client does not repeat writes. */
+/* Proposes the points of a client, and reports the result to `done`. Takes ownership of `in`, which must have been
+ * parsed with kap_write.is_ordered.
+ *
+ * An InfluxDB subscription (`is_subscription`) never repeats a write. So its write has no time limit, and is usually
+ * acknowledged before the commit. */
 void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input *in, bool is_subscription,
                                   kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx);
 
-struct kap_cluster_input_messages { /* that were read from Kafka */
-    struct kap_str bookmark;        /* see inputs/log/bookmarks.h */
-    uint64_t identity;              /* for the quarantine, as their bytes differ when they are read again */
+/* Describes the Kafka messages from which a write was made. */
+struct kap_cluster_input_messages {
+    /* How far the messages have been read (inputs/log/bookmarks.h). */
+    struct kap_str bookmark;
+    /* Identifies the messages for the quarantine, as the bytes of their write differ when they are read again. */
+    uint64_t identity;
 };
-/* As kap_cluster_input_send_input(). Points that another member has read too count once. */
+/* Like kap_cluster_input_send_input(), for points from Kafka. Points that another member has read too count once. */
 void kap_cluster_input_send_messages(struct kap_cluster_input *o, struct kap_input *in,
                                      const struct kap_cluster_input_messages *messages, kap_write_result_fn done,
                                      void *done_ctx);
-bool kap_cluster_input_is_leading(
-    struct kap_cluster_input *o); /* It is alone, or it leads and has all input of its view. */
+/* Returns true if this server has no other members, or if it is the leader and has all input of its view. */
+bool kap_cluster_input_is_leading(struct kap_cluster_input *o);
 
-/* True: `done` was still to be called for that `done_ctx`, and will not be. The write may be committed all the same, and its
- * repetition counts once. Not for writes that must be taken. */
+/* Cancels the wait of the client with that `done_ctx`. Returns true if its `done` was still to be called; it then never
+ * is. The write may be committed nevertheless, and its repetition counts once. Writes of subscriptions cannot be
+ * cancelled. */
 bool kap_cluster_input_cancel_wait(struct kap_cluster_input *o, const void *done_ctx);
-/* For line protocol with times in nanoseconds, whose sender gets no answer. KAP_ELIMIT: too many lines wait, and
- * `may_wait` is false. */
+/* Proposes line protocol with times in nanoseconds, whose sender gets no response. If too many bytes are pending, it
+ * blocks with `may_wait`, and otherwise returns KAP_ELIMIT. It also returns KAP_ELIMIT for a body that is too large,
+ * and when the server stops. */
 enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *o, const struct kap_write *w, bool may_wait,
                                              struct kap_error *err);
-/* The points of that database that this member has left out as copies since its start. */
+/* Returns how many points of that database this member has left out as copies since its start. */
 uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_str database);
 
+/* How often equal points in a database count. */
 enum kap_equal_points {
-    KAP_EQUAL_POINTS_AUTO, /* see cluster/input/arrivals.h */
-    KAP_EQUAL_POINTS_EACH, /* Each write counts, except for those of subscriptions. */
-    KAP_EQUAL_POINTS_ONCE, /* They count once, and so do lines without a time that are written to several members. */
+    /* An equal point counts again at the same member, and is a copy at another one (arrivals.h). */
+    KAP_EQUAL_POINTS_AUTO,
+    /* Each write counts, except for those of subscriptions. */
+    KAP_EQUAL_POINTS_EACH,
+    /* Equal points count once, and so do lines without a time that are written to several members. */
+    KAP_EQUAL_POINTS_ONCE,
+    /* The number of rules. */
     KAP_EQUAL_POINTS_RULES,
 };
 extern const char *const kap_equal_points_names[KAP_EQUAL_POINTS_RULES];
-bool kap_equal_points_parse(const char *name, enum kap_equal_points *ret); /* false also for NULL */
+/* Parses the name of a rule, in any case of letters. Returns false if `name` is unknown or NULL. */
+bool kap_equal_points_parse(const char *name, enum kap_equal_points *ret);
 
-struct kap_database_settings { /* zeros are the defaults */
-    bool forwards;             /* Its clients can use another member, so a minority refuses their writes. */
+/* The settings of one database. A zeroed struct has the defaults. */
+struct kap_database_settings {
+    /* The clients of the database can use another member, so the minority side of a partition refuses their writes. */
+    bool forwards;
     enum kap_equal_points equal_points;
 };
 
 typedef void (*kap_database_fn)(void *ctx, struct kap_str database, struct kap_database_settings settings);
-/* Those with other settings than the defaults, in byte order. */
+/* Calls `fn` for each database whose settings differ from the defaults, in the byte order of their names. */
 void kap_cluster_input_each_database(struct kap_cluster_input *o, kap_database_fn fn, void *ctx);
-/* A setting that is NULL stays. */
+/* Changes the settings of a database in the whole cluster. A setting whose pointer is NULL is not changed. Returns
+ * KAP_ENOTFOUND if the call only turns off forwarding, and that is off already. */
 enum kap_status kap_cluster_input_set_database(struct kap_cluster_input *o, struct kap_str database,
                                                const bool *forwards, const enum kap_equal_points *equal_points,
                                                struct kap_error *err);

@@ -1,3 +1,9 @@
+/* The core of struct kap_cluster (cluster.h). It opens the catalog, RPC and gossip, passes RPC traffic to the state
+ * machines, and tracks the RPC connection ("link") to each member.
+ *
+ * Callbacks mostly set a dirty flag and call kap_cluster_schedule_update(). run_update() then does the resulting work
+ * in a callback of its own, because the state machines must not be re-entered from their outputs. It also publishes
+ * liveness, placement and the clocks for other threads, under the cluster's lock. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/mem.h"
 #include "base/timeouts.h"
@@ -6,8 +12,10 @@
 #include <unistd.h>
 #include <limits.h>
 
+/* Timeout of a call of the protocol that adds and removes members. */
 #define MEMBER_CALL_NS (10 * INT64_C(1000000000))
-#define LINK_GRACE_NS (5 * INT64_C(1000000000)) /* a connection to a member that gossips may be missing that long */
+/* A link to a member that gossip sees may be missing for this long without a fault. */
+#define LINK_GRACE_NS (5 * INT64_C(1000000000))
 
 static void run_update(void *arg);
 
@@ -19,6 +27,7 @@ void kap_cluster_schedule_update(struct kap_cluster *c)
     kap_loop_post(c->opts.loop, run_update, c);
 }
 
+/* The least time between two equal warnings. */
 #define WARNING_INTERVAL_NS (60 * INT64_C(1000000000))
 
 bool kap_cluster_may_log(struct kap_cluster *c, const char *text, struct kap_str peer)
@@ -39,8 +48,9 @@ bool kap_cluster_may_log(struct kap_cluster *c, const char *text, struct kap_str
     return true;
 }
 
-/* --- the members' outputs --- */
+/* --- Outputs of the member list's state machine (struct kap_members_io) --- */
 
+/* The context of a call in progress. `token` identifies the call for the state machine. */
 struct member_call {
     struct kap_cluster *c;
     uint64_t token;
@@ -77,6 +87,8 @@ static void send_member_reply(void *ctx, uint64_t call, struct kap_str bytes)
     kap_rpc_net_reply(c->rpc, call, KAP_OK, bytes, NULL);
 }
 
+/* Stores and announces the new cluster ID, after this member was added or removed. Its definitions must then be
+ * synchronized again. */
 static void on_cluster_id_changed(void *ctx, struct kap_str cluster_id)
 {
     struct kap_cluster *c = ctx;
@@ -104,6 +116,7 @@ static void on_list_changed(void *ctx)
     kap_cluster_schedule_update(c);
 }
 
+/* Handles the removal of this member. Placement gives it no tasks until the server has disabled those that it has. */
 static void on_removed(void *ctx, struct kap_str by)
 {
     struct kap_cluster *c = ctx;
@@ -134,6 +147,8 @@ void kap_cluster_note_tasks_disabled(struct kap_cluster *c)
     kap_loop_post(c->opts.loop, on_tasks_disabled, c);
 }
 
+/* Returns true if another cluster may add this server. That needs a join token if the server has an admin or a shared
+ * secret. */
 static bool permits_add(void *ctx, const struct kap_join_parties *join, struct kap_str proof)
 {
     const struct kap_cluster *c = ctx;
@@ -148,7 +163,7 @@ static void log_member_warning(void *ctx, const char *text, struct kap_str membe
         kap_log(KAP_LOG_WARN, "cluster", text, kap_kv_n("member", member));
 }
 
-/* --- RPC --- */
+/* --- RPC callbacks --- */
 
 static enum kap_rpc_welcome on_rpc_hello(void *ctx, const struct kap_rpc_hello *hello)
 {
@@ -203,6 +218,8 @@ int64_t kap_cluster_get_link_deadline(struct kap_cluster *c, const char *id)
     return KAP_MAX(link->down_since_ns, seen->since_ns) + LINK_GRACE_NS;
 }
 
+/* Handles a link that came up or went down, or a failed attempt to connect. `hard` means that the connection was reset
+ * or refused, rather than timed out. */
 static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, const char *why)
 {
     struct kap_cluster *c = ctx;
@@ -216,14 +233,14 @@ static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, co
     if (up)
         kap_cluster_learn_own_address(c, member);
     snprintf(link->refusal, sizeof link->refusal, "%s", why && kap_tls_is_refusal(why) ? why : "");
-    /* Further failed dials say nothing new about the member (base/liveness.c). */
+    /* Further failed attempts do not change the member's liveness (base/liveness.c), so they cause no update. */
     c->liveness_dirty |= up || link->is_up || link->is_leaving || !link->is_reported ||
                          (hard && link->hard_failures < 2);
-    link->is_leaving = link->is_leaving && up; /* what comes back stays */
+    link->is_leaving = link->is_leaving && up; /* A member that disconnects and returns is no longer leaving. */
     link->hard_failures = up ? 0 : link->hard_failures + hard;
     if (link->is_up && !up)
         link->down_since_ns = kap_clock_mono(c->opts.clock);
-    /* A single reset may come from a firewall, so it counts only if the next dial fails too. */
+    /* A single reset may come from a firewall, so it counts only if the next attempt to connect fails too. */
     const bool is_unreachable = !up && !(link->is_up && hard);
     if (is_unreachable && !link->is_reported)
         kap_gossip_report_unreachable(c->gossip, member);
@@ -239,7 +256,7 @@ static void log_rpc_warning(void *ctx, const char *text, struct kap_str peer)
         kap_log(KAP_LOG_WARN, "rpc", text, kap_kv_n("peer", peer));
 }
 
-/* --- what follows from changes --- */
+/* --- Updates after a change --- */
 
 static enum kap_gossip_status convert_gossip_status(const struct kap_swim_member *s)
 {
@@ -262,7 +279,8 @@ struct kap_member_life kap_cluster_get_liveness(struct kap_cluster *c, const cha
                                  .is_starting = kap_clock_mono(c->opts.clock) < c->grace_until_ns });
 }
 
-/* What other threads see of it: where tasks run, and whom one can ask. */
+/* Publishes the members' liveness for other threads, together with the placement and the API addresses that follow from
+ * it. `lives[0]` is this member. */
 static void publish_liveness(struct kap_cluster *c, const struct kap_member_life *lives, size_t n)
 {
     const bool is_starting = kap_clock_mono(c->opts.clock) < c->grace_until_ns;
@@ -290,6 +308,7 @@ static void publish_liveness(struct kap_cluster *c, const struct kap_member_life
     kap_unlock(&c->lock);
 }
 
+/* Evaluates the liveness of all members, publishes it, and reports it through `io.members_changed`. */
 static void report_liveness(struct kap_cluster *c)
 {
     struct kap_member_life lives[KAP_MEMBERS_MAX] = { { .linked = false } };
@@ -301,15 +320,17 @@ static void report_liveness(struct kap_cluster *c)
         if (i > 0)
             lives[i] = kap_cluster_get_liveness(c, m->id);
         if (link && !link->is_up && link->hard_failures == 1)
-            kap_rpc_net_redial(c->rpc, kap_str(m->id)); /* checks the connection */
+            /* After one reset or refusal, retry at once to learn whether the process has ended. */
+            kap_rpc_net_redial(c->rpc, kap_str(m->id));
     }
     publish_liveness(c, lives, n);
     if (!c->has_synced_definitions)
-        lives[0].life = KAP_LIFE_UNKNOWN; /* alert events wait for the definitions of handlers */
+        lives[0].life = KAP_LIFE_UNKNOWN; /* Alert events must wait until we have the definitions of the handlers. */
     c->io.members_changed(c->io.ctx, lives, n);
 }
 
-/* Reports members that are new in the list, or not in it any more. */
+/* Logs the members that have entered or left the list. `links` are the new links, and `c->links` are still the old
+ * ones. */
 static void log_list_changes(struct kap_cluster *c, const struct kap_cluster_link *links, size_t n)
 {
     char shown[KAP_FINGERPRINT_BYTES];
@@ -324,6 +345,7 @@ static void log_list_changes(struct kap_cluster *c, const struct kap_cluster_lin
             kap_log(KAP_LOG_INFO, "cluster", "member is not listed any more", kap_kv_s("member", c->links[i].id));
 }
 
+/* Rebuilds the links from the member list, and passes that list to the catalog, RPC and gossip. */
 static void update_links(struct kap_cluster *c)
 {
     struct kap_cluster_link links[KAP_MEMBERS_MAX] = { 0 };
@@ -339,7 +361,7 @@ static void update_links(struct kap_cluster *c)
             break;
         ids[i] = kap_str(m->id);
         if (i == 0)
-            continue; /* ourselves */
+            continue; /* Index 0 is this member. */
         const struct kap_cluster_link *known = kap_cluster_find_link(c, kap_str(m->id));
         links[others] = known ? *known : (struct kap_cluster_link){ .down_since_ns = kap_clock_mono(c->opts.clock) };
         memcpy(links[others].id, m->id, sizeof links[others].id);
@@ -359,8 +381,8 @@ static void update_links(struct kap_cluster *c)
     kap_gossip_set_seeds(c->gossip, seeds, nseeds);
 }
 
-/* A rotation of the gossip key continues when all reachable members have completed its last step. A member that
- * gossip sees, and RPC does not reach yet, is waited for: it uses the old key. */
+/* Continues a rotation of the gossip key when all reachable members have completed its last step. It also waits for a
+ * member that gossip sees and RPC does not reach yet, because that one still uses the old key. */
 static void advance_key_rotation(struct kap_cluster *c)
 {
     struct kap_str linked[KAP_MEMBERS_MAX];
@@ -384,6 +406,7 @@ static void on_timer(uv_timer_t *timer)
     kap_cluster_schedule_update(timer->data);
 }
 
+/* Sets the timer to the earliest deadline. */
 static void arm_timer(struct kap_cluster *c)
 {
     const int64_t grace_until_ns = kap_clock_mono(c->opts.clock) < c->grace_until_ns ? c->grace_until_ns : INT64_MAX;
@@ -398,6 +421,7 @@ static void arm_timer(struct kap_cluster *c)
     uv_timer_start(&c->timer, on_timer, (uint64_t)KAP_MAX(wait_ms, 0), 0);
 }
 
+/* Publishes what other threads need to compute the median of the members' clocks. */
 static void publish_clock_bounds(struct kap_cluster *c)
 {
     const struct kap_median_bounds bounds = kap_catalog_get_median_bounds(c->catalog);
@@ -406,6 +430,7 @@ static void publish_clock_bounds(struct kap_cluster *c)
     kap_unlock(&c->lock);
 }
 
+/* Returns the median of the members' wall clocks. Any thread. */
 static int64_t read_median_wall(void *cluster)
 {
     struct kap_cluster *c = cluster;
@@ -428,6 +453,7 @@ const struct kap_clock *kap_cluster_get_median_clock(struct kap_cluster *c)
     return &c->median_clock;
 }
 
+/* Runs the timers that are due, does the work that the dirty flags ask for, and sets the timer again. */
 static void run_update(void *arg)
 {
     struct kap_cluster *c = arg;
@@ -470,9 +496,9 @@ static void run_update(void *arg)
     arm_timer(c);
 }
 
-/* --- life --- */
+/* --- Start and stop --- */
 
-/* The member's own keys, unless the operator has a CA or wants plain text. */
+/* Sets up TLS for RPC with this member's own key, unless the operator has configured a CA or plain text. */
 static enum kap_status open_tls(struct kap_cluster *c, struct kap_error *err)
 {
     const struct kap_config_rpc *rpc = kap_config_section(c->opts.config, "rpc");
@@ -507,7 +533,7 @@ enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_
     return KAP_OK;
 }
 
-/* [rpc] enable-grpc-logging */
+/* Logs the beginning and end of each connection, if [rpc] enable-grpc-logging is set. */
 static void log_rpc_connection(void *ctx, struct kap_str address, struct kap_str member, bool dialled, const char *why)
 {
     (void)ctx;
@@ -515,6 +541,7 @@ static void log_rpc_connection(void *ctx, struct kap_str address, struct kap_str
             kap_kv_n("member", member), kap_kv_s("by", dialled ? "us" : "them"), kap_kv_s("why", why ? why : "hello"));
 }
 
+/* Binds the RPC port. If the default port is taken, a server that is not set up for a cluster uses any free one. */
 static enum kap_status open_rpc(struct kap_cluster *c, struct kap_error *err)
 {
     const struct kap_config_rpc *rpc = kap_config_section(c->opts.config, "rpc");
@@ -546,6 +573,7 @@ static enum kap_status open_rpc(struct kap_cluster *c, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Creates the state machine of the member list. */
 static void open_members(struct kap_cluster *c)
 {
     struct kap_members_config config = { .cluster_id = kap_str(c->opts.identity->cluster_id), .catalog = c->catalog };
@@ -578,7 +606,7 @@ static void open_members(struct kap_cluster *c)
     c->members = kap_members_new(&config, &io);
 }
 
-/* Before any member was heard. */
+/* Publishes the listed members at the start, when the liveness of the others is still unknown. */
 static void publish_initial_list(struct kap_cluster *c)
 {
     struct kap_member_life lives[KAP_MEMBERS_MAX] = { 0 };
@@ -593,7 +621,7 @@ enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const st
                                 struct kap_cluster **ret, struct kap_error *err)
 {
     struct kap_cluster *c = KAP_NEW(struct kap_cluster);
-    *ret = c; /* closed by the caller also when the rest fails */
+    *ret = c; /* The caller closes and frees it, even if a later step fails. */
     c->opts = *opts;
     c->io = *io;
     c->check_entry_at_ns = INT64_MAX;
@@ -621,7 +649,7 @@ void kap_cluster_start(struct kap_cluster *c)
 {
     c->is_started = true;
     c->list_dirty = true;
-    if (!c->has_lost_identity) /* its entry keeps the key that the others know */
+    if (!c->has_lost_identity) /* After such a loss, our entry must keep the key that the others know. */
         kap_members_start(c->members);
     kap_cluster_schedule_update(c);
 }
@@ -689,7 +717,7 @@ void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool 
     if (link)
         link->is_leaving = is_leaving;
     else
-        c->is_leaving = is_leaving && c->nlinks > 0; /* It may have been removed already. */
+        c->is_leaving = is_leaving && c->nlinks > 0; /* This member may have been removed already. */
     c->liveness_dirty = true;
     kap_cluster_schedule_update(c);
 }

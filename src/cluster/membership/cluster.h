@@ -1,6 +1,13 @@
-/* The cluster as this process lives it: drives the cores of cluster/ (catalog, members, membership) with the RPC and gossip
- * sockets, the catalog's database and timers on the control loop.
- * Threads: the loop's, except where it is said. Ownership: owned by the daemon; options are borrowed until freed. */
+/* This server's membership in a cluster. struct kap_cluster owns the RPC and gossip sockets, the catalog's database and
+ * a timer. With them it drives the state machines of the catalog (the replicated definitions, protocol/catalog) and of
+ * the member list (protocol/members). From gossip and the RPC connections it derives which members are alive, and from
+ * that the placement, which says where each task runs. Every server has one; a single server is a cluster of one.
+ *
+ * The daemon (server/daemon.c) creates and owns it, and receives its events through struct kap_cluster_io.
+ * cluster_api.h has the functions for the HTTP API.
+ *
+ * Threads: functions and callbacks run on the control loop, unless their comment says otherwise. Ownership: what the
+ * options point to must outlive the cluster. */
 #ifndef KAP_CLUSTER_MEMBERSHIP_CLUSTER_H
 #define KAP_CLUSTER_MEMBERSHIP_CLUSTER_H
 
@@ -15,28 +22,34 @@
 
 struct kap_cluster;
 
+/* The callbacks by which the cluster informs the rest of the server. */
 struct kap_cluster_io {
     void *ctx;
-    /* A definition changed, here or at another member; it can be read. */
+    /* A definition has changed, and can be read already. `local` is true if this member made the change. */
     void (*definition_changed)(void *ctx, const struct kap_catalog_entry *e, bool local);
-    /* Members, or how they live, changed. */
+    /* The member list or the liveness of a member has changed. `members[0]` is this member. */
     void (*members_changed)(void *ctx, const struct kap_member_life *members, size_t n);
+    /* A message of the replicated log has arrived from another member. */
     void (*replog_message)(void *ctx, struct kap_str member, struct kap_str bytes);
-    /* A call of another member's daemon; see cluster/membership/peers.h. */
+    /* A call from another member has arrived, for cluster/membership/peers.h. `number` identifies it in the
+     * response. */
     void (*peer_call)(void *ctx, struct kap_str member, uint64_t number, struct kap_str bytes);
-    /* An operator asked for the removal of a member: what is to be done before. On the operator's thread. */
+    /* An operator has asked to remove a member, which should first transfer its tasks. Runs on the thread of the
+     * operator's request. */
     void (*before_removal)(void *ctx, struct kap_str member);
-    /* This member is being removed from its cluster: what the others have is theirs. Before members_changed. */
+    /* This member has just been removed, and must leave the pending work of its former cluster to the others. Called
+     * before `members_changed` and `removed`. */
     void (*detached)(void *ctx);
-    /* This member was removed from its cluster. */
+    /* This member was removed from its cluster. The server must disable its tasks, and then call
+     * kap_cluster_note_tasks_disabled(). */
     void (*removed)(void *ctx);
-    /* This server has an admin, whose consent it takes to add it to another cluster. The loop's thread. */
+    /* Returns true if this server has an admin. Another cluster then needs a join token to add it. */
     bool (*has_admin)(void *ctx);
-    /* Its standing has become KAP_CLUSTER_WORKS. The loop's thread. */
+    /* The readiness has become KAP_CLUSTER_WORKS. */
     void (*began_work)(void *ctx);
-    /* An older process at addr has the identity of this one: this one must end at once. */
+    /* An older process at `addr` has the identity of this one, which must exit at once. */
     void (*replaced)(void *ctx, const char *addr);
-    /* The server is to stop and start again. The loop's thread. */
+    /* The server must stop and start again. */
     void (*restart)(void *ctx);
 };
 
@@ -44,77 +57,94 @@ struct kap_cluster_options {
     struct kap_loop *loop;
     const struct kap_clock *clock;
     const struct kap_config *config;
-    struct kap_identity *identity; /* its cluster ID follows the cluster's */
+    /* The cluster updates the cluster ID in it. */
+    struct kap_identity *identity;
     const char *data_dir;
     struct kap_str hostname;
-    bool has_lost_identity; /* set by kap_cluster_recover() */
+    /* The server has lost its ID or key, so the other members refuse it. Set by kap_cluster_recover(). */
+    bool has_lost_identity;
 };
 
-/* Before anything else opens catalog.db: repairs it if it is damaged, and reports it if it is missing. */
+/* Repairs catalog.db if it is damaged, and reports it if it is missing. `ret_has_lost_rows` is set if definitions may
+ * be lost. Call it before anything else opens that file. */
 enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_lost_rows, struct kap_error *err);
-/* Before the identity is used, which this may change: what a member needs to return after a loss. */
+/* Prepares the data folder so that a member can return after it has lost its catalog, key or ID (cluster_recovery.c).
+ * This may change the identity, so call it before that is used. Returns KAP_ESTATE if a single server has lost
+ * definitions. */
 enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_lost_rows, struct kap_error *err);
-/* After that has refused the start of a single server: its lost definitions count as deleted. */
+/* Lets a single server start again after kap_cluster_recover() has refused it. Its lost definitions then count as
+ * deleted. Implements `kapacitord accept-loss`. */
 enum kap_status kap_cluster_accept_loss(const char *data_dir, struct kap_error *err);
 
+/* Whether this server may accept data and run tasks. */
 enum kap_cluster_readiness {
-    KAP_CLUSTER_WORKS,      /* as a member, or alone */
-    KAP_CLUSTER_JOINS,      /* it has [cluster] join, and waits for the others or for their definitions */
-    KAP_CLUSTER_INCOMPLETE, /* it has lost definitions, and waits for them */
-    KAP_CLUSTER_EXCLUDED,   /* its cluster refuses it or has removed it: it runs no tasks */
+    KAP_CLUSTER_WORKS,      /* The server works, as a member or alone. */
+    KAP_CLUSTER_JOINS,      /* The server has [cluster] join, and waits for the others or for their definitions. */
+    KAP_CLUSTER_INCOMPLETE, /* The server has lost definitions, and waits for them from the other members. */
+    KAP_CLUSTER_EXCLUDED,   /* The server's cluster refuses it or has removed it, so it runs no tasks. */
 };
-/* Appends the reason unless it works; `why` may be NULL. Any thread; does not wait. */
+/* Returns the readiness. Unless that is KAP_CLUSTER_WORKS, it appends the reason to `why`, which may be NULL. Any
+ * thread; does not wait for the loop. */
 enum kap_cluster_readiness kap_cluster_readiness(struct kap_cluster *c, struct kap_buf *why);
 
-/* Opens the catalog and binds both ports; nothing is sent before kap_cluster_start(). */
+/* Opens the catalog, and binds the RPC and gossip ports. Nothing is sent before kap_cluster_start(). `*ret` is set even
+ * on failure, and the caller must close and free it. */
 enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const struct kap_cluster_io *io,
                                 struct kap_cluster **ret, struct kap_error *err);
 void kap_cluster_start(struct kap_cluster *c);
 /* Reads the files of [rpc] tls-ca, tls-cert and tls-key again, for new connections. A failure changes nothing. */
 enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_error *err);
-/* After io.removed(): the tasks that this member had in its cluster are disabled; what is enabled from here on runs. Any
- * thread. */
+/* Reports after `io.removed` that the tasks from the former cluster are disabled. Tasks that are enabled from then on
+ * run again. Any thread. */
 void kap_cluster_note_tasks_disabled(struct kap_cluster *c);
-/* This member was removed, and its tasks are not disabled yet. They still process their backlog, but its former cluster makes
- * the outputs for those points. Any thread. */
+/* Returns true if this member was removed, and its tasks are not disabled yet. They still process their backlog, but
+ * the former cluster makes the outputs for those points. Any thread. */
 bool kap_cluster_is_disabling_tasks(const struct kap_cluster *c);
-/* Announces the leave and calls done(ctx) when the others know, or after a bounded time. */
+/* Announces by gossip that this member leaves. Calls `done` when the others know, or after a bounded time. */
 void kap_cluster_leave(struct kap_cluster *c, void (*done)(void *ctx), void *ctx);
-/* Closes sockets and timers, at once; the loop then runs until their handles are closed. */
+/* Closes the sockets and the timer. The loop must then run until their handles are closed. */
 void kap_cluster_close(struct kap_cluster *c);
-void kap_cluster_free(struct kap_cluster *c); /* after the loop has drained; NULL is fine */
+/* Call it after kap_cluster_close(), when the loop has drained. Accepts NULL. */
+void kap_cluster_free(struct kap_cluster *c);
 
+/* Returns the catalog, borrowed. Call kap_cluster_notify_change() after changing it. */
 struct kap_catalog *kap_cluster_catalog(struct kap_cluster *c);
 /* Writes a copy of the catalog's database, with all definitions, to a new file. Any thread but the loop's. */
 enum kap_status kap_cluster_copy_definitions(struct kap_cluster *c, const char *path, struct kap_error *err);
-/* After any input to the catalog from outside: carries out what follows from it. */
+/* Schedules the work that follows from a change of the catalog by another module, such as restarting the timer. */
 void kap_cluster_notify_change(struct kap_cluster *c);
-/* A change that was given this token (kap_cluster_next_token()) is durable: on_done was set by the caller. */
+/* Returns a new token for kap_catalog_put() or kap_catalog_drop(). */
 uint64_t kap_cluster_next_token(struct kap_cluster *c);
+/* Sets the one function that receives the result of each change with a token, once the change is durable or refused. */
 void kap_cluster_on_durable(struct kap_cluster *c, void (*fn)(void *ctx, uint64_t token, enum kap_status status),
                             void *ctx);
-/* The members that have all alert events, the one that delivers them first; for the API. */
+/* Publishes the members that have all alert events, for the API. The first one is the leader, which delivers them. */
 void kap_cluster_set_alert_members(struct kap_cluster *c, const struct kap_str *ids, size_t n);
-/* About alert events; may be lost. */
+/* Sends a message of the replicated log to a member. Returns false if it could not be sent, and it may be lost in any
+ * case. */
 bool kap_cluster_send(struct kap_cluster *c, struct kap_str member, struct kap_str bytes);
 
-/* A member is leaving and takes no tasks any more, or stays after all; "" is this one. The loop's thread. */
+/* Marks a member as leaving, so that placement gives it no tasks, or revokes that. An empty `member` means this one. */
 void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool is_leaving);
-/* Does this member run a copy of the task? By [cluster] task-redundancy and the members that live. Any thread. */
+/* Returns true if this member is to run a replica of the task, according to [cluster] task-redundancy and the running
+ * members. Any thread. */
 bool kap_cluster_is_placed_here(struct kap_cluster *c, struct kap_str task);
-bool kap_cluster_has_join(const struct kap_cluster *c); /* [cluster] join */
+bool kap_cluster_has_join(const struct kap_cluster *c); /* Returns true if [cluster] join lists any address. */
 bool kap_cluster_is_self(const struct kap_cluster *c, struct kap_str member);
-/* Its wall time is the median of the clocks of this member and the connected ones; of two, the earlier. It is not slewed, and goes
- * back a little with a delayed message. Called at the start; any thread may read the clock. */
+/* Returns a clock whose wall time is the median of the clocks of this member and the connected ones; of two, the
+ * earlier. It is not slewed, and goes back a little when a message is delayed. Call this function at the start; any
+ * thread may then read the clock. */
 const struct kap_clock *kap_cluster_get_median_clock(struct kap_cluster *c);
-/* Where all tasks run, as this member sees it now: kap_placement_rank() and _copies() for one. Any thread. */
+/* Returns a copy of the current placement, which says where each task runs. Any thread. */
 struct kap_placement kap_cluster_get_placement(struct kap_cluster *c);
 
-/* Is it the API address of a member, "host:port", or the host of one? Any thread; does not wait. */
+/* Returns true if `address` is the API address of a member, as "host:port" or just the host. `cluster` is a struct
+ * kap_cluster. Any thread; does not wait for the loop. */
 bool kap_cluster_has_api_address(void *cluster, struct kap_str address);
-/* The same, of members that do not run. */
+/* Like kap_cluster_has_api_address(), but true only if no member with that address is running. */
 bool kap_cluster_is_down_at(struct kap_cluster *c, struct kap_str address);
 
-void kap_cluster_stats(struct kap_cluster *c, struct kap_stat_writer *w); /* statistics; any thread but the loop's */
+/* Writes the statistics of members, catalog, RPC and gossip. Any thread but the loop's. */
+void kap_cluster_stats(struct kap_cluster *c, struct kap_stat_writer *w);
 
 #endif

@@ -1,5 +1,6 @@
-/* The addresses at which others reach this member, and this one reaches them. What is learned from connections is
- * sent to all members that need it. */
+/* Keeps the network addresses of the cluster (cluster.h) up to date. It announces this member's addresses by RPC and
+ * gossip, corrects them when the machine gets another IP address, and gives RPC the addresses that gossip has learned.
+ * It also keeps a table of all members' API addresses, in which any thread may look up an address. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/address.h"
@@ -17,6 +18,7 @@ unsigned kap_cluster_fixed_addresses(const struct kap_cluster *c)
            (http->advertise_address.n ? KAP_FIXED_API : 0U);
 }
 
+/* Copies `from` to `to`, and returns true if that changed it. */
 static bool update_address(struct kap_buf *to, struct kap_str from)
 {
     if (kap_str_eq(kap_buf_str(to), from))
@@ -45,7 +47,7 @@ void kap_cluster_announce_addresses(struct kap_cluster *c)
         kap_log(KAP_LOG_WARN, "cluster", "the addresses are too long for gossip", kap_kv_s("err", err.msg));
 }
 
-/* The list has an IP address of this machine that it does not have any more. */
+/* Returns true if the host of our listed RPC address is an IP address that this machine no longer has. */
 static bool is_outdated(struct kap_str rpc_address)
 {
     char host[KAP_GOSSIP_HOST_BYTES], port[KAP_GOSSIP_PORT_BYTES];
@@ -82,13 +84,15 @@ void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_membe
     kap_rpc_net_hint_address(c->rpc, kap_str(seen->name), kap_swim_addr_text(&at, text));
 }
 
+/* Returns true unless the member with this index in the list is dead or presumed dead. The caller holds the lock. */
 static bool is_running(const struct kap_cluster *c, size_t member)
 {
     return member == 0 || member > c->nothers ||
            (c->others[member - 1].is_alive && !c->others[member - 1].is_presumed_dead);
 }
 
-/* People open a page by any name of the machine: those of the other addresses count as well. */
+/* People may open the console by any name of a machine. So the API port is also listed with the hosts of the RPC and
+ * gossip addresses. */
 void kap_cluster_note_api_addresses(struct kap_cluster *c)
 {
     kap_buf_reset(&c->api_addresses);
@@ -105,7 +109,8 @@ void kap_cluster_note_api_addresses(struct kap_cluster *c)
     }
 }
 
-/* '+': of a member that runs; '-': of members that do not; '\0': of none. */
+/* Looks up "host:port" or a host in the table of API addresses. Returns '+' if it belongs to a running member, '-' if
+ * only to members that do not run, and '\0' if to none. */
 static char look_up_api_address(struct kap_cluster *c, struct kap_str address)
 {
     char found = '\0';

@@ -1,4 +1,6 @@
-/* What other threads ask of the cluster: operators' commands, the list of members, figures. */
+/* Implements part of cluster_api.h: the operator's commands that add and remove members, the member list, and the
+ * cluster's statistics. These functions are called on other threads, but the cluster's state belongs to the control
+ * loop. So each puts its arguments and results into a small struct, and runs a function named .._on_loop there. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/address.h"
 #include "base/duration.h"
@@ -8,14 +10,19 @@
 #include <jansson.h>
 #include <stdio.h>
 
-/* --- operators' commands, from other threads --- */
+/* --- Commands of operators --- */
 
-struct kap_cluster_command { /* on the stack of the thread that waits for it */
+/* An add or remove in progress. It is on the stack of the thread that waits for it. */
+struct kap_cluster_command {
     struct kap_cluster *c;
+    /* `argument` is the RPC address for an add, and the member ID for a remove. The other two are only for an add. */
     struct kap_str argument, fingerprint, join_token;
     bool is_remove;
-    kap_uuid member; /* whom it was about */
+    /* Receives the ID of the member that was added or removed. */
+    kap_uuid member;
+    /* Identifies the command in kap_cluster_command_finished(). */
     uint64_t token;
+    /* Set under the cluster's lock, together with the results. */
     bool is_finished;
     enum kap_status status;
     struct kap_error *err;
@@ -57,6 +64,7 @@ static void command_on_loop(void *arg)
     kap_cluster_schedule_update(c);
 }
 
+/* Starts a command on the control loop, and waits for its result, which may take several calls to other servers. */
 static enum kap_status run_command(struct kap_cluster_command *cmd)
 {
     struct kap_cluster *c = cmd->c;
@@ -69,8 +77,9 @@ static enum kap_status run_command(struct kap_cluster_command *cmd)
     return cmd->status;
 }
 
-/* --- what the API shows --- */
+/* --- Entry points of the API --- */
 
+/* A copy of the member list, with its strings in `arena`. */
 struct listing {
     struct kap_cluster *c;
     struct kap_arena *arena;
@@ -135,6 +144,7 @@ void kap_cluster_get_ids(struct kap_cluster *c, kap_uuid cluster_id, kap_uuid se
     memcpy(server_id, c->opts.identity->server_id, sizeof c->opts.identity->server_id);
 }
 
+/* A query whether a member was removed. */
 struct removal_query {
     struct kap_cluster *c;
     struct kap_str id;
@@ -154,7 +164,8 @@ bool kap_cluster_has_removed(struct kap_cluster *c, struct kap_str member_id)
     return r.was_removed;
 }
 
-/* No member answered there. Every other port of a member says by HTTP what it is. */
+/* Improves the error of an add that got no RPC response, in case the operator gave the wrong port. The API and gossip
+ * ports respond to GET /health with the server's RPC port. */
 static void suggest_rpc_port(struct kap_str address, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -212,6 +223,7 @@ enum kap_status kap_cluster_remove_member(struct kap_cluster *c, struct kap_str 
     return run_command(&cmd);
 }
 
+/* The statistics that are collected on the control loop. */
 struct stats {
     struct kap_cluster *c;
     struct kap_catalog_stats catalog;

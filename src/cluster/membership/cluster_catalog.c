@@ -1,9 +1,12 @@
-/* The cluster's end at the catalog: its changes go to the other members, to the database and to whom they concern. */
+/* The driver of the catalog, the state machine that replicates definitions (protocol/catalog/catalog.h). This file
+ * loads the catalog from catalog.db, and implements its outputs. Messages go to other members by RPC, entries go to the
+ * database, and changes are reported to the member list or to the rest of the server. Everything but on_stored() runs
+ * on the control loop. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/mem.h"
 #include <jansson.h>
 
-/* --- its outputs --- */
+/* --- Outputs of the catalog (struct kap_catalog_io) --- */
 
 static void catalog_send(void *ctx, struct kap_str member, struct kap_str bytes)
 {
@@ -11,6 +14,7 @@ static void catalog_send(void *ctx, struct kap_str member, struct kap_str bytes)
     kap_rpc_net_send(c->rpc, member, KAP_RPC_CATALOG, bytes);
 }
 
+/* The result of a store, on its way from the database's thread to the control loop. */
 struct store_result {
     struct kap_cluster *c;
     uint64_t token;
@@ -25,7 +29,7 @@ static void stored_on_loop(void *arg)
     kap_free(s);
 }
 
-/* On the store's thread. */
+/* Receives the result of a store on the database's thread, and posts it to the control loop. */
 static void on_stored(void *ctx, uint64_t token, enum kap_status status, const struct kap_error *err)
 {
     struct kap_cluster *c = ctx;
@@ -66,6 +70,7 @@ static void catalog_set_watermark(void *ctx, uint64_t watermark)
     kap_catalog_db_set_watermark(c->db, watermark);
 }
 
+/* Passes a changed entry to the module that uses its kind. */
 static void catalog_changed(void *ctx, const struct kap_catalog_entry *e, bool local)
 {
     struct kap_cluster *c = ctx;
@@ -78,6 +83,7 @@ static void catalog_changed(void *ctx, const struct kap_catalog_entry *e, bool l
     kap_cluster_schedule_update(c);
 }
 
+/* Returns true if the JSON definition of a task has the status "enabled". */
 static bool is_task_enabled(struct kap_str task)
 {
     json_t *json = json_loadb(task.p ? task.p : "", task.n, 0, NULL);
@@ -87,7 +93,8 @@ static bool is_task_enabled(struct kap_str task)
     return enabled;
 }
 
-/* Tasks continue on a member that is added: the adding member may be one that was removed, whose tasks are disabled. */
+/* Returns true for a task that is enabled here, and disabled or deleted in the cluster to which this member is added.
+ * Such a task must keep running, because the adder may itself be a removed member, whose tasks were all disabled. */
 static bool should_keep_own_task(void *ctx, const struct kap_catalog_entry *mine,
                                  const struct kap_catalog_entry *theirs)
 {
@@ -96,11 +103,13 @@ static bool should_keep_own_task(void *ctx, const struct kap_catalog_entry *mine
            !(is_task_enabled(theirs->blob) && !theirs->deleted);
 }
 
+/* Returns true for changes of tasks while this member disables them after its removal. */
 static bool catalog_is_removing(void *ctx, enum kap_catalog_kind kind)
 {
     return kind == KAP_CATALOG_TASK && kap_cluster_is_disabling_tasks(ctx);
 }
 
+/* Passes the result of a local change to the function that kap_cluster_on_durable() has set. */
 static void catalog_done(void *ctx, uint64_t token, enum kap_status status)
 {
     struct kap_cluster *c = ctx;
@@ -108,6 +117,8 @@ static void catalog_done(void *ctx, uint64_t token, enum kap_status status)
         c->on_durable(c->on_durable_ctx, token, status);
 }
 
+/* Logs a notice of the catalog. A definition that was replaced or discarded is also saved in the database's backup
+ * table. */
 static void log_catalog_notice(void *ctx, const struct kap_catalog_notice *n)
 {
     struct kap_cluster *c = ctx;
@@ -150,7 +161,7 @@ static void log_catalog_notice(void *ctx, const struct kap_catalog_notice *n)
     }
 }
 
-/* --- life --- */
+/* --- Opening and copying --- */
 
 static void load_row(void *ctx, const struct kap_catalog_row *row)
 {

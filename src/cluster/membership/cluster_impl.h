@@ -1,4 +1,7 @@
-/* The parts of struct kap_cluster, for the files that implement it. */
+/* The fields of struct kap_cluster, and the functions that the files of cluster/membership share. cluster.h explains
+ * the module, which connects the catalog and the member list to the network and the disk. A link is the RPC connection
+ * to another member. Times are monotonic, and everything belongs to the control loop unless a comment says
+ * otherwise. */
 #ifndef KAP_CLUSTER_MEMBERSHIP_CLUSTER_IMPL_H
 #define KAP_CLUSTER_MEMBERSHIP_CLUSTER_IMPL_H
 
@@ -11,42 +14,53 @@
 #include "storage/catalog_db.h"
 #include "base/lock.h"
 
-/* What is known of the RPC link to a member. */
+/* The state of the link to another listed member. */
 struct kap_cluster_link {
-    unsigned hard_failures; /* resets and refusals since it was up: the process is probably gone */
+    /* Resets and refusals since the link was last up. They suggest that the process has ended. */
+    unsigned hard_failures;
     bool is_up;
-    bool is_reported;      /* to gossip, since it was up */
-    int64_t down_since_ns; /* since when it is not up, by the monotonic clock */
-    bool is_leaving;       /* takes no tasks any more */
+    /* Gossip was notified that the member is unreachable, since the link was last up. */
+    bool is_reported;
+    /* Time since which the link has been down. */
+    int64_t down_since_ns;
+    /* The member is leaving, and gets no tasks. */
+    bool is_leaving;
     kap_uuid id;
-    char refusal[256]; /* the latest connection failed because of a certificate or a key; "": it did not */
+    /* The error of the latest connection if a certificate or key was refused, or else "". */
+    char refusal[256];
 };
 
-struct kap_cluster_other { /* another member, for other threads */
+/* The state of another member, as published for other threads. */
+struct kap_cluster_other {
     kap_uuid id;
+    /* Whether the member counts as running for placement, and whether its link is up. */
     bool is_alive, is_linked;
-    bool is_presumed_dead; /* dead, on good evidence: others do its work already */
-    int64_t link_due_ns;   /* see kap_cluster_get_link_deadline() */
+    /* The member is presumed dead, although gossip has not declared that yet. Others already do its work. */
+    bool is_presumed_dead;
+    /* Time by which its missing link is expected, or 0. */
+    int64_t link_due_ns;
 };
 
-enum { KAP_CLUSTER_WARNINGS_MAX = 32, KAP_CLUSTER_OBSERVERS_MAX = 32 /* addresses of gossip-join */ };
+/* The most warnings that are logged in a minute, and the most addresses of [cluster] gossip-join that are used. */
+enum { KAP_CLUSTER_WARNINGS_MAX = 32, KAP_CLUSTER_OBSERVERS_MAX = 32 };
 
-/* A warning about a peer, so that it is not repeated all the time. */
+/* A recently logged warning, which is remembered to limit repetitions. */
 struct kap_cluster_logged {
+    /* Hash of its text and of the peer. */
     uint64_t hash;
     int64_t at_ns;
 };
 
-/* An address of gossip-join, and the Kapacitor server that answers there. */
+/* The cached result of checking whether a Kapacitor server responds at an address of [cluster] gossip-join. */
 struct kap_observer_check {
-    int64_t at_ns; /* it was asked; 0: never */
-    kap_uuid id;   /* "": there is none */
+    int64_t at_ns; /* Time of the check, or 0 if there was none. */
+    kap_uuid id;   /* The server's member ID, or "" if no Kapacitor server responded. */
     int rpc_port;
 };
 
-/* The definitions that this server had under its former identity. */
+/* The definitions that this server had before it took a new identity (cluster_recovery.c). */
 struct kap_cluster_former {
-    struct kap_arena *arena; /* NULL: there are none */
+    struct kap_arena *arena; /* Owns the strings of `entries`. NULL if there is no former catalog. */
     struct kap_catalog_entry *entries;
     size_t n, cap;
 };
@@ -57,114 +71,165 @@ struct kap_cluster {
     struct kap_catalog_db *db;
     struct kap_catalog *catalog;
     struct kap_members *members;
-    struct kap_tls *tls; /* NULL: plain text */
+    /* NULL if RPC uses plain text. */
+    struct kap_tls *tls;
     struct kap_join_tokens *join_tokens;
     struct kap_rpc_net *rpc;
     struct kap_gossip_net *gossip;
+    /* Fires at the earliest deadline of the state machines and of the times below. */
     uv_timer_t timer;
     struct kap_clock median_clock;
+    /* The addresses that this member announces. */
     struct kap_buf gossip_address, rpc_address, api_address;
     struct kap_cluster_link links[KAP_MEMBERS_MAX];
     size_t nlinks;
-    bool
-        has_synced_definitions; /* we had the same definitions as another member since we started or were added; or are alone */
-    bool manages_keyring; /* the cluster makes its gossip keys; else they are configured, or none are wanted */
-    bool is_leaving;      /* this member takes no tasks any more */
-    bool is_joining;      /* it is alone, and is to join the servers of [cluster] join */
-    bool is_incomplete, has_lost_identity; /* see cluster_recovery.c */
+    /* This member is alone, or has had the same definitions as another member since it started or was added. */
+    bool has_synced_definitions;
+    /* The cluster generates its gossip keys. Otherwise they are configured, or gossip is not encrypted. */
+    bool manages_keyring;
+    /* This member is leaving, and gets no tasks. */
+    bool is_leaving;
+    /* This server is alone, and waits to join the servers of [cluster] join. */
+    bool is_joining;
+    /* Whether this member has lost definitions, and whether it has lost its key or ID (cluster_recovery.c). */
+    bool is_incomplete, has_lost_identity;
     struct kap_cluster_former former;
+    /* The readiness was KAP_CLUSTER_WORKS at the previous update. */
     bool was_working;
-    int64_t all_agree_at_ns; /* until then it waits for the definitions of all members; INT64_MAX: of the first one */
-    int64_t
-        check_entry_at_ns; /* our entry in the list is looked at: another process may have written it; INT64_MAX: no */
-    _Atomic bool
-        is_disabling_tasks; /* it was removed and is alone: no place for tasks until those it has are disabled */
-    int64_t grace_until_ns; /* from then on, a member that was not heard counts as gone */
+    /* Until this time, readiness waits for the definitions of all members. INT64_MAX until one member has agreed with
+     * us. */
+    int64_t all_agree_at_ns;
+    /* Time at which our entry in the member list is checked, because another process with our ID may have overwritten
+     * it. INT64_MAX if no check is due. */
+    int64_t check_entry_at_ns;
+    /* This member was removed, and gets no tasks until those that it has are disabled. Any thread may read it. */
+    _Atomic bool is_disabling_tasks;
+    /* End of the grace period after our start. From then on, a member that has not been seen counts as gone. INT64_MIN
+     * once that is handled. */
+    int64_t grace_until_ns;
+    /* The dirty flags are work for the next update: the member list or the gossip keys have changed, liveness has
+     * changed, and `io.removed` is due. `is_update_posted` is set while that update waits in the loop's queue. */
     bool list_dirty, liveness_dirty, removed_dirty, is_update_posted, is_closed, is_started;
+    /* The latest token given to a change of the catalog or to an operator's command. */
     uint64_t last_token;
+    /* The function that kap_cluster_on_durable() has set. */
     void (*on_durable)(void *ctx, uint64_t token, enum kap_status status);
     void *on_durable_ctx;
     struct kap_cluster_logged logged[KAP_CLUSTER_WARNINGS_MAX];
+    /* The callback of kap_cluster_leave(), while the leave is in progress. */
     void (*on_left)(void *ctx);
     void *on_left_ctx;
-    struct kap_cluster_command *commands; /* of operators, waiting */
+    /* The operators' add and remove commands that are in progress. */
+    struct kap_cluster_command *commands;
     kap_mutex lock;
+    /* Signalled when a command has finished. Used with `lock`. */
     pthread_cond_t finished;
-    /* For other threads, guarded by the lock. */
-    _Atomic enum kap_cluster_readiness readiness; /* may be read without the lock */
+    /* --- Published for other threads, and guarded by `lock` --- */
+    /* May be read without the lock. */
+    _Atomic enum kap_cluster_readiness readiness;
+    /* The reason why the readiness is not KAP_CLUSTER_WORKS, or "". */
     char why_waiting[1024];
     kap_uuid cluster_id;
     struct kap_placement placement;
     struct kap_median_bounds median_bounds;
     struct kap_cluster_other others[KAP_MEMBERS_MAX];
     size_t nothers;
-    kap_uuid alert_members[KAP_MEMBERS_MAX]; /* that accept alert events; the first one delivers them */
+    /* The members that have all alert events. The first one delivers them. */
+    kap_uuid alert_members[KAP_MEMBERS_MAX];
     size_t nalert_members;
-    struct kap_observer_check observer_checks[KAP_CLUSTER_OBSERVERS_MAX]; /* by their place in gossip-join */
-    size_t task_redundancy;                                               /* [cluster] task-redundancy */
-    struct kap_buf
-        api_addresses; /* of all members, by each of their names: "+host:port ", with '-' if it does not run */
+    /* Indexed like the addresses in [cluster] gossip-join. */
+    struct kap_observer_check observer_checks[KAP_CLUSTER_OBSERVERS_MAX];
+    /* The value of [cluster] task-redundancy. */
+    size_t task_redundancy;
+    /* The API addresses of all members, under each of their host names. Each item is "+host:port ", with '-' instead of
+     * '+' if the member does not run. */
+    struct kap_buf api_addresses;
 };
 
-/* Something changed: what follows from it is done once the present callback is over. */
+/* Posts an update to the loop, which runs due timers and handles the dirty flags after the current callback has
+ * returned. Call it after any change. */
 void kap_cluster_schedule_update(struct kap_cluster *c);
-/* What gossip knows of a member; NULL: nothing since our start. */
+/* Returns what gossip knows of a member, or NULL if it has not seen the member since our start. */
 static inline const struct kap_swim_member *kap_cluster_find_in_gossip(const struct kap_cluster *c, const char *id)
 {
     return kap_swim_find(kap_gossip_core(c->gossip), kap_str(id));
 }
-/* May a warning about this peer be logged? Once a minute for each peer, and for at most KAP_CLUSTER_WARNINGS_MAX of them,
- * so that a flood of messages does not fill the log. */
+/* Returns true if this warning about a peer may be logged. That is allowed once a minute, for at most
+ * KAP_CLUSTER_WARNINGS_MAX different warnings, so that a flood of messages does not fill the server's log. */
 bool kap_cluster_may_log(struct kap_cluster *c, const char *text, struct kap_str peer);
-struct kap_cluster_link *kap_cluster_find_link(struct kap_cluster *c, struct kap_str id); /* NULL: not listed */
-/* "alive", "suspect", "failed", "leaving", "left"; of another member. */
+/* Returns the link to a member, or NULL if it is this member or is not listed. */
+struct kap_cluster_link *kap_cluster_find_link(struct kap_cluster *c, struct kap_str id);
+/* Returns the status of another member: "alive", "suspect", "failed", "leaving" or "left". */
 const char *kap_cluster_get_member_status(const struct kap_cluster *c, const struct kap_member_info *m);
-/* Gossip sees the member and there is no RPC connection to it yet, as after a start or a cut: when it should be there. 0: it is
- * there, or there is no reason to expect it. */
+/* If gossip sees a member to which there is no link yet, as after a start or a partition, returns the time by which the
+ * link should be up. Returns 0 if it is up, or is not expected. */
 int64_t kap_cluster_get_link_deadline(struct kap_cluster *c, const char *id);
+/* Evaluates the liveness of another member from gossip and its link (base/liveness.h). */
 struct kap_member_life kap_cluster_get_liveness(struct kap_cluster *c, const char *member);
-/* cluster_readiness.c */
+/* --- cluster_readiness.c --- */
+/* Sets the initial readiness. */
 void kap_cluster_init_readiness(struct kap_cluster *c);
+/* Advances joining by configuration, and evaluates the readiness again. Calls `io.began_work` when the server begins to
+ * work. */
 void kap_cluster_update_readiness(struct kap_cluster *c);
+/* Makes a server with [cluster] join wait for its cluster's definitions, after its cluster ID has changed. */
 void kap_cluster_await_definitions(struct kap_cluster *c);
+/* Returns true if the catalog has anything besides members and gossip keys. */
 bool kap_cluster_has_definitions(const struct kap_cluster *c);
-/* cluster_recovery.c */
+/* --- cluster_recovery.c --- */
+/* Loads `former` from catalog.db.former, if that file exists. */
 enum kap_status kap_cluster_read_former(struct kap_cluster *c, struct kap_error *err);
+/* Frees `former`. */
 void kap_cluster_forget_former(struct kap_cluster *c);
-bool kap_cluster_renew_identity(void *cluster, struct kap_str address); /* see struct kap_members_io */
+/* Restarts the server with a new identity, because the process at `address` has its ID. Returns false if that decision
+ * cannot be stored. */
+bool kap_cluster_renew_identity(void *cluster, struct kap_str address);
+/* Writes a copy of the member list to the file `members`, or deletes that file if this member is alone. */
 void kap_cluster_save_member_list(struct kap_cluster *c);
-void kap_cluster_end_recovery(struct kap_cluster *c); /* the server works */
-/* cluster_join.c */
-bool kap_cluster_is_gone(void *cluster, const char *member); /* it is known not to run */
+/* Ends the recovery from a loss once the server works. It uses its former definitions if it has received no others. */
+void kap_cluster_end_recovery(struct kap_cluster *c);
+/* --- cluster_join.c --- */
+bool kap_cluster_is_gone(void *cluster, const char *member); /* Returns true if a listed member is known not to run. */
+/* Fills in the settings and callbacks for joining by configuration. */
 void kap_cluster_join_setup(const struct kap_cluster *c, struct kap_members_config *config, struct kap_members_io *io);
-/* Do two versions of a definition differ only in their times and history? */
+/* Returns true if two versions of a definition differ only in their times and history. */
 bool kap_cluster_is_same_definition(const struct kap_catalog_entry *a, const struct kap_catalog_entry *b);
-/* Addresses of gossip-join where members of no or another cluster answer. Any thread but the loop's. */
+/* Calls `fn` with a message for each address of [cluster] gossip-join at which a Kapacitor server outside this cluster
+ * responds. It makes HTTP requests, less often with `is_periodic`. Any thread but the loop's. */
 void kap_cluster_check_observers(struct kap_cluster *c, bool is_periodic,
                                  void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx);
-/* cluster_catalog.c */
+/* --- cluster_catalog.c --- */
+/* Opens catalog.db, and loads the catalog from it. */
 enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error *err);
-/* cluster_address.c: where others reach this member */
-unsigned kap_cluster_fixed_addresses(const struct kap_cluster *c); /* enum kap_member_fixed */
-/* Puts what the list says of us into hello and gossip. */
+/* --- cluster_address.c --- */
+/* Returns which addresses the operator has set, as bits of enum kap_member_fixed. */
+unsigned kap_cluster_fixed_addresses(const struct kap_cluster *c);
+/* Copies our addresses from the member list into the RPC hello and the gossip tags. */
 void kap_cluster_announce_addresses(struct kap_cluster *c);
-/* For kap_cluster_has_api_address(); with the lock held. */
+/* Rebuilds `api_addresses`. The caller holds the lock. */
 void kap_cluster_note_api_addresses(struct kap_cluster *c);
-/* A link is up: the other side knows where it reaches us. */
+/* Learns from a new link at which IP address `member` reaches us, and corrects our entry if it has an IP address that
+ * this machine no longer has. */
 void kap_cluster_learn_own_address(struct kap_cluster *c, struct kap_str member);
-/* Gossip knows where a member is, also when its name does not resolve here. */
+/* Gives RPC the IP address at which gossip sees a member, which works even if the member's name does not resolve
+ * here. */
 void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_member *seen);
-/* cluster_gossip.c */
+/* --- cluster_gossip.c --- */
+/* Fills in the tags that gossip announces for this member, and returns their number. They borrow from `c`. */
 size_t kap_cluster_gossip_tags(const struct kap_cluster *c, struct kap_wire_tag ret[3]);
+/* Reads the gossip settings, and binds the gossip port. */
 enum kap_status kap_cluster_open_gossip(struct kap_cluster *c, struct kap_error *err);
-void kap_cluster_update_gossip(struct kap_cluster *c); /* after a change of members or keys */
-/* A server that was not set up for a cluster must start although another one on this machine uses the default port:
- * it then takes any free one. A member of a cluster, and a server with a configured port, must use that port. */
+/* Passes the current keys to gossip, and enables or disables it. Call it after a change of members or keys. */
+void kap_cluster_update_gossip(struct kap_cluster *c);
+/* Returns true, and logs a warning, if the server may use any free port after the default port of `section` has failed
+ * with `err`. A server that was not set up for a cluster must start although another one on this machine uses that
+ * port. A member of a cluster, and a server that has this section in its configuration, must not change its port. */
 bool kap_cluster_may_use_any_port(struct kap_cluster *c, const char *section, const struct kap_error *err);
-/* ":PORT" of a port that is free for TCP now. */
+/* Returns ":PORT" for a TCP port that is free at the moment, allocated in `arena`. */
 struct kap_str kap_cluster_find_free_port(struct kap_arena *arena);
 
-/* kap_members_io.finished, for commands of operators (cluster_api.c). */
+/* Passes the result of an operator's command to the thread that waits for it. It implements kap_members_io.finished, in
+ * cluster_api.c. */
 void kap_cluster_command_finished(void *ctx, uint64_t token, enum kap_status status, struct kap_str member,
                                   const struct kap_error *err);
 

@@ -1,4 +1,11 @@
-/* [cluster] join and gossip-join: servers that should be members of this cluster and are not. */
+/* Supports two settings of [cluster] that name other servers.
+ *
+ * The servers in `join` form a cluster by themselves (protocol/members/member_join.c). This file supplies the callbacks
+ * for that, including the hash that tells whether two servers have the same definition.
+ *
+ * The addresses in `gossip-join` are meant for observers, such as Serf agents, which gossip without being members. A
+ * Kapacitor server there that is no member would send every alert a second time, so this file checks these addresses by
+ * HTTP and reports such servers. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/address.h"
@@ -8,20 +15,21 @@
 
 #include <jansson.h>
 
-#define CHECK_TIMEOUT_NS (2 * KAP_S) /* for all addresses of gossip-join together */
-#define RECHECK_NS (30 * KAP_S)      /* at one of them */
-#define PERIODIC_RECHECK_NS \
-    (10 * KAP_MINUTE) /* the same when no operator asks, as an agent of Serf logs each request */
+#define CHECK_TIMEOUT_NS (2 * KAP_S) /* Time limit for checking all addresses of gossip-join. */
+#define RECHECK_NS (30 * KAP_S)      /* The result for one address is reused for this long. */
+/* The same for periodic checks. It is longer because a Serf agent logs each request. */
+#define PERIODIC_RECHECK_NS (10 * KAP_MINUTE)
 
-/* ---- what definitions say ---- */
+/* --- Comparing definitions --- */
 
-/* Without what differs between two servers that were given the same definition: its times and earlier versions. */
+/* Hashes a definition without the fields that differ between two servers that were given the same one, such as its
+ * times and earlier versions. Returns 0 for an entry that is to be ignored. */
 static uint64_t hash_definition(const struct kap_catalog_entry *e, bool with_status)
 {
     static const char *const ignored_fields[] = { "created",   "modified", "last-enabled", "run",
                                                   "reloading", "spread",   "versions",     "file" };
     if (e->kind == KAP_CATALOG_USER && e->id.n && e->id.p[0] == '_')
-        return 0; /* tokens and sessions, under random names */
+        return 0; /* These are tokens and sessions, which have random names. */
     json_t *json = json_loadb(e->blob.p ? e->blob.p : "", e->blob.n, JSON_DECODE_ANY, NULL);
     if (!json)
         return kap_str_hash(e->blob) | 1;
@@ -36,7 +44,8 @@ static uint64_t hash_definition(const struct kap_catalog_entry *e, bool with_sta
     return hash;
 }
 
-/* A task that runs on one of them runs when they have joined. */
+/* Hashes a definition for the check whether two servers may join. The status is left out, because a task that is
+ * enabled on either server runs after the join. */
 static uint64_t hash_for_join(void *ctx, const struct kap_catalog_entry *e)
 {
     (void)ctx;
@@ -48,7 +57,7 @@ bool kap_cluster_is_same_definition(const struct kap_catalog_entry *a, const str
     return a->deleted == b->deleted && hash_definition(a, true) == hash_definition(b, true);
 }
 
-/* ---- joining ---- */
+/* --- Joining --- */
 
 bool kap_cluster_is_gone(void *cluster, const char *member)
 {
@@ -78,8 +87,9 @@ void kap_cluster_join_setup(const struct kap_cluster *c, struct kap_members_conf
     io->hash_contents = hash_for_join;
 }
 
-/* ---- observers that are none ---- */
+/* --- Kapacitor servers at the addresses of gossip-join --- */
 
+/* A query on the control loop whether an ID is in the member list. */
 struct member_query {
     struct kap_cluster *c;
     struct kap_str id;
@@ -92,7 +102,8 @@ static void find_on_loop(void *arg)
     s->is_member = kap_members_find(s->c->members, s->id) != NULL;
 }
 
-/* The ports of a member say by HTTP what they are; a serf agent does not. Empty: no Kapacitor answers. */
+/* Requests /health from an address, and stores the member ID and RPC port of the response in `o`. The gossip port of a
+ * Kapacitor server responds to that, and a Serf agent does not. The ID is empty if no Kapacitor server responds. */
 static void check_address(struct kap_str address, struct kap_observer_check *o)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -111,6 +122,8 @@ static void check_address(struct kap_str address, struct kap_observer_check *o)
     json_decref(health);
 }
 
+/* Returns the result for address number `i` of gossip-join. The address is checked again if the cached result is older
+ * than `max_age_ns`. */
 static struct kap_observer_check get_check_result(struct kap_cluster *c, size_t i, struct kap_str address,
                                                   int64_t max_age_ns)
 {

@@ -1,16 +1,20 @@
-/* Whether this server may work as what it seems to be. One that should be a member of a cluster and is not, or that
- * lacks the cluster's definitions, would lose the data that it accepts, or send every alert a second time.
+/* Evaluates the server's readiness (enum kap_cluster_readiness in cluster.h), which says whether it may work. A server
+ * that should be a member of a cluster and is not, or that lacks the cluster's definitions, would lose the data that it
+ * accepts, or send every alert a second time.
  *
- * /ready, writes, the placement of tasks, the first admin and the load directory follow this standing. */
+ * /ready, writes, the placement of tasks, the creation of the first admin and the load directory all depend on the
+ * readiness. It is evaluated on the control loop, and any thread may read it. Two members "agree" when they have found
+ * their catalogs of definitions equal. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 #include "protocol/catalog/outline.h"
 
-/* A member that has the definitions of one other member waits this long for those of all. */
+/* A member that agrees with one other member waits this long to agree with all. */
 #define ALL_AGREE_NS (10 * KAP_S)
 
+/* The reasons that kap_cluster_readiness() gives. */
 #define WHY_JOINING "this server joins its cluster"
 #define WHY_NO_DEFINITIONS "this server has not received the definitions of its cluster yet"
 #define WHY_INCOMPLETE \
@@ -25,7 +29,9 @@ bool kap_cluster_has_definitions(const struct kap_cluster *c)
     return !kap_outline_is_empty(c->catalog, &(struct kap_outline_hasher){ 0 });
 }
 
-/* Two members that were added at the same time may agree with each other before either has the definitions. */
+/* Returns true if this member can be assumed to have the cluster's definitions. Agreeing with one member is not enough,
+ * because two that were added at the same time may agree before either has them. So it waits up to ALL_AGREE_NS to
+ * agree with all running members. If all others are gone, any definitions of its own suffice. */
 static bool is_up_to_date(struct kap_cluster *c, int64_t now_ns)
 {
     const struct kap_str self = kap_str(kap_members_self(c->members));
@@ -42,6 +48,7 @@ static bool is_up_to_date(struct kap_cluster *c, int64_t now_ns)
     return all_agree || c->all_agree_at_ns <= now_ns;
 }
 
+/* Makes the readiness and its reason visible to other threads. */
 static void publish_readiness(struct kap_cluster *c, enum kap_cluster_readiness readiness, const char *why)
 {
     const bool is_same = readiness == c->readiness && strcmp(why, c->why_waiting) == 0;
@@ -57,6 +64,7 @@ static void publish_readiness(struct kap_cluster *c, enum kap_cluster_readiness 
     kap_unlock(&c->lock);
 }
 
+/* Evaluates and publishes the readiness. A member that already works does not wait for definitions again. */
 static void evaluate_readiness(struct kap_cluster *c, int64_t now_ns)
 {
     const bool is_alone = kap_members_count(c->members) == 1;

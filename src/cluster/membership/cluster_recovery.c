@@ -1,14 +1,15 @@
-/* A member that has lost its catalog, its key or its ID.
+/* Recovery of a server that has lost its catalog (catalog.db, with the definitions and the member list), its key or its
+ * ID. Most of this runs at the start, before the cluster is created.
  *
- * The catalog lists the members, so the file `nmembers` has a copy of that list. With it a member that has lost its
- * catalog still reaches the others, and receives the definitions from them.
+ * The file `nmembers` has a copy of the member list. With it, a member that has lost its catalog still reaches the
+ * others, and receives the definitions from them.
  *
  * The others accept a member only with its ID and its key. Without them, a server with [cluster] join takes a new
- * identity and joins like an empty one. Its definitions wait in catalog.db.former, and are used only if no other server
- * has any.
+ * identity and joins like an empty one. Its definitions are kept in catalog.db.former, and are used only if no other
+ * server has any.
  *
- * A single server has nobody to ask. It would end the alerts of lost tasks, and be open to all without its admin. So it does
- * not start until a backup is restored or the operator accepts the loss. */
+ * A single server has no other member to get definitions from. It would end the alerts of lost tasks, and be open to
+ * all without its admin. So it does not start until a backup is restored or the operator accepts the loss. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/files.h"
@@ -25,7 +26,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define COPIED_ID_FILE "server.id.copied" /* This file has an ID that the next start gives up. */
+/* This file has an ID that another server uses too. The next start replaces that ID. */
+#define COPIED_ID_FILE "server.id.copied"
+/* The largest size of the file `nmembers`. */
 enum { LIST_BYTES = 1 << 20 };
 
 static char *make_path(const char *data_dir, const char *name)
@@ -39,8 +42,9 @@ static bool file_exists(const char *data_dir, const char *name)
     return access(path, F_OK) == 0;
 }
 
-/* ---- the copy of the list: a CatalogMessage, whose digest is the checksum of its entries ---- */
+/* --- The file `nmembers`: a CatalogMessage with the member entries, and their checksum in `digest` --- */
 
+/* Returns the checksum of the message without its `digest`. It is never 0. */
 static uint64_t compute_checksum(const Kap__Rpc__CatalogMessage *m)
 {
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
@@ -50,6 +54,7 @@ static uint64_t compute_checksum(const Kap__Rpc__CatalogMessage *m)
     return kap_str_hash(kap_buf_str(&bytes)) | 1;
 }
 
+/* The member entries to be written, with the array of pointers that protobuf-c needs. */
 struct member_entries {
     Kap__Rpc__CatalogEntry entries[KAP_MEMBERS_MAX], *refs[KAP_MEMBERS_MAX];
     size_t n;
@@ -88,7 +93,8 @@ void kap_cluster_save_member_list(struct kap_cluster *c)
     (void)kap_file_replace(path, kap_buf_str(&bytes), NULL);
 }
 
-/* NULL: there is none. */
+/* Reads the file `nmembers`, and returns a message that the caller frees. Returns NULL if the file is missing or
+ * damaged; a damaged one is moved away. */
 static Kap__Rpc__CatalogMessage *read_member_list(const char *data_dir)
 {
     KAP_AUTO_FREE char *path = make_path(data_dir, "members");
@@ -104,17 +110,25 @@ static Kap__Rpc__CatalogMessage *read_member_list(const char *data_dir)
     return NULL;
 }
 
-/* ---- before the start ---- */
+/* --- Before the start --- */
 
+/* What the stored catalog says about the members. */
 struct catalog_scan {
+    /* ID of this server. */
     const char *self;
-    struct kap_map *listed; /* IDs of members, also of removed ones */
+    /* The set of member IDs, including removed ones. */
+    struct kap_map *listed;
+    /* Number of members that were not removed. */
     size_t nmembers;
+    /* The catalog has lost rows, at this start or at an earlier one. */
     bool is_incomplete;
+    /* ID of the member that was counted last. */
     kap_uuid last_id;
-    struct kap_buf key; /* that the list has of this member */
+    /* The public key in this server's own entry. */
+    struct kap_buf key;
 };
 
+/* Adds a row of the catalog to the scan, if it is a member's. */
 static void note_member(void *ctx, const struct kap_catalog_row *row)
 {
     struct catalog_scan *f = ctx;
@@ -134,6 +148,7 @@ static void note_member(void *ctx, const struct kap_catalog_row *row)
     kap__rpc__member_info__free_unpacked(own, NULL);
 }
 
+/* Writes the members from the file `nmembers` that the catalog lacks back into it. `copy` may be NULL. */
 static void restore_member_list(struct kap_catalog_db *db, const Kap__Rpc__CatalogMessage *copy, struct catalog_scan *f)
 {
     for (size_t i = 0; copy && i < copy->n_entries; i++) {
@@ -150,6 +165,8 @@ static void restore_member_list(struct kap_catalog_db *db, const Kap__Rpc__Catal
     }
 }
 
+/* Scans the members in catalog.db into `f`. If rows were lost, it restores the member list from its copy, and marks the
+ * catalog as incomplete. */
 static enum kap_status repair_member_list(const struct kap_cluster_options *opts, bool has_lost_rows,
                                           struct catalog_scan *f, struct kap_error *err)
 {
@@ -164,14 +181,16 @@ static enum kap_status repair_member_list(const struct kap_cluster_options *opts
         kap_catalog_db_set_incomplete(db, true);
     }
     if (st == KAP_OK && opts->identity->is_lost && f->nmembers == 1 && strcmp(f->last_id, f->self) != 0)
-        kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(f->last_id)); /* its own entry, under the lost ID */
+        /* The only entry is this server's own, under the ID that it has lost. */
+        kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(f->last_id));
     if (copy)
         kap__rpc__catalog_message__free_unpacked(copy, NULL);
     kap_catalog_db_close(db);
     return st;
 }
 
-/* A damaged key is reported and set aside, so that a new one is made. */
+/* Returns true if member.key is missing, damaged, or not the key in this server's entry. A damaged file is reported and
+ * moved away, so that a new key is generated. */
 static bool has_lost_key(const struct kap_cluster_options *opts, const struct catalog_scan *f)
 {
     const struct kap_config_rpc *rpc = kap_config_section(opts->config, "rpc");
@@ -186,6 +205,8 @@ static bool has_lost_key(const struct kap_cluster_options *opts, const struct ca
     return st != KAP_EIO && f->key.n && !kap_str_eq(kap_buf_str(&key), kap_buf_str(&f->key));
 }
 
+/* Gives the server a new identity, and moves its catalog and history away, so that it joins its cluster like an empty
+ * server. */
 static enum kap_status start_with_new_identity(const struct kap_cluster_options *opts, const char *why,
                                                struct kap_error *err)
 {
@@ -196,7 +217,8 @@ static enum kap_status start_with_new_identity(const struct kap_cluster_options 
     if (rename(catalog, former) != 0)
         return kap_fail(err, KAP_EIO, "cannot rename %s: %s", catalog, strerror(errno));
     (void)unlink(list);
-    /* The others have its deliveries under the former ID, and would list them twice. It gets the history back from them. */
+    /* The other members have this server's history under its former ID, and would list its deliveries twice. The server
+     * gets the history back from them. */
     KAP_AUTO_FREE char *history = make_path(opts->data_dir, "history");
     KAP_AUTO_FREE char *former_history = kap_asprintf("%s.%s", history, opts->identity->server_id);
     (void)rename(history, former_history);
@@ -210,7 +232,8 @@ enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_l
                                            "single server needs a backup (kapacitord restore)";
     KAP_AUTO_FREE char *path = make_path(data_dir, "catalog.db");
     struct stat st;
-    /* A first start that is interrupted may leave an empty file, and has not created alert.db yet. */
+    /* An interrupted first start may leave an empty catalog.db, but has not created alert.db yet. So the existence of
+     * alert.db shows that a missing or empty catalog is a loss. */
     if (stat(path, &st) == 0 && (st.st_size > 0 || file_exists(data_dir, "alert.db")))
         return kap_catalog_db_repair(data_dir, consequence, ret_has_lost_rows, err);
     *ret_has_lost_rows = file_exists(data_dir, "alert.db") && !file_exists(data_dir, "catalog.db.former");
@@ -231,7 +254,8 @@ bool kap_cluster_renew_identity(void *cluster, struct kap_str address)
     return true;
 }
 
-/* Definitions and states stay. The file is removed last, so an interrupted start repeats all steps. */
+/* Gives the server a new ID and key if COPIED_ID_FILE asks for that. Definitions and task states stay. That file is
+ * removed last, so the start after an interruption repeats all steps. */
 static enum kap_status replace_copied_identity(const struct kap_cluster_options *opts, struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = make_path(opts->data_dir, COPIED_ID_FILE),
@@ -283,7 +307,7 @@ enum kap_status kap_cluster_accept_loss(const char *data_dir, struct kap_error *
     if (file_exists(data_dir, "members"))
         return kap_fail(err, KAP_ESTATE, "%s/members lists other members, from which this one takes lost definitions",
                         data_dir);
-    /* Opening would hide from the next start that the file is missing, empty or a backup. */
+    /* Opening the file would hide from the next start that it is missing, empty or a backup. */
     if (stat(path, &file) == 0 && file.st_size > 0 && !kap_restore_is_backup(path))
         KAP_TRY(kap_catalog_db_open(data_dir, &db, err));
     const bool is_incomplete = db && kap_catalog_db_is_incomplete(db);
@@ -295,8 +319,9 @@ enum kap_status kap_cluster_accept_loss(const char *data_dir, struct kap_error *
     return st;
 }
 
-/* ---- former definitions ---- */
+/* --- Definitions from before the new identity --- */
 
+/* Copies a row of catalog.db.former to memory, if it is a definition that was not deleted. */
 static void note_former(void *ctx, const struct kap_catalog_row *row)
 {
     struct kap_cluster_former *f = ctx;

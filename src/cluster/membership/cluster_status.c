@@ -1,4 +1,7 @@
-/* How the cluster looks from here: what the API shows of it beyond the list of members. */
+/* Implements the reports of cluster_api.h: observers, the members of topics and tasks, the status, problems, and the
+ * gossip keys. A problem is a fault that the server reports about itself or its cluster (base/problems.h). The exported
+ * functions are called on other threads. They read what the cluster publishes under its lock, or run a function named
+ * .._on_loop on the control loop and wait for it. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/address.h"
 #include "base/base64.h"
@@ -12,17 +15,20 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
-/* Work on the loop that writes into what the waiting caller holds. */
+/* The arguments and results of a function that runs on the control loop for a waiting thread. Each function uses only
+ * some fields. */
 struct status_query {
     struct kap_cluster *c;
     struct kap_json *j;
+    /* Called with `ctx` for each observer. */
     void (*observer)(void *ctx, const struct kap_listed_observer *o);
     void *ctx;
     struct kap_cluster_check result;
-    struct kap_buf outsiders; /* the sentences about servers that have not joined */
+    /* Collects the messages about servers that should be members and are not. */
+    struct kap_buf outsiders;
 };
 
-/* --- observers --- */
+/* --- Observers: processes that gossip without being members --- */
 
 static void observers_on_loop(void *arg)
 {
@@ -47,9 +53,10 @@ void kap_cluster_each_observer(struct kap_cluster *c, void (*fn)(void *ctx, cons
     kap_loop_call(l.c->opts.loop, observers_on_loop, &l);
 }
 
-/* --- distribution of topics and tasks --- */
+/* --- Members of topics and tasks --- */
 
-/* Whose work others do already does not count, although it is not certain yet that it is dead. */
+/* Returns the placement without the members that are presumed dead. Others already do their work, although their
+ * failure is not certain yet. */
 static struct kap_placement get_working_members(struct kap_cluster *c)
 {
     size_t n = 0;
@@ -102,18 +109,21 @@ size_t kap_cluster_list_task_members(struct kap_cluster *c, struct kap_str task,
     return n;
 }
 
-/* --- status --- */
+/* --- Status --- */
 
+/* Returns how RPC is secured: not at all, by the members' own keys, or by the operator's CA. */
 static const char *rpc_security(const struct kap_cluster *c)
 {
     return !c->tls ? "none" : kap_tls_key(c->tls).n ? "keys" : "ca";
 }
 
+/* Returns where the gossip keys come from: the cluster, the configuration, or nowhere. */
 static const char *gossip_security(const struct kap_cluster *c)
 {
     return c->manages_keyring ? "cluster" : kap_gossip_get_seal(c->gossip)->n_keys ? "configured" : "none";
 }
 
+/* Writes the member with index `i` in the list as a JSON object. Index 0 is this member. */
 static void write_member(struct status_query *l, size_t i)
 {
     struct kap_cluster *c = l->c;
@@ -165,13 +175,17 @@ void kap_cluster_write_status(struct kap_cluster *c, struct kap_json *j)
     kap_loop_call(l.c->opts.loop, status_on_loop, &l);
 }
 
-/* --- problems --- */
+/* --- Problems --- */
 
+/* A problem is raised after this many consecutive gossip probes that reached a member only through another member or by
+ * TCP. */
 enum { DETOURS_TO_REPORT = 3 };
-#define LAG_TO_REPORT_NS (30 * KAP_S) /* after which definitions have reached every member that is well */
+#define LAG_TO_REPORT_NS (30 * KAP_S) /* Definitions reach every healthy member within this time. */
 
 static void raise_problem(struct status_query *l, enum kap_problem_kind kind, const struct kap_member_info *m,
                           bool may_be_transient, const char *fmt, ...) __attribute__((format(printf, 5, 6)));
+/* Raises a problem about the member `m`, or about the whole cluster if that is NULL. `may_be_transient` says that it
+ * may also occur briefly without a fault. */
 static void raise_problem(struct status_query *l, enum kap_problem_kind kind, const struct kap_member_info *m,
                           bool may_be_transient, const char *fmt, ...)
 {
@@ -184,7 +198,8 @@ static void raise_problem(struct status_query *l, enum kap_problem_kind kind, co
     l->result.may_be_transient |= may_be_transient;
 }
 
-/* " for 43s", of gossip's status. */
+/* Appends for how long a member has had its gossip status, as in " for 43s". Appends nothing if that is unknown or
+ * under a second. */
 static void append_status_age(const struct kap_cluster *c, const struct kap_swim_member *seen, struct kap_buf *out)
 {
     const int64_t ns = seen ? kap_clock_mono(c->opts.clock) - seen->since_ns : 0;
@@ -194,7 +209,7 @@ static void append_status_age(const struct kap_cluster *c, const struct kap_swim
     kap_duration_format_go(out, ns / KAP_S * KAP_S);
 }
 
-/* Gossip says that it is not there. */
+/* Raises the problem of a member whose status is not "alive". */
 static void report_not_alive(struct status_query *l, const struct kap_member_info *m, const char *status, bool linked)
 {
     const struct kap_cluster *c = l->c;
@@ -221,7 +236,7 @@ static void report_not_alive(struct status_query *l, const struct kap_member_inf
                       time.p ? time.p : "");
 }
 
-/* Its messages are refused here, or ours there. False: no such member answers now. */
+/* Raises a problem and returns true if the member has no version of the protocol in common with this one. */
 static bool report_other_protocol(struct status_query *l, const struct kap_member_info *m)
 {
     struct kap_rpc_version v;
@@ -236,6 +251,8 @@ static bool report_other_protocol(struct status_query *l, const struct kap_membe
     return true;
 }
 
+/* Raises the problems of another member: it is unreachable by RPC or gossip, has another time zone, or lacks
+ * definitions. */
 static void check_member(struct status_query *l, const struct kap_member_info *m)
 {
     struct kap_cluster *c = l->c;
@@ -274,9 +291,11 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
                       (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));
 }
 
+/* A clock that differs from the median by this much is reported. */
 #define CLOCK_TOLERANCE_NS (10 * KAP_S)
 
-/* "300s ahead of"; false: it is right. */
+/* Returns true if a member's clock differs too much from the median, and then appends a phrase such as "300s ahead
+ * of". */
 static bool describe_clock_offset(const struct kap_cluster *c, const char *member, struct kap_buf *out)
 {
     const int64_t ahead = kap_catalog_clock_ahead_ns(c->catalog, kap_str(member));
@@ -287,7 +306,8 @@ static bool describe_clock_offset(const struct kap_cluster *c, const char *membe
     return true;
 }
 
-/* If two clocks differ, it is not known which one is wrong. */
+/* In a cluster of two, appends a warning and returns true if the clocks differ. It names both members, as it is not
+ * known which clock is wrong. */
 static bool describe_two_clocks(const struct kap_cluster *c, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf off = { 0 };
@@ -304,6 +324,7 @@ static bool describe_two_clocks(const struct kap_cluster *c, struct kap_buf *out
     return true;
 }
 
+/* Appends a warning and returns true if this member's clock is wrong, or may be in a cluster of two. */
 static bool describe_own_clock(const struct kap_cluster *c, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf off = { 0 };
@@ -315,6 +336,7 @@ static bool describe_own_clock(const struct kap_cluster *c, struct kap_buf *out)
     return true;
 }
 
+/* Raises a problem for each wrong clock. */
 static void check_clocks(struct status_query *l)
 {
     const struct kap_cluster *c = l->c;
@@ -353,6 +375,7 @@ bool kap_cluster_get_clock_warning(struct kap_cluster *c, char *ret, size_t size
     return any;
 }
 
+/* Returns the largest difference between the clocks of two members, in nanoseconds. */
 static int64_t measure_clock_spread(const struct kap_cluster *c)
 {
     int64_t least_ns = 0, most_ns = 0;
@@ -364,6 +387,7 @@ static int64_t measure_clock_spread(const struct kap_cluster *c)
     return most_ns - least_ns;
 }
 
+/* Collects a message about a server that should be a member and is not. All these messages become one problem. */
 static void note_outsider(void *ctx, const char *text, bool may_be_transient)
 {
     struct status_query *l = ctx;
@@ -401,7 +425,7 @@ struct kap_cluster_check kap_cluster_raise_problems(struct kap_cluster *c, bool 
     return l.result;
 }
 
-/* --- gossip keys --- */
+/* --- Gossip keys --- */
 
 static void write_key(struct kap_json *j, const struct kap_seal_key *key)
 {
@@ -422,7 +446,7 @@ static void keys_on_loop(void *arg)
     kap_json_member_str(l->j, "gossip-address", kap_buf_str(&c->gossip_address));
     kap_json_member_str(l->j, "gossip-security", kap_str(gossip_security(c)));
     kap_json_member_str(l->j, "stage", kap_str(kap_keyring_stage_name(ring.stage)));
-    kap_json_key(l->j, "keys"); /* the first one seals */
+    kap_json_key(l->j, "keys"); /* The first key encrypts. */
     kap_json_array(l->j);
     for (size_t i = 0; i < (c->manages_keyring ? ring.n : seal->n_keys); i++)
         write_key(l->j, c->manages_keyring ? &ring.keys[i] : &seal->keys[i]);

@@ -1,3 +1,6 @@
+/* Implements the store behind the registry of definitions on the cluster's catalog (definitions.h). The catalog belongs
+ * to the control loop, so each operation runs there while its caller waits. A definition that has caused crashes is
+ * quarantined (base/quarantine.h), and this file hides it from the registry. */
 #include "cluster/membership/definitions.h"
 #include "base/map.h"
 #include "base/actor.h"
@@ -10,9 +13,12 @@ struct kap_catalog_definitions {
     struct kap_definitions *registry;
     struct kap_loop *loop;
     struct kap_cluster *cluster;
-    struct change *changes;                       /* waiting for the store; the loop's */
-    struct kap_map *hidden[KAP_DEFINITION_KINDS]; /* the IDs of quarantined definitions; the loop's */
+    /* The local changes that wait to become durable. Control loop only. */
+    struct change *changes;
+    /* For each kind, the IDs of the quarantined definitions. Control loop only. */
+    struct kap_map *hidden[KAP_DEFINITION_KINDS];
     kap_mutex lock;
+    /* Signalled when a change has finished. Used with `lock`. */
     pthread_cond_t durable;
 };
 
@@ -28,6 +34,8 @@ static const enum kap_catalog_kind catalog_kinds[KAP_DEFINITION_KINDS] = {
     [KAP_DEFINITION_INHIBITION] = KAP_CATALOG_INHIBITION,
 };
 
+/* Converts a kind of the catalog to that of the registry. Returns false for members and gossip keys, which are not
+ * definitions. */
 static bool to_definition_kind(enum kap_catalog_kind kind, enum kap_definition_kind *ret)
 {
     for (int i = 0; i < KAP_DEFINITION_KINDS; i++) {
@@ -39,9 +47,11 @@ static bool to_definition_kind(enum kap_catalog_kind kind, enum kap_definition_k
     return false;
 }
 
-/* --- quarantine --- */
+/* --- Quarantine --- */
 
-/* The name has a hash of the content, so a corrected definition is applied. The ID of a user may be a token, and is left out. */
+/* Returns the identity under which a crash is attributed to a definition, and under which it is quarantined. It
+ * includes a hash of the content, so a corrected definition is applied. The ID of a user is left out, as it may be a
+ * secret token. */
 static struct kap_work make_work(enum kap_definition_kind kind, struct kap_str id, struct kap_str json)
 {
     const char *name = kind == KAP_DEFINITION_ON_CALL ? "on-call" : kap_catalog_kind_name(catalog_kinds[kind]);
@@ -50,6 +60,7 @@ static struct kap_work make_work(enum kap_definition_kind kind, struct kap_str i
                               kap_str_hash(json) };
 }
 
+/* Returns true if a definition is quarantined, and then remembers it for kap_catalog_definitions_release(). */
 static bool hide_if_quarantined(struct kap_catalog_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                                 struct kap_str json)
 {
@@ -60,7 +71,8 @@ static bool hide_if_quarantined(struct kap_catalog_definitions *d, enum kap_defi
     return true;
 }
 
-/* `e` NULL: a deletion. A crash in the functions of the kind is attributed to the definition. */
+/* Has the registry apply a change, unless the definition is quarantined. `e` is NULL for a deletion. A crash while it
+ * is applied is attributed to the definition. */
 static void apply_change(struct kap_catalog_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                          const struct kap_catalog_entry *e, enum kap_definition_change change)
 {
@@ -74,21 +86,26 @@ static void apply_change(struct kap_catalog_definitions *d, enum kap_definition_
     kap_work_end(&work);
 }
 
-/* --- changes --- */
+/* --- Local changes --- */
 
-/* On the stack of the thread that waits for it. */
+/* A put or drop in progress. It is on the stack of the thread that waits for it. */
 struct change {
     struct kap_catalog_definitions *d;
     enum kap_definition_kind kind;
     struct kap_str id, json;
+    /* `is_configuration` is set if the definition comes from the server's own files. With [cluster] join it is then
+     * provisional, and loses against the cluster's version. */
     bool is_drop, is_configuration;
     struct kap_error *err;
     enum kap_status status;
+    /* Identifies the change in on_durable(). */
     uint64_t token;
-    bool is_finished; /* guarded by the lock */
+    /* Guarded by the lock. */
+    bool is_finished;
     struct change *next;
 };
 
+/* Sets the result of a change, and wakes the thread that waits for it. */
 static void finish_change(struct change *c, enum kap_status status)
 {
     kap_lock(&c->d->lock);
@@ -98,8 +115,9 @@ static void finish_change(struct change *c, enum kap_status status)
     kap_unlock(&c->d->lock);
 }
 
-/* A change of this member takes effect only now, so that a refused one does not end a handler or a silence for a moment.
- * Meanwhile a newer change of another member may have taken effect. */
+/* Applies the entry's current version once a local change is stored or refused. Waiting until then keeps a refused
+ * change from ending a handler or a silence for a moment. The change is void if it was refused, or if a newer one of
+ * another member has replaced it meanwhile. */
 static void apply_own_change(const struct change *c)
 {
     const struct kap_catalog_entry *e = kap_catalog_get(kap_cluster_catalog(c->d->cluster), catalog_kinds[c->kind],
@@ -108,6 +126,7 @@ static void apply_own_change(const struct change *c)
     apply_change(c->d, c->kind, c->id, e, is_current ? KAP_CHANGED_HERE : KAP_CHANGE_IS_VOID);
 }
 
+/* Finishes the change with this token, which the database has stored or refused. */
 static void on_durable(void *ctx, uint64_t token, enum kap_status status)
 {
     struct kap_catalog_definitions *d = ctx;
@@ -124,6 +143,7 @@ static void on_durable(void *ctx, uint64_t token, enum kap_status status)
     }
 }
 
+/* Makes a change in the catalog. It finishes in on_durable(), or here if the catalog rejects it. */
 static void change_on_loop(void *arg)
 {
     struct change *c = arg;
@@ -152,6 +172,7 @@ static void change_on_loop(void *arg)
     finish_change(c, status);
 }
 
+/* Makes a change on the control loop, and waits until it is durable or has failed. */
 static enum kap_status run_change(struct change *c)
 {
     struct kap_catalog_definitions *d = c->d;
@@ -172,6 +193,7 @@ static enum kap_status store_put(void *ctx, enum kap_definition_kind kind, struc
     return run_change(&c);
 }
 
+/* Drops an entry without a token, so that the catalog keeps the deletion and retries storing it. */
 static void drop_with_retries(void *arg)
 {
     const struct change *c = arg;
@@ -179,8 +201,9 @@ static void drop_with_retries(void *arg)
     kap_cluster_notify_change(c->d->cluster);
 }
 
-/* A sign-out succeeds also on a full disk, and a restart must not bring its session back. So the end of a session or a
- * token, which are stored among the users, is kept until there is space. */
+/* Deletes a definition. A sign-out succeeds even on a full disk, and a restart must not bring its session back. So the
+ * deletion of a session or a token, which are stored among the users, stays in effect after a failure, and is stored
+ * when there is space. */
 static enum kap_status store_drop(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_error *err)
 {
     struct change c = { .d = ctx, .kind = kind, .id = id, .is_drop = true, .err = err };
@@ -190,8 +213,10 @@ static enum kap_status store_drop(void *ctx, enum kap_definition_kind kind, stru
     return status;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
+/* The arguments and results of a read on the control loop. A get uses `id`, `out` and `found`. A listing copies the
+ * definitions to `items`, with their strings in `arena`. */
 struct reading {
     struct kap_catalog_definitions *d;
     enum kap_definition_kind kind;
@@ -240,7 +265,8 @@ static void each_on_loop(void *arg)
     kap_catalog_each(kap_cluster_catalog(r->d->cluster), catalog_kinds[r->kind], copy_item, r);
 }
 
-/* Copies first, so that fn may take its time and use the store. */
+/* Calls `fn` for each definition of a kind that is not quarantined. The definitions are copied first, so that `fn` may
+ * take long and may use the store. */
 static enum kap_status store_each(void *ctx, enum kap_definition_kind kind, kap_definition_each_fn fn, void *fn_ctx,
                                   struct kap_error *err)
 {
@@ -259,7 +285,7 @@ static enum kap_status store_each(void *ctx, enum kap_definition_kind kind, kap_
     return KAP_OK;
 }
 
-/* --- changes of other members --- */
+/* --- Changes by other members --- */
 
 void kap_catalog_definitions_changed(struct kap_catalog_definitions *d, const struct kap_catalog_entry *e, bool local)
 {
@@ -284,7 +310,7 @@ void kap_catalog_definitions_release(struct kap_catalog_definitions *d)
     }
 }
 
-/* --- life --- */
+/* --- Creation --- */
 
 struct kap_catalog_definitions *kap_catalog_definitions_new(struct kap_loop *loop)
 {

@@ -1,3 +1,6 @@
+/* Implements the blocking HTTP client of http_client.h with libcurl. Each thread has one curl handle, which keeps its
+ * connections open. The client also tracks whether a failed request may have reached the endpoint, so that the caller
+ * knows whether another member can safely repeat it. */
 #include "cluster/membership/http_client.h"
 #include "base/blocked_addresses.h"
 #include "base/http.h"
@@ -26,7 +29,8 @@ static void set_up(void)
     pthread_key_create(&handle_key, free_handle);
 }
 
-/* The calling thread's handle, with its open connections. */
+/* Returns the calling thread's curl handle, with its options reset and its connections still open. Returns NULL if none
+ * can be created. */
 static CURL *get_thread_handle(void)
 {
     pthread_once(&once, set_up);
@@ -40,6 +44,7 @@ static CURL *get_thread_handle(void)
     return h;
 }
 
+/* Appends received bytes to the body, and silently drops those beyond the size limit. */
 static size_t append_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *body = ctx;
@@ -48,6 +53,7 @@ static size_t append_body(char *p, size_t size, size_t n, void *ctx)
     return n * size;
 }
 
+/* Builds curl's list of headers. The empty "Expect:" keeps curl from waiting for a 100 Continue. */
 static struct curl_slist *make_header_list(const char *const *headers)
 {
     struct curl_slist *list = curl_slist_append(NULL, "Expect:");
@@ -56,15 +62,19 @@ static struct curl_slist *make_header_list(const char *const *headers)
     return list;
 }
 
-static _Thread_local bool may_have_arrived; /* of the thread's present request; a connection outlives its request */
+/* The thread's current request may have reached the endpoint. This is thread-local because a connection and its close
+ * callback outlive the request that opened it. */
+static _Thread_local bool may_have_arrived;
 
+/* Called by curl when it has a connection, and is about to send the request. */
 static int note_connection(void *ctx, char *remote, char *local, int remote_port, int local_port)
 {
     may_have_arrived = true;
     return CURL_PREREQFUNC_OK;
 }
 
-/* Bytes that were not acknowledged are discarded, so that they cannot arrive after another member has repeated the request. */
+/* Closes a socket for curl. If TCP is retransmitting unacknowledged bytes, it resets the connection to discard them.
+ * Otherwise they could arrive after another member has repeated the request. */
 static int close_connection(void *ctx, curl_socket_t fd)
 {
     const struct linger none = { .l_onoff = 1 };
@@ -79,6 +89,7 @@ static int close_connection(void *ctx, curl_socket_t fd)
     return close(fd);
 }
 
+/* Installs the callbacks that maintain `may_have_arrived`, and limits how long the connection may be silent. */
 static void watch_connection(CURL *h)
 {
     may_have_arrived = false;
@@ -114,7 +125,8 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
         kap_http_allow_slow_reader(h, req->body.n);
         curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)req->body.n);
         curl_easy_setopt(h, CURLOPT_POSTFIELDS, req->body.n ? req->body.p : "");
-        if (strcmp(req->method, "POST") != 0) /* else a 303 could not make a GET of it */
+        /* A custom method would keep curl from turning a POST into a GET after a 303. */
+        if (strcmp(req->method, "POST") != 0)
             curl_easy_setopt(h, CURLOPT_CUSTOMREQUEST, req->method);
     }
     const CURLcode code = kap_http_perform(h, req->cancel);

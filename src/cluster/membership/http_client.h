@@ -1,5 +1,8 @@
-/* One HTTP request, waited for, as nodes and sideload ask for it (stream/runtime/services.h). Connections are kept per thread.
- * Ownership: the reply's strings live in `arena`. Threads: all. Failure: status 0 and the reason in reply->error. */
+/* A blocking HTTP client for single requests. The server uses it for the requests of task nodes and sideload sources
+ * (stream/runtime/services.h, which defines the structs), for its heartbeat, and to find out what runs at an address of
+ * the cluster.
+ *
+ * Any thread may call it. Each thread keeps its own connections open for reuse. */
 #ifndef KAP_CLUSTER_MEMBERSHIP_HTTP_CLIENT_H
 #define KAP_CLUSTER_MEMBERSHIP_HTTP_CLIENT_H
 
@@ -8,8 +11,11 @@
 #define KAP_NODE_HTTP_RESPONSE_BYTES (1 << 20)
 #define KAP_NODE_HTTP_TIMEOUT_NS (10 * INT64_C(1000000000))
 
+/* Sends a request, and waits for the response. The strings of `ret` are allocated in `arena`, and only the first 1 MiB
+ * of the body is kept. The timeout is 10 s unless `req` sets one. If no response arrives, `ret->status` is 0 and
+ * `ret->error` says why. */
 void kap_http_client_request(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
-bool kap_http_client_can_connect(
-    const struct kap_http_request *req); /* Whether it would get a connection. Sends nothing. */
+/* Returns true if a connection to the URL of `req` can be opened. It sends no request. */
+bool kap_http_client_can_connect(const struct kap_http_request *req);
 
 #endif

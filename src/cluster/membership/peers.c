@@ -1,3 +1,6 @@
+/* Implements the calls between members (peers.h). Only the control loop may use the RPC connections. So a pool thread
+ * that has served a call posts the response to the loop, and a thread that makes a call has the loop send it, and waits
+ * on a condition variable. */
 #include "cluster/membership/peers.h"
 
 #include "base/duration.h"
@@ -8,17 +11,24 @@
 #include "net/rpc/wire.h"
 #include "cluster/membership/cluster_impl.h"
 
-enum { THREADS = 4 + KAP_MEMBERS_MAX }; /* Each member may have one call that waits for a task's state. */
+/* Size of the pool. Each member may have one call that waits for a task's state. */
+enum { THREADS = 4 + KAP_MEMBERS_MAX };
+/* Limits: the kinds of calls, the calls that wait for a thread, and the size of the buffer that is kept for reuse. */
 enum { KINDS = 32, WAITING_MAX = 1024, SPARE_BYTES = 1 << 20 };
+
+/* The longest wait in kap_peers_await_links(). */
 #define LINK_WAIT_NS (3 * KAP_S)
 
-struct queued_call { /* a call that a thread is to answer */
+/* An incoming call that waits for a thread of the pool. */
+struct queued_call {
     struct kap_peers *p;
+    /* Identifies the call in its response. */
     uint64_t number;
     kap_uuid from;
     Kap__Rpc__PeerCall *call;
 };
 
+/* The function that serves one kind of call: either `fn` in the pool, or `loop_fn` on the control loop. */
 struct service {
     kap_peer_fn fn;
     kap_peer_loop_fn loop_fn;
@@ -29,13 +39,15 @@ struct kap_peers {
     struct kap_loop *loop;
     struct kap_cluster *cluster;
     struct service services[KINDS];
-    struct kap_buf spare; /* the loop's, for the next call: fresh memory costs page faults */
+    /* A buffer that the control loop reuses to encode calls, as fresh memory costs page faults. */
+    struct kap_buf spare;
     struct kap_pool *pool;
     _Atomic bool is_stopping;
 };
 
-/* --- answering --- */
+/* --- Serving calls --- */
 
+/* A response on its way from a thread of the pool to the control loop. */
 struct reply {
     struct kap_peers *p;
     uint64_t number;
@@ -53,6 +65,7 @@ static void reply_on_loop(void *arg)
     kap_free(r);
 }
 
+/* Runs the function for a call, and posts its response to the control loop. */
 static void serve_call(struct kap_peers *p, struct queued_call *w)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -67,6 +80,7 @@ static void serve_call(struct kap_peers *p, struct queued_call *w)
     kap_loop_post(p->loop, reply_on_loop, r);
 }
 
+/* The pool's job for one call. During a stop, the call is dropped without a response. */
 static void run_queued_call(void *arg)
 {
     struct queued_call *w = arg;
@@ -105,8 +119,9 @@ void kap_peers_handle_call(struct kap_peers *p, struct kap_str from, uint64_t nu
         kap__rpc__peer_call__free_unpacked(call, NULL);
 }
 
-/* --- asking --- */
+/* --- Making calls --- */
 
+/* The callback of a kap_peers_call_async() in progress. */
 struct async_call {
     kap_peers_response_fn fn;
     void *ctx;
@@ -127,7 +142,9 @@ static void on_async_response(void *ctx, enum kap_status status, struct kap_str 
 void kap_peers_call_async(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,
                           kap_peers_response_fn fn, void *ctx)
 {
-    struct kap_buf bytes = p->spare; /* the call may end a connection, whose callbacks make calls */
+    /* The buffer is taken out of `p`, because sending may close a connection, whose callbacks may re-enter this
+     * function. */
+    struct kap_buf bytes = p->spare;
     p->spare = (struct kap_buf){ 0 };
     kap_buf_reset(&bytes);
     kap_rpc_pack(&bytes, &call->base);
@@ -141,18 +158,22 @@ void kap_peers_call_async(struct kap_peers *p, const char *member, const Kap__Rp
         kap_buf_done(&bytes);
 }
 
-struct kap_peer_request { /* shared by the thread that waits and the loop, until it is done */
+/* A call for which a thread waits. That thread and the control loop share it until `is_done` is set. */
+struct kap_peer_request {
     struct kap_peers *p;
     kap_uuid member;
+    /* The encoded call and its encoded response. */
     struct kap_buf bytes, response;
     int64_t timeout_ns;
     enum kap_status status;
     struct kap_error err;
     bool is_done;
+    /* Guards `response`, `status`, `err` and `is_done`. */
     kap_mutex lock;
     pthread_cond_t finished;
 };
 
+/* Stores the result of a call, and wakes the thread that waits for it. */
 static void on_response(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
 {
     struct kap_peer_request *a = ctx;
@@ -178,7 +199,8 @@ static void send_call_on_loop(void *arg)
                          on_response, a);
 }
 
-/* The call always ends: answered, refused, out of time, or with the loop's end. */
+/* Every call ends in on_response(), so kap_peers_end() cannot hang: it gets a response, is refused, times out, or fails
+ * because the server stops. */
 struct kap_peer_request *kap_peers_begin(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
                                          int64_t timeout_ns)
 {
@@ -220,6 +242,7 @@ enum kap_status kap_peers_call(struct kap_peers *p, const char *member, const Ka
     return kap_peers_end(kap_peers_begin(p, member, call, timeout_ns), ret, err);
 }
 
+/* Returns true if the connection to a member is missing, and is still expected. */
 static bool is_link_expected(struct kap_cluster *c)
 {
     const int64_t now_ns = kap_clock_mono(c->opts.clock);
@@ -253,7 +276,7 @@ size_t kap_peers_list(struct kap_peers *p, struct kap_peer *ret, size_t max)
     return n;
 }
 
-/* --- life --- */
+/* --- Creation, registration and stop --- */
 
 struct kap_peers *kap_peers_new(struct kap_loop *loop, struct kap_cluster *cluster)
 {
@@ -274,7 +297,7 @@ void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_loop_fn fn,
     p->services[kind] = (struct service){ .loop_fn = fn, .ctx = ctx };
 }
 
-/* On the loop, which then adds no call any more. */
+/* Runs on the control loop, so that the loop queues no call for the pool afterwards. */
 static void refuse_calls(void *arg)
 {
     ((struct kap_peers *)arg)->is_stopping = true;

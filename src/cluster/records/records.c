@@ -1,8 +1,12 @@
-/* A message is the body of a request: its type, the kind of records, and then
+/* Replicates the audit log and the alert history between members (records.h). A timer works in rounds: it stores the
+ * records that have arrived, sends the new ones, and makes the comparisons that are due. A page is a batch of records,
+ * and a digest has a checksum for each ten minutes (history/record_pages.h).
  *
- *     PAGE      a page
- *     DIGEST    the sender, the number of its run, the beginning of a range  ->  the end of the range, a digest
- *     FETCH     a range, which journal, a position                           ->  whether it is the last page, a position, a page
+ * A message is the body of an HTTP request that is sent over RPC. It has its type, the kind of records, and then:
+ *
+ *   PAGE    a page
+ *   DIGEST  the sender, the ID of its process, the start of a range  ->  the end of the range, a digest
+ *   FETCH   a range, which journal, a position                       ->  whether it is the last page, a position, a page
  */
 #include "cluster/records/records.h"
 
@@ -19,32 +23,40 @@
 
 #define TARGET "/kapacitor/v1/cluster/records"
 #define CALL_NS (10 * KAP_S)
+/* Pause between rounds. */
 #define ROUND_NS KAP_S
-#define ALONE_NS (5 * KAP_S) /* between the rounds of a server without others, which only delete old files */
+/* Pause between the rounds of a server without other members, which only delete old files. */
+#define ALONE_NS (5 * KAP_S)
+/* Pause after a member has not responded, or does not know these messages. */
 #define RETRY_NS (3 * KAP_S)
-#define STOP_NS (3 * KAP_S)         /* after which a server that stops begins no further call */
-#define SETTLE_NS (500 * KAP_MS)    /* in which all members have recorded an event that each of them records */
-#define RECENT_NS (20 * KAP_MINUTE) /* a member that has left may have sent records of this time to some members only */
+#define STOP_NS (3 * KAP_S)      /* This long after a stop began, no further call is made. */
+#define SETTLE_NS (500 * KAP_MS) /* Within this time all members have recorded an event that each of them records. */
+/* A member that has left may have sent its records of this last period to only some members. */
+#define RECENT_NS (20 * KAP_MINUTE)
 #define NO_COMPARISON INT64_MAX
+/* Maximum number of pages that one member is sent in a round, and maximum size of the inbox. */
 enum { PAGES_A_ROUND = 16, INBOX_BYTES = 32 << 20 };
 enum message { PAGE = 1, DIGEST, FETCH };
 
-struct exchange {                     /* of one kind with one member */
-    struct kap_journal_position sent; /* it has the own records before this */
-    bool is_served;                   /* it has got the last page in this round, together with an earlier member */
-    int64_t compare_from_ns;          /* the records from this time on are to be compared; NOTHING: none */
-    int64_t compare_at_ns;            /* monotonic */
+/* The state of exchanging one kind of record with one member. */
+struct exchange {
+    struct kap_journal_position sent; /* The member has confirmed this server's records before this position. */
+    bool is_served; /* The member has already got the last page in this round, together with an earlier member. */
+    int64_t compare_from_ns; /* The records from this time on are to be compared. It is NO_COMPARISON if none are. */
+    int64_t compare_at_ns;   /* Monotonic time at which the comparison is due. */
 };
 
 struct member {
     kap_uuid id;
-    uint64_t process_id; /* of its process; 0: not known */
+    uint64_t process_id; /* The random ID of the member's process, or 0 if it is not known. */
     bool is_reachable;
-    int64_t retry_ns; /* monotonic; no call before, as the latest one has failed */
+    int64_t retry_ns; /* No call is made before this monotonic time, as the latest one has failed. */
     struct exchange kinds[KAP_RECORD_KINDS];
 };
 
-struct inbox_item { /* a page, or else the run of a member */
+/* An item of the inbox. It is a page of records to store, or if `page` is empty, the process ID that a member has
+ * reported. */
+struct inbox_item {
     struct inbox_item *next;
     enum kap_record_kind kind;
     struct kap_buf page;
@@ -55,13 +67,18 @@ struct inbox_item { /* a page, or else the run of a member */
 struct kap_records {
     struct kap_records_options opts;
     struct kap_peers *peers;
+    /* A random number by which other members notice a restart of this one. */
     uint64_t process_id;
-    struct kap_journal_position first[KAP_RECORD_KINDS]; /* the ends of the journals at the start */
-    struct member *members;                              /* all that were seen; the timer's */
+    /* The ends of this server's journals at the start. Sending to each member begins there. */
+    struct kap_journal_position first[KAP_RECORD_KINDS];
+    /* All members that were ever seen. They belong to the timer. */
+    struct member *members;
     size_t n, cap;
-    _Atomic int64_t stop_ns; /* monotonic; 0: it does not stop */
+    /* Monotonic time at which the stop began, or 0. */
+    _Atomic int64_t stop_ns;
     struct kap_timer timer;
-    kap_mutex lock; /* of what follows */
+    /* Guards the inbox, which holds what other members have sent until the timer processes it. */
+    kap_mutex lock;
     struct inbox_item *inbox, **inbox_end;
     size_t inbox_bytes;
 };
@@ -83,8 +100,10 @@ static struct kap_journal_position get_position(struct kap_reader *in)
     return (struct kap_journal_position){ file, (uint64_t)kap_get_i64(in, "offset") };
 }
 
-/* --- members --- */
+/* --- Members --- */
 
+/* Schedules a comparison of the records from `from_ns` on. Kinds that every member records itself wait until all have
+ * done so. */
 static void plan_comparison(const struct kap_records *r, struct member *m, enum kap_record_kind kind, int64_t from_ns)
 {
     m->kinds[kind].compare_from_ns = KAP_MIN(m->kinds[kind].compare_from_ns, from_ns);
@@ -98,6 +117,7 @@ static void plan_whole_comparison(const struct kap_records *r, struct member *m)
         plan_comparison(r, m, kind, 0);
 }
 
+/* Returns the member with that ID, and adds it if it is new. That may move all members in memory. */
 static struct member *find_or_add_member(struct kap_records *r, const char *id)
 {
     for (size_t i = 0; i < r->n; i++)
@@ -112,7 +132,8 @@ static struct member *find_or_add_member(struct kap_records *r, const char *id)
     return m;
 }
 
-/* Returns the number of members that can be called. */
+/* Updates which members are reachable, and returns their number. A member that has appeared is compared completely. If
+ * one has left, the recent records are compared with all others. */
 static size_t update_members(struct kap_records *r)
 {
     kap_uuid ids[KAP_MEMBERS_MAX];
@@ -136,7 +157,7 @@ static size_t update_members(struct kap_records *r)
     return n;
 }
 
-/* --- calls --- */
+/* --- Calls to other members --- */
 
 static void begin_message(struct kap_buf *b, enum message type, enum kap_record_kind kind)
 {
@@ -144,7 +165,8 @@ static void begin_message(struct kap_buf *b, enum message type, enum kap_record_
     kap_buf_addc(b, (char)kind);
 }
 
-/* Returns the HTTP status of the response; 0: there is none. */
+/* Sends a message, and appends the body of the response to `ret`. Returns the HTTP status, or 0 if there is no
+ * response. */
 static int post_message(struct kap_records *r, const char *member, struct kap_str message, struct kap_buf *ret,
                         struct kap_error *err)
 {
@@ -165,7 +187,8 @@ static int post_message(struct kap_records *r, const char *member, struct kap_st
     return status;
 }
 
-/* False: it has failed, or was not made. */
+/* Sends a message to a member, and pauses the calls to it after a failure. Returns false if the call has failed, or was
+ * not made. */
 static bool call_member(struct kap_records *r, struct member *m, const struct kap_buf *message, struct kap_buf *ret)
 {
     struct kap_error err = { 0 };
@@ -180,6 +203,7 @@ static bool call_member(struct kap_records *r, struct member *m, const struct ka
     return false;
 }
 
+/* Returns true if the member can be called, and its next page begins at `from`. */
 static bool needs_page(const struct kap_records *r, const struct member *m, enum kap_record_kind kind,
                        struct kap_journal_position from)
 {
@@ -187,8 +211,8 @@ static bool needs_page(const struct kap_records *r, const struct member *m, enum
     return m->is_reachable && get_mono_time(r) >= m->retry_ns && sent.file == from.file && sent.offset == from.offset;
 }
 
-/* Members usually lack the same records. So a page is read once, and goes to all that have come as far as this one. True: more
- * records wait. */
+/* Sends new records to `m`. Members usually lack the same records, so each page is read once, and also sent to the
+ * later members that are at the same position. Returns true if more records are waiting. */
 static bool send_new_records(struct kap_records *r, struct member *m, enum kap_record_kind kind)
 {
     for (int i = 0; i < PAGES_A_ROUND && get_mono_time(r) >= m->retry_ns; i++) {
@@ -212,6 +236,8 @@ static bool send_new_records(struct kap_records *r, struct member *m, enum kap_r
     return get_mono_time(r) >= m->retry_ns;
 }
 
+/* Fetches the records of a time range from a member's own journal or from its copies, and stores those that are not in
+ * `known`. Returns false on a failure. */
 static bool fetch_range(struct kap_records *r, struct member *m, enum kap_record_kind kind, struct record_range range,
                         bool own, struct record_keys *known)
 {
@@ -235,7 +261,9 @@ static bool fetch_range(struct kap_records *r, struct member *m, enum kap_record
     return true;
 }
 
-/* The own keys are collected after the other member has fixed the end of the range, so that none of it is recorded later. */
+/* Compares digests with a member, and fetches the time ranges that differ. Returns false if that has to be repeated.
+ * The local keys are collected after the other member has fixed the end of the range, so that no record of that range
+ * is added later. */
 static bool compare_with_member(struct kap_records *r, struct member *m, enum kap_record_kind kind)
 {
     const struct kap_record_set *set = &r->opts.sets[kind];
@@ -265,8 +293,9 @@ static bool compare_with_member(struct kap_records *r, struct member *m, enum ka
     return true;
 }
 
-/* --- the rounds --- */
+/* --- The rounds of the timer --- */
 
+/* Empties the inbox: stores the pages, and schedules a comparison with each member that has restarted. */
 static void process_inbox(struct kap_records *r)
 {
     kap_lock(&r->lock);
@@ -278,8 +307,8 @@ static void process_inbox(struct kap_records *r)
         struct inbox_item *next = a->next;
         if (a->page.n) {
             record_page_store(&r->opts.sets[a->kind], kap_buf_str(&a->page), NULL);
-        } else if (find_or_add_member(r, a->member)->process_id !=
-                   a->process_id) { /* it may have started too fast to be missed */
+        } else if (find_or_add_member(r, a->member)->process_id != a->process_id) {
+            /* The member may have restarted too fast to be seen as unreachable. */
             find_or_add_member(r, a->member)->process_id = a->process_id;
             plan_whole_comparison(r, find_or_add_member(r, a->member));
         }
@@ -289,18 +318,19 @@ static void process_inbox(struct kap_records *r)
     }
 }
 
+/* Deletes the old files of all journals. */
 static void expire_journals(const struct kap_records *r)
 {
     for (const struct kap_record_set *s = r->opts.sets; s < r->opts.sets + KAP_RECORD_KINDS; s++) {
         struct kap_journal *const both[] = { s->own, s->copies };
         for (size_t i = 0; s->own && i < KAP_COUNT(both); i++) {
-            (void)kap_journal_flush(both[i], NULL); /* what a full disk has not taken */
+            (void)kap_journal_flush(both[i], NULL); /* This retries what a full disk has not accepted. */
             kap_journal_expire(both[i]);
         }
     }
 }
 
-/* True: more records wait. */
+/* Sends the new records of each kind to all reachable members. Returns true if more records are waiting. */
 static bool send_to_all(struct kap_records *r)
 {
     bool more = false;
@@ -326,6 +356,7 @@ static void compare_with_all(struct kap_records *r)
     }
 }
 
+/* The function of the timer. Returns the time until the next round. */
 static int64_t run_round(void *ctx)
 {
     struct kap_records *r = ctx;
@@ -354,9 +385,10 @@ void kap_records_wake(struct kap_records *r)
         kap_timer_within(&r->timer, 0);
 }
 
-/* --- the side that answers --- */
+/* --- Handling the messages of other members --- */
 
-/* Takes `a`. False: too much waits, or the server stops. */
+/* Adds an item to the inbox, and takes ownership of it. Returns false, and frees the item, if the inbox is full or the
+ * server is stopping. */
 static bool add_to_inbox(struct kap_records *r, struct inbox_item *a)
 {
     kap_lock(&r->lock);
@@ -376,6 +408,8 @@ static bool add_to_inbox(struct kap_records *r, struct inbox_item *a)
     return false;
 }
 
+/* Queues a page for storing. A kind that this member does not keep is ignored. Returns false if the page has to be sent
+ * again. */
 static bool queue_page(struct kap_records *r, enum kap_record_kind kind, struct kap_str page)
 {
     if (page.n == 0 || !r->opts.sets[kind].own)
@@ -394,6 +428,7 @@ void kap_records_receive(struct kap_records *r, enum kap_record_kind kind, int64
         (void)queue_page(r, kind, kap_buf_str(&page));
 }
 
+/* Handles a DIGEST message, and returns the HTTP status. */
 static int handle_digest(struct kap_records *r, const struct kap_record_set *set, struct kap_reader *in,
                          struct kap_buf *out)
 {
@@ -418,6 +453,7 @@ static int handle_digest(struct kap_records *r, const struct kap_record_set *set
     return 200;
 }
 
+/* Handles a FETCH message, and returns the HTTP status. */
 static int handle_fetch(const struct kap_record_set *set, struct kap_reader *in, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf page = { 0 };
@@ -447,7 +483,7 @@ int kap_records_handle_message(struct kap_records *r, struct kap_str message, st
     }
 }
 
-/* --- life --- */
+/* --- Start and stop --- */
 
 struct kap_records *kap_records_new(const struct kap_records_options *options)
 {

@@ -1,3 +1,6 @@
+/* Implements shared calls (shared_calls.h). The thread that has the work posts each step of a call to the control loop,
+ * which passes it to the replicated log. The thread then waits on a condition variable for the log's decision: either
+ * the result is known, or this member has to make the call. */
 #include "cluster/side_effects/shared_calls.h"
 
 #include "base/lock.h"
@@ -5,28 +8,37 @@
 #include "base/timeouts.h"
 #include "protocol/replicated_log/calls.h"
 
-#define CANCEL_POLL_NS (100 * KAP_MS) /* between two looks at kap_shared_call_spec.cancel */
+#define CANCEL_POLL_NS (100 * KAP_MS) /* How often a waiting thread checks kap_shared_call_spec.cancel. */
 
 struct kap_shared_calls {
     struct kap_shared_calls_options opts;
-    kap_mutex lock; /* of the answers */
+    kap_mutex lock; /* Guards `outcome` and `is_ready` of all calls. */
 };
 
-/* The loop frees it, so a thread that gives up does not wait for the loop. */
+/* One call of this member. The control loop frees it, so a thread that gives up need not wait for the loop. */
 struct kap_shared_call {
+    /* What the replicated log sees. It must be the first field, as on_decision() casts its address. */
     struct kap_replog_call base;
     struct kap_shared_calls *s;
+    /* Signalled when `outcome` is set. */
     pthread_cond_t decided;
-    enum kap_shared_call_outcome outcome; /* KAP_SHARED_CALL_CANCELLED until the answer */
-    void (*is_ready)(void *ctx);          /* NULL: it was called, or is not wanted any more */
+    /* The log's decision. It is KAP_SHARED_CALL_CANCELLED until there is one, and KAP_SHARED_CALL_RAN if this member is
+     * to make the call. */
+    enum kap_shared_call_outcome outcome;
+    /* The callback of kap_shared_call_begin(). It is NULL once it was called or is no longer needed. */
+    void (*is_ready)(void *ctx);
     void *ready_ctx;
+    /* The monotonic time at which the call began, and the duration of this member's attempt. */
     int64_t began_ns, took_ns;
+    /* This member has made the call, and the log is to take its result. */
     bool was_made;
-    bool is_local; /* The server has no cluster, and the loop does not know the call. */
+    /* The server has no other members, so the control loop does not know the call. */
+    bool is_local;
 };
 
-/* --- on the loop --- */
+/* --- On the control loop --- */
 
+/* Receives the log's decision, and wakes the thread that has the work. */
 static void on_decision(struct kap_replog_call *base, bool is_known)
 {
     struct kap_shared_call *c = (struct kap_shared_call *)(void *)base;
@@ -43,7 +55,9 @@ static void begin_call(void *call)
 {
     struct kap_shared_call *c = call;
     kap_replog_begin_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base);
-    if (!c->base.is_decided) /* The leader's assignment to itself can share a message with the response. */
+    /* A decision that is already there is not sent yet, so the leader's assignment to itself can share a message with
+     * the response. */
+    if (!c->base.is_decided)
         kap_alerts_schedule_work(c->s->opts.alerts);
 }
 
@@ -77,7 +91,7 @@ static void end_call(void *call)
     free_call(c);
 }
 
-/* --- on the thread that has the work --- */
+/* --- On the thread that has the work --- */
 
 static struct kap_shared_call *call_new(struct kap_shared_calls *s, const struct kap_shared_call_spec *work)
 {
@@ -97,6 +111,7 @@ static struct kap_shared_call *call_new(struct kap_shared_calls *s, const struct
     return c;
 }
 
+/* Waits for the log's decision. Returns KAP_SHARED_CALL_CANCELLED if `*cancel` is set before that. */
 static enum kap_shared_call_outcome await_decision(struct kap_shared_call *c, const _Atomic bool *cancel)
 {
     kap_lock(&c->s->lock);
@@ -108,7 +123,8 @@ static enum kap_shared_call_outcome await_decision(struct kap_shared_call *c, co
     return outcome;
 }
 
-/* KAP_SHARED_CALL_RAN: no other replica has taken the call, which has the result of this one again. */
+/* Offers the call to the other replicas, after this member has not reached the endpoint. Returns KAP_SHARED_CALL_RAN if
+ * none has taken it; the call then has this member's result again. */
 static enum kap_shared_call_outcome leave_to_others(struct kap_shared_call *c, const struct kap_shared_call_spec *work)
 {
     struct kap_shared_call_result own = c->base.response;
@@ -124,7 +140,8 @@ static enum kap_shared_call_outcome leave_to_others(struct kap_shared_call *c, c
     return outcome;
 }
 
-/* Another member may have repeated a call that took long, as when this one was suspended. Its result counts then. */
+/* Makes a call that is assigned to this member. If that took long, as when this member was suspended, another member
+ * may have repeated it. The log is then asked again, and the other member's result counts if it differs. */
 static enum kap_shared_call_outcome make_call(struct kap_shared_call *c, const struct kap_shared_call_spec *work)
 {
     struct kap_shared_call_result *result = &c->base.response;
@@ -187,7 +204,7 @@ enum kap_shared_call_outcome kap_shared_call_run(struct kap_shared_calls *s, con
     return kap_shared_call_finish(kap_shared_call_begin(s, work, NULL, NULL), work, ret);
 }
 
-/* --- work without a result --- */
+/* --- Work without a result --- */
 
 static bool is_reachable(const struct kap_shared_calls *s, const char *member)
 {
@@ -210,7 +227,7 @@ bool kap_shared_calls_is_first(struct kap_shared_calls *s, struct kap_str name)
     return true;
 }
 
-/* --- life --- */
+/* --- Creation --- */
 
 struct kap_shared_calls *kap_shared_calls_new(const struct kap_shared_calls_options *opts)
 {

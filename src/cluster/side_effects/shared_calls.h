@@ -1,6 +1,9 @@
-/* The replicas of a task do some work once for all of them: requests of httpPost nodes, queries of batch tasks. This
- * service connects the threads that have such work to the replicated log (protocol/replicated_log/calls.h).
- * Ownership: owned by the daemon; all options are borrowed. */
+/* Shared calls let the replicas of a task do some work once for all of them, such as the request of an httpPost node or
+ * the query of a batch task. The leader assigns a call to one member, and all replicas continue with that member's
+ * result. This service connects the threads that have such work to the replicated log on the control loop
+ * (protocol/replicated_log/calls.h).
+ *
+ * Ownership: the daemon owns the service, which borrows its options. Threads: as each function says. */
 #ifndef KAP_CLUSTER_SIDE_EFFECTS_SHARED_CALLS_H
 #define KAP_CLUSTER_SIDE_EFFECTS_SHARED_CALLS_H
 
@@ -11,29 +14,36 @@
 struct kap_shared_calls;
 
 struct kap_shared_calls_options {
-    const char *self; /* the member's ID */
+    const char *self; /* The ID of this member. */
     struct kap_loop *loop;
     struct kap_cluster *cluster;
     struct kap_peers *peers;
-    struct kap_alerts *alerts; /* has the replicated log */
+    struct kap_alerts *alerts; /* Owns the replicated log. */
 };
 
 struct kap_shared_calls *kap_shared_calls_new(const struct kap_shared_calls_options *opts);
-void kap_shared_calls_free(struct kap_shared_calls *s); /* after the loop has drained; NULL is fine */
-/* Waits until the work is done. A server without a cluster just does it. Any thread but the loop's. */
+/* Frees the service after the control loop has run all posted calls. Accepts NULL. */
+void kap_shared_calls_free(struct kap_shared_calls *s);
+/* Blocks until this replica or another one has done the work. A server without other members just does it. If the
+ * outcome is KAP_SHARED_CALL_KNOWN, `*ret` has the result of another replica, whose data the caller frees. Any thread
+ * but the control loop. */
 enum kap_shared_call_outcome kap_shared_call_run(struct kap_shared_calls *s, const struct kap_shared_call_spec *work,
                                                  struct kap_shared_call_result *ret);
-/* The same in two steps, so that no thread waits while another replica does the work. The first step never waits, and borrows `work`
- * only for the call. `is_ready` is called once, on the loop or before the function returns, when the result is known or the work is this
- * member's. It is called under the lock "side_effects/shared_calls", and must not wait. */
+/* The first half of kap_shared_call_run(), for callers that must not occupy a thread while another replica does the
+ * work. It never waits, and borrows `work` only during the call. The result must be passed to kap_shared_call_finish().
+ *
+ * `is_ready` is called once, when the result is known or the work is assigned to this member. That happens on the
+ * control loop, or before this function returns. It runs under the service's lock, and must not wait. */
 struct kap_shared_call *kap_shared_call_begin(struct kap_shared_calls *s, const struct kap_shared_call_spec *work,
                                               void (*is_ready)(void *ctx), void *ctx);
-/* Uses `run`, `ctx` and `cancel` of the work, and frees the call. It waits for another replica only before `is_ready`, or after a result
- * that `is_unreached`. With *cancel set it returns at once. `is_ready` is not called afterwards. */
+/* The second half: does the work if it is assigned to this member, and frees the call. Only `run`, `ctx` and `cancel`
+ * of `work` are used. It waits for another replica only if `is_ready` has not been called yet, or after a result with
+ * `is_unreached`. If `*cancel` is set, it returns at once. `is_ready` is not called afterwards. */
 enum kap_shared_call_outcome kap_shared_call_finish(struct kap_shared_call *call,
                                                     const struct kap_shared_call_spec *work,
                                                     struct kap_shared_call_result *ret);
-/* This member is the first one for work of that name that it reaches. Any thread. */
+/* Returns true if this member comes first for work of that name among the members that it reaches. This divides work
+ * that has no shared result, such as scraping a target. Any thread. */
 bool kap_shared_calls_is_first(struct kap_shared_calls *s, struct kap_str name);
 
 #endif

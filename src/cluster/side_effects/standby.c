@@ -1,3 +1,6 @@
+/* Makes a cluster write each point to InfluxDB once (standby.h). Points that another replica writes wait in a buffer,
+ * as do doubted ones, which were computed without a majority during a partition. One thread reports the points that
+ * this member has written to the others, and writes the buffered points that are due. */
 #include "cluster/side_effects/standby.h"
 
 #include "alerts/notify/reachability.h"
@@ -11,23 +14,39 @@
 
 #include <stdatomic.h>
 
-#define MARGIN_NS (5000 * KAP_MS) /* for the other member's request, and its report */
+/* Time beyond the flush interval in which the other member makes its request, and reports it. */
+#define MARGIN_NS (5000 * KAP_MS)
+/* Pause between the rounds of the thread, and between checks whether an endpoint is reachable. */
 #define REPORT_NS (200 * KAP_MS)
+/* Timeout of a report, and of a ping of InfluxDB. */
 #define CALL_NS (1000 * KAP_MS)
-enum { BUFFER_BYTES = 64 << 20, REPORTED_BYTES = 512 << 10, LATE_MS = 600000 }; /* REPORTED_BYTES: in one message */
+/* - BUFFER_BYTES: capacity of the buffer.
+ * - REPORTED_BYTES: maximum size of the hashes in one report.
+ * - LATE_MS: the longest delay of InfluxDB that is accepted from a report. */
+enum { BUFFER_BYTES = 64 << 20, REPORTED_BYTES = 512 << 10, LATE_MS = 600000 };
 
 struct kap_standby_service {
     struct kap_standby_service_options opts;
+    /* The points that wait for a report or are doubted. The buffer has its own lock. */
     struct kap_standby *buffer;
     pthread_t thread;
     bool is_running;
-    atomic_bool has_begun_request; /* this member has written the first part of a request at some time */
+    /* This member has at some time written the first part of a request that has several. */
+    atomic_bool has_begun_request;
     _Atomic enum kap_replog_side side;
-    struct kap_reachability reachability; /* of InfluxDB; only the thread uses it */
-    kap_mutex lock;                       /* all below */
+    /* Since when InfluxDB has been reachable. Only the thread uses it. */
+    struct kap_reachability reachability;
+    /* Guards all following fields. */
+    kap_mutex lock;
+    /* Signalled when the thread has something to do. */
     pthread_cond_t has_work;
-    struct kap_buf written; /* hashes that the others are to know */
-    int64_t late_ns;        /* the longest that one of these waited for InfluxDB */
+    /* Hashes of the points that were written, and have not been reported yet. */
+    struct kap_buf written;
+    /* The longest time that one of these points has waited for InfluxDB. */
+    int64_t late_ns;
+    /* - `is_stopping`: the thread is to end.
+     * - `members_changed`: the members have changed since the thread's last round.
+     * - `has_buffered`: the buffer may have points, so the thread has to keep checking. */
     bool is_stopping, members_changed, has_buffered;
 };
 
@@ -40,7 +59,7 @@ static void write_now(void *ctx, const struct kap_influxdb_write *w)
                       kap_kv_i("points", w->points));
 }
 
-/* Whether no other member is going to write the points of the task. */
+/* Returns true if no other member is going to write the points of the task. */
 static bool is_written_here(void *ctx, struct kap_str task)
 {
     const struct kap_standby_service *s = ctx;
@@ -49,9 +68,10 @@ static bool is_written_here(void *ctx, struct kap_str task)
     return !first || kap_cluster_is_self(s->opts.cluster, kap_str(first));
 }
 
-/* --- what this member has written --- */
+/* --- Reports of written points --- */
 
-/* On a thread that sends to InfluxDB. */
+/* Collects the hashes of points for which InfluxDB has given its final response. Runs on a thread that sends to
+ * InfluxDB. */
 static void on_write_ended(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns)
 {
     struct kap_standby_service *s = ctx;
@@ -62,6 +82,7 @@ static void on_write_ended(void *ctx, const struct kap_influxdb_write *w, int64_
     kap_unlock(&s->lock);
 }
 
+/* Sends the hashes to all reachable members. */
 static void report_written(const struct kap_standby_service *s, struct kap_str hashes, int64_t late_ns)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
@@ -74,7 +95,7 @@ static void report_written(const struct kap_standby_service *s, struct kap_str h
         call.hashes.len = KAP_MIN(hashes.n - at, (size_t)REPORTED_BYTES);
         for (size_t i = 0; i < n; i++) {
             Kap__Rpc__PeerAnswer *response = NULL;
-            struct kap_error err; /* a member that does not receive it writes the points again */
+            struct kap_error err; /* Errors are ignored: a member that misses a report writes the points again. */
             if (peers[i].is_alive && peers[i].is_linked &&
                 kap_peers_call(s->opts.peers, peers[i].id, &call, CALL_NS, &response, &err) == KAP_OK)
                 kap__rpc__peer_answer__free_unpacked(response, NULL);
@@ -82,6 +103,7 @@ static void report_written(const struct kap_standby_service *s, struct kap_str h
     }
 }
 
+/* The RPC handler that receives the report of another member. */
 static enum kap_status handle_report(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                      struct kap_arena *arena, Kap__Rpc__PeerAnswer *response, struct kap_error *err)
 {
@@ -91,8 +113,10 @@ static enum kap_status handle_report(void *ctx, struct kap_str from, const Kap__
     return KAP_OK;
 }
 
-/* --- the thread --- */
+/* --- The thread --- */
 
+/* Pings that InfluxDB, and returns true if it has been reachable for as long as it takes to get contact with the other
+ * members. */
 static bool has_had_network(struct kap_standby_service *s, struct kap_str cluster)
 {
     const struct kap_reachability_rule rule = { .for_ns = KAP_HEARD_AGAIN_NS };
@@ -100,6 +124,8 @@ static bool has_had_network(struct kap_standby_service *s, struct kap_str cluste
            kap_reachability_wait(&s->reachability, &rule, kap_clock_mono(s->opts.clock)) == 0;
 }
 
+/* Releases the doubted points if this member's side is the majority, or is half of the cluster and has a working
+ * network. */
 static void check_doubted_points(struct kap_standby_service *s)
 {
     KAP_AUTO_BUF struct kap_buf cluster = { 0 };
@@ -130,17 +156,17 @@ static void *run_thread(void *arg)
         const int64_t next_ns = kap_standby_tick(s->buffer, kap_clock_mono(s->opts.clock),
                                                  changed ? is_written_here : NULL, s);
         kap_lock(&s->lock);
-        s->has_buffered |= next_ns != INT64_MAX; /* something may have come since */
+        s->has_buffered |= next_ns != INT64_MAX; /* The flag may have been set meanwhile for new points. */
         while (!s->is_stopping && !s->has_buffered && !s->written.n && !s->members_changed)
             kap_cond_wait(&s->has_work, &s->lock);
         if (!s->is_stopping && !s->members_changed)
-            kap_cond_wait_for(&s->has_work, &s->lock, REPORT_NS); /* so that one message reports more points */
+            kap_cond_wait_for(&s->has_work, &s->lock, REPORT_NS); /* The pause lets one message report more points. */
     }
     kap_unlock(&s->lock);
     return NULL;
 }
 
-/* --- public --- */
+/* --- Public functions --- */
 
 struct kap_standby_service *kap_standby_service_new(const struct kap_standby_service_options *opts)
 {
@@ -180,7 +206,7 @@ void kap_standby_service_free(struct kap_standby_service *s)
     kap_free(s);
 }
 
-/* Do several members produce these points, and another one writes them? */
+/* Returns true if another member writes the points of the task. Sets `*ret_shared` if several members produce them. */
 static bool is_written_elsewhere(const struct kap_standby_service *s, struct kap_str task, bool is_single,
                                  bool *ret_shared)
 {
@@ -193,7 +219,8 @@ static bool is_written_elsewhere(const struct kap_standby_service *s, struct kap
     return *ret_shared && first && !kap_cluster_is_self(s->opts.cluster, kap_str(first));
 }
 
-/* The node may have begun its request while this member was the one that writes. The queue keeps those lines until its end. */
+/* Ends a request in the queue for InfluxDB, without adding lines. The node may have begun the request while this member
+ * was the one that writes, and the queue keeps those lines until the request ends. */
 static void end_request(struct kap_standby_service *s, const struct kap_influxdb_write *w)
 {
     struct kap_influxdb_write end = *w;
@@ -206,8 +233,9 @@ enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct 
                                           int64_t flush_ns, struct kap_influxdb_write *w, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
-    if (!is_single &&
-        kap_cluster_is_disabling_tasks(s->opts.cluster)) { /* These points may lack the responses to requests. */
+    /* This member was removed, and its former cluster writes these points. Here they may lack the responses to
+     * requests. */
+    if (!is_single && kap_cluster_is_disabling_tasks(s->opts.cluster)) {
         w->lines = KAP_STR("");
         w->points = 0;
     }
@@ -242,7 +270,7 @@ void kap_standby_service_members_changed(struct kap_standby_service *s)
     kap_unlock(&s->lock);
 }
 
-/* While the thread holds points, it looks at the side by itself. */
+/* The thread need not be woken: while it has buffered points, it checks the side periodically. */
 void kap_standby_service_set_side(struct kap_standby_service *s, enum kap_replog_side side)
 {
     s->side = side;
@@ -250,9 +278,10 @@ void kap_standby_service_set_side(struct kap_standby_service *s, enum kap_replog
 
 bool kap_standby_service_admit_request(struct kap_standby_service *s, const struct kap_http_request *req)
 {
-    static _Thread_local struct kap_reachability reachability; /* A thread makes the requests to one destination. */
+    static _Thread_local struct kap_reachability reachability; /* Each thread makes the requests to one destination. */
     const struct kap_reachability_rule rule = { .for_ns = KAP_HEARD_AGAIN_NS };
-    /* The winner makes the requests of a side that gives way, whose tasks would wait for them before they stop. */
+    /* A side that has lost sends nothing. The winner makes its requests, and its tasks would wait for them before they
+     * stop. */
     for (; !(req->cancel && *req->cancel) && s->side != KAP_REPLOG_LOSING; kap_sleep(REPORT_NS)) {
         if (s->side == KAP_REPLOG_MAJORITY)
             return true;

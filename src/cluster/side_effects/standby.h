@@ -1,10 +1,13 @@
-/* All replicas of a task produce the same points for InfluxDB, and each is to be written once. The first member
- * that runs the task writes them and reports them to the others, which hold theirs until then (net/influxdb/standby.h).
+/* Makes a cluster write each point to InfluxDB once, although all replicas of a task produce it. The member with the
+ * task's first replica writes the points, and reports their hashes to the others. These buffer their own points until
+ * the report arrives, and write them if it does not (net/influxdb/standby.h).
  *
- * A member that may be cut off *doubts* its points, as they would overwrite those that the other side has computed from more data.
- * A minority holds them until the sides have merged. Half of a cluster may be all that is left, so it holds them only until
- * InfluxDB has been reachable for as long as it takes to hear the others.
- * Ownership: owned by the daemon; all options are borrowed. Threads: as said. */
+ * During a partition, the points of a member without a majority are called doubted: they might overwrite those that the
+ * other side has computed from more data. A minority buffers them until the sides have merged. Half of a cluster may be
+ * all that is left, so it buffers them only until InfluxDB has been reachable for as long as it takes to get contact
+ * with the other members.
+ *
+ * Ownership: the daemon owns the service, which borrows its options. Threads: as each function says. */
 #ifndef KAP_CLUSTER_SIDE_EFFECTS_STANDBY_H
 #define KAP_CLUSTER_SIDE_EFFECTS_STANDBY_H
 
@@ -19,28 +22,39 @@ struct kap_standby_service_options {
     struct kap_peers *peers;
     struct kap_influxdb *influxdb;
     const struct kap_clock *clock;
-    int64_t doubt_ns; /* the longest time for which doubted points are held */
+    int64_t doubt_ns; /* The longest time for which doubted points are buffered. */
 };
 
-/* Before the cluster starts and before anything is written. */
+/* Creates the service, and starts its thread. Call it before the cluster starts, and before anything is written to
+ * InfluxDB. */
 struct kap_standby_service *kap_standby_service_new(const struct kap_standby_service_options *opts);
-/* Writes what is held, and waits for calls under way. Any thread but the loop's, while the loop runs. */
+/* Ends the thread after its RPCs in progress, and writes all buffered points. Any thread but the control loop, while
+ * that loop runs. */
 void kap_standby_service_stop(struct kap_standby_service *s);
-void kap_standby_service_free(struct kap_standby_service *s); /* after the InfluxDB; NULL is fine */
+/* Frees the service. Call it after the InfluxDB client is freed. Accepts NULL. */
+void kap_standby_service_free(struct kap_standby_service *s);
 
-/* Takes points to InfluxDB, or holds them. `task`: whose they are; `single`: no other member makes them; `flush_ns`: so much later the other copies may send them. Any thread. */
+/* Writes the points of a task to InfluxDB, or buffers them if another member writes them or they are doubted. It may
+ * modify `w`. `is_single` means that no other member produces these points. `flush_ns` is how much later another
+ * replica may write them. Any thread. */
 enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct kap_str task, bool is_single,
                                           int64_t flush_ns, struct kap_influxdb_write *w, struct kap_error *err);
-void kap_standby_service_members_changed(struct kap_standby_service *s);                     /* any thread */
-void kap_standby_service_set_side(struct kap_standby_service *s, enum kap_replog_side side); /* any thread */
-/* Without a majority, a request of `httpPost` also waits until its endpoint has been reachable for that long. False: the endpoint
- * is not reached, or the request is cancelled. On the request's thread. */
+/* Reports a change of the members, after which this member may have to write the points that it has buffered. Any
+ * thread. */
+void kap_standby_service_members_changed(struct kap_standby_service *s);
+/* Sets whether this member's side of a partition is the majority, a half or a minority, or has lost. Any thread. */
+void kap_standby_service_set_side(struct kap_standby_service *s, enum kap_replog_side side);
 struct kap_http_request;
+/* Waits until a request of httpPost may be sent. Without a majority, its endpoint must first have been reachable for as
+ * long as it takes to get contact with the other members. Returns false if the endpoint is unreachable, the request is
+ * cancelled, or this member's side has lost. Runs on the thread of the request. */
 bool kap_standby_service_admit_request(struct kap_standby_service *s, const struct kap_http_request *req);
-/* The task has stopped, and takes the state of the winner of a partition. Drops its doubted points. Any thread. */
+/* Drops the doubted points of a task that has stopped in order to receive its state from the winner of a partition. Any
+ * thread. */
 void kap_standby_service_retract(struct kap_standby_service *s, struct kap_str task);
-/* A state lacks the points that wait for InfluxDB, and its taker may soon be the only replica. So those that are held here are
- * written, and are on disk when this returns. Any thread but the loop's. */
+/* Writes the buffered points of a task whose state was sent to another member, and returns when they are queued on
+ * disk. The state lacks these points, and its receiver may soon be the only replica. Any thread but the control
+ * loop. */
 void kap_standby_service_flush_task(struct kap_standby_service *s, struct kap_str task);
 
 #endif

@@ -1,4 +1,6 @@
-/* The thread that moves tasks, and what makes them move: members that come and go, and points that were missed. */
+/* The thread of the state transfer (transfer.h), and the tasks that leave this member. A task that is no longer placed
+ * here keeps running until its new members report that they run it. A member that stops or is removed first announces
+ * that it leaves, so that all its tasks move in this way. transfer_impl.h explains the terms. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/log.h"
@@ -6,12 +8,15 @@
 #include "base/thread.h"
 #include "net/rpc/wire.h"
 
+/* Pause between the rounds of the thread while tasks wait. Otherwise it is twice as long. */
 #define ROUND_NS (250 * KAP_MS)
-#define LAG_NS (1 * KAP_S)          /* by which members of a view differ in the entries that they have passed on */
-#define SETTLED_NS (2 * KAP_S)      /* after a change of the members they agree on the placement */
-#define LEAVE_AGAIN_NS (30 * KAP_S) /* a member whose removal failed takes tasks again */
+/* By this much one member of a view may lag behind another in passing entries to its engine. */
+#define LAG_NS (1 * KAP_S)
+#define SETTLED_NS (2 * KAP_S) /* This long after a change of the members, all of them agree on the placement. */
+/* After this time a member whose removal has failed accepts tasks and clients again. */
+#define LEAVE_AGAIN_NS (30 * KAP_S)
 
-/* --- tasks that leave --- */
+/* --- Tasks that leave this member --- */
 
 bool kap_transfer_can_send_state(struct kap_transfer *h, struct kap_str id)
 {
@@ -22,9 +27,12 @@ bool kap_transfer_can_send_state(struct kap_transfer *h, struct kap_str id)
     return is_active && kap_peers_list(h->opts.peers, peers, 1) > 0;
 }
 
+/* A task that runs here until other members have it. */
 struct leaving_task {
-    struct waiting_task task; /* ID and run. It comes first, as count_successors() casts its address. */
-    size_t successors;        /* members that are to run it, and do */
+    /* The ID and run for the status request. It must be the first field, as count_successors() casts its address. */
+    struct waiting_task task;
+    /* Number of members on which the task is placed, and which run it. */
+    size_t successors;
 };
 
 struct leaving_tasks {
@@ -32,6 +40,7 @@ struct leaving_tasks {
     size_t n, cap;
 };
 
+/* Adds a task to the list if it is leaving. */
 static void collect_leaving_task(void *ctx, const struct kap_task_input *in)
 {
     struct leaving_tasks *l = ctx;
@@ -41,8 +50,11 @@ static void collect_leaving_task(void *ctx, const struct kap_task_input *in)
     l->v[l->n++] = (struct leaving_task){ .task = { .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns } };
 }
 
-/* One call names many tasks: with a round trip for each, a stop would exceed its time limit where members are far apart.
- * A member that was away may still run a task with an old state, and may not know yet that it has left the view. */
+/* Asks a member which of the leaving tasks that are placed on it run there, and counts it as their successor.
+ *
+ * One call names many tasks: with a round trip for each, a stop would exceed its time limit where members are far
+ * apart. Both members must be in sync. One that was away may still run a task with an old state, and may not know yet
+ * that it has left the view. */
 static void count_successors(struct kap_transfer *h, const struct kap_placement *p, const char *member,
                              struct leaving_tasks *l)
 {
@@ -60,6 +72,7 @@ static void count_successors(struct kap_transfer *h, const struct kap_placement 
                                                           reports[i].is_in_sync;
 }
 
+/* Returns true if this member is to keep a copy of the task's checkpoint. */
 static bool keeps_checkpoint(const struct kap_transfer *h, struct kap_str task)
 {
     const struct kap_placement p = kap_cluster_get_placement(h->opts.cluster);
@@ -70,7 +83,8 @@ static bool keeps_checkpoint(const struct kap_transfer *h, struct kap_str task)
     return false;
 }
 
-/* Returns how many have not been taken yet: by all that are to run them, or by `any` of them. */
+/* Returns how many leaving tasks have not moved yet. A task has moved when all its new members run it, or with `any`
+ * when one does. With `stops_moved`, the tasks that have moved are stopped here. */
 static size_t check_leaving_tasks(struct kap_transfer *h, bool stops_moved, bool any)
 {
     struct leaving_tasks l = { 0 };
@@ -95,9 +109,11 @@ static size_t check_leaving_tasks(struct kap_transfer *h, bool stops_moved, bool
     return left;
 }
 
+/* The arguments of set_leaving(), which runs on the control loop. */
 struct leave_call {
     struct kap_cluster *cluster;
     bool leaves;
+    /* The ID of the member that leaves or stays, or "" for this one. */
     char member[KAP_UUID_LEN + 1];
 };
 
@@ -107,6 +123,7 @@ static void set_leaving(void *arg)
     kap_cluster_set_leaving(c->cluster, kap_str(c->member), c->leaves);
 }
 
+/* Announces to the local placement and to all reachable members that this member leaves, or that it stays after all. */
 static void report_leaving(struct kap_transfer *h, bool leaves)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
@@ -140,14 +157,15 @@ struct task_count {
     size_t n;
 };
 
-/* Tasks that still run here although they are placed elsewhere. */
+/* Counts the tasks that still run here although they are placed elsewhere. */
 static void count_placed_elsewhere(void *ctx, const struct kap_task_input *in)
 {
     struct task_count *c = ctx;
     c->n += in->status == KAP_TASK_PRESENT && !kap_cluster_is_placed_here(c->h->opts.cluster, in->id);
 }
 
-/* A member may have started a moment ago, or its connection may be opened anew after a partition. */
+/* Waits for connections that are expected, and returns true if another member is reachable then. A member may have
+ * started a moment ago, or its connection may be reopening after a partition. */
 static bool await_successor(struct kap_transfer *h)
 {
     kap_peers_await_links(h->opts.peers);
@@ -161,8 +179,9 @@ static void count_starting(void *ctx, const struct kap_task_input *in)
     c->n += here.status == KAP_TASK_AWAITING_STATE || here.is_starting;
 }
 
-/* Only a task that runs can be handed over. After a restart of all members, one that does not run yet may have its newest state here.
- * A process that has just started needs a moment for its connections. */
+/* Waits briefly for the tasks that are still starting, as only a running task can be transferred. After a restart of
+ * all members, a task that does not run yet may have its newest state here. The wait also applies if no member is
+ * reachable, as a process that has just started needs a moment for its connections. */
 static void await_starts(struct kap_transfer *h)
 {
     const int64_t began_ns = transfer_now(h);
@@ -199,6 +218,7 @@ void kap_transfer_leave(struct kap_transfer *h, int64_t timeout_ns)
     }
 }
 
+/* The RPC handler by which another member announces that it leaves or stays. */
 static enum kap_status handle_leaving(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                       struct kap_arena *arena, Kap__Rpc__PeerAnswer *response, struct kap_error *err)
 {
@@ -208,9 +228,10 @@ static enum kap_status handle_leaving(void *ctx, struct kap_str from, const Kap_
     return kap_loop_call(h->opts.loop, set_leaving, &c) ? KAP_OK : kap_fail(err, KAP_ESTATE, "shutting down");
 }
 
-/* --- clients of a member that is removed ---
- * What they write reaches no task any more: they are to turn to other members, until tasks run here again. */
+/* --- Removal of a member --- */
 
+/* What clients write to a removed member reaches no task any more. So they have to use other members, until tasks run
+ * here again. */
 void kap_transfer_on_removed(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
@@ -219,7 +240,8 @@ void kap_transfer_on_removed(struct kap_transfer *h)
     h->opts.feed.set_refusing_clients(h->opts.feed.ctx, true);
 }
 
-/* A removed member disables its tasks. Those that it has not disabled yet run, but are not placed here. */
+/* Counts the running tasks that are placed here. A removed member disables its tasks; those that it has not disabled
+ * yet still run, but are not placed here. */
 static void count_placed_here(void *ctx, const struct kap_task_input *in)
 {
     struct task_count *c = ctx;
@@ -233,6 +255,8 @@ static bool runs_tasks(struct kap_transfer *h)
     return running.n > 0;
 }
 
+/* Ends the refusal of clients once this server runs tasks on its own, or has been added to a cluster again, or its
+ * removal has not happened in time. */
 static void update_client_refusal(struct kap_transfer *h, bool alone)
 {
     kap_lock(&h->lock);
@@ -247,6 +271,7 @@ static void update_client_refusal(struct kap_transfer *h, bool alone)
     h->opts.feed.set_refusing_clients(h->opts.feed.ctx, false);
 }
 
+/* The RPC handler that makes this member transfer its tasks and alert deliveries before it is removed. */
 static enum kap_status handle_leave_request(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                             struct kap_error *err)
@@ -254,13 +279,15 @@ static enum kap_status handle_leave_request(void *ctx, struct kap_str from, cons
     struct kap_transfer *h = ctx;
     kap_transfer_leave(h, 8 * KAP_S);
     if (h->tasks)
-        (void)check_leaving_tasks(h, true, true); /* what ran on here would raise its alerts once more, alone */
+        /* A task that kept running here would raise its alerts a second time, as a single server. */
+        (void)check_leaving_tasks(h, true, true);
     kap_transfer_on_removed(h);
     h->opts.drain(h->opts.ctx, true);
     return KAP_OK;
 }
 
-/* A member that has just started or returned still counts as down, and may have the newest state of the tasks. */
+/* Waits briefly until the member is alive and connected, and returns whether it is. A member that has just started or
+ * returned still counts as down, and may have the newest state of the tasks. */
 static bool await_link(struct kap_transfer *h, struct kap_str member, struct kap_peer *ret)
 {
     const int64_t until_ns = transfer_now(h) + KAP_START_NS;
@@ -297,7 +324,7 @@ void kap_transfer_request_leave(struct kap_transfer *h, struct kap_str member)
                 kap_kv_n("member", member), kap_kv_s("err", err.msg));
 }
 
-/* --- who runs what, for clients --- */
+/* --- Finding the replicas of tasks, for the API --- */
 
 bool transfer_find_replica(struct kap_transfer *h, struct kap_str task, int64_t run_ns, int64_t timeout_ns,
                            kap_uuid ret_member)
@@ -323,6 +350,7 @@ bool kap_transfer_find_replica(struct kap_transfer *h, struct kap_str task, int6
     return transfer_find_replica(h, task, run_ns, TRANSFER_CALL_NS, ret_member);
 }
 
+/* The enabled tasks that do not run here. In this list, `is_done` marks those that were found on another member. */
 struct absent_tasks {
     struct waiting_task **v;
     size_t n, cap;
@@ -365,7 +393,7 @@ size_t kap_transfer_list_remote_tasks(struct kap_transfer *h, struct kap_arena *
     return n;
 }
 
-/* --- the thread --- */
+/* --- The thread --- */
 
 void transfer_wait(struct kap_transfer *h, int64_t ns)
 {
@@ -392,6 +420,7 @@ bool transfer_await_position(struct kap_transfer *h, int64_t position_ns)
     return true;
 }
 
+/* Moves the new tasks to the list of waiting ones. The caller holds the lock, unless the thread has ended. */
 static void move_new_tasks(struct kap_transfer *h)
 {
     while (h->new_tasks) {
@@ -409,7 +438,8 @@ void transfer_adopt_new_tasks(struct kap_transfer *h)
     kap_unlock(&h->lock);
 }
 
-/* Waits for something to do; false: the end. */
+/* Waits until the next round is due or there is work, and adopts the new tasks. Returns false if the thread is to
+ * end. */
 static bool await_round(struct kap_transfer *h)
 {
     struct timespec until;
@@ -428,7 +458,7 @@ static bool await_round(struct kap_transfer *h)
     return is_running;
 }
 
-/* True: this member is on its way out. */
+/* Returns true if this member is leaving. If its removal has not happened in time, it becomes a normal member again. */
 static bool check_is_leaving(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
@@ -444,7 +474,8 @@ static bool check_is_leaving(struct kap_transfer *h)
     return leaving;
 }
 
-/* After a change of the members, other ones may keep the copies of a task's checkpoint, or these may have missed some. */
+/* Has all checkpoints written and sent again, once the members have settled after a change. Other members may then be
+ * the ones that keep the copies, or these may have missed some. That is not needed if every member runs every task. */
 static void resend_checkpoints(struct kap_transfer *h)
 {
     const struct kap_placement p = kap_cluster_get_placement(h->opts.cluster);
@@ -457,6 +488,7 @@ static void resend_checkpoints(struct kap_transfer *h)
         kap_tasks_save_again(h->tasks);
 }
 
+/* The main function of the thread. */
 static void *run_thread(void *arg)
 {
     struct kap_transfer *h = arg;
@@ -470,7 +502,7 @@ static void *run_thread(void *arg)
         if (!check_is_leaving(h) && !alone)
             (void)check_leaving_tasks(h, true, false);
         resend_checkpoints(h);
-        if (!h->waiting_tasks) /* Tasks must not wait for the disk. */
+        if (!h->waiting_tasks) /* Waiting tasks must not be delayed by the disk. */
             h->opts.feed.store_dedup_window(h->opts.feed.ctx);
         transfer_expire_sessions(h, false);
         size_t nwaiting = 0;
@@ -519,13 +551,13 @@ void kap_transfer_write_stats(struct kap_transfer *h, struct kap_stat_writer *w)
     kap_stat_end(w);
 }
 
-/* --- life --- */
+/* --- Start and stop --- */
 
 struct kap_transfer *kap_transfer_new(const struct kap_transfer_options *options)
 {
     struct kap_transfer *h = KAP_NEW(struct kap_transfer);
     h->opts = *options;
-    atomic_init(&h->state_ns, INT64_MAX); /* not known yet: others wait */
+    atomic_init(&h->state_ns, INT64_MAX); /* Until the position is known, other members wait for this one. */
     kap_mutex_init(&h->lock, "transfer/handover");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);

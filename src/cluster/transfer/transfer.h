@@ -1,14 +1,22 @@
-/* Tasks move with their state: windows, joins, levels and counters are taken from a member that runs the task, or
- * from the latest checkpoint if none does.
+/* The state transfer moves tasks between members together with their state: windows, joins, alert levels and counters.
+ * The tasks module calls it when a task is to start or stop here, and the cluster input (cluster/input) when this
+ * member has missed points.
  *
- * A task that is to start here and has run before *seeks*: from that moment its input is held back, and the others
- * are asked which of them has it. If a member of the view runs the task, its state is taken, with the position of the last
- * entry in it. The task starts with that state and the held entries after that position.
- * If no member runs it, it starts with the newest checkpoint here, the points of the input log that this
- * lacks (stream/engine/recovery.h), and all held points. A task that is no
- * longer placed here continues until its new members have it.
+ * A task that is to start here and may have run before first awaits its state. From then on its input is buffered, and
+ * the other members are asked whether they run it.
+ * - If a member of the view does, that member is the donor. It sends its state, and the position of the last entry in
+ *   that state. The task starts with the state and the buffered entries after that position.
+ * - Otherwise the task starts with the newest local checkpoint, the points of the input log that the checkpoint lacks
+ *   (stream/engine/recovery.h), and all buffered points.
  *
- * Threads: one of its own does everything that waits; functions as they say. Ownership: owned by the daemon. */
+ * A task that is no longer placed on this member continues here until its new members have it.
+ *
+ * A view is the set of members that reach each other and share one replicated log. A position is the place of an entry
+ * in that log, expressed as a time. A member is in sync if it has all input of its view. A run of a task lasts from its
+ * enabling or a change to the next change, and is identified by the time `run_ns`.
+ *
+ * Threads: the module's own thread does the work for waiting and leaving tasks; functions name their threads.
+ * Ownership: the daemon owns the object. */
 #ifndef KAP_CLUSTER_TRANSFER_TRANSFER_H
 #define KAP_CLUSTER_TRANSFER_TRANSFER_H
 
@@ -20,103 +28,144 @@ struct kap_transfer;
 struct kap_input_log;
 struct kap_saved_task;
 
-/* The input of the cluster (cluster/input/cluster_input.h). Any thread. */
+/* The callbacks by which the state transfer uses the cluster input (cluster/input/cluster_input.h). They may be called
+ * on any thread. */
 struct kap_transfer_feed {
     void *ctx;
-    /* This member has all input of its view, and the view contains that member, unless its ID is empty. */
+    /* Returns true if this member has all input of its view, and the view contains the member `with`. An empty ID skips
+     * the second check. */
     bool (*is_in_sync)(void *ctx, struct kap_str with);
-    int64_t (*position)(void *ctx);       /* of the latest entry that the engine was given */
-    int64_t (*first_position)(void *ctx); /* of the first entry that this process has got from a leader; 0: none */
-    /* Where this member last came into step. Other members may have logged the points before it at other positions. */
+    /* Returns the position of the latest entry that was passed to the engine. */
+    int64_t (*position)(void *ctx);
+    /* Returns the position of the first entry that this process has received from a leader, or 0. */
+    int64_t (*first_position)(void *ctx);
+    /* Returns the position at which this member last got in sync. Other members may have logged earlier points at other
+     * positions. */
     int64_t (*merged_position)(void *ctx);
-    /* The responses to all requests for points from this position on were loaded from the input log; 0: none were. */
+    /* Returns the position from which the responses to the requests for all points were loaded from the input log, or 0
+     * if none were. */
     int64_t (*loaded_responses)(void *ctx);
-    /* Appends the answer to kap_transfer_fetch_input() of another member. */
+    /* Appends the response to a request that the member `to` has made with kap_transfer_fetch_input(). */
     enum kap_status (*serve_input)(void *ctx, struct kap_str to, struct kap_str request, struct kap_buf *out,
                                    struct kap_error *err);
-    /* Waits for a moment until the points that tasks have looped back so far are committed. False: they are not. */
+    /* Waits briefly until the points that tasks have written with kapacitorLoopback so far are committed. Returns false
+     * on a timeout. */
     bool (*await_looped)(void *ctx);
-    void (*propose_change)(void *ctx, int64_t run_ns);     /* an entry for kap_transfer_apply_change_entry() */
-    void (*set_refusing_clients)(void *ctx, bool refuses); /* clients that can use another member */
-    void (*store_dedup_window)(void *ctx); /* the known points, if the input log lacks some; waits for the disk */
+    /* Proposes the entry at which a task changes to the run `run_ns`. Applying it calls
+     * kap_transfer_apply_change_entry(). */
+    void (*propose_change)(void *ctx, int64_t run_ns);
+    /* Begins or ends refusing the writes of clients that can use another member. */
+    void (*set_refusing_clients)(void *ctx, bool refuses);
+    /* Stores the hashes of recent points if the input log lacks some of them. Waits for the disk. */
+    void (*store_dedup_window)(void *ctx);
 };
 
 struct kap_transfer_options {
-    const char *self; /* the member's ID; borrowed */
+    /* The ID of this member. Borrowed. */
+    const char *self;
     struct kap_loop *loop;
     struct kap_cluster *cluster;
     struct kap_peers *peers;
     struct kap_engine *engine;
     const struct kap_clock *clock;
-    const char *data_dir;      /* borrowed */
-    struct kap_input_log *log; /* NULL: there is none */
+    /* Borrowed. */
+    const char *data_dir;
+    /* The input log on disk, or NULL if there is none. */
+    struct kap_input_log *log;
     int64_t checkpoint_interval_ns;
     struct kap_transfer_feed feed;
-    /* Deliveries in progress end or are passed to others, and none begins any more; false: they continue here.
-     * Waits. */
+    /* With `leaves`, waits until this member's alert deliveries have ended or were passed to other members, and begins
+     * no new ones. Without it, lets this member deliver again. */
     void (*drain)(void *ctx, bool leaves);
-    bool (*await_events)(void *ctx); /* see kap_alerts_await_logged() */
+    /* Waits until the replicated log has the alert events that local tasks have raised so far. Returns false on a
+     * timeout. */
+    bool (*await_events)(void *ctx);
+    /* Called when the state of a task has been copied for another member. */
     void (*on_state_sent)(void *ctx, struct kap_str task);
-    void (*on_state_discarded)(void *ctx, struct kap_str task); /* The task has stopped for a merge. */
-    void *ctx;                                                  /* of these four */
+    /* Called when a task has stopped for a merge, after which it will use the state of another member. */
+    void (*on_state_discarded)(void *ctx, struct kap_str task);
+    /* The context of the four callbacks above. */
+    void *ctx;
 };
 
-/* Registers what it answers with the peers. */
+/* Creates the state transfer, and registers its RPC handlers. */
 struct kap_transfer *kap_transfer_new(const struct kap_transfer_options *options);
-void kap_transfer_attach(struct kap_transfer *h, struct kap_tasks *tasks); /* before anything else is called */
-/* Before the first input arrives: from now on it is held back for the tasks that were registered. */
+/* Sets the tasks. Call it before any other function. */
+void kap_transfer_attach(struct kap_transfer *h, struct kap_tasks *tasks);
+/* Begins to buffer the input of the tasks that have requested their state so far. Call it at the start, before the
+ * first input arrives. */
 void kap_transfer_buffer_input(struct kap_transfer *h);
-/* Then: the position up to which the previous process has logged its input; 0: it has logged none. It ranks members that start
- * together. These often have the same position, so a log with a gap counts as up to a second older. */
+/* Returns the position up to which the previous process has logged its input, or 0 if it has logged none. Call it after
+ * kap_transfer_buffer_input(). The result ranks members that start together. These often have the same position, so a
+ * log with a gap counts as up to a second older. */
 int64_t kap_transfer_logged_position(const struct kap_transfer *h);
-/* The loop is about to run. Registered tasks wait for this. */
+/* Starts the thread, shortly before the control loop runs. Tasks that await their state make no progress before
+ * that. */
 enum kap_status kap_transfer_start(struct kap_transfer *h, struct kap_error *err);
-/* Nothing moves any more. Any thread but the loop's, while the loop runs. */
+/* Ends the thread, after which no task moves any more. Call it on any thread but the control loop, while that loop
+ * runs. */
 void kap_transfer_stop(struct kap_transfer *h);
-/* After kap_peers_stop(), while the loop runs: waits until no state is copied for another member. */
+/* Waits until no state is being copied for another member. Call it after kap_peers_stop(), while the control loop
+ * runs. */
 void kap_transfer_end_sending(struct kap_transfer *h);
-/* After the states of tasks were saved: notes whether other members continue. */
+/* Records the position of this stop on disk, and whether other members continue. Call it after the tasks have saved
+ * their states. */
 void kap_transfer_record_stop(struct kap_transfer *h);
-void kap_transfer_free(struct kap_transfer *h); /* NULL is fine */
+void kap_transfer_free(struct kap_transfer *h); /* Accepts NULL. */
 
-/* For kap_tasks_options. */
+/* --- Callbacks of struct kap_tasks_options --- */
+/* Makes a task await its state, which began at `since_ns`. The thread starts it later with kap_tasks_start_waiting().
+ * Returns false if the server has no other members or is stopping. */
 bool kap_transfer_request_state(struct kap_transfer *h, struct kap_str id, int64_t run_ns, int64_t since_ns);
+/* Returns true if a task that is no longer placed here is to continue until other members have its state. */
 bool kap_transfer_can_send_state(struct kap_transfer *h, struct kap_str id);
+/* Sends a new checkpoint to the members that keep copies of it, if this member has the task's first replica. Blocks. */
 void kap_transfer_send_checkpoint(struct kap_transfer *h, const struct kap_saved_task *task);
+/* Returns the position of the latest entry that was passed to the engine. */
 int64_t kap_transfer_position(const struct kap_transfer *h);
 
-/* Asks a member for input. That one first waits for a moment until it has reached `position_ns`. Any thread but the loop's. */
+/* Sends a request for missed input to a member, and stores the whole response in `ret`, which must be empty. That
+ * member first waits briefly until it has reached `position_ns`. Any thread but the control loop. */
 enum kap_status kap_transfer_fetch_input(struct kap_transfer *h, const char *member, int64_t position_ns,
                                          struct kap_str request, struct kap_buf *ret, struct kap_error *err);
-/* Returns when the tasks that also run on a member that is in step have stopped, and seek. On the thread that passes entries to the
- * engine. */
+/* Stops the tasks that also run on a member that is in sync, and returns when they await their state. The cluster input
+ * calls this on the thread that passes entries to the engine, after this member has missed input. */
 void kap_transfer_stop_replicas(struct kap_transfer *h);
-bool kap_transfer_has_waiting_tasks(struct kap_transfer *h); /* Some tasks wait for their state. Any thread. */
-/* This member has caught up with the input of its view. Any thread. */
+/* Returns true if some tasks await their state. Any thread. */
+bool kap_transfer_has_waiting_tasks(struct kap_transfer *h);
+/* Reports that this member has all input of its view again. Any thread. */
 void kap_transfer_on_in_sync(struct kap_transfer *h);
-/* Members, or how they live, changed. Any thread. */
+/* Reports that the members, or their liveness, have changed. Any thread. */
 void kap_transfer_members_changed(struct kap_transfer *h);
-/* This member takes no tasks any more; returns when others have what it runs, or out of time. Tasks that are starting get 6 s
- * before that time begins. Any thread but the loop's. */
+/* Makes this member accept no more tasks, and returns when others run its tasks, or after the timeout. Tasks that are
+ * still starting get up to 6 s before the timeout begins. Any thread but the control loop. */
 void kap_transfer_leave(struct kap_transfer *h, int64_t timeout_ns);
-/* From its cluster. Any thread. */
+/* Reports that this member was removed from its cluster, so that it refuses the clients that can use another member.
+ * Any thread. */
 void kap_transfer_on_removed(struct kap_transfer *h);
-/* Has another member do so, before it is removed. What goes wrong only costs state. Any thread but the loop's. */
+/* Makes a member, which may be this one, transfer its tasks before it is removed. A failure only loses task state, so
+ * it is not returned. Any thread but the control loop. */
 void kap_transfer_request_leave(struct kap_transfer *h, struct kap_str member);
 
-/* Another member on which a task runs. Any thread but the loop's. */
+/* Finds another member that runs this run of the task. Returns false if there is none. Any thread but the control
+ * loop. */
 bool kap_transfer_find_replica(struct kap_transfer *h, struct kap_str task, int64_t run_ns, kap_uuid ret_member);
-/* See kap_tasks_options.is_in_sync and .changes. kap_transfer_end_change() lets the input continue. */
+/* Returns true if this member has all input of its view. */
 bool kap_transfer_has_all_input(struct kap_transfer *h);
-bool kap_transfer_is_in_sync(struct kap_transfer *h); /* It also reaches another member. */
+/* Returns true if this member has all input of its view, and also reaches another member. */
+bool kap_transfer_is_in_sync(struct kap_transfer *h);
+/* Waits for the entry at which all replicas of a task change from `run_ns` to `next_run_ns`. The input then pauses, so
+ * that the caller can stop the task, until kap_transfer_end_change() is called. */
 void kap_transfer_await_change(struct kap_transfer *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns);
 void kap_transfer_end_change(struct kap_transfer *h);
-/* On the thread that passes entries to the engine: returns when the task that changes to this run has stopped. */
+/* Applies the entry for a change to the run `run_ns`: returns when the local replica that waits for it has stopped, or
+ * after a second. It is called on the thread that passes entries to the engine. */
 void kap_transfer_apply_change_entry(struct kap_transfer *h, int64_t run_ns);
-/* Waits until no other member has this run of the task, for a second at most, and then for their last alert events. False:
- * no other member is reached. */
+/* Waits up to a second until no other member runs this run of the task, and then briefly for their last alert events.
+ * Returns false at once if no other member is reachable. */
 bool kap_transfer_await_run_end(struct kap_transfer *h, struct kap_str task, int64_t run_ns);
-/* The IDs of enabled tasks that do not run here and run elsewhere, in byte order. Any thread but the loop's. */
+/* Lists the IDs of the enabled tasks that run on other members but not here, in byte order, and returns their number.
+ * The array is allocated in `arena`. Any thread but the control loop. */
 size_t kap_transfer_list_remote_tasks(struct kap_transfer *h, struct kap_arena *arena, struct kap_str **ret);
 
 void kap_transfer_write_stats(struct kap_transfer *h, struct kap_stat_writer *w);

@@ -1,19 +1,23 @@
-/* The replicas of a task change to its next run at the same entry of the input. Each waits until the others are ready too, and
- * proposes an entry for the change. The first of these entries stops the input until the replica has stopped. A replica that
- * is not ready then changes later, and alerts of the points in between can be sent twice.
+/* Makes all replicas of a changed task switch to its next run (the new version) at the same entry of the cluster's
+ * input. Each replica waits until the others are ready too, and then proposes an entry for the change. The first of
+ * these entries pauses the input on each member until the replica there has stopped. A replica that is not ready by
+ * then changes later, and alerts for the points in between may be sent twice. transfer.h declares the functions.
  *
- * Replicas of a template's tasks take a state instead, as there may be thousands. */
+ * The replicas of a template's tasks receive a state from another member instead, as there may be thousands of them. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/mem.h"
 
-#define RUN_END_WAIT_NS (1 * KAP_S)      /* for other members to get ready, and for a replica to stop */
-#define STATUS_TIMEOUT_NS (400 * KAP_MS) /* A member that is not reached must not keep this one from its entry. */
-#define ENTRY_WAIT_NS (2 * KAP_S)        /* for the entry */
-#define ACCEPTED_NS (150 * KAP_MS) /* for the last events of the others to be offered to the leader, and accepted */
+#define RUN_END_WAIT_NS (1 * KAP_S) /* How long to wait for other members to get ready, and for a replica to stop. */
+/* Timeout of a status request. An unreachable member must not keep this one from proposing its entry. */
+#define STATUS_TIMEOUT_NS (400 * KAP_MS)
+#define ENTRY_WAIT_NS (2 * KAP_S) /* How long to wait for the proposed entry. */
+/* Time in which the last events of other members are offered to the leader, and accepted. */
+#define ACCEPTED_NS (150 * KAP_MS)
 
-/* At the end of a partition, the other side's changes arrive before its members count as alive. A replica must keep its state then:
- * the merge decides which side gives it up. */
+/* This does not require another member to be reachable. At the end of a partition, the other side's changes arrive
+ * before its members count as alive. A replica must keep its state then, as the merge decides which side gives it
+ * up. */
 bool kap_transfer_has_all_input(struct kap_transfer *h)
 {
     return h->opts.feed.is_in_sync(h->opts.feed.ctx, KAP_STR(""));
@@ -24,7 +28,8 @@ bool kap_transfer_is_in_sync(struct kap_transfer *h)
     return transfer_reaches_other_member(h) && kap_transfer_has_all_input(h);
 }
 
-/* True: the entry has come, or cannot come because this member has missed input and waits for its tasks to stop. */
+/* Waits up to `for_ns` for the entry of the change. Returns true if it has arrived, or cannot arrive because this
+ * member has missed input and waits for its tasks to stop. */
 static bool await_entry(struct kap_transfer *h, int64_t for_ns)
 {
     const int64_t until_ns = transfer_now(h) + for_ns;
@@ -36,8 +41,10 @@ static bool await_entry(struct kap_transfer *h, int64_t for_ns)
     return is_due;
 }
 
-/* Under the lock. The log does not take an equal entry again, so a member that is late must not wait for one. Several may have passed,
- * as when each member has loaded the same changed file. */
+/* Returns true if the entry for the change to this run was applied already. The caller holds the lock.
+ *
+ * The log does not accept an equal entry again, so a member that is late must not wait for one. Several entries may
+ * have passed, as when each member has loaded the same changed file. */
 static bool was_change_applied(const struct kap_transfer *h, int64_t run_ns)
 {
     for (size_t i = 0; i < TRANSFER_CHANGES; i++)
@@ -46,6 +53,7 @@ static bool was_change_applied(const struct kap_transfer *h, int64_t run_ns)
     return false;
 }
 
+/* Sets the run whose entry is awaited. The value 0 ends the change, and lets the input continue. */
 static void set_awaited_run(struct kap_transfer *h, int64_t run_ns)
 {
     kap_lock(&h->lock);
@@ -55,7 +63,8 @@ static void set_awaited_run(struct kap_transfer *h, int64_t run_ns)
     kap_unlock(&h->lock);
 }
 
-/* Such a member gets the entries through a third one. It cannot be asked whether it is ready. */
+/* Returns true if the view has a member to which there is no connection. Such a member gets the entries through a third
+ * one, and cannot be asked whether it is ready. */
 static bool has_unreached_member(struct kap_transfer *h)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];

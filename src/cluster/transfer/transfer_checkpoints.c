@@ -1,18 +1,20 @@
-/* Copies of checkpoints. The first replica of a task sends them to the members that would take the task over.
+/* Copies checkpoints to other members. The first replica of a task sends each checkpoint to the members that would take
+ * the task over if its replicas fail.
  *
- * Such a member continues from the copy with the later points of its own input log. So the position of the copy must divide
- * that log into the points that the state has, and those that it lacks.
- *
- * Copies pass only between members that are in step, as a position means the same only within a view. */
+ * Such a member continues from the copy with the later points of its own input log. So the position of the copy must
+ * divide that log into the points that the state has, and those that it lacks. Positions mean the same only within a
+ * view, so copies pass only between members that are in sync. transfer_impl.h explains these terms. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/mem.h"
 #include "net/rpc/wire.h"
 
+/* The write rate that is assumed when waiting for the receiver to store a checkpoint. */
 enum { SLOW_DISK_BYTES_A_SECOND = 16 << 20 };
 
-/* Members that were apart have logged the points of that time in different orders. Their logs agree again after the merge. So
- * a state from before the merge has no position in the other log, and a later one has all points up to the merge. */
+/* Members that were partitioned have logged the points of that time in different orders, and their logs agree again
+ * after the merge. So a state from before the merge has no position in the other log, and a later one has all points up
+ * to the merge. A batch task (`input_ns` is 0) does not depend on the log. */
 bool transfer_fit_checkpoint(struct kap_saved_task *copy, int64_t merged_ns)
 {
     if (copy->input_ns == 0)
@@ -21,7 +23,8 @@ bool transfer_fit_checkpoint(struct kap_saved_task *copy, int64_t merged_ns)
     return copy->input_ns >= merged_ns;
 }
 
-/* The sender and the receiver both check this. Without the copy, the receiver keeps an older one that fits its log. */
+/* Adjusts the position of a checkpoint to this member's input log, and returns false if it does not fit. The sender and
+ * the receiver both check this. Without the copy, the receiver keeps an older one that fits its log. */
 static bool fit_to_input_log(struct kap_transfer *h, struct kap_str other, struct kap_saved_task *copy)
 {
     const struct kap_transfer_feed *feed = &h->opts.feed;
@@ -29,7 +32,7 @@ static bool fit_to_input_log(struct kap_transfer *h, struct kap_str other, struc
            transfer_fit_checkpoint(copy, feed->merged_position(feed->ctx));
 }
 
-/* --- sending --- */
+/* --- Sending --- */
 
 int64_t kap_transfer_position(const struct kap_transfer *h)
 {
@@ -43,8 +46,8 @@ static enum kap_status send_piece(struct kap_transfer *h, const char *to, Kap__R
     struct kap_error err;
     call.kind = KAP__RPC__PEER_CALL__KIND__KEEP;
     call.piece = piece;
-    const bool is_last = piece->offset + piece->data.len ==
-                         piece->size; /* Its answer waits until the file is synced. */
+    /* The response to the last piece waits until the file is synced. */
+    const bool is_last = piece->offset + piece->data.len == piece->size;
     const int64_t storing_ns = is_last ? (int64_t)(piece->size / SLOW_DISK_BYTES_A_SECOND) * KAP_S : 0;
     KAP_TRY(kap_peers_call(h->opts.peers, to, &call, TRANSFER_CALL_NS + storing_ns, &response, &err));
     kap__rpc__peer_answer__free_unpacked(response, NULL);
@@ -74,8 +77,9 @@ static enum kap_status send_pieces(struct kap_transfer *h, const char *to, const
     return KAP_OK;
 }
 
-/* Copies are sent again after each change of the view and each merge of this member. Only the refusal of a member shows that it is
- * still merging. */
+/* Sends a checkpoint to one member. Checkpoints are sent again after each change of the view, and each merge of this
+ * member. That the receiver is still merging shows only in its refusal (KAP_ETIMEOUT), so that schedules another
+ * attempt too. */
 static void send_checkpoint_to(struct kap_transfer *h, const char *to, struct kap_saved_task copy)
 {
     if (!fit_to_input_log(h, kap_str(to), &copy))
@@ -99,9 +103,10 @@ void kap_transfer_send_checkpoint(struct kap_transfer *h, const struct kap_saved
         send_checkpoint_to(h, p.members[keepers[i]], *task);
 }
 
-/* --- receiving --- */
+/* --- Receiving --- */
 
-/* Adds a piece; the whole, off the list, once it is complete. NULL with KAP_OK: more is to come. */
+/* Adds a piece to its session. Once the checkpoint is complete, `*ret` is the session, which is off the list and
+ * belongs to the caller. Otherwise `*ret` is NULL. The caller holds the lock. */
 static enum kap_status add_piece(struct kap_transfer *h, struct kap_str from, const Kap__Rpc__TaskPiece *piece,
                                  struct transfer_session **ret, struct kap_error *err)
 {

@@ -1,5 +1,30 @@
-/* What the files of the hand-over share: transfer.c drives, transfer_receive.c takes, transfer_send.c gives, and
- * transfer_checkpoints.c copies checkpoints. */
+/* Internal types and functions of the state transfer (transfer.h), which moves tasks between members together with
+ * their state.
+ *
+ * A task that is to start on this member becomes a waiting task, and its input is buffered. The transfer thread (named
+ * "hand-over") works in rounds. In each round it asks the other members for their replicas of the waiting tasks. It
+ * then fetches the state of a task in pieces from a member that runs it, the donor. If there is none, one member starts
+ * the task from its checkpoint and becomes the donor of the others. Requests of other members are served on the threads
+ * of the peer service.
+ *
+ * Terms:
+ * - View: the members that reach each other and share one replicated log. A member is in sync if it has all input of
+ *   its view.
+ * - Position: the place of an entry in that log, expressed as a time. The input log on disk stores points with their
+ *   positions.
+ * - Run: one version of an enabled task, identified by the time `run_ns` at which it was enabled or changed.
+ * - Placed: a task is placed on the members that are selected to run it.
+ * - Backfill: a task without any state reads past points before it starts.
+ *
+ * Times other than positions and runs are monotonic (transfer_now()) unless noted.
+ *
+ * Files:
+ *   transfer.c               the thread, and the tasks that leave this member
+ *   transfer_receive.c       waiting tasks: finds donors, fetches states, and starts the tasks
+ *   transfer_send.c          serves the requests for the status of replicas, for states and for missed input
+ *   transfer_checkpoints.c   copies checkpoints to the members that would take a task over
+ *   transfer_missed_input.c  tasks that have missed input, after a restart or after joining a view
+ *   transfer_change.c        makes all replicas of a task change to its next run at the same entry */
 #ifndef KAP_CLUSTER_TRANSFER_TRANSFER_IMPL_H
 #define KAP_CLUSTER_TRANSFER_TRANSFER_IMPL_H
 
@@ -12,184 +37,302 @@
 #include "base/lock.h"
 #include <stdatomic.h>
 
+/* Default timeout of an RPC. */
 #define TRANSFER_CALL_NS (5 * KAP_S)
-#define TRANSFER_STATUS_NS KAP_FRESH_NS  /* Tasks wait meanwhile. */
-#define TRANSFER_SESSION_NS (30 * KAP_S) /* for the next piece */
+/* Timeout for the status request to a possible donor. It is short, as tasks wait meanwhile. */
+#define TRANSFER_STATUS_NS KAP_FRESH_NS
+#define TRANSFER_SESSION_NS (30 * KAP_S) /* A session expires if its next piece does not follow within this time. */
+/* Maximum size of a piece, which is the data in one RPC. */
 #define TRANSFER_PIECE_BYTES (1u << 20)
 
-struct transfer_state_info { /* see TaskPiece; only that of the last piece counts */
+/* Describes a transferred state. The values are sent in the message TaskPiece, and only those of the last piece are
+ * valid. */
+struct transfer_state_info {
+    /* Position of the last entry that the state contains, and the time of the state. */
     struct kap_entry_time at;
+    /* The position that a checkpoint of this state would have. For a batch task it is the time of a query. */
     int64_t queried_ns;
+    /* Size of the keys of backfilled points, which follow the state. */
     size_t keys_bytes;
 };
 
-struct incoming_state { /* a state that arrives, over several rounds if it is large */
-    uint64_t number;    /* of the transfer; 0: none is under way */
+/* The progress of receiving a state. A large state takes several rounds. */
+struct incoming_state {
+    /* Number of the donor's session, or 0 if no transfer is in progress. */
+    uint64_t number;
     kap_uuid donor;
-    int64_t merged_ns;  /* see kap_transfer_feed.merged_position; at the first piece */
-    int64_t warn_at_ns; /* when to report that no piece comes */
+    /* The position at which this member had last got in sync when the transfer began. If that changes, the state is
+     * useless. */
+    int64_t merged_ns;
+    /* When to log a warning if no piece arrives. */
+    int64_t warn_at_ns;
 };
 
-struct waiting_task { /* the thread's own once it is off the list of new ones */
+/* A task that cannot start on this member until it has a state. It belongs to the transfer thread once it is off the
+ * list `new_tasks`. Some functions use the struct only to name a task and run in a status request. */
+struct waiting_task {
     struct waiting_task *next;
-    _Atomic int refs; /* + 1: a start that takes long uses its state and what is held for it */
+    /* Number of references beyond the first. A start that takes long holds one, as it uses `state` and `buffer`. */
+    _Atomic int refs;
     char *id;
-    int64_t run_ns, first_run_ns; /* see struct kap_task_replica */
-    /* Since then it has known no donor. Time in which it waited for its turn at a donor must not use up the wait for one that is
-     * slow to answer, or is changing the task. */
+    /* The current run of the task, and the run with which it began to wait. They differ if the task was changed
+     * meanwhile. */
+    int64_t run_ns, first_run_ns;
+    /* Since this time no donor has been known. The waits for other members count from here. So the time spent queueing
+     * at one donor does not use up the wait for a member that responds slowly, or is changing the task. */
     int64_t no_donor_since_ns;
-    int64_t state_since_ns;    /* see kap_tasks_options.request_state */
-    int64_t buffered_after_ns; /* the position in the input log after which its input is held */
-    bool is_done;              /* off the list when this is set */
+    /* Wall-clock time at which the task's state began. A change of the task keeps it. */
+    int64_t state_since_ns;
+    /* The input after this position of the input log is buffered. */
+    int64_t buffered_after_ns;
+    /* The task has started or no longer waits, and is removed from the list at the end of the round. */
+    bool is_done;
+    /* A copy of the task's definition. It is valid only if `has_definition` is set. */
     struct kap_task_copy definition;
     bool has_definition;
-    bool is_new_run;                        /* it was enabled a moment ago, and has run nowhere */
-    bool is_restart;                        /* it seeks since this process has started */
-    int64_t outputs_known_ns;               /* see struct kap_buffered_input */
-    struct kap_input_buffer *buffer;        /* NULL: the task cannot start anyway */
-    struct kap_recovery *recovery;          /* NULL: it did not run here before, or there is no input log */
-    struct kap_recovery *takeover_recovery; /* see recover_moved(); NULL: there is none */
-    bool has_recovery;                      /* one of these two was planned */
-    kap_uuid donor;                         /* "": none yet */
-    bool has_next_donor;                    /* a member that is in step is starting it */
-    bool is_unneeded;                       /* it is not placed here, and another member has a state that is as good */
-    bool is_deferring;                      /* another member runs it, starts it, is about to seek it, or is silent */
-    int64_t deferring_since_ns;             /* since when it yields, in step and without a donor; 0: it does not */
-    bool awaits_backfill;                   /* another member reads its past, or does so first */
-    int64_t awaited_backfill_ns;            /* when that was so for the last time; 0: never */
+    /* The task was enabled a moment ago, and has not run anywhere. */
+    bool is_new_run;
+    /* The task has been waiting since this process started. */
+    bool is_restart;
+    /* The cluster knows which alerts and requests were made for the points from this position on. It is 0 if that is
+     * not known for any point. */
+    int64_t outputs_known_ns;
+    /* The buffered input. It is NULL if the definition does not evaluate, so that the task cannot start anyway. */
+    struct kap_input_buffer *buffer;
+    /* The logged points to replay after a restart. It is NULL if the task did not run here before, or if there is no
+     * input log. */
+    struct kap_recovery *recovery;
+    /* The logged points to replay if the task is taken over from a member that is gone, or NULL. */
+    struct kap_recovery *takeover_recovery;
+    /* One of the two recoveries above was planned, even if there is nothing to replay. */
+    bool has_recovery;
+    /* The member from which to fetch the state, or "" if none is known. */
+    kap_uuid donor;
+    /* A member that is in sync is starting the task, and can be the donor soon. */
+    bool has_next_donor;
+    /* The task is not placed here, and another member has a state that is at least as good. So this member need not
+     * start it. */
+    bool is_unneeded;
+    /* The task should not start from the local checkpoint yet: another member runs it, starts it, is about to await it
+     * with a newer checkpoint, or does not respond. */
+    bool is_deferring;
+    /* Since this time `is_deferring` has been set, with this member in sync and without a donor. It is 0 otherwise. */
+    int64_t deferring_since_ns;
+    /* Another member backfills the task, or has precedence in starting it. */
+    bool awaits_backfill;
+    /* The last time at which `awaits_backfill` was set, or 0. */
+    int64_t awaited_backfill_ns;
     struct incoming_state incoming;
-    struct kap_buf state;                    /* taken from the donor */
-    struct kap_point_set *backfilled_points; /* the points that it has from filling; NULL: none */
+    /* The part of the donor's state that has arrived. */
+    struct kap_buf state;
+    /* The points that the donor's state has from a backfill, and that must not count again if they arrive. May be
+     * NULL. */
+    struct kap_point_set *backfilled_points;
 };
 
-struct transfer_session { /* a state under way, in either direction */
+/* A transfer of bytes in pieces, between this member and one other. An outgoing session sends a task's state or missed
+ * input, and an incoming one receives a checkpoint. Sessions are guarded by the lock of struct kap_transfer. */
+struct transfer_session {
     struct transfer_session *next;
+    /* Identifies the session among those of the sending member. */
     uint64_t number;
+    /* The other member. */
     kap_uuid peer;
+    /* The ID of the task, or "" for missed input. */
     char *id;
-    int64_t until_ns;     /* 0: it was given up */
-    struct kap_buf bytes; /* incoming */
-    /* The rest is for outgoing ones. */
-    struct kap_buf *pieces; /* Those before `nsent` are freed. */
+    /* When the session expires. It is 0 if the session was abandoned. */
+    int64_t until_ns;
+    /* The bytes that an incoming session has received. */
+    struct kap_buf bytes;
+    /* --- Fields of outgoing sessions --- */
+    /* The pieces in their order. Those before index `nsent` were sent, and are freed. */
+    struct kap_buf *pieces;
     size_t nsent, npieces, pieces_cap;
+    /* Numbers of bytes that were sent and that were added so far. */
     uint64_t sent_bytes, size;
-    bool is_growing; /* A thread adds pieces, so the transfer must stay on its list. */
-    /* When it has stopped growing: */
+    /* A thread is still adding pieces, so the session must stay on its list. */
+    bool is_growing;
+    /* The result of producing the pieces. These three fields are valid once `is_growing` is false. */
     struct transfer_state_info info;
     enum kap_status status;
     struct kap_error err;
 };
 
 struct kap_transfer_stats {
+    /* Numbers of waiting tasks, and of tasks that continue here until other members have them. */
     size_t waiting, leaving;
+    /* Numbers of states received and sent, of tasks started without a donor, of checkpoints sent and stored for other
+     * members, and of failed attempts to receive a state. */
     uint64_t received, sent, from_checkpoint, checkpoints_sent, checkpoints_stored, failed;
 };
 
-/* A member remembers so many entries for changes. They may arrive while it is still busy with an earlier change. */
+/* A member remembers this many entries for task changes, as they may arrive while it is still busy with an earlier
+ * change. */
 enum { TRANSFER_CHANGES = 64 };
 
 struct kap_transfer {
     struct kap_transfer_options opts;
     struct kap_tasks *tasks;
-    struct waiting_task *waiting_tasks; /* the thread's, as are the next two */
-    bool was_alone;                     /* since it refuses clients */
-    bool others_continued;              /* others continued when this member was stopped before this start */
-    int64_t gap_penalty_ns;             /* see kap_transfer_logged_position() */
-    /* The position up to which the previous process has had input. 0: it had none, or the tasks of this start have begun. */
+    /* The waiting tasks. This field and the next two belong to the transfer thread. */
+    struct waiting_task *waiting_tasks;
+    /* This server has been without other members at some time since it began to refuse clients. */
+    bool was_alone;
+    /* Other members continued when the previous process of this member was stopped. */
+    bool others_continued;
+    /* By this much the input log counts as older when members that start together are ranked, because it has a gap. */
+    int64_t gap_penalty_ns;
+    /* The position up to which the previous process had input. After a restart, the member with the highest one starts
+     * the tasks. It is INT64_MAX until it is known, and 0 if there was no input or once the tasks of the restart have
+     * started. */
     _Atomic int64_t state_ns;
     pthread_t thread;
+    /* The thread was started, and has not been joined. */
     bool is_running;
-    kap_mutex lock; /* of all that follows */
+    /* Guards all following fields. */
+    kap_mutex lock;
+    /* Broadcast to the threads that wait for a change of these fields or of a session. */
     pthread_cond_t wakeup;
+    /* New waiting tasks that the thread has not moved to `waiting_tasks` yet. */
     struct waiting_task *new_tasks;
+    /* - `has_work`: the next round is to begin at once.
+     * - `is_stopping`: the thread is to end.
+     * - `is_leaving`: this member is transferring its tasks to others, because it stops or is removed. */
     bool has_work, is_stopping, is_leaving;
+    /* If the member is still there at this time, its removal has failed, and it accepts tasks again. */
     int64_t leaving_until_ns;
-    int64_t members_changed_ns;                /* when the members changed; 0: checkpoints were sent since */
-    int64_t refuses_until_ns;                  /* clients, as it is being removed; 0: it does not */
-    int64_t applied_runs_ns[TRANSFER_CHANGES]; /* the runs of the latest entries for changes, as a ring */
+    /* When the members last changed, or 0 if the checkpoints were sent again since then. */
+    int64_t members_changed_ns;
+    /* Until this time clients are refused, as this member is being removed. It is 0 if they are not refused. */
+    int64_t refuses_until_ns;
+    /* A ring with the runs of the latest entries for task changes. `nchanges` counts all such entries. */
+    int64_t applied_runs_ns[TRANSFER_CHANGES];
     size_t nchanges;
-    int64_t awaited_run_ns; /* the next run of the task that waits for its change; 0: none does */
-    bool is_change_due;     /* then: its entry has come, and the input waits */
-    bool has_missed_input;  /* see kap_transfer_stop_replicas() */
+    /* The next run of the task that waits for the entry of its change, or 0 if no task does. */
+    int64_t awaited_run_ns;
+    /* The entry for `awaited_run_ns` has arrived, and the input waits until the task has stopped. */
+    bool is_change_due;
+    /* This member has missed input. kap_transfer_stop_replicas() waits until the thread has stopped the affected
+     * tasks. */
+    bool has_missed_input;
     struct transfer_session *outgoing, *incoming;
+    /* The number of the latest session or checkpoint that this member has begun to send. */
     uint64_t last_session;
     struct kap_transfer_stats stats;
 };
 
+/* Returns the monotonic time. */
 static inline int64_t transfer_now(const struct kap_transfer *h)
 {
     return kap_clock_mono(h->opts.clock);
 }
 
+/* What another member reports about its replica of a task. */
 struct replica_report {
     enum kap_replica_status status;
-    bool is_backfilling, is_starting; /* see struct kap_task_replica */
-    int64_t saved_ns;                 /* seeking or absent: see kap_tasks_saved_position() */
-    int64_t state_ns;                 /* see struct kap_transfer */
-    bool is_in_sync;                  /* both members have all input of one view */
-    int64_t running_since_ns;         /* see kap_transfer_feed.first_position */
+    /* With `is_backfilling`, the replica awaits a state that is being backfilled. With `is_starting`, it has its state
+     * and will run in a moment. */
+    bool is_backfilling, is_starting;
+    /* Position of that member's checkpoint, or 0 if it has none. It is set only if the replica is absent or awaits its
+     * state. */
+    int64_t saved_ns;
+    /* That member's `state_ns` in struct kap_transfer: how far its input went before a restart. */
+    int64_t state_ns;
+    /* That member has all input of a view that contains this one. */
+    bool is_in_sync;
+    /* Position of the first entry that the process of that member has received. */
+    int64_t running_since_ns;
 };
 
-/* The answer to a member that asks for this run and this graph of a task; 0 stands for any. */
+/* Returns the status to report to a member that asks for this run and this graph fingerprint of a task. The value 0
+ * matches any. */
 struct replica_report transfer_report_replica(struct kap_task_replica here, int64_t run_ns, uint64_t graph);
 
-struct contender { /* a member that may begin a task which none runs */
+/* A member that might start a task that no member runs. */
+struct contender {
+    /* The task is placed on the member. */
     bool is_placed;
+    /* Position of the member's checkpoint, or 0 if it has none. */
     int64_t saved_ns;
 };
+
+/* Which of two members is to start such a task. */
 enum transfer_precedence {
-    TRANSFER_UNDECIDED,  /* The placement does not decide between them. */
-    TRANSFER_GOES_FIRST, /* The other member gives way. */
-    TRANSFER_GIVES_WAY,  /* This member stops seeking. */
-    TRANSFER_WAITS,      /* The other member is about to seek, and has the newer checkpoint. */
+    /* Placement and checkpoints do not decide between the two. */
+    TRANSFER_UNDECIDED,
+    /* This member goes first, as the other one will stop waiting for the task. */
+    TRANSFER_GOES_FIRST,
+    /* This member stops waiting for the task, and leaves it to the other one. */
+    TRANSFER_GIVES_WAY,
+    /* This member waits, as the other one has the newer checkpoint and is about to await the task too. */
+    TRANSFER_WAITS,
 };
-/* What a member that seeks a task does about another member. */
+/* Decides the precedence between this member, which awaits a task, and another one whose replica has the status
+ * `other_status`. */
 enum transfer_precedence transfer_decide_precedence(struct contender own, struct contender other,
                                                     enum kap_replica_status other_status);
 
-/* What a member has of some tasks: presences[i] for ids[i]. False: it did not answer. */
+/* Asks a member about its replicas of `n` tasks, and sets reports[i] for tasks[i]. Returns false if it does not
+ * respond. */
 bool transfer_request_status(struct kap_transfer *h, const char *member, struct waiting_task *const *tasks, size_t n,
                              int64_t timeout_ns, struct replica_report *reports);
+/* Finds another member that runs this run of the task. Returns false if none responds that it does. */
 bool transfer_find_replica(struct kap_transfer *h, struct kap_str task, int64_t run_ns, int64_t timeout_ns,
                            kap_uuid ret_member);
 
-/* Those that seek: transfer_receive.c. Their input is held back from transfer_prepare_waiting_tasks() on; the array is the caller's. */
+/* Performs one round for all waiting tasks: finds their donors, fetches states, and starts the tasks that can start.
+ * Runs on the transfer thread. */
 void transfer_advance_waiting_tasks(struct kap_transfer *h);
-/* Who runs what? `donor` of each is set. True: all that may be alive have been heard, `nheard` of them. */
+/* Asks all live members about the tasks, and updates each task's `donor` and the fields that say why it waits. Returns
+ * true if all of them have responded. `*nresponded` is the number of those that have. */
 bool transfer_find_donors(struct kap_transfer *h, struct waiting_task **tasks, size_t n, size_t *nresponded);
-void transfer_adopt_new_tasks(struct kap_transfer *h); /* new ones are among those that seek */
+void transfer_adopt_new_tasks(struct kap_transfer *h); /* Moves the tasks from `new_tasks` to `waiting_tasks`. */
+/* Begins to buffer the input of the waiting tasks, and marks those that no longer wait as done. Returns the others in
+ * an array that the caller frees. */
 struct waiting_task **transfer_prepare_waiting_tasks(struct kap_transfer *h, size_t *ret_n);
+/* Releases one reference, and frees the task with the last one. */
 void transfer_waiting_task_free(struct waiting_task *s);
-/* Appends the next piece of a state or of the input, which may be empty. Sets the number of the transfer, its size and its head in
- * `ask`. It is complete when `bytes` have that size. */
+/* Fetches the next piece of a state or of missed input, and appends it to `bytes`. The piece may be empty. The session
+ * number, the total size and the description of the state are stored in `request`, which is reused for the next piece.
+ * The transfer is complete when `bytes` has that size. */
 enum kap_status transfer_fetch_piece(struct kap_transfer *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
                                      Kap__Rpc__TaskPiece *request, struct kap_buf *bytes, struct kap_error *err);
-/* Waits for a moment until the engine was given the entry of that position. False: it was not. */
+/* Waits up to a second until the entry at that position was passed to the engine. Returns false if it was not. */
 bool transfer_await_position(struct kap_transfer *h, int64_t position_ns);
 
-bool transfer_reaches_other_member(struct kap_transfer *h); /* another member that can be reached */
-void transfer_wait(struct kap_transfer *h, int64_t ns);     /* under the lock, for any change */
-/* Sleeps, but not into the end. False: it has come. */
+bool transfer_reaches_other_member(struct kap_transfer *h); /* Returns true if another member is alive and connected. */
+/* Waits up to `ns` for a broadcast of `wakeup`. The caller holds the lock. */
+void transfer_wait(struct kap_transfer *h, int64_t ns);
+/* Sleeps for `ns`, or until the state transfer is stopped. Returns false if it is stopped. */
 bool transfer_sleep(struct kap_transfer *h, int64_t ns);
-/* After a start, and after input was missed: transfer_missed_input.c. */
+/* At the start, reads what the previous process has recorded about its stop, and plans the recovery of the waiting
+ * tasks from the input log. */
 void transfer_plan_restart(struct kap_transfer *h);
+/* If `has_missed_input` is set, stops the tasks that also run on another member, so that they await their state from
+ * there. */
 void transfer_handle_missed_input(struct kap_transfer *h);
 
+/* Registers the RPC handlers of transfer_send.c. */
 void transfer_register_handlers(struct kap_transfer *h);
-/* Drops transfers that were not continued; all of them when `all`. */
+/* Frees the sessions that have expired, or with `all` every session. One that is still growing is only marked as
+ * abandoned. Takes the lock. */
 void transfer_expire_sessions(struct kap_transfer *h, bool all);
 void transfer_session_free(struct transfer_session *t);
-/* The next three need the lock. A new transfer is on the list; NULL: the list is full. */
+/* The next three functions need the lock. This one adds a new session to the list, and returns NULL if the list is
+ * full. */
 struct transfer_session *transfer_session_new(struct transfer_session **list, uint64_t number, struct kap_str peer,
                                               struct kap_str id);
+/* Returns the session with that member and number, or NULL. */
 struct transfer_session *transfer_session_find(struct transfer_session *list, struct kap_str peer, uint64_t number);
+/* Removes a session from its list without freeing it. */
 void transfer_session_unlink(struct transfer_session **at, const struct transfer_session *t);
 
-/* transfer_checkpoints.c */
+/* The RPC handler that receives a piece of another member's checkpoint, and stores the checkpoint after its last
+ * piece. */
 enum kap_status transfer_receive_checkpoint(void *state_transfer, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                             struct kap_error *err);
-/* Adjusts the position of a copy to the input log of a member that came into step at `merged_ns`. False: no position fits. */
+/* Adjusts the position of a checkpoint to the input log of a member that got in sync at the position `merged_ns`.
+ * Returns false if the checkpoint is from before that, so that no position fits. */
 bool transfer_fit_checkpoint(struct kap_saved_task *copy, int64_t merged_ns);
 
 #endif

@@ -1,4 +1,7 @@
-/* Tasks that have missed input: those of a process that has just started, and of a member that has joined a view. */
+/* Handles the tasks that have missed input, in two cases. After a restart, they get a recovery from the input log, and
+ * what the previous process recorded at its stop helps to decide which member starts them. After this member has joined
+ * a view, the tasks that also run on another member stop, and await their state from there. transfer_impl.h explains
+ * the terms. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/log.h"
@@ -6,12 +9,16 @@
 #include "net/rpc/wire.h"
 #include "tasks/checkpoint.h"
 
-#define OTHERS_CONTINUED_NAME KAP_STR("others-went-on") /* is there after a stop that others outlived */
-#define STOP_POSITION_NAME KAP_STR("received-points")   /* begins with the time of the last stop */
-#define GAP_NS KAP_S /* An input log that leaves out points does so for at least this long. */
+/* A checkpoint file of this name exists if other members continued at the last stop. */
+#define OTHERS_CONTINUED_NAME KAP_STR("others-went-on")
+/* The checkpoint file of this name begins with the position of the input at the last stop. */
+#define STOP_POSITION_NAME KAP_STR("received-points")
+/* The highest penalty for a gap. An input log that leaves out points does so for at least this long. */
+#define GAP_NS KAP_S
 
-/* --- over a restart --- */
+/* --- Across a restart --- */
 
+/* Writes a small checkpoint file for the next process. A failure is only logged. */
 static void write_stop_note(struct kap_transfer *h, struct kap_str name, struct kap_str bytes)
 {
     KAP_AUTO_FREE char *temporary = NULL;
@@ -32,7 +39,8 @@ void kap_transfer_record_stop(struct kap_transfer *h)
         write_stop_note(h, OTHERS_CONTINUED_NAME, KAP_STR("1"));
 }
 
-/* Once: after a crash nothing of the kind is known. */
+/* Reads a file of write_stop_note(), and returns false if there is none. The file is deleted, so that it is not taken
+ * for current after a crash. */
 static bool consume_stop_note(struct kap_transfer *h, struct kap_str name, struct kap_buf *ret)
 {
     struct kap_error err;
@@ -44,8 +52,8 @@ static bool consume_stop_note(struct kap_transfer *h, struct kap_str name, struc
     return is_there;
 }
 
-/* By how much the input log counts as older, if it has a gap after the checkpoint of a task. A start of all members looks like
- * a gap in each log, so a later gap must weigh more than an earlier one. */
+/* Returns by how much the input log counts as older because it has a gap after the checkpoint of a waiting task. A
+ * start of all members looks like a gap in each log, so a later gap must weigh more than an earlier one. */
 static int64_t compute_gap_penalty(struct kap_transfer *h)
 {
     const struct kap_input_log_stats log = kap_input_log_stats(h->opts.log);
@@ -83,7 +91,7 @@ void transfer_plan_restart(struct kap_transfer *h)
     kap_recovery_unref(recovery);
 }
 
-/* --- after joining a view --- */
+/* --- After joining a view --- */
 
 enum kap_status kap_transfer_fetch_input(struct kap_transfer *h, const char *member, int64_t position_ns,
                                          struct kap_str request, struct kap_buf *ret, struct kap_error *err)
@@ -115,6 +123,7 @@ bool kap_transfer_has_waiting_tasks(struct kap_transfer *h)
     return has_some;
 }
 
+/* The tasks that run or are starting here. */
 struct running_tasks {
     struct kap_tasks *tasks;
     struct waiting_task **v;
@@ -130,11 +139,12 @@ static void collect_running_task(void *ctx, const struct kap_task_input *in)
     r->v[r->n] = KAP_NEW(struct waiting_task);
     *r->v[r->n++] = (struct waiting_task){
         .id = kap_strndup(in->id.p, in->id.n),
-    }; /* The others may have changed it meanwhile. */
+    }; /* The run stays 0, which matches any, as other members may have changed the task meanwhile. */
 }
 
-/* The tasks that other members run too, also those that are no longer placed here: their outputs would be wrong after the gap.
- * Either side may be in the middle of a change of the task. */
+/* Stops the tasks that another member runs or starts too, and makes them await their state. That includes tasks that
+ * are no longer placed here, as their outputs would be wrong after the gap. Either side may be in the middle of a
+ * change of the task. */
 static void stop_replicated_tasks(struct kap_transfer *h)
 {
     struct running_tasks r = { .tasks = h->tasks };
@@ -167,7 +177,8 @@ void transfer_handle_missed_input(struct kap_transfer *h)
         return;
     stop_replicated_tasks(h);
     transfer_adopt_new_tasks(h);
-    kap_free((void *)transfer_prepare_waiting_tasks(h, &nwaiting)); /* Their input is held from now on. */
+    /* This begins to buffer the input of the stopped tasks. */
+    kap_free((void *)transfer_prepare_waiting_tasks(h, &nwaiting));
     kap_lock(&h->lock);
     h->has_missed_input = false;
     pthread_cond_broadcast(&h->wakeup);

@@ -1,4 +1,8 @@
-/* The side that takes. */
+/* The receiving side of the state transfer: it finds a state for each task that waits to start on this member. In each
+ * round, the transfer thread asks the other members about their replicas. If one runs the task, it is the donor, and
+ * its state is fetched in pieces. If none does, the members that wait for the task determine one that starts it from
+ * its checkpoint, and the others then fetch the state from there. Meanwhile the task's input is buffered.
+ * transfer_impl.h has the types, and explains the terms. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/log.h"
@@ -7,16 +11,19 @@
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
-#define BACKFILL_WAIT_NS (35 * KAP_S)    /* for a member that reads a task's past */
-#define BACKFILL_KNOWN_NS (500 * KAP_MS) /* after which it is known who does */
-#define START_WAIT_NS (2 * KAP_S)        /* in which a task that no longer waits begins to run */
-#define FETCH_ROUND_NS (1 * KAP_S)       /* then the members are asked again */
-#define NEW_RUN_NS (2 * KAP_S)           /* a task that was enabled so shortly before has run nowhere */
+/* How long to wait for a member that backfills a task, or has precedence in starting it. */
+#define BACKFILL_WAIT_NS (35 * KAP_S)
+#define BACKFILL_KNOWN_NS (500 * KAP_MS) /* After this time it is known which member backfills a task. */
+#define START_WAIT_NS (2 * KAP_S)  /* A task that has stopped waiting on another member runs there within this time. */
+#define FETCH_ROUND_NS (1 * KAP_S) /* How long one round fetches states, before the members are asked again. */
+#define NEW_RUN_NS (2 * KAP_S)     /* A task that was enabled less than this long ago has not run anywhere. */
 
+/* Maximum number of tasks in one status request. */
 enum { TASKS_PER_REQUEST = 512 };
 
-/* --- calls --- */
+/* --- Requests to other members --- */
 
+/* Copies the reports from the response to a status request. One that does not match its task is ignored. */
 static void read_reports(const Kap__Rpc__PeerAnswer *response, struct waiting_task *const *tasks, size_t n,
                          struct replica_report *reports)
 {
@@ -86,7 +93,7 @@ enum kap_status transfer_fetch_piece(struct kap_transfer *h, const char *member,
     return fits ? KAP_OK : kap_fail(err, KAP_EIO, "a piece does not fit");
 }
 
-/* --- tasks that seek --- */
+/* --- Waiting tasks --- */
 
 void transfer_waiting_task_free(struct waiting_task *s)
 {
@@ -128,14 +135,15 @@ bool kap_transfer_request_state(struct kap_transfer *h, struct kap_str id, int64
     return is_accepted;
 }
 
-/* The run of the task, which is a later one after a change. 0: it does not seek any more. */
+/* Returns the run for which the task awaits its state, which is a later one after a change. Returns 0 if it no longer
+ * waits. */
 static int64_t get_awaited_run(struct kap_transfer *h, const struct waiting_task *s)
 {
     const struct kap_task_replica here = kap_tasks_get_replica(h->tasks, kap_str(s->id));
     return here.status == KAP_TASK_AWAITING_STATE && here.wait_run_ns == s->first_run_ns ? here.run_ns : 0;
 }
 
-/* A task that was changed keeps its position. */
+/* Buffers the measurements that the task reads. A task that was changed keeps its buffer, and so its position. */
 static void buffer_input(struct kap_transfer *h, struct waiting_task *s)
 {
     if (!s->buffer)
@@ -143,6 +151,7 @@ static void buffer_input(struct kap_transfer *h, struct waiting_task *s)
     kap_task_restrict_input_buffer(s->buffer, s->definition.graph);
 }
 
+/* Discards what was received of a donor's state. */
 static void drop_state(struct waiting_task *s)
 {
     s->incoming.number = 0;
@@ -150,7 +159,8 @@ static void drop_state(struct waiting_task *s)
     kap_point_set_unref(KAP_STEAL(s->backfilled_points));
 }
 
-/* Its input is held back from now on. False: it does not seek any more. */
+/* Loads the task's definition if it is new or has changed, and buffers its input from then on. Returns false if the
+ * task no longer waits. */
 static bool prepare_task(struct kap_transfer *h, struct waiting_task *s)
 {
     struct kap_error err;
@@ -161,7 +171,7 @@ static bool prepare_task(struct kap_transfer *h, struct waiting_task *s)
         kap_task_copy_done(&s->definition);
     drop_state(s);
     s->run_ns = run_ns;
-    /* If its script does not evaluate, the start will report that. */
+    /* If the script does not evaluate, the start will report that. */
     s->has_definition = kap_task_copy(h->tasks, kap_str(s->id), &s->definition, &err) == KAP_OK;
     if (s->has_definition)
         buffer_input(h, s);
@@ -173,7 +183,7 @@ static void release_waiting_task(void *waiting_task)
     transfer_waiting_task_free(waiting_task);
 }
 
-/* The task uses what the seeker has until it runs. */
+/* Starts the task. The start holds a reference to `s` until the task runs, as it uses the state and the buffer. */
 static void start_task(struct kap_transfer *h, struct waiting_task *s, const struct kap_task_start_params *from)
 {
     struct kap_task_start_params owned = *from;
@@ -185,7 +195,8 @@ static void start_task(struct kap_transfer *h, struct waiting_task *s, const str
     s->is_done = kap_tasks_start_waiting(h->tasks, kap_str(s->id), s->first_run_ns, &owned);
 }
 
-/* The requests of an earlier run of the task have other keys. */
+/* Describes the buffered input for a start without a donor. Outputs are known from the current run on at the earliest,
+ * as the requests of an earlier run have other keys. */
 static struct kap_buffered_input describe_buffered_input(const struct waiting_task *s)
 {
     return (struct kap_buffered_input){ .buffer = s->buffer,
@@ -195,14 +206,15 @@ static struct kap_buffered_input describe_buffered_input(const struct waiting_ta
                                         .recovery = s->recovery };
 }
 
-/* Tasks whose input is held since the same moment share their past points. */
+/* Returns true if the task needs a takeover recovery that ends at `buffered_after_ns`. Tasks whose input is buffered
+ * from the same position share one. */
 static bool shares_recovery(const struct waiting_task *s, int64_t buffered_after_ns)
 {
     return !s->is_done && !s->has_recovery && !s->is_new_run && s->buffered_after_ns == buffered_after_ns;
 }
 
-/* The task ran on a member that is gone. It continues from the copy of its checkpoint with the points that have arrived here
- * since. */
+/* Plans the recovery of a task that ran on a member that is gone. The task continues from the copy of its checkpoint,
+ * with the points that have arrived here since. */
 static void plan_takeover(struct kap_transfer *h, struct waiting_task *s)
 {
     const struct kap_transfer_options *o = &h->opts;
@@ -219,6 +231,7 @@ static void plan_takeover(struct kap_transfer *h, struct waiting_task *s)
     kap_recovery_unref(recovery);
 }
 
+/* Starts a task from the local checkpoint and the input log. */
 static void start_without_donor(struct kap_transfer *h, struct waiting_task *s)
 {
     drop_state(s);
@@ -227,11 +240,12 @@ static void start_without_donor(struct kap_transfer *h, struct waiting_task *s)
                                           .buffered_after_ns = s->buffered_after_ns,
                                           .is_restart = s->is_restart,
                                           .has_moved = !s->is_restart && !s->is_new_run };
-    /* The held points may be ones that this member had missed. Output IDs do not match the events of an earlier run for them. */
+    /* The buffered points may be ones that this member had missed, and that an earlier run has processed elsewhere.
+     * Output IDs do not recognise the events of an earlier run as equal. */
     from.buffered.overlaps = s->run_ns != s->state_since_ns;
     if (s->takeover_recovery) {
         from.buffered.recovery = s->takeover_recovery;
-        /* The copy of a checkpoint is ahead of the held input if this member lags behind its view. */
+        /* The copy of a checkpoint is ahead of the buffered input if this member lags behind its view. */
         from.buffered.after_ns = KAP_MAX(s->buffered_after_ns, kap_tasks_saved_position(h->tasks, kap_str(s->id)));
     }
     if (from.buffered.recovery)
@@ -251,6 +265,7 @@ static void report_failure(struct kap_transfer *h, const struct waiting_task *s,
     kap_unlock(&h->lock);
 }
 
+/* Logs a warning whenever no data has arrived for TRANSFER_CALL_NS. */
 static void note_progress(struct kap_transfer *h, struct waiting_task *s, bool has_grown)
 {
     if (!has_grown && transfer_now(h) < s->incoming.warn_at_ns)
@@ -261,8 +276,8 @@ static void note_progress(struct kap_transfer *h, struct waiting_task *s, bool h
                 kap_kv_s("task", s->id), kap_kv_s("member", s->incoming.donor), kap_kv_i("bytes", (int64_t)s->state.n));
 }
 
-/* Takes pieces for the time of one round, so that a large state does not hold up a merge, a failover or a stop. The state is
- * complete if no transfer is under way afterwards. */
+/* Fetches pieces for the time of one round, so that a large state does not delay a merge, a failover or a stop. The
+ * state is complete if `incoming.number` is 0 afterwards. */
 static enum kap_status fetch_pieces(struct kap_transfer *h, struct waiting_task *s, struct transfer_state_info *ret,
                                     struct kap_error *err)
 {
@@ -274,7 +289,8 @@ static enum kap_status fetch_pieces(struct kap_transfer *h, struct waiting_task 
     task.graph = s->definition.fingerprint;
     request.task = &task;
     request.wants_read = true;
-    request.position_ns = h->opts.feed.position(h->opts.feed.ctx); /* Later entries are held here. */
+    /* The state must reach this position, as the buffer here has the later entries. */
+    request.position_ns = h->opts.feed.position(h->opts.feed.ctx);
     request.transfer = s->incoming.number;
     do {
         KAP_TRY(transfer_fetch_piece(h, s->incoming.donor, KAP__RPC__PEER_CALL__KIND__TAKE, &request, &s->state, err));
@@ -287,7 +303,8 @@ static enum kap_status fetch_pieces(struct kap_transfer *h, struct waiting_task 
     return KAP_OK;
 }
 
-/* Sets *ret only when the state is complete. */
+/* Begins or continues to fetch the state from the donor. When it is complete and usable, `*ret` describes the start of
+ * the task. Until then `*ret` is not set. */
 static enum kap_status fetch_state(struct kap_transfer *h, struct waiting_task *s, struct kap_task_start_params *ret,
                                    struct kap_error *err)
 {
@@ -300,7 +317,8 @@ static enum kap_status fetch_state(struct kap_transfer *h, struct waiting_task *
     KAP_TRY(fetch_pieces(h, s, &info, err));
     if (s->incoming.number)
         return KAP_OK;
-    /* The task compares its first events with those of the log, so this member must have all that the state contains. */
+    /* The task compares its first events with those of the replicated log, so this member must have all entries that
+     * the state contains. */
     if (!transfer_await_position(h, info.at.position_ns) || !h->opts.await_events(h->opts.ctx) ||
         !h->opts.feed.is_in_sync(h->opts.feed.ctx, kap_str(s->incoming.donor)) ||
         h->opts.feed.merged_position(h->opts.feed.ctx) != s->incoming.merged_ns)
@@ -320,6 +338,8 @@ static enum kap_status fetch_state(struct kap_transfer *h, struct waiting_task *
     return KAP_OK;
 }
 
+/* Fetches the state for one round, and starts the task if the state is complete. After a failure the transfer begins
+ * again in a later round. */
 static void start_from_donor(struct kap_transfer *h, struct waiting_task *s)
 {
     struct kap_task_start_params from;
@@ -336,7 +356,7 @@ static void start_from_donor(struct kap_transfer *h, struct waiting_task *s)
         return;
     }
     start_task(h, s, &from);
-    if (!s->is_done) { /* The task was changed meanwhile, or is not wanted any more. */
+    if (!s->is_done) { /* The task was changed meanwhile, or is no longer to run here. */
         drop_state(s);
         return;
     }
@@ -347,11 +367,15 @@ static void start_from_donor(struct kap_transfer *h, struct waiting_task *s)
     kap_unlock(&h->lock);
 }
 
-/* Of members that seek a task that none runs one begins it, and the others take its state: replicas would
- * differ otherwise. It is the one with the newest state, else the one that comes first for the task. This does not depend on
- * which members are known to be alive, as both may have just started. All members must find the same order, or each would wait
- * for another one. So it depends only on what both of them know.
- * After a restart it is the same member for all tasks, which then share one reading of the past. Later the checkpoints count. */
+/* Returns true if the other member, which also awaits the task, is to start it before this one.
+ *
+ * If no member runs a task, one of those that await it starts it, and the others fetch its state; otherwise the
+ * replicas would differ. That is the member that is already backfilling, else the one with the newest state, else the
+ * first in the task's rendezvous order. All members must find the same order, or each would wait for another one. So it
+ * depends only on what both know, and not on which members are known to be alive, as both may have just started.
+ *
+ * After a restart, the position of the input decides, so one member starts all tasks and they share one reading of the
+ * past. Later the checkpoints decide. */
 static bool other_starts_first(const struct kap_transfer *h, const struct waiting_task *s, const char *member,
                                const struct replica_report *report)
 {
@@ -366,14 +390,16 @@ static bool other_starts_first(const struct kap_transfer *h, const struct waitin
                                        kap_str(h->opts.self));
 }
 
-/* A member has all responses since its start, so the one that has run longest knows the oldest requests. */
+/* Extends the range of known outputs back to a member's start. A member has all responses since its start, so the one
+ * that has run longest knows the oldest requests. */
 static void note_known_outputs(struct waiting_task *s, int64_t running_since_ns)
 {
     if (running_since_ns && (!s->outputs_known_ns || running_since_ns < s->outputs_known_ns))
         s->outputs_known_ns = running_since_ns;
 }
 
-/* A member begins a task that is not placed on it only if its checkpoint is newer than those of the others. */
+/* Returns true if `one` leaves the task to `other`. A member on which the task is not placed gives way to a newer
+ * checkpoint, and to an equal one on a member where it is placed. */
 static bool gives_way(struct contender one, struct contender other)
 {
     return !one.is_placed && (other.saved_ns > one.saved_ns || (other.saved_ns == one.saved_ns && other.is_placed));
@@ -392,6 +418,8 @@ enum transfer_precedence transfer_decide_precedence(struct contender own, struct
                                    : TRANSFER_UNDECIDED;
 }
 
+/* Applies the precedence between this member and another one to a waiting task. If this member goes first, the other's
+ * replica is treated as absent. */
 static void compare_checkpoints(struct kap_transfer *h, const struct kap_placement *p, struct waiting_task *s,
                                 const char *member, struct replica_report *report)
 {
@@ -410,7 +438,9 @@ static void compare_checkpoints(struct kap_transfer *h, const struct kap_placeme
         report->status = KAP_TASK_ABSENT;
 }
 
-/* The first member of a task writes its points to InfluxDB. Any other donor would write those that wait a second time. */
+/* Rates a member that runs the task as a donor; higher is better. A leaving replica is the last choice. The first
+ * replica is the best, as it writes the task's points to InfluxDB: any other donor would write its buffered points a
+ * second time. */
 static int rate_donor(const struct kap_placement *p, const struct waiting_task *s, const char *member,
                       const struct replica_report *report)
 {
@@ -418,8 +448,11 @@ static int rate_donor(const struct kap_placement *p, const struct waiting_task *
     return report->status != KAP_TASK_PRESENT ? 1 : first && strcmp(first, member) == 0 ? 3 : 2;
 }
 
-/* A silent member of the view may run the task. If it stays in the view, no merge follows, so a replica that began here would differ
- * from that one for good. It soon answers or leaves the view. */
+/* Updates the times since which the task has waited for each reason.
+ *
+ * The task also defers to a member of the view that does not respond, as that one may run it. If that member stays in
+ * the view, no merge follows, and a replica that started here would differ from it permanently. The member soon
+ * responds or leaves the view. */
 static void update_wait_times(struct waiting_task *s, bool is_view_silent, int64_t now_ns)
 {
     s->is_deferring |= is_view_silent;
@@ -461,8 +494,8 @@ bool transfer_find_donors(struct kap_transfer *h, struct waiting_task **tasks, s
             tasks[i]->awaits_backfill = tasks[i]->awaits_backfill ||
                                         other_starts_first(h, tasks[i], peers[p].id, &reports[i]);
             note_known_outputs(tasks[i], reports[i].is_in_sync ? reports[i].running_since_ns : 0);
-            if (reports[i]
-                    .is_backfilling) /* That member limits the reading of the past, but a replay before it may take any time. */
+            /* The wait begins anew. That member limits its backfill, but a replay before it may take any time. */
+            if (reports[i].is_backfilling)
                 tasks[i]->no_donor_since_ns = transfer_now(h);
             tasks[i]->has_next_donor |= reports[i].is_starting && reports[i].is_in_sync;
             if (reports[i].status < KAP_TASK_PRESENT || !reports[i].is_in_sync)
@@ -481,6 +514,8 @@ bool transfer_find_donors(struct kap_transfer *h, struct waiting_task **tasks, s
     return all_responded;
 }
 
+/* Frees the tasks that are done. Once no task of the restart is left, the position from before the restart no longer
+ * ranks this member. */
 static void drop_done_tasks(struct kap_transfer *h)
 {
     bool is_starting = false;
@@ -498,7 +533,6 @@ static void drop_done_tasks(struct kap_transfer *h)
         atomic_store(&h->state_ns, 0);
 }
 
-/* All that seek, as an array. */
 struct waiting_task **transfer_prepare_waiting_tasks(struct kap_transfer *h, size_t *ret_n)
 {
     size_t n = 0, nfresh = 0;
@@ -512,7 +546,7 @@ struct waiting_task **transfer_prepare_waiting_tasks(struct kap_transfer *h, siz
         if (prepare_task(h, s))
             v[(*ret_n)++] = s;
         else
-            s->is_done = true; /* disabled, deleted, moved on: of no interest here */
+            s->is_done = true; /* The task was disabled, deleted or placed elsewhere. */
     }
     const int64_t position_ns = nfresh > 0 ? kap_engine_position(h->opts.engine) : 0;
     for (size_t i = 0; i < *ret_n; i++)
@@ -521,7 +555,8 @@ struct waiting_task **transfer_prepare_waiting_tasks(struct kap_transfer *h, siz
     return v;
 }
 
-/* Is it certain that no other member has the state of the task? */
+/* Returns true if the task is to start from the local checkpoint: no other member has its state or has precedence, or
+ * the wait for such a member is over. */
 static bool can_start_without_donor(struct kap_transfer *h, const struct waiting_task *s, bool all_responded,
                                     size_t nresponded)
 {
@@ -536,7 +571,8 @@ static bool can_start_without_donor(struct kap_transfer *h, const struct waiting
     return all_responded || waits_ns > (h->others_continued ? KAP_START_ABSENT_NS : KAP_START_NS);
 }
 
-/* False: this member is stopping, or is being removed, or the others do not accept it. */
+/* Returns true if the placement includes this member. It does not if the member is stopping or being removed, or if the
+ * others do not accept it. */
 static bool accepts_tasks(const struct kap_transfer *h)
 {
     const struct kap_placement p = kap_cluster_get_placement(h->opts.cluster);
@@ -546,7 +582,7 @@ static bool accepts_tasks(const struct kap_transfer *h)
     return false;
 }
 
-/* A member gives another one a single state at a time. */
+/* Returns true if a state is being fetched from that donor. A donor sends another member only one state at a time. */
 static bool is_donor_busy(const struct kap_transfer *h, const char *donor)
 {
     for (const struct waiting_task *s = h->waiting_tasks; s; s = s->next)

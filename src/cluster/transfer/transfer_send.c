@@ -1,7 +1,10 @@
-/* The sending side: answers which tasks are here, and sends their states.
+/* The sending side of the state transfer. It serves three RPCs of other members: WHO reports the status of local
+ * replicas, TAKE sends the state of a task in pieces, and INPUT sends missed input in pieces. transfer_impl.h has the
+ * types, and explains the terms.
  *
- * A job copies a state part by part, as for a checkpoint, and the other member fetches the pieces meanwhile. So no call lasts as
- * long as the copy. The job does not wait for that member, as the checkpoints of all tasks would wait too. */
+ * A background job copies a state part by part, as for a checkpoint, and the other member fetches the pieces meanwhile.
+ * So no call lasts as long as the whole copy. The job does not wait for that member, as the checkpoints of all tasks
+ * would then wait too. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/mem.h"
@@ -9,6 +12,7 @@
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
+/* Maximum number of sessions in each direction. */
 enum { SESSIONS_MAX = 64 };
 
 void transfer_session_free(struct transfer_session *t)
@@ -56,16 +60,18 @@ void kap_transfer_end_sending(struct kap_transfer *h)
     }
 }
 
-/* --- WHO --- */
+/* --- The status of replicas (WHO) --- */
 
 struct replica_report transfer_report_replica(struct kap_task_replica here, int64_t run_ns, uint64_t graph)
 {
     const bool same = (run_ns == 0 || here.run_ns == run_ns) &&
                       (graph == 0 || here.fingerprint == graph || here.is_starting);
-    if (same ||
-        here.status == KAP_TASK_AWAITING_STATE) /* A member that seeks keeps its checkpoint when the task changes. */
+    /* A replica that awaits its state is reported for any run, as its member keeps the checkpoint when the task
+     * changes. */
+    if (same || here.status == KAP_TASK_AWAITING_STATE)
         return (struct replica_report){ here.status, here.is_backfilling, here.is_starting };
-    /* One of both members has not got a change of the task yet. The caller must not begin with an older state meanwhile. */
+    /* One of the two members has not received a change of the task yet. Reporting the replica as starting keeps the
+     * caller from starting with an older state meanwhile. */
     const bool has_state = here.status == KAP_TASK_PRESENT || here.is_starting;
     return (struct replica_report){ .is_starting = has_state && run_ns && here.run_ns != run_ns };
 }
@@ -95,7 +101,8 @@ static enum kap_status handle_status_request(void *ctx, struct kap_str from, con
         reported->presence = (uint32_t)report.status;
         reported->fills = report.is_backfilling;
         reported->starts = report.is_starting;
-        /* The position is read from a file. Only a caller that seeks the task needs it, and that one names its graph. */
+        /* The position is read from a file. Only a caller that awaits the task needs it, and such a caller names the
+         * graph. */
         if (h->tasks &&
             (report.status == KAP_TASK_AWAITING_STATE || (report.status == KAP_TASK_ABSENT && request->graph)))
             reported->saved_ns = kap_tasks_saved_position(h->tasks, kap_pb_str(request->id));
@@ -104,7 +111,7 @@ static enum kap_status handle_status_request(void *ctx, struct kap_str from, con
     return KAP_OK;
 }
 
-/* --- TAKE --- */
+/* --- Sending states and missed input (TAKE and INPUT) --- */
 
 struct transfer_session *transfer_session_find(struct transfer_session *list, struct kap_str peer, uint64_t number)
 {
@@ -138,14 +145,19 @@ struct transfer_session *transfer_session_new(struct transfer_session **list, ui
     return t;
 }
 
-struct producer { /* of the thread that adds the pieces of a transfer */
+/* The context of the thread that adds the pieces to an outgoing session. */
+struct producer {
     struct kap_transfer *h;
     struct transfer_session *session;
+    /* The receiver has asked for the keys of the backfilled points too. */
     bool wants_keys;
 };
 
-/* Under the lock. A member takes one state at a time, so it has given up the earlier ones. False: one of them is still being copied,
- * as its task lags. Further jobs would only pile up behind that one. */
+/* Abandons the states that are being sent to a member. A member fetches one state at a time, so a new request means
+ * that it has given up the earlier ones. The caller holds the lock.
+ *
+ * Returns false if one of them is still being copied because its task lags. Further jobs would only pile up behind that
+ * one. */
 static bool abandon_states(struct kap_transfer *h, struct kap_str peer)
 {
     bool have_ended = true;
@@ -158,7 +170,8 @@ static bool abandon_states(struct kap_transfer *h, struct kap_str peer)
     return have_ended;
 }
 
-/* `id`: of the task; "" for the input. end_pieces() must follow. NULL: this member is too busy. */
+/* Begins an outgoing session for the task `id`, or for missed input if that is "". The caller must end it with
+ * end_pieces(). Returns NULL, and sets `err`, if this member is too busy. */
 static struct transfer_session *begin_session(struct kap_transfer *h, struct kap_str to, struct kap_str id,
                                               struct kap_error *err)
 {
@@ -171,7 +184,8 @@ static struct transfer_session *begin_session(struct kap_transfer *h, struct kap
     }
     kap_unlock(&h->lock);
     if (lags)
-        (void)transfer_sleep(h, KAP_S); /* The caller logs each failure, and asks again at once. */
+        /* The failure is delayed, as the caller logs each one and asks again at once. */
+        (void)transfer_sleep(h, KAP_S);
     if (!t)
         (void)kap_fail(err, KAP_ELIMIT,
                        lags ? "a task of that member lags behind its input"
@@ -179,7 +193,7 @@ static struct transfer_session *begin_session(struct kap_transfer *h, struct kap
     return t;
 }
 
-/* False: the transfer was given up. */
+/* Appends bytes to the pieces of a session. Returns false if the session was abandoned. */
 static bool add_pieces(void *producer, struct kap_str bytes)
 {
     const struct producer *g = producer;
@@ -202,7 +216,7 @@ static bool add_pieces(void *producer, struct kap_str bytes)
     return is_wanted;
 }
 
-/* Another thread may free the transfer afterwards. */
+/* Marks the session as complete, with that status. Another thread may free it afterwards. */
 static void end_pieces(const struct producer *g, enum kap_status status)
 {
     kap_lock(&g->h->lock);
@@ -212,7 +226,8 @@ static void end_pieces(const struct producer *g, enum kap_status status)
     kap_unlock(&g->h->lock);
 }
 
-/* Positions mean the same only within a view. */
+/* Fails unless this member is in sync and the other one is in its view, as positions mean the same only within a
+ * view. */
 static enum kap_status check_in_sync(struct kap_transfer *h, struct kap_str with, struct kap_error *err)
 {
     return h->opts.feed.is_in_sync(h->opts.feed.ctx, with)
@@ -220,7 +235,8 @@ static enum kap_status check_in_sync(struct kap_transfer *h, struct kap_str with
                : kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
 }
 
-/* Returns the number of bytes. */
+/* Appends the keys of the points that the state has from a backfill, which the receiver must not count again. Returns
+ * the number of bytes. */
 static size_t add_backfilled_keys(struct producer *g)
 {
     KAP_AUTO_BUF struct kap_buf keys = { 0 };
@@ -232,6 +248,8 @@ static size_t add_backfilled_keys(struct producer *g)
     return keys.n;
 }
 
+/* Copies the state of a task into the pieces of its session, and describes it in `info`. Fails if the state is of no
+ * use to the receiver. */
 static enum kap_status copy_state(struct producer *g, struct transfer_state_info *info, struct kap_error *err)
 {
     struct kap_transfer *h = g->h;
@@ -240,11 +258,12 @@ static enum kap_status copy_state(struct producer *g, struct transfer_state_info
         .part = add_pieces, .ctx = g, .ret_position_ns = &info->queried_ns, .ret_at = &info->at
     };
     const int64_t merged_ns = h->opts.feed.merged_position(h->opts.feed.ctx);
-    /* The worker may not have been sent the latest entries, as it has no task for them. */
+    /* The worker may not have been sent the latest entries, as it has no task for them. The state covers them
+     * nevertheless. */
     const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
     KAP_TRY(kap_engine_export_parts(h->opts.engine, id, sink, err));
     info->at.position_ns = KAP_MAX(info->at.position_ns, position_ns);
-    /* The next outputs of the task come from the other member, and must not overtake these. */
+    /* The next outputs of the task come from the other member, and must not overtake those made here. */
     if (!h->opts.await_events(h->opts.ctx) || !h->opts.feed.await_looped(h->opts.feed.ctx))
         return kap_fail(err, KAP_ETIMEOUT, "the leader has not confirmed the alerts and looped points of this member");
     KAP_TRY(check_in_sync(h, kap_str(g->session->peer), err));
@@ -261,6 +280,8 @@ static void run_copy(void *producer)
     end_pieces(g, copy_state(g, &g->session->info, &g->session->err));
 }
 
+/* Begins a session for the state of a task, and starts the job that copies it. Sets `*number` to the session's
+ * number. */
 static enum kap_status begin_sending_state(struct kap_transfer *h, struct kap_str to,
                                            const Kap__Rpc__TaskPiece *request, uint64_t *number, struct kap_error *err)
 {
@@ -278,6 +299,7 @@ static enum kap_status begin_sending_state(struct kap_transfer *h, struct kap_st
     return KAP_OK;
 }
 
+/* Begins a session with the complete response to a request for missed input. Sets `*number` to the session's number. */
 static enum kap_status begin_sending_input(struct kap_transfer *h, struct kap_str to,
                                            const Kap__Rpc__TaskPiece *request, uint64_t *number, struct kap_error *err)
 {
@@ -292,7 +314,8 @@ static enum kap_status begin_sending_input(struct kap_transfer *h, struct kap_st
     return KAP_OK;
 }
 
-/* Under the lock, as are the next two. Waits for a full piece or the last one, but answers in time. NULL: the transfer is gone. */
+/* Waits until the session has a full piece or its last one, but not so long that the caller's RPC times out. Returns
+ * NULL if the session is gone. The caller holds the lock, as for the next two functions. */
 static struct transfer_session *await_piece(struct kap_transfer *h, struct kap_str to, uint64_t number)
 {
     for (const int64_t until_ns = transfer_now(h) + TRANSFER_CALL_NS / 2;;) {
@@ -307,6 +330,8 @@ static struct transfer_session *await_piece(struct kap_transfer *h, struct kap_s
     }
 }
 
+/* Moves the next piece, if there is one, into the response. While the session grows, the reported size is one byte too
+ * large, so the receiver keeps asking. */
 static void fill_piece(struct transfer_session *t, struct kap_arena *arena, Kap__Rpc__TaskPiece *piece)
 {
     if (t->nsent < t->npieces) {
@@ -323,7 +348,8 @@ static void fill_piece(struct transfer_session *t, struct kap_arena *arena, Kap_
     piece->clock_ns = t->info.at.clock_ns;
 }
 
-/* The piece has the number of its transfer and its offset. */
+/* Completes the response `piece`, which already has its session number and offset. The session is freed after its last
+ * piece, or a failure. */
 static enum kap_status send_next_piece(struct kap_transfer *h, struct kap_str to, struct kap_arena *arena,
                                        Kap__Rpc__TaskPiece *piece, struct kap_error *err)
 {
@@ -343,6 +369,8 @@ static enum kap_status send_next_piece(struct kap_transfer *h, struct kap_str to
     return st;
 }
 
+/* The RPC handler for TAKE and INPUT. The first request of a transfer has the session number 0, and begins the
+ * session. */
 static enum kap_status handle_piece_request(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                             struct kap_error *err)

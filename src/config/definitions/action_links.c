@@ -1,3 +1,6 @@
+/* Implements config/definitions/action_links.h: the keys that sign action links, and the counts of their uses. Both are
+ * entries in the map of struct kap_users (config/definitions/users_impl.h). Signing must not block, so a new key is
+ * first kept in memory, and stored later. */
 #include "config/definitions/action_links.h"
 
 #include "base/base64.h"
@@ -5,10 +8,13 @@
 #include "base/random.h"
 #include "config/definitions/users_impl.h"
 
-#define KEY_PREFIX "_key:" /* no valid name of a user begins like these */
+/* Prefixes of the IDs of keys and of use counts. No valid user name begins with them. */
+#define KEY_PREFIX "_key:"
 #define COUNT_PREFIX "_ans:"
+/* How long a key is used to sign new links. */
 #define KEY_SIGNING_S (INT64_C(30) * 86400)
-#define COUNT_LIFETIME_S (KAP_ACTION_LINK_VALID_S + 86400) /* longer than any link that could repeat an answer */
+/* How long a use count is kept. It must outlast every link by which the same request could be repeated. */
+#define COUNT_LIFETIME_S (KAP_ACTION_LINK_VALID_S + 86400)
 
 enum { KEY_BYTES = 32 };
 
@@ -17,18 +23,19 @@ static char *make_key_id(uint16_t number)
     return kap_asprintf(KEY_PREFIX "%04x", number);
 }
 
+/* Allocates an entry, which takes ownership of `id`. */
 static struct entry *new_entry(char *id, int64_t until_s)
 {
     struct entry *e = KAP_NEW(struct entry);
     e->name = id;
-    e->db = kap_strdup(""); /* earlier versions take it for a token that may write nowhere */
+    e->db = kap_strdup(""); /* Earlier releases then read the entry as a subscription token that may write nowhere. */
     e->until_s = until_s;
     return e;
 }
 
-/* --- keys --- */
+/* --- Signing and verifying --- */
 
-/* With the lock held. The newest key if it still signs; else NULL. */
+/* Returns the newest key that stays valid for longer than a new link, or NULL. The caller holds `lock`. */
 static const struct entry *find_signing_key(struct kap_users *u, int64_t now_s)
 {
     const struct entry *newest = NULL;
@@ -41,7 +48,7 @@ static const struct entry *find_signing_key(struct kap_users *u, int64_t now_s)
     return newest;
 }
 
-/* With the lock held. */
+/* Creates a random key with an unused number, in memory only. The caller holds `lock`. */
 static const struct entry *make_key(struct kap_users *u, int64_t now_s)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -62,6 +69,7 @@ static const struct entry *make_key(struct kap_users *u, int64_t now_s)
     return e;
 }
 
+/* Returns the number in a key's ID, by which links refer to the key. */
 static uint16_t get_key_number(const struct entry *key)
 {
     return (uint16_t)strtoul(key->name + sizeof KEY_PREFIX - 1, NULL, 16);
@@ -95,16 +103,17 @@ bool kap_action_link_check(struct kap_users *u, struct kap_str token, int64_t no
     return is_valid;
 }
 
-/* --- the store --- */
+/* --- Storing and deleting entries --- */
 
 static bool is_unstored_key(const struct entry *e, int64_t now_s)
 {
     return e->link_key && e->is_unstored;
 }
 
+/* Returns whether the entry is an expired key or use count. */
 static bool is_expired(const struct entry *e, int64_t now_s)
 {
-    return !e->user && e->until_s && e->until_s <= now_s; /* sessions are removed by sessions.c */
+    return !e->user && e->until_s && e->until_s <= now_s; /* Sessions are deleted by sessions.c. */
 }
 
 static bool is_key(const struct entry *e, int64_t now_s)
@@ -112,6 +121,7 @@ static bool is_key(const struct entry *e, int64_t now_s)
     return e->link_key != NULL;
 }
 
+/* Sets *ret to the IDs of the entries that `matches` accepts, copied into `arena`, and returns their number. */
 static size_t collect_ids(struct kap_users *u, bool (*matches)(const struct entry *e, int64_t now_s), int64_t now_s,
                           struct kap_arena *arena, struct kap_str **ret)
 {
@@ -137,7 +147,8 @@ static enum kap_status drop_matching(struct kap_users *u, bool (*matches)(const 
     return KAP_OK;
 }
 
-/* It may be dropped meanwhile, by another member. */
+/* Writes a key from memory to the store. Does nothing if the key no longer exists, since another member may have
+ * deleted it meanwhile. */
 static enum kap_status store_key(struct kap_users *u, struct kap_str id, struct kap_error *err)
 {
     struct entry *copy = NULL;
@@ -169,17 +180,19 @@ enum kap_status kap_action_link_keys_drop(struct kap_users *u, struct kap_error 
     return drop_matching(u, is_key, 0, err);
 }
 
-/* --- answers --- */
+/* --- Use counts --- */
 
 static char *make_count_id(uint64_t alert)
 {
     return kap_asprintf(COUNT_PREFIX "%016llx", (unsigned long long)alert);
 }
 
+/* How often links have changed the acknowledgement of an alert, and how often they have silenced it. */
 struct counts {
     uint32_t acknowledged, silenced;
 };
 
+/* Returns the use counts with this ID, or zeros if there is no such entry. */
 static struct counts get_counts(struct kap_users *u, const char *id)
 {
     struct counts ret = { 0 };
@@ -191,6 +204,8 @@ static struct counts get_counts(struct kap_users *u, const char *id)
     return ret;
 }
 
+/* Appends what identifies an acknowledgement, which is a kind of silence, to the buffer `ctx` that is hashed into the
+ * fingerprint. */
 static void add_acknowledgement(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
     kap_buf_addf(ctx, "%.*s %lld", KAP_STR_ARG(s->id), (long long)s->created_ns);

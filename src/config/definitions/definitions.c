@@ -1,7 +1,10 @@
-/* The registry of definitions. This member's changes are parsed before they are stored, and applied once durable;
- * those of others on arrival. A change that the disk refuses is undone. Tasks and templates are applied on another
- * thread, because a start waits. Overrides of the configuration and forwarded databases are read again as a whole.
- * Each kind names its folders in the load directory. */
+/* Implements the registry of definitions, which config/definitions/definitions.h explains. A change made on this member
+ * is parsed on the caller's thread and passed to the store. The store calls kap_definitions_changed() once the change
+ * is durable, which applies the parsed result; a change that the disk refuses is undone by the store. Changes of other
+ * members are parsed and applied when they arrive.
+ *
+ * Some kinds are only notified of changes: tasks and templates, which are applied on another thread because starting a
+ * task blocks, and configuration overrides and database settings, which are reread as a whole. */
 #include "config/definitions/definitions.h"
 
 #include "base/lock.h"
@@ -10,12 +13,17 @@
 
 #include <stdatomic.h>
 
+/* The state of one kind of definitions. */
 struct kind {
-    _Atomic(const struct kap_definition_type *) type; /* NULL: nobody uses this kind */
-    void *ctx;                                        /* It is set before `type`. */
-    kap_mutex
-        change_lock; /* This member makes one change at a time, so the observer learns what each one has replaced. */
-    void *parsed;    /* of that change. The store's thread takes it while the one that holds `change` waits. */
+    /* NULL while the kind is not registered. */
+    _Atomic(const struct kap_definition_type *) type;
+    /* Passed to the functions of `type`. It is set before `type`, which publishes it to other threads. */
+    void *ctx;
+    /* Serialises the changes of this member, so that the observer gets the exact text that each one has replaced. */
+    kap_mutex change_lock;
+    /* The parsed definition of the change in progress. The store's thread takes it while the holder of `change_lock`
+     * waits. */
+    void *parsed;
 };
 
 struct kap_definitions {
@@ -27,8 +35,8 @@ struct kap_definitions {
 
 /* --- IDs --- */
 
-/* Is it a letter? The marks, digits and signs of the blocks that people name things in are left out by range;
- * what is beyond is taken as a letter. */
+/* Returns whether a non-ASCII code point counts as a letter. This is an approximation: it excludes the ranges of
+ * combining marks, digits and symbols in the commonly used Unicode blocks, and accepts everything else. */
 static bool is_letter(uint32_t rune)
 {
     static const struct {
@@ -64,7 +72,7 @@ bool kap_id_valid(struct kap_str id)
     return true;
 }
 
-/* --- life --- */
+/* --- Creation and destruction --- */
 
 struct kap_definitions *kap_definitions_new(const struct kap_definition_store *store)
 {
@@ -95,10 +103,11 @@ void kap_definitions_observe(struct kap_definitions *d, kap_definition_observer_
     d->observer_ctx = ctx;
 }
 
-/* --- putting into effect --- */
+/* --- Applying definitions --- */
 
-/* A definition that cannot be used is only logged, because it must not keep the others from taking effect. `json` NULL:
- * a deletion. `parsed` NULL: it is not parsed yet. */
+/* Puts a definition into effect, or removes it if `json` is NULL. `parsed` is the result of parse(), or NULL if the
+ * text still has to be parsed. An unusable definition is only logged, because it must not keep the others from taking
+ * effect. */
 static void apply_definition(const struct kap_definition_type *type, void *ctx, struct kap_str id,
                              const struct kap_str *json, void *parsed)
 {
@@ -115,11 +124,13 @@ static void apply_definition(const struct kap_definition_type *type, void *ctx, 
         type->remove(ctx, id);
 }
 
+/* The context of load_one(). */
 struct loading {
     const struct kap_definition_type *type;
     void *ctx;
 };
 
+/* Applies one stored definition while its kind is being registered. */
 static bool load_one(void *arg, struct kap_str id, struct kap_str json)
 {
     const struct loading *l = arg;
@@ -167,12 +178,12 @@ void kap_definitions_apply(struct kap_definitions *d, enum kap_definition_kind k
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const enum kap_status st = type ? kap_definitions_get(d, kind, id, &text, NULL) : KAP_ESTATE;
     const struct kap_str json = kap_buf_str(&text);
-    /* After any other result the server stops. It reads the definition at its next start. */
+    /* Any other result means that the server is stopping. It reads the definition at its next start. */
     if (st == KAP_OK || st == KAP_ENOTFOUND)
         apply_definition(type, d->kinds[kind].ctx, id, st == KAP_OK ? &json : NULL, NULL);
 }
 
-/* --- reading and changing --- */
+/* --- Reading and changing --- */
 
 enum kap_status kap_definitions_get(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                                     struct kap_buf *ret, struct kap_error *err)
@@ -186,8 +197,9 @@ enum kap_status kap_definitions_each(struct kap_definitions *d, enum kap_definit
     return d->store.each(d->store.ctx, kind, fn, ctx, err);
 }
 
-/* The text is parsed here and not on the control loop. So nothing is stored that cannot be read, and a definition that
- * makes the parser hang leaves this member able to delete it. */
+/* Parses a definition and writes it to the store, unless the type parses for itself. Parsing here instead of on the
+ * control loop ensures that nothing unreadable is stored, and that this member can still delete a definition that makes
+ * the parser hang. The caller holds `change_lock`. */
 static enum kap_status parse_and_store(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                                        struct kap_str json, struct kap_error *err)
 {
@@ -202,7 +214,8 @@ static enum kap_status parse_and_store(struct kap_definitions *d, enum kap_defin
     return st;
 }
 
-/* `json` NULL: a deletion. */
+/* Stores a definition, or deletes it if `json` is NULL, and notifies the observer. Deleting a missing definition does
+ * nothing. */
 static enum kap_status change_definition(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                                          const struct kap_str *json, struct kap_error *err)
 {

@@ -1,3 +1,5 @@
+/* Parses definition files in YAML or JSON, as declared in config/definitions/files.h. A file is first split into its
+ * YAML documents at lines of "---" or "...", and each document is then parsed into a JSON object by base/yaml.h. */
 #include "config/definitions/files.h"
 
 #include "base/json.h"
@@ -10,13 +12,16 @@
 
 #include <string.h>
 
+/* Number of lines that are searched for look-alike characters, such as typographic quotes, to explain an error. */
 #define MAX_EXPLAINED_LINES 100
 
+/* The keys of task and handler files, which may be written in any case. All but the first NON_STRING_KEYS have strings
+ * as values. */
 static const char *const known_keys[] = { "vars",  "options", "id",   "template-id", "db",    "rp",
                                           "dbrps", "topic",   "kind", "match",       "title", "text" };
 enum { NON_STRING_KEYS = 2 };
 
-/* Their values are texts, whatever they look like. */
+/* Returns whether the YAML value of `key` is read as a string, even if it looks like a number or boolean. */
 static bool is_string_key(const char *key)
 {
     for (size_t i = NON_STRING_KEYS; i < KAP_COUNT(known_keys); i++)
@@ -40,15 +45,17 @@ enum kap_status kap_fail_not_an_object(struct kap_str text, struct kap_error *er
                     (int)n, s.p, kap_buf_str(&why).p);
 }
 
-/* --- documents of a file --- */
+/* --- Splitting a file into YAML documents --- */
 
+/* Returns whether the line starts ("---") or ends ("...") a document. */
 static bool is_separator(struct kap_str line)
 {
     return (kap_str_has_prefix(line, KAP_STR("---")) || kap_str_has_prefix(line, KAP_STR("..."))) &&
            (line.n == 3 || strchr(" \t\r", line.p[3]));
 }
 
-/* "---" that opens one, remarks and directives say nothing yet. */
+/* Returns whether the line has no content: it is blank, a comment, a directive, or a separator that is followed by no
+ * data. */
 static bool has_no_content(struct kap_str line)
 {
     struct kap_str s = line;
@@ -59,11 +66,11 @@ static bool has_no_content(struct kap_str line)
 }
 
 struct document {
-    size_t from, to; /* in the text */
+    size_t from, to; /* Byte offsets of the start and the end in the file's text. */
     bool has_content;
 };
 
-/* The next one from there on. False: there is none. */
+/* Finds the first document with content at or after the offset `from`. Returns false if there is none. */
 static bool next_document(struct kap_str text, size_t from, struct document *ret)
 {
     *ret = (struct document){ from, text.n, false };
@@ -74,7 +81,7 @@ static bool next_document(struct kap_str text, size_t from, struct document *ret
             ret->to = at;
             break;
         }
-        if (is_separator(line)) /* what came before it said nothing */
+        if (is_separator(line)) /* The lines before this separator had no content, so they are skipped. */
             ret->from = at;
         ret->has_content = ret->has_content || !has_no_content(line);
         at += line.n + 1;
@@ -82,7 +89,8 @@ static bool next_document(struct kap_str text, size_t from, struct document *ret
     return ret->has_content;
 }
 
-/* With an empty line for each that stands before it in the file, so that messages name the file's. */
+/* Returns the text of a document, using `out` as storage if needed. The lines before it are replaced by empty ones, so
+ * that the line numbers in error messages are those of the file. */
 static struct kap_str get_document_text(struct kap_str text, const struct document *d, struct kap_buf *out)
 {
     if (d->from == 0 && d->to == text.n)
@@ -95,6 +103,7 @@ static struct kap_str get_document_text(struct kap_str text, const struct docume
     return kap_buf_str(out);
 }
 
+/* Returns the number of the line that contains the offset `at`, from 1. */
 static size_t line_at(struct kap_str text, size_t at)
 {
     size_t line = 1;
@@ -103,8 +112,9 @@ static size_t line_at(struct kap_str text, size_t at)
     return line;
 }
 
-/* --- objects --- */
+/* --- Parsing objects --- */
 
+/* Parses one document, which must be an object, and normalises the case of its known keys. */
 static enum kap_status read_object(struct kap_str text, json_t **ret, struct kap_error *err)
 {
     json_t *tree = NULL;
@@ -146,7 +156,8 @@ static bool is_duration_option(const struct kap_handler_type *type, const char *
     return false;
 }
 
-/* People write "30s", definitions have nanoseconds. What is no duration is left for the definition's reader to refuse. */
+/* Converts the durations in a handler's options from strings such as "30s" to nanoseconds, which definitions use. An
+ * invalid duration is left unchanged, and is rejected later when the handler is read. */
 static void convert_durations(json_t *tree)
 {
     const struct kap_handler_type *type = find_handler_type(json_string_value(json_object_get(tree, "kind")));
@@ -171,7 +182,7 @@ enum kap_status kap_handler_file_read(struct kap_str text, json_t **ret, struct 
     enum kap_status st = KAP_OK;
     json_t *list = json_array(), *tree;
     if (!next_document(text, 0, &d))
-        st = read_object(text, &tree, err); /* which says what is wrong */
+        st = read_object(text, &tree, err); /* The file has no content, so this call fails with a suitable message. */
     for (bool more = d.has_content; more && st == KAP_OK; more = next_document(text, d.to, &d)) {
         st = read_object(get_document_text(text, &d, &one), &tree, err);
         if (st == KAP_OK) {

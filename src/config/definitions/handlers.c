@@ -1,3 +1,6 @@
+/* Implements config/definitions/handlers.h. It has three parts: the callbacks by which the registry of definitions puts
+ * stored topic handlers into effect, the loading of handlers from files, and the functions that store and delete
+ * them. */
 #include "config/definitions/handlers.h"
 
 #include "base/mem.h"
@@ -8,15 +11,16 @@
 struct kap_topic_handlers {
     struct kap_definitions *definitions;
     struct kap_topics *topics;
-    kap_mutex change_lock; /* It is held from the check whether an ID is taken to the change. */
+    kap_mutex change_lock; /* Held from the check whether an ID is in use until the change is stored. */
 };
 
+/* Appends "TOPIC/HANDLER", the ID under which a handler is stored. */
 static void make_key(struct kap_buf *b, struct kap_str topic, struct kap_str id)
 {
     kap_buf_addf(b, "%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(id));
 }
 
-/* "TOPIC/HANDLER"; neither has a '/'. */
+/* Splits "TOPIC/HANDLER" into its parts, neither of which contains a '/'. Returns false if there is no '/'. */
 static bool split_key(struct kap_str key, struct kap_str *topic, struct kap_str *id)
 {
     const char *slash = memchr(key.p, '/', key.n);
@@ -37,6 +41,8 @@ static enum kap_status decode_spec(struct kap_str topic, struct kap_str text, st
     return st;
 }
 
+/* This function and the next three are the callbacks of struct kap_definition_type. The parsed form is a struct
+ * kap_handler_spec. */
 static enum kap_status parse_handler(void *ctx, struct kap_str key, struct kap_str json, void **ret,
                                      struct kap_error *err)
 {
@@ -72,9 +78,10 @@ static void remove_handler(void *ctx, struct kap_str key)
         kap_topics_delete_handler(h->topics, topic, id);
 }
 
-/* --- files of the load directory, each with any number of handlers --- */
+/* --- Files of the load directory, each with any number of handlers --- */
 
-/* Rules that the file does not set are the defaults of a new handler, which the server has added. */
+/* Returns whether the rules of a file equal the stored ones, by comparing their JSON. If the file does not set
+ * always-end, the stored value is accepted, because the server may have added it as a default. */
 static bool are_rules_equal(const struct kap_handler_rules *stored, const struct kap_handler_rules *wanted)
 {
     KAP_AUTO_BUF struct kap_buf a = { 0 }, b = { 0 };
@@ -100,6 +107,7 @@ static bool are_handlers_equal(const struct kap_handler_spec *a, const struct ka
             (json_object_size(a->options) == 0 && json_object_size(b->options) == 0));
 }
 
+/* Stores a handler from a file and sets *changed, unless an equal one is stored already. */
 static enum kap_status store_if_changed(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
                                         bool *changed, struct kap_error *err)
 {
@@ -118,6 +126,7 @@ static enum kap_status store_if_changed(struct kap_topic_handlers *h, const stru
     return kap_topic_handlers_put(h, spec, lookup == KAP_OK ? spec->id : NULL, err);
 }
 
+/* Loads one handler of a file, and adds its key to `ids`, so that the loader does not delete it as having no file. */
 static enum kap_status load_handler(struct kap_topic_handlers *h, const json_t *tree, json_t *ids, bool *changed,
                                     struct kap_error *err)
 {
@@ -131,6 +140,7 @@ static enum kap_status load_handler(struct kap_topic_handlers *h, const json_t *
     return st;
 }
 
+/* Loads all handlers of a file, after replacing the references to secrets in their options by the secrets. */
 static enum kap_status load_file(void *ctx, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
     json_t *list = NULL;
@@ -144,19 +154,21 @@ static enum kap_status load_file(void *ctx, const struct kap_definition_file *f,
     return st;
 }
 
+/* Deletes a handler that is no longer in any file. */
 static enum kap_status drop_loaded(void *ctx, struct kap_str key, struct kap_error *err)
 {
     struct kap_str topic, id;
     return split_key(key, &topic, &id) ? kap_topic_handlers_drop(ctx, topic, id, err) : KAP_OK;
 }
 
-/* They are loaded after the schedules that they name, and deleted after the tasks whose alerts they get. */
+/* Handlers are loaded after the on-call schedules that they refer to, and deleted after the tasks whose alerts they
+ * receive. */
 static const struct kap_definition_folder folders[] = {
     { "handlers", .load_rank = 5, .drop_rank = 5, .text_has_ids = true, .load_tree = load_file, .drop = drop_loaded },
     { 0 },
 };
 
-/* --- the kind, and its changes --- */
+/* --- Registration and changes --- */
 
 static const struct kap_definition_type type = {
     .service = "alert",
@@ -201,6 +213,8 @@ static enum kap_status drop_handler(struct kap_topic_handlers *h, struct kap_str
     return kap_definitions_drop(h->definitions, KAP_DEFINITION_HANDLER, kap_buf_str(&key), err);
 }
 
+/* Returns whether the stored handler receives all recoveries (OK events), because it has always-end or no match
+ * condition. */
 static bool gets_all_recoveries(struct kap_topic_handlers *h, const char *topic, const char *id)
 {
     struct kap_handler_spec old;
@@ -211,7 +225,10 @@ static bool gets_all_recoveries(struct kap_topic_handlers *h, const char *topic,
     return had;
 }
 
-/* Handlers that were there before always-end keep to their match. */
+/* Returns a shallow copy of `spec` with the default of always-end applied. That rule sends recoveries even if the match
+ * condition excludes them. It is turned on for a handler that has a match condition and delivers incidents, if the
+ * handler is new or its stored version received all recoveries. Handlers that were defined before the rule existed thus
+ * keep their behaviour. */
 static struct kap_handler_spec apply_defaults(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
                                               const char *old_id)
 {
@@ -222,10 +239,12 @@ static struct kap_handler_spec apply_defaults(struct kap_topic_handlers *h, cons
     return ret;
 }
 
+/* The body of kap_topic_handlers_put(). The caller holds `change_lock`. */
 static enum kap_status put_handler(struct kap_topic_handlers *h, const struct kap_handler_spec *given,
                                    const char *old_id, struct kap_error *err)
 {
-    const struct kap_handler_spec all = apply_defaults(h, given, old_id), *spec = &all; /* borrows from `given` */
+    /* The copy borrows its strings from `given`. */
+    const struct kap_handler_spec all = apply_defaults(h, given, old_id), *spec = &all;
     const bool renamed = old_id && strcmp(old_id, spec->id) != 0;
     const enum kap_status st = kap_topics_check_handler(h->topics, spec, old_id == NULL || renamed, err);
     if (st == KAP_EEXIST && renamed)

@@ -1,5 +1,9 @@
-/* Definitions of topic handlers: kept in the definitions store as "TOPIC/HANDLER", and registered with the topics
- * here and on every other member. Ownership: borrowed services. Threads: all. */
+/* Stores the definitions of topic handlers, which send the alert events of a topic to an endpoint such as Slack. The
+ * API and the load directory create and delete handlers through this module. They are kept in the registry of
+ * definitions under the ID "TOPIC/HANDLER", and every member of the cluster registers them with its own topics
+ * (alerts/state/topics.h).
+ *
+ * All functions are thread-safe. Changes block until they are stored, so the control loop must not make them. */
 #ifndef KAP_CONFIG_DEFINITIONS_HANDLERS_H
 #define KAP_CONFIG_DEFINITIONS_HANDLERS_H
 
@@ -8,18 +12,21 @@
 
 struct kap_topic_handlers;
 
-/* Registers all that are stored; a damaged or invalid one is logged and left out. Owned. */
+/* Creates the object, and registers all stored handlers with `topics`. A damaged or invalid one is logged and skipped.
+ * `definitions` and `topics` are borrowed. Free the result with kap_topic_handlers_free(). */
 enum kap_status kap_topic_handlers_new(struct kap_definitions *definitions, struct kap_topics *topics,
                                        struct kap_topic_handlers **ret, struct kap_error *err);
-void kap_topic_handlers_free(struct kap_topic_handlers *h); /* NULL is fine */
-/* Checks, stores, and puts into effect here. `old_id`: of the handler that it replaces, NULL: it is new
- * (KAP_EEXIST when there is one). Texts as the reference has them behind "failed to create handler: ". */
+void kap_topic_handlers_free(struct kap_topic_handlers *h); /* Accepts NULL. */
+/* Validates and stores a handler, and puts it into effect. `old_id` is the ID of the handler that it replaces or
+ * renames, or NULL for a new one. Returns KAP_EEXIST if a new ID is in use. Error messages are those that Kapacitor
+ * 1.5.7 has after "failed to create handler: ". */
 enum kap_status kap_topic_handlers_put(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
                                        const char *old_id, struct kap_error *err);
-/* KAP_OK also when there was none. */
+/* Deletes a handler. Also returns KAP_OK if there was none. */
 enum kap_status kap_topic_handlers_drop(struct kap_topic_handlers *h, struct kap_str topic, struct kap_str id,
                                         struct kap_error *err);
-/* A stored definition, owned by *ret. KAP_ENOTFOUND. */
+/* Reads a stored handler into *ret, which the caller releases with kap_handler_spec_done(). Returns KAP_ENOTFOUND if
+ * there is none. */
 enum kap_status kap_topic_handlers_get(struct kap_topic_handlers *h, struct kap_str topic, struct kap_str id,
                                        struct kap_handler_spec *ret, struct kap_error *err);
 

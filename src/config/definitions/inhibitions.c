@@ -1,4 +1,5 @@
-/* Reads and stores inhibitions, and hands them to the alert table. */
+/* Implements config/definitions/inhibitions.h. It parses inhibitions, stores them as definitions, and passes the stored
+ * ones to the alert table. */
 #include "config/definitions/inhibitions.h"
 
 #include "base/json_member.h"
@@ -6,7 +7,7 @@
 #include "base/yaml.h"
 #include "config/definitions/files.h"
 
-/* --- reading --- */
+/* --- Parsing --- */
 
 static enum kap_status add_equal_label(struct kap_inhibition *in, struct kap_str name, struct kap_error *err)
 {
@@ -18,7 +19,8 @@ static enum kap_status add_equal_label(struct kap_inhibition *in, struct kap_str
     return KAP_OK;
 }
 
-/* `side` NULL: the texts are the equal labels. */
+/* Parses a string or a list of strings into the matchers of `side`, which is the source or the target. If `side` is
+ * NULL, the strings are the label names of `equal`. */
 static enum kap_status read_strings(struct kap_inhibition *in, const json_t *texts, struct kap_matcher_list *side,
                                     struct kap_error *err)
 {
@@ -35,6 +37,7 @@ static enum kap_status read_strings(struct kap_inhibition *in, const json_t *tex
     return KAP_OK;
 }
 
+/* Fills `in` from the members of the JSON object `body`, which it modifies. */
 static enum kap_status read_members(struct kap_inhibition *in, struct kap_str id, json_t *body, struct kap_error *err)
 {
     static const char *const keys[] = { "id", "source", "target", "equal" };
@@ -78,6 +81,7 @@ enum kap_status kap_inhibition_read(struct kap_str id, const json_t *body, struc
     return st;
 }
 
+/* Parses YAML or JSON text into a struct kap_inhibition. It is also the parse() callback of the registry. */
 static enum kap_status parse_text(void *ctx, struct kap_str id, struct kap_str text, void **ret, struct kap_error *err)
 {
     struct kap_inhibition *in = NULL;
@@ -103,7 +107,7 @@ enum kap_status kap_inhibition_read_file(struct kap_str id, struct kap_str text,
     return KAP_OK;
 }
 
-/* --- storing --- */
+/* --- Storing and applying --- */
 
 enum kap_status kap_stored_inhibitions_put(const struct kap_stored_inhibitions *st, struct kap_str id,
                                            struct kap_str text, bool *ret_changed, struct kap_error *err)
@@ -120,11 +124,13 @@ enum kap_status kap_stored_inhibitions_put(const struct kap_stored_inhibitions *
     return kap_definitions_put(st->definitions, KAP_DEFINITION_INHIBITION, id, kap_str(json), err);
 }
 
+/* Stores the inhibition of a file in the load directory. The file's name is its ID. */
 static enum kap_status load_file(void *ctx, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
 {
     return kap_stored_inhibitions_put(ctx, f->name, f->text, changed, err);
 }
 
+/* Deletes an inhibition whose file was removed. */
 static enum kap_status drop_loaded(void *ctx, struct kap_str id, struct kap_error *err)
 {
     return kap_definitions_drop(((struct kap_stored_inhibitions *)ctx)->definitions, KAP_DEFINITION_INHIBITION, id,
@@ -147,7 +153,7 @@ static void discard_inhibition(void *parsed)
     kap_inhibition_free(parsed);
 }
 
-/* Inhibitions come before the tasks and handlers whose notifications they hold back, and go after them. */
+/* Inhibitions are loaded before the tasks and handlers whose notifications they mute, and are deleted after them. */
 static const struct kap_definition_folder folders[] = {
     { "inhibitions", .load_rank = 0, .drop_rank = 9, .load_tree = load_file, .drop = drop_loaded },
     { 0 },

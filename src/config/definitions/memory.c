@@ -1,4 +1,6 @@
-/* The store of definitions in memory, for tests and benchmarks. */
+/* A store of definitions in memory (struct kap_definition_store in config/definitions/definitions.h), which replaces
+ * the cluster's catalog in tests and benchmarks. Each kind has a sorted array. Changes take effect at once, on the
+ * calling thread. */
 #include "config/definitions/definitions.h"
 
 #include "base/lock.h"
@@ -9,13 +11,16 @@ struct entry {
 };
 
 struct memory {
+    /* The registry that this store notifies of changes. */
     struct kap_definitions *definitions;
+    /* Protects the fields below. */
     kap_mutex lock;
-    struct entry *entries[KAP_DEFINITION_KINDS]; /* in byte order of the IDs */
+    /* For each kind, an array sorted by ID. */
+    struct entry *entries[KAP_DEFINITION_KINDS];
     size_t n[KAP_DEFINITION_KINDS], cap[KAP_DEFINITION_KINDS];
 };
 
-/* Where the ID is, or would go. */
+/* Returns the index of the entry with this ID, or the index at which it would be inserted. The caller holds `lock`. */
 static size_t find_index(const struct memory *m, enum kap_definition_kind kind, struct kap_str id, bool *ret_found)
 {
     size_t low = 0, high = m->n[kind];
@@ -82,7 +87,7 @@ static enum kap_status memory_drop(void *ctx, enum kap_definition_kind kind, str
     return KAP_OK;
 }
 
-/* Walks a copy: fn may change definitions. */
+/* Iterates over a copy of the entries, so that `fn` may change definitions. */
 static enum kap_status memory_each(void *ctx, enum kap_definition_kind kind, kap_definition_each_fn fn, void *fn_ctx,
                                    struct kap_error *err)
 {

@@ -1,3 +1,6 @@
+/* Implements config/definitions/overrides.h, the changes of the configuration through the API. An update is first tried
+ * on a copy of the configuration, and stored only if the result is valid. Whenever a stored override changes, on any
+ * member, the configuration is rebuilt from the base and all overrides, and published by an atomic pointer. */
 #include "config/definitions/overrides.h"
 
 #include "base/json.h"
@@ -13,9 +16,13 @@
 
 struct kap_overrides {
     struct kap_overrides_options opt;
-    kap_mutex change_lock; /* one update of this member at a time */
+    /* Serialises the updates of this member. */
+    kap_mutex change_lock;
+    /* The configuration in effect, and the one without overrides. */
     _Atomic(const struct kap_config *) current, base;
-    struct kap_config **owned; /* all that were current, freed at the end; of the store's thread */
+    /* All configurations that were built or passed in by a reload. They are freed with this object. Only the control
+     * loop uses the array. */
+    struct kap_config **owned;
     size_t nowned, owned_cap;
 };
 
@@ -24,12 +31,13 @@ static const struct kap_config *get_base(const struct kap_overrides *o)
     return atomic_load(&o->base);
 }
 
-/* --- what is stored: {"create": true, "options": {..}} --- */
+/* --- Reading the stored overrides --- */
 
+/* One override. It is stored as {"create": BOOL, "options": {..}}, where "create" says that it adds an element. */
 struct stored_override {
     struct kap_config_change change;
-    json_t *json; /* holds the options */
-    char *id;     /* "SECTION/ELEMENT"; holds the names */
+    json_t *json; /* Owns `change.options`. */
+    char *id;     /* "SECTION/ELEMENT". The names in `change_lock` point into it. */
 };
 
 struct override_list {
@@ -46,6 +54,7 @@ static void list_done(struct override_list *l)
     kap_free(l->v);
 }
 
+/* Appends an override, and takes ownership of `json`. */
 static void list_add(struct override_list *l, struct kap_str id, json_t *json)
 {
     KAP_GROW(l->v, l->cap, l->n + 1);
@@ -61,6 +70,7 @@ static void list_add(struct override_list *l, struct kap_str id, json_t *json)
     };
 }
 
+/* Adds a stored override to the list `ctx`. A damaged one is logged and skipped. */
 static bool read_override(void *ctx, struct kap_str id, struct kap_str text)
 {
     struct override_list *l = ctx;
@@ -80,8 +90,9 @@ static enum kap_status read_overrides(struct kap_overrides *o, struct override_l
     return kap_definitions_each(d, KAP_DEFINITION_CONFIG, read_override, l, err);
 }
 
-/* --- into effect; on the store's thread, so one at a time --- */
+/* --- Applying overrides, which only the control loop does --- */
 
+/* Returns the changes of a list as an array, which the caller frees. Their contents are borrowed from the list. */
 static struct kap_config_change *collect_changes(const struct override_list *l, size_t *ret_n)
 {
     struct kap_config_change *v = KAP_ARRAY(struct kap_config_change, l->n + 1);
@@ -91,7 +102,8 @@ static struct kap_config_change *collect_changes(const struct override_list *l, 
     return v;
 }
 
-/* All that can be applied; usually that is all. */
+/* Returns a new configuration with the overrides applied to the base. If they fail together, they are tried one by one,
+ * and those that fail are logged and skipped. Returns NULL if each of them fails. */
 static struct kap_config *build_config(const struct kap_overrides *o, const struct override_list *l)
 {
     struct kap_config *c = NULL;
@@ -115,6 +127,7 @@ static struct kap_config *build_config(const struct kap_overrides *o, const stru
     return c;
 }
 
+/* Rebuilds the configuration from the base and the stored overrides, and makes it the current one. */
 static enum kap_status apply_overrides(struct kap_overrides *o, struct kap_error *err)
 {
     struct override_list l = { 0 };
@@ -144,6 +157,7 @@ enum kap_status kap_overrides_rebase(struct kap_overrides *o, struct kap_config 
     return KAP_OK;
 }
 
+/* Called by the registry of definitions when any member has changed an override. */
 static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
 {
     struct kap_error err;
@@ -195,15 +209,18 @@ const struct kap_config *kap_overrides_config(const struct kap_overrides *o)
     return atomic_load(&o->current);
 }
 
-/* --- updates --- */
+/* --- Updates from the API --- */
 
+/* One update, with the arguments of kap_overrides_update(). */
 struct action {
     struct kap_str section, element;
     bool has_element;
     enum kap_host_right right;
+    /* The members "set", "delete", "add" and "remove" of the request's body, each NULL if absent. */
     const json_t *set, *del, *add, *remove;
 };
 
+/* Returns whether `s` is a valid name of a section or element. */
 static bool is_valid_name(struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -213,7 +230,8 @@ static bool is_valid_name(struct kap_str s)
     return s.n > 0;
 }
 
-/* In the words of Go's decoder, which tools know. */
+/* Reports that a member of the request has the wrong JSON type. The message is that of Go's JSON decoder, which
+ * existing tools recognise. */
 static enum kap_status fail_wrong_type(const json_t *v, const char *member, const char *type, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL,
@@ -241,6 +259,7 @@ static enum kap_status check_list(const json_t *json, const char *member, struct
     return KAP_OK;
 }
 
+/* Checks the JSON types of the members of the request's body. */
 static enum kap_status check_json(const json_t *json, struct kap_error *err)
 {
     if (!json_is_object(json) && !json_is_null(json))
@@ -253,6 +272,7 @@ static enum kap_status check_json(const json_t *json, struct kap_error *err)
     return check_list(json, "remove", err);
 }
 
+/* Checks the names in an update, and that it does not combine incompatible actions. */
 static enum kap_status check_action(const struct action *a, struct kap_error *err)
 {
     const bool sets = json_object_size(a->set) > 0 || json_array_size(a->del) > 0;
@@ -276,7 +296,8 @@ static enum kap_status check_action(const struct action *a, struct kap_error *er
     return KAP_OK;
 }
 
-/* The name of the element that is to be added: the value of the section's key. */
+/* Sets *ret to the name of the element that the update adds, which is the value that it gives for the section's
+ * `element_key`. */
 static enum kap_status get_new_element_name(const struct kap_overrides *o, const struct action *a, struct kap_str *ret,
                                             struct kap_error *err)
 {
@@ -305,7 +326,7 @@ static struct stored_override *find_override(const struct override_list *l, cons
     return NULL;
 }
 
-/* The struct of the element with this name; NULL: there is none. */
+/* Returns the struct of the element with this name, or NULL. */
 static const void *find_element(const struct kap_config *c, const struct kap_section *def, struct kap_str wanted)
 {
     struct kap_str name;
@@ -317,7 +338,9 @@ static const void *find_element(const struct kap_config *c, const struct kap_sec
     return NULL;
 }
 
-/* An element may keep the paths that it has, and return to those of the configuration file. */
+/* Checks that the update lets the server read no new files, unless the user has the right to that. `wanted` is the
+ * configuration after the update. An element may always keep its current paths, or return to those of the configuration
+ * file. */
 static enum kap_status check_file_access(const struct kap_overrides *o, const struct kap_config *wanted,
                                          const struct action *a, struct kap_error *err)
 {
@@ -338,7 +361,8 @@ static enum kap_status check_file_access(const struct kap_overrides *o, const st
     return KAP_OK;
 }
 
-/* Would the section still be sound, and allowed? Overrides of other sections are not looked at. */
+/* Applies the overrides of the update's section to a temporary configuration, and checks that the result is valid and
+ * permitted. `l` already includes the update. Overrides of other sections are ignored. */
 static enum kap_status check_updated_section(const struct kap_overrides *o, const struct override_list *l,
                                              const struct action *a, struct kap_error *err)
 {
@@ -355,6 +379,7 @@ static enum kap_status check_updated_section(const struct kap_overrides *o, cons
     return st;
 }
 
+/* Returns `st`, after adding the prefix of Kapacitor 1.5.7 to the message if it is KAP_EINVAL. */
 static enum kap_status wrap_invalid(enum kap_status st, struct kap_error *err)
 {
     if (st == KAP_EINVAL) {
@@ -364,6 +389,8 @@ static enum kap_status wrap_invalid(enum kap_status st, struct kap_error *err)
     return st;
 }
 
+/* Deletes the overrides of the elements named in "remove". Elements of the configuration file thus return to their
+ * values there. */
 static enum kap_status remove_elements(struct kap_overrides *o, struct override_list *l, const struct action *a,
                                        struct kap_error *err)
 {
@@ -378,7 +405,8 @@ static enum kap_status remove_elements(struct kap_overrides *o, struct override_
     return KAP_OK;
 }
 
-/* A copy of `given` with the secrets that `shown` hides and `real` has. */
+/* Returns a copy of the submitted value `given`, in which each part that equals its redacted form in `shown` is
+ * replaced by the original in `real`. */
 static json_t *restore_value(json_t *given, const json_t *shown, const json_t *real)
 {
     const char *key;
@@ -397,7 +425,9 @@ static json_t *restore_value(json_t *given, const json_t *shown, const json_t *r
     return copy;
 }
 
-/* A form that was filled with what the API shows sends hidden secrets back: they stay what they are. */
+/* Returns a copy of the update's "set" object with redacted credentials restored. A form that was filled from the API's
+ * output sends KAP_CONFIG_HIDDEN back, for example as the password in a URL, and that must not overwrite the real
+ * value. */
 static json_t *restore_redacted(const struct kap_overrides *o, const struct action *a)
 {
     const struct kap_config *c = atomic_load(&o->current);
@@ -424,7 +454,7 @@ static json_t *restore_redacted(const struct kap_overrides *o, const struct acti
     return set;
 }
 
-/* The override as it will be. */
+/* Returns the JSON to store for an override after the update. `old` is its current version, or NULL. */
 static json_t *make_updated_override(const struct kap_overrides *o, const struct stored_override *old,
                                      const struct action *a)
 {
@@ -439,6 +469,7 @@ static json_t *make_updated_override(const struct kap_overrides *o, const struct
     return json_pack("{s:b, s:o}", "create", old && old->change.create, "options", options);
 }
 
+/* Stores an override, or deletes it if it neither sets a key nor creates an element. */
 static enum kap_status store_override(struct kap_overrides *o, const char *id, const json_t *json,
                                       struct kap_error *err)
 {
@@ -449,6 +480,8 @@ static enum kap_status store_override(struct kap_overrides *o, const char *id, c
     return kap_definitions_put(d, KAP_DEFINITION_CONFIG, kap_str(id), kap_str(text), err);
 }
 
+/* Performs an update with "set", "delete" or "add": changes the override in `l`, validates the result, and stores it.
+ * The caller holds `change_lock`. */
 static enum kap_status change_element(struct kap_overrides *o, struct override_list *l, const struct action *a,
                                       struct kap_error *err)
 {

@@ -1,8 +1,11 @@
-/* Configuration that was set through the API: kept in the definitions store as "SECTION/ELEMENT", so every member
- * has it. It overrides the file and the environment while the server runs.
+/* Manages overrides, the changes that users make to the configuration through the API while the server runs. They take
+ * precedence over the base configuration, which comes from the file and the environment. Each override is stored as a
+ * definition with the ID "SECTION/ELEMENT", so every member has it. An element is one occurrence of a section, such as
+ * one [[influxdb]].
  *
- * Ownership: one object, owned by the daemon. A configuration that was returned stays valid until the object is
- * freed, as a delivery may still be reading it; each change costs a copy of the sections. Threads: all. */
+ * The daemon owns the only object. Each change creates a new struct kap_config. Earlier ones stay valid until the
+ * object is freed, because a delivery may still be reading them, so each change costs a copy of the sections. The
+ * functions are thread-safe unless noted. */
 #ifndef KAP_CONFIG_DEFINITIONS_OVERRIDES_H
 #define KAP_CONFIG_DEFINITIONS_OVERRIDES_H
 
@@ -15,30 +18,35 @@
 struct kap_overrides;
 
 struct kap_overrides_options {
+    /* The initial base configuration, which is borrowed. */
     const struct kap_config *base;
     struct kap_definitions *definitions;
-    bool skip; /* skip-config-overrides: what is stored has no effect, and nothing can be changed */
-    /* After a change took effect, on the thread that brought it; must not wait. May be NULL. */
+    /* The key skip-config-overrides: stored overrides are ignored, and updates are refused. */
+    bool skip;
+    /* Called with the new configuration after each change, on the thread that applied it. Must not block. May be
+     * NULL. */
     void (*changed)(void *ctx, const struct kap_config *config);
     void *changed_ctx;
 };
 
-/* Applies what is stored; what cannot be applied (any more) is logged and left out. */
+/* Creates the object, and applies the stored overrides. Any that cannot be applied are logged and skipped. */
 enum kap_status kap_overrides_new(const struct kap_overrides_options *options, struct kap_overrides **ret,
                                   struct kap_error *err);
-void kap_overrides_free(struct kap_overrides *o); /* NULL is fine */
-/* The configuration in effect. */
+void kap_overrides_free(struct kap_overrides *o); /* Accepts NULL. */
+/* Returns the configuration in effect. */
 const struct kap_config *kap_overrides_config(const struct kap_overrides *o);
 
-/* Replaces the configuration of file and environment; takes it. Sections that the API cannot change stay the same
- * for those that have read them. On the thread of the store's watcher. */
+/* Replaces the base configuration after a reload, and applies the overrides to it. Takes ownership of `base`. Modules
+ * that have already read a section that is not overridable keep its old values. Must be called on the thread that
+ * applies definitions, which is the control loop. */
 enum kap_status kap_overrides_rebase(struct kap_overrides *o, struct kap_config *base, struct kap_error *err);
 
 struct json_t;
 
-/* One update of the API: {"set": {..}, "delete": [..]} on an element, {"add": {..}} or {"remove": [..]} on a
- * section. `has_element`: the path named one, be it "" as in "talk/". KAP_EINVAL with the reference's texts.
- */
+/* Validates and stores one update from the API, and blocks until it is in effect. `action` is {"set": {..}, "delete":
+ * [..]} for the keys of an element, or {"add": {..}} or {"remove": [..]} for the elements of a section. `has_element`
+ * says that the URL path names an element, which may be empty as in "talk/". `right` says whether the user may set
+ * paths of files that the server reads. An invalid update returns KAP_EINVAL with the message of Kapacitor 1.5.7. */
 enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str section, struct kap_str element,
                                      bool has_element, const struct json_t *action, enum kap_host_right right,
                                      struct kap_error *err);

@@ -1,4 +1,5 @@
-/* Finds references to secrets in a tree, and reads their files and variables. */
+/* Implements config/definitions/references.h. It finds references such as {"secret-file": PATH} in a JSON tree, and
+ * replaces them by the content of the file or environment variable. */
 #include "config/definitions/references.h"
 
 #include "base/json_member.h"
@@ -15,6 +16,7 @@ static const char *get_first_key(const json_t *object)
     return json_object_iter_key(json_object_iter((json_t *)(uintptr_t)object));
 }
 
+/* Returns the path or variable name of a reference, or an empty string if its value is not a string. */
 static struct kap_str get_target(const json_t *reference)
 {
     return kap_str_trim(kap_json_get_str(reference, get_first_key(reference)));
@@ -47,6 +49,7 @@ static enum kap_status read_variable(const char *name, struct kap_buf *out, stru
     return KAP_OK;
 }
 
+/* Reads a secret's file as UTF-8. A relative `name` is resolved from the directory of the file `definition_path`. */
 static enum kap_status read_file(const char *name, const char *definition_path, struct kap_buf *out,
                                  struct kap_error *err)
 {
@@ -54,7 +57,7 @@ static enum kap_status read_file(const char *name, const char *definition_path, 
     KAP_AUTO_FREE char *path = kap_asprintf("%.*s%s", slash && name[0] != '/' ? (int)(slash + 1 - definition_path) : 0,
                                             definition_path, name);
     KAP_TRY(kap_data_read_file(path, MAX_SECRET_BYTES, out, err));
-    struct kap_error ignored; /* Its message shows a character of the secret. */
+    struct kap_error ignored; /* The decoder's message is discarded, because it would show a character of the secret. */
     return kap_text_decode(out, &ignored) == KAP_OK ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s is no Unicode text", path);
 }
 
@@ -72,6 +75,8 @@ enum kap_status kap_reference_read(const json_t *reference, const char *path, js
                            secret.n ? "not valid UTF-8" : "empty");
 }
 
+/* Returns a string that stands in for an unread secret, made from a hash of its target. For a key that takes a URL it
+ * is a URL, so that the definition passes validation. */
 static json_t *make_placeholder(const char *key, const json_t *reference)
 {
     const bool is_url = strcasestr(key, "url") || strcasecmp(key, "calendar") == 0;
@@ -88,7 +93,8 @@ static bool is_misspelled_reference(const json_t *v)
     return false;
 }
 
-/* Sets *ret only if `v` itself is a reference. `key`: of the member that `v` belongs to. */
+/* If `v` is a reference, sets *ret to its replacement. Otherwise replaces the references within `v`, and leaves *ret
+ * unchanged. `key` is the name of the member that contains `v`. */
 static enum kap_status resolve_value(json_t *v, const char *key, const char *path, json_t **ret, struct kap_error *err)
 {
     if (is_misspelled_reference(v))

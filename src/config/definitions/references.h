@@ -1,8 +1,11 @@
-/* References to secrets in definition files: {"secret-file": PATH} or {"secret-env": NAME} in place of a string.
+/* Resolves references to secrets in definition files. To keep a secret out of a file, such as that of a handler, a
+ * string may be replaced by {"secret-file": PATH} or {"secret-env": NAME}.
  *
- * Only the program that has read the file from its own disk resolves them: a client, or the server for its load directory.
- * These functions must never get a request or a stored definition, or users of the API could read the server's files.
- * Ownership: trees are the caller's, and may be NULL. Threads: all. */
+ * Only the program that has read the definition file from its own disk resolves them: the client, or the server for its
+ * load directory. Never resolve a request or a stored definition, because users of the API could then read the server's
+ * files and environment.
+ *
+ * The JSON trees belong to the caller, and may be NULL. All functions are thread-safe. */
 #ifndef KAP_CONFIG_DEFINITIONS_REFERENCES_H
 #define KAP_CONFIG_DEFINITIONS_REFERENCES_H
 
@@ -14,12 +17,16 @@
 #define KAP_REFERENCE_FILE "secret-file"
 #define KAP_REFERENCE_ENV "secret-env"
 
+/* Returns whether `v` is an object whose only key is one of the two above, in any case. */
 bool kap_is_reference(const json_t *v);
+/* Returns whether `tree` is a reference or contains one at any depth. */
 bool kap_has_references(const json_t *tree);
-/* The secret as a string, without white space at its ends. A relative path begins at the folder of the file `path`. */
+/* Reads the secret of a reference, and sets *ret to a new JSON string without leading and trailing white space. `path`
+ * is the definition file, from whose directory a relative path is resolved. An empty secret is an error. */
 enum kap_status kap_reference_read(const json_t *reference, const char *path, json_t **ret, struct kap_error *err);
-/* Replaces the references within an object by their secrets. `path` NULL: nothing is read, and they become placeholders, with
- * which a definition can be checked. Equal references have equal placeholders. */
+/* Replaces all references within the object `tree` by their secrets. `path` is the definition file. If it is NULL,
+ * nothing is read, and the references become placeholders with which the definition can be validated. Equal references
+ * get equal placeholders. */
 enum kap_status kap_references_resolve(json_t *tree, const char *path, struct kap_error *err);
 
 #endif

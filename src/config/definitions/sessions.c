@@ -1,10 +1,13 @@
+/* Implements the login sessions of config/definitions/sessions.h. Each session is an entry "_ses:DIGEST" in the map of
+ * struct kap_users (config/definitions/users_impl.h), where DIGEST is the SHA-256 of its token. Ended sessions are
+ * deleted at the next login of any user. */
 #include "config/definitions/sessions.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/definitions/users_impl.h"
 
-#define SESSION_PREFIX "_ses:" /* no valid name of a user begins like this */
+#define SESSION_PREFIX "_ses:" /* No valid user name begins with this prefix. */
 
 enum { MAX_SESSIONS_PER_USER = 100 };
 
@@ -15,7 +18,8 @@ static char *make_session_id(struct kap_str token)
     return kap_asprintf(SESSION_PREFIX "%s", digest);
 }
 
-/* With the lock held. */
+/* Returns whether the session has not expired, and its user still exists with the same password. The caller holds
+ * `lock`. */
 static bool is_session_valid(struct kap_users *u, const struct entry *session, int64_t now_s)
 {
     char digest[2 * SHA256_DIGEST_LENGTH + 1];
@@ -41,7 +45,8 @@ bool kap_session_find(struct kap_users *u, struct kap_str token, int64_t now_s, 
     return found;
 }
 
-/* The IDs of sessions that have ended and, where a user has too many, of that which ends first. */
+/* Sets *ret to the IDs of the sessions to delete before the user `name` logs in, and returns their number. These are
+ * all invalid sessions and, if that user is at the limit, the user's session that expires first. */
 static size_t find_sessions_to_end(struct kap_users *u, struct kap_str name, int64_t now_s, struct kap_arena *arena,
                                    struct kap_str **ret)
 {
@@ -67,7 +72,8 @@ static size_t find_sessions_to_end(struct kap_users *u, struct kap_str name, int
     return n;
 }
 
-/* Ends a session here even while the store refuses changes. What is stored is removed with a later login. */
+/* Deletes a session. If the store refuses that, the session is still ended in the memory of this member, and a later
+ * login deletes the stored entry. */
 static void end_session(struct kap_users *u, struct kap_str id)
 {
     struct kap_error err;
@@ -85,7 +91,8 @@ static void end_session(struct kap_users *u, struct kap_str id)
         users_set_in_memory(u, id, NULL);
 }
 
-/* Without a store that takes it the session lasts on this member, until it restarts. */
+/* Stores a new session, and takes ownership of `e`. If the store refuses it, the session is kept in the memory of this
+ * member until a restart. */
 static void begin_session(struct kap_users *u, struct entry *e)
 {
     struct kap_error err;
@@ -101,7 +108,7 @@ static void begin_session(struct kap_users *u, struct entry *e)
     kap_unlock(&u->change_lock);
 }
 
-/* NULL: no such user. */
+/* Allocates the entry of a session. Returns NULL if there is no such user. */
 static struct entry *new_session(struct kap_users *u, struct kap_str name, int64_t until_s, struct kap_str token)
 {
     char digest[2 * SHA256_DIGEST_LENGTH + 1];
@@ -114,7 +121,7 @@ static struct entry *new_session(struct kap_users *u, struct kap_str name, int64
         return NULL;
     struct entry *e = KAP_NEW(struct entry);
     e->name = make_session_id(token);
-    e->db = kap_strdup(""); /* earlier versions take it for a token that may write nowhere */
+    e->db = kap_strdup(""); /* Earlier releases then read the entry as a subscription token that may write nowhere. */
     e->user = kap_strndup(name.p, name.n);
     e->password_digest = kap_strdup(digest);
     e->until_s = until_s;

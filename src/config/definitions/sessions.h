@@ -1,21 +1,27 @@
-/* Logins of pages. A session is a random token, of which only the SHA-256 digest is stored, beside the users: every member knows
- * it, it survives a restart, and a backup opens none. It ends with its time, when it is ended, when its user gets another password,
- * and with its user.
- * While the store takes no changes (a full disk), sessions begin and end in the memory of this member.
- * Threads: all; begin and end wait for the store. */
+/* Login sessions of the web console. A session is identified by a random token, which the browser keeps in a cookie
+ * (api/http/cookie.h). It is stored as an entry of struct kap_users, so every member accepts it and it survives a
+ * restart. Only the SHA-256 of the token is stored, so a backup gives no access.
+ *
+ * A session ends when it expires, at logout, when its user's password changes, or when the user is deleted. While the
+ * store refuses changes, as with a full disk, sessions begin and end only in the memory of this member.
+ *
+ * All functions are thread-safe. kap_session_begin() and kap_session_end() block on the store. */
 #ifndef KAP_CONFIG_DEFINITIONS_SESSIONS_H
 #define KAP_CONFIG_DEFINITIONS_SESSIONS_H
 
 #include "config/definitions/users.h"
 
-enum { KAP_SESSION_TOKEN = 64 }; /* hexadecimal digits */
+enum { KAP_SESSION_TOKEN = 64 }; /* Length of a token in hexadecimal digits. */
 
-/* For a user whose password was checked. Old sessions are cleared away. KAP_ENOTFOUND: no such user. */
+/* Starts a session that lasts until the Unix time `until_s`, and writes its token to `ret_token`. The caller must have
+ * checked the user's password. Also deletes ended sessions, and the user's session that expires first if there are too
+ * many. Returns KAP_ENOTFOUND if there is no such user. */
 enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int64_t now_s, int64_t until_s,
                                   char ret_token[KAP_SESSION_TOKEN + 1], struct kap_error *err);
-/* Whose token it is; false: of no session that lasts. */
+/* Sets *ret_name to the user of a token's session, copied into `arena`. Returns false if the token belongs to no valid
+ * session. */
 bool kap_session_find(struct kap_users *u, struct kap_str token, int64_t now_s, struct kap_arena *arena,
                       struct kap_str *ret_name);
-void kap_session_end(struct kap_users *u, struct kap_str token); /* nothing happens when there is none */
+void kap_session_end(struct kap_users *u, struct kap_str token); /* Ends the session of a token, if there is one. */
 
 #endif

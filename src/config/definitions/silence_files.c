@@ -1,4 +1,5 @@
-/* Reads the files of recurring silences, and loads their folder. */
+/* Implements config/definitions/silence_files.h: converts the files of recurring silences to their canonical JSON
+ * ("file form"), and keeps the stored silences equal to the files in the load directory. */
 #include "config/definitions/silence_files.h"
 
 #include "base/clock.h"
@@ -10,7 +11,8 @@
 
 #include <strings.h>
 
-/* The first ones depend on the moment at which a silence is made. */
+/* The keys of a silence. The first KEYS_NOT_IN_FILES of them are not allowed in files, because their meaning depends on
+ * the moment at which the silence is created. */
 static const char *const silence_keys[] = { "duration", "until",  "kind",    "alerts",  "id",       "topic",
                                             "event",    "tags",   "levels",  "up-to",   "matchers", "comment",
                                             "author",   "starts", "expires", "windows", "zone" };
@@ -34,6 +36,7 @@ bool kap_silence_file_has_expired(const json_t *file)
            end_ns <= kap_clock_wall(&kap_clock_system);
 }
 
+/* Returns the file form of a silence, or NULL if it is not recurring. */
 static json_t *encode_silence(const struct kap_silence *s)
 {
     struct kap_json_tree tree;
@@ -45,7 +48,8 @@ static json_t *encode_silence(const struct kap_silence *s)
     return file;
 }
 
-/* Files may have windows as the client's -window takes them: "sun 02:00-04:00". */
+/* Converts "windows" from the short notation of the client's -window flag, such as "sun 02:00-04:00", to the objects
+ * that the API uses. */
 static enum kap_status expand_windows(json_t *file, struct kap_error *err)
 {
     const json_t *given = json_object_get(file, "windows");
@@ -66,6 +70,8 @@ static enum kap_status expand_windows(json_t *file, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Validates the parsed file, which it modifies, and sets *ret to the file form. That is made canonical by building a
+ * silence and encoding it again. */
 static enum kap_status normalise_file(json_t *file, struct kap_str name, json_t **ret, struct kap_error *err)
 {
     struct kap_silence s;
@@ -87,7 +93,8 @@ static enum kap_status normalise_file(json_t *file, struct kap_str name, json_t 
     return KAP_OK;
 }
 
-/* `rack: 07` and `country: no` are patterns of tags. */
+/* Returns whether the YAML value of `key` is read as a string, which holds for all but two boolean keys. Otherwise the
+ * tag patterns in `rack: 07` and `country: no` would become a number and a boolean. */
 static bool is_string_key(const char *key)
 {
     return strcasecmp(key, "isRegex") != 0 && strcasecmp(key, "isEqual") != 0;
@@ -96,7 +103,9 @@ static bool is_string_key(const char *key)
 enum kap_status kap_silence_read_file(struct kap_str text, struct kap_str name, json_t **ret, struct kap_error *err)
 {
     json_t *file;
-    KAP_TRY(kap_single_file_read(text, "silence", &file, err)); /* It checks that the file is one object. */
+    /* This call only checks that the file has exactly one object. It is parsed again below, with other rules for
+     * strings. */
+    KAP_TRY(kap_single_file_read(text, "silence", &file, err));
     json_decref(file);
     KAP_TRY(kap_yaml_read(text, is_string_key, &file, err));
     const enum kap_status st = normalise_file(file, name, ret, err);
@@ -104,10 +113,12 @@ enum kap_status kap_silence_read_file(struct kap_str text, struct kap_str name, 
     return st;
 }
 
-/* --- the load directory --- */
+/* --- The load directory --- */
 
+/* The context of find_silence(). */
 struct search {
     struct kap_str id;
+    /* File form of the silence with this ID, or NULL if there is none or it is not recurring. */
     json_t *found;
 };
 
@@ -129,6 +140,7 @@ static enum kap_status store_silence(struct kap_stored_silences *stored, struct 
     return kap_stored_silences_put(stored, &s, now_ns, err);
 }
 
+/* Stores the silence of a file, unless an equal one exists, or none exists and the file's silence has expired. */
 static enum kap_status load_file(void *stored, const struct kap_definition_file *f, bool *changed,
                                  struct kap_error *err)
 {
@@ -149,7 +161,8 @@ static enum kap_status drop_silence(void *stored, struct kap_str id, struct kap_
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
-/* A silence is in effect before the tasks and handlers that come with it, and until they are gone. */
+/* Silences are loaded first and deleted last, so that they cover the tasks and handlers that are loaded or deleted with
+ * them. */
 const struct kap_definition_folder kap_silence_folders[] = {
     { "silences", .load_rank = -1, .drop_rank = 10, .load_tree = load_file, .drop = drop_silence },
     { 0 },

@@ -1,17 +1,25 @@
-/* Recurring silences as files, silences/ID.yaml, for `apply` and the load directory. Trees are the caller's. Threads: all. */
+/* Recurring silences as files named silences/ID.yaml. A recurring silence mutes alerts in repeating time windows, such
+ * as "sun 02:00-04:00". The files are read by `kapacitor apply`, and by the server from its load directory.
+ *
+ * The "file form" of a silence is the JSON object that the API returns for it, without "id" and "created". It is
+ * canonical, so that a file can be compared with a stored silence. The caller owns the returned trees. All functions
+ * are thread-safe. */
 #ifndef KAP_CONFIG_DEFINITIONS_SILENCE_FILES_H
 #define KAP_CONFIG_DEFINITIONS_SILENCE_FILES_H
 
 #include "config/definitions/files.h"
 
-/* Their `ctx` is the struct kap_stored_silences. */
+/* The folder "silences" of the load directory. The `ctx` of its functions is the struct kap_stored_silences. */
 extern const struct kap_definition_folder kap_silence_folders[];
 
-/* The silence as the API returns it, without "id" and "created". */
+/* Parses and validates the YAML or JSON text of a file, and sets *ret to its file form. `name` is the file's name
+ * without extension, which is the silence's ID. */
 enum kap_status kap_silence_read_file(struct kap_str text, struct kap_str name, json_t **ret, struct kap_error *err);
-/* The same form of a silence of the API. NULL: it is not recurring, so it cannot have a file. */
+/* Converts a silence as the API returns it to its file form. Returns NULL if it is not recurring, and therefore cannot
+ * have a file. */
 json_t *kap_silence_make_file(const json_t *silence);
-/* The server deletes such a silence, and its file does not bring it back. */
+/* Returns whether the "expires" time of a file form has passed. The server deletes such a silence, and does not create
+ * it again from its file. */
 bool kap_silence_file_has_expired(const json_t *file);
 
 #endif

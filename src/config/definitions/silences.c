@@ -1,5 +1,7 @@
-/* Stores silences, and acknowledgements, which are silences too. An acknowledgement has the time of the latest
- * change that its author has seen, so it never applies to a later occurrence, or after the alert has got worse. */
+/* Implements config/definitions/silences.h, which stores silences as definitions and deletes expired ones.
+ *
+ * Acknowledgements of alerts are stored as silences too. Each has the time of the alert's latest change that its author
+ * had seen, so it never applies when the alert opens again later, or after it has become worse. */
 #include "config/definitions/silences.h"
 
 #include "base/clock.h"
@@ -9,14 +11,16 @@
 #include "base/mem.h"
 #include "config/definitions/silence_files.h"
 
-#define KEEP_EXPIRED_NS (24 * KAP_HOUR) /* after its end */
+#define KEEP_EXPIRED_NS (24 * KAP_HOUR) /* How long a silence is kept after it has expired. */
 
 struct kap_stored_silences {
     struct kap_definitions *definitions;
     struct kap_silences *silences;
-    kap_mutex change_lock; /* It is held from the check of the limit to the change. */
+    kap_mutex change_lock; /* Held from the check of KAP_SILENCES_MAX until the change is stored. */
 };
 
+/* This function and the next three are the callbacks of struct kap_definition_type. The parsed form is a struct
+ * kap_silence. */
 static enum kap_status parse_silence(void *ctx, struct kap_str id, struct kap_str text, void **ret,
                                      struct kap_error *err)
 {
@@ -58,6 +62,8 @@ static const struct kap_definition_type type = {
     .folders = kap_silence_folders,
 };
 
+/* Logs a warning for an unexpired silence that also matches every alert that lacks its tags. New silences of that sort
+ * are rejected, but stored ones stay in effect. */
 static void warn_if_boundless(void *ctx, const struct kap_silence *s)
 {
     if (s->expires_ns > kap_clock_wall(&kap_clock_system) && kap_silence_is_too_broad(s))
@@ -91,11 +97,15 @@ void kap_stored_silences_free(struct kap_stored_silences *st)
     kap_free(st);
 }
 
+/* A pass over all silences, which collects the expired ones and looks for one ID. */
 struct silence_scan {
+    /* Silences that expired before this time are collected. */
     int64_t before_ns;
     struct kap_arena *arena;
+    /* IDs of the collected silences, whose strings are in `arena`. */
     struct kap_str *ids;
     size_t n, cap;
+    /* A silence with the ID `wanted` exists. */
     bool has_wanted;
     struct kap_str wanted;
 };
@@ -115,7 +125,8 @@ static enum kap_status drop_silence(struct kap_stored_silences *st, struct kap_s
     return kap_definitions_drop(st->definitions, KAP_DEFINITION_SILENCE, id, err);
 }
 
-/* Where there is no room left, those that have just expired go, too. */
+/* Deletes the silences that expired more than KEEP_EXPIRED_NS ago, or all expired ones if the limit of silences is
+ * reached. */
 static void drop_expired(struct kap_stored_silences *st, int64_t now_ns)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -123,7 +134,7 @@ static void drop_expired(struct kap_stored_silences *st, int64_t now_ns)
     struct silence_scan o = { .before_ns = now_ns - kept_ns, .arena = arena, .wanted = KAP_STR("") };
     kap_silences_each(st->silences, scan_silence, &o);
     for (size_t i = 0; i < o.n; i++)
-        (void)drop_silence(st, o.ids[i], NULL); /* else the next time */
+        (void)drop_silence(st, o.ids[i], NULL); /* After a failure, the next call tries again. */
     kap_free(o.ids);
 }
 
@@ -134,6 +145,7 @@ static bool has_silence(struct kap_stored_silences *st, struct kap_str id)
     return o.has_wanted;
 }
 
+/* Stores a silence, unless it is new and would exceed the limit. The caller holds `change_lock`. */
 static enum kap_status store_silence(struct kap_stored_silences *st, const struct kap_silence *s, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
@@ -166,13 +178,17 @@ enum kap_status kap_stored_silences_drop(struct kap_stored_silences *st, struct 
     return status;
 }
 
+/* The context of sweep_one(). */
 struct sweep {
     struct kap_stored_silences *st;
     bool (*has_ended)(void *ctx, const struct kap_silence *s);
     void *ctx;
+    /* Number of `until_ok` silences that remain. */
     size_t remaining;
 };
 
+/* Deletes an `until_ok` silence whose alerts have recovered. Counts it as remaining if they have not, or if the
+ * deletion fails. */
 static void sweep_one(void *ctx, const struct kap_silence *s)
 {
     struct sweep *w = ctx;

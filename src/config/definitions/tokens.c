@@ -1,5 +1,6 @@
-/* Named tokens among the entries of users: "_tok:DIGEST" is {"db": "", "token": {..}}. Release 0.3.0 keeps such an entry,
- * and accepts no login with it. */
+/* Implements the named API tokens of config/definitions/tokens.h. Each token is an entry in the map of struct kap_users
+ * (config/definitions/users_impl.h). Its ID is "_tok:" and the SHA-256 of its secret, and it is stored as {"db": "",
+ * "token": {..}}. The empty "db" makes release 0.3.0 keep the entry, without accepting a login by it. */
 #include "config/definitions/tokens.h"
 
 #include "base/json_member.h"
@@ -54,7 +55,7 @@ bool kap_token_decode(struct kap_str json, struct kap_arena *arena, struct kap_t
     return is_token;
 }
 
-/* --- reading --- */
+/* --- Verifying and listing --- */
 
 enum kap_status kap_tokens_verify(struct kap_users *u, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
                                   struct kap_token *ret, struct kap_error *err)
@@ -88,12 +89,14 @@ static bool matches_filter(const json_t *token, const struct kap_token_filter *f
            (!f->is_sso || *f->is_sso == json_is_true(json_object_get(token, "sso")));
 }
 
+/* The tokens that match a filter, and in a parallel array the IDs of their entries. */
 struct selection {
     struct kap_token *tokens;
     struct kap_str *ids;
     size_t n;
 };
 
+/* Copies the matching tokens into `arena`, in no particular order. */
 static struct selection select_tokens(struct kap_users *u, const struct kap_token_filter *f, struct kap_arena *arena)
 {
     void *p;
@@ -128,8 +131,10 @@ size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filte
     return s.n;
 }
 
-/* --- changes --- */
+/* --- Creating and revoking --- */
 
+/* Prepares for the new token `t`: deletes its user's expired tokens, and checks that its name is free and the limit not
+ * reached. The caller holds `change_lock`. */
 static enum kap_status prepare_new_token(struct kap_users *u, const struct kap_token *t, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -155,7 +160,8 @@ enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *t
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     char secret[sizeof KAP_TOKEN_PREFIX + USERS_HEX_DIGITS] = KAP_TOKEN_PREFIX;
-    /* Browsers remove "." and ".." from the path by which a token is revoked. */
+    /* A leading '.' is refused because the name is part of the URL that revokes the token, and browsers remove "." and
+     * ".." from paths. */
     if (!kap_id_valid(token->name) || token->name.n > KAP_TOKEN_NAME_BYTES || token->name.p[0] == '.')
         return kap_fail(err, KAP_EINVAL,
                         "the name of a token has 1 to %d letters, digits, '-', '_' and '.', and no '.' first",
@@ -173,6 +179,8 @@ enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *t
     return st;
 }
 
+/* Deletes the matching tokens. Returns KAP_ENOTFOUND without a message if there are none. The caller holds
+ * `change_lock`. */
 static enum kap_status drop_tokens(struct kap_users *u, const struct kap_token_filter *filter, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();

@@ -1,41 +1,49 @@
-/* Named tokens, with which programs act for a user. Only the SHA-256 digest of a token is stored, beside the users.
+/* Named API tokens, with which programs act on behalf of a user without the user's password. A token's secret is
+ * returned once, when it is created. Only its SHA-256 is stored, as an entry of struct kap_users, which every member
+ * has.
  *
- * The entry of a token is written once and never changed, so no write of another member can be later than its deletion:
- * a revoked token stays revoked. That is why the time of its last use is not stored.
- * Ownership: results are copies in the caller's arena. Threads: all; changes wait for the store. */
+ * The entry is written once and never modified. In the cluster's store the last write wins, so an update by another
+ * member could otherwise bring back a revoked token. For this reason the time of a token's last use is not stored.
+ *
+ * Results are copied into the caller's arena. All functions are thread-safe, and changes block until they are
+ * stored. */
 #ifndef KAP_CONFIG_DEFINITIONS_TOKENS_H
 #define KAP_CONFIG_DEFINITIONS_TOKENS_H
 
 #include "config/definitions/users.h"
 
+/* Every secret of a named token begins with this text. */
 #define KAP_TOKEN_PREFIX "kap_"
+/* Limits of the unexpired tokens of one user, and of the length of a token's name. */
 enum { KAP_TOKENS_PER_USER = 100, KAP_TOKEN_NAME_BYTES = 64 };
 
 struct kap_token {
     struct kap_str name;
-    struct kap_user user; /* whose it is, with the most that the token may do */
-    bool is_sso;          /* The user is one of single sign-on, and not the stored user of that name. */
+    struct kap_user user; /* The token's owner, with the permissions that the token grants at most. */
+    bool is_sso; /* The owner logs in by single sign-on, and is distinct from a stored user of the same name. */
     int64_t created_ns, expires_ns;
 };
 
-/* Empty strings match all. */
+/* Selects tokens. An empty `user` or `name` matches all. */
 struct kap_token_filter {
     struct kap_str user, name;
-    const bool *is_sso; /* NULL: both kinds of users */
+    const bool *is_sso; /* If not NULL, only tokens with this value of `is_sso` match. */
 };
 
-/* Appends the secret to `ret`, and deletes the user's expired tokens. KAP_EINVAL, KAP_EEXIST, KAP_ELIMIT. */
+/* Creates a token, and appends its secret to `ret`. Also deletes the user's expired tokens. Returns KAP_EINVAL for an
+ * invalid name, KAP_EEXIST if the user has a token of that name, and KAP_ELIMIT if the user has too many. */
 enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *token, struct kap_buf *ret,
                                   struct kap_error *err);
-/* `ret` has only those of its permissions that a stored user still has. KAP_EDENIED says why the secret is not valid. */
+/* Looks up the token of a secret. For a stored user, *ret gets only those of its permissions that the user still has.
+ * Returns KAP_EDENIED with the reason if the token is unknown or expired, or if its user was deleted. */
 enum kap_status kap_tokens_verify(struct kap_users *u, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
                                   struct kap_token *ret, struct kap_error *err);
-/* By user, then name. Returns their number. */
+/* Sets *ret to the matching tokens, sorted by user and then by name, and returns their number. */
 size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filter, struct kap_arena *arena,
                        struct kap_token **ret);
-/* KAP_ENOTFOUND: none matches. */
+/* Deletes the matching tokens. Returns KAP_ENOTFOUND if there are none. */
 enum kap_status kap_tokens_revoke(struct kap_users *u, const struct kap_token_filter *filter, struct kap_error *err);
-/* Reads a stored definition of the kind KAP_DEFINITION_USER. False: it is no named token. */
+/* Decodes the JSON of a stored definition of the kind KAP_DEFINITION_USER. Returns false if it is not a named token. */
 bool kap_token_decode(struct kap_str json, struct kap_arena *arena, struct kap_token *ret);
 
 #endif

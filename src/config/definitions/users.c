@@ -1,3 +1,7 @@
+/* Implements the users, permissions and subscription tokens of config/definitions/users.h. It also maintains the map of
+ * entries that is shared with sessions, named tokens and action links (config/definitions/users_impl.h). Reads use only
+ * that map. A change is written to the registry of definitions as JSON, which then calls back on every member to update
+ * the map. */
 #include "config/definitions/users_impl.h"
 
 #include "base/json_member.h"
@@ -11,8 +15,8 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
-#define SUBSCRIPTION_PREFIX "_sub:" /* no valid name of a user begins like this */
-#define MAX_PASSWORD_BYTES 512      /* crypt(3) takes no more */
+#define SUBSCRIPTION_PREFIX "_sub:" /* Prefix of the IDs of subscription tokens. No valid user name begins with it. */
+#define MAX_PASSWORD_BYTES 512      /* The limit of crypt(3). */
 
 static const struct {
     const char *name;
@@ -68,7 +72,7 @@ bool kap_user_name_valid(struct kap_str name)
     return kap_id_valid(kap_buf_str(&plain));
 }
 
-/* --- secrets of sessions and named tokens --- */
+/* --- Secrets of sessions and named tokens --- */
 
 static void write_hex(const unsigned char bytes[SHA256_DIGEST_LENGTH], char *ret)
 {
@@ -94,7 +98,7 @@ void users_hash_text(struct kap_str text, char ret[USERS_HEX_DIGITS + 1])
     write_hex(hash, ret);
 }
 
-/* --- entries --- */
+/* --- Entries and their stored form --- */
 
 void users_entry_free(struct entry *e)
 {
@@ -113,12 +117,14 @@ void users_entry_free(struct entry *e)
     kap_free(e);
 }
 
+/* Returns an allocated copy of a string member, or NULL if there is none. */
 static char *copy_string_member(const json_t *json, const char *key)
 {
     const json_t *v = json_object_get(json, key);
     return json_is_string(v) ? kap_strndup(json_string_value(v), json_string_length(v)) : NULL;
 }
 
+/* Decodes a stored entry into a new struct entry. This is the parse_entry() callback of the registry. */
 static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str text, void **ret, struct kap_error *err)
 {
     json_t *json = json_loadb(text.p, text.n, 0, NULL);
@@ -136,10 +142,12 @@ static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str 
     e->admin = json_is_true(json_object_get(json, "admin"));
     e->permissions = kap_permissions_reduce((unsigned)kap_json_get_int(json, "permissions") &
                                             (KAP_PERMIT_ALL | KAP_PERMIT_READ | KAP_PERMIT_RESPOND));
-    const json_t *exec = json_object_get(json, "exec"); /* not there: an earlier version wrote it */
+    /* Entries of earlier releases lack "exec". In those releases, `api` included this permission. */
+    const json_t *exec = json_object_get(json, "exec");
     if (exec ? json_is_true(exec) : (e->permissions & KAP_PERMIT_API) != 0)
         e->permissions |= KAP_PERMIT_EXEC;
-    /* Up to version 0.2.0, `api` and `config_api` allowed paths of files that are read. `exec_api` still does. */
+    /* Up to release 0.2.0, `api` and `config_api` allowed paths of files that the server reads, so entries without
+     * "files" keep that right. Users with `exec_api` do not need the bit, because that permission includes it. */
     const json_t *files = json_object_get(json, "files");
     if (files ? json_is_true(files)
               : (e->permissions & (KAP_PERMIT_API | KAP_PERMIT_CONFIG)) && !(e->permissions & KAP_PERMIT_EXEC))
@@ -153,13 +161,14 @@ static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str 
     return KAP_OK;
 }
 
+/* Appends the JSON in which an entry is stored. */
 static void encode_entry(const struct entry *e, struct kap_buf *out)
 {
     struct kap_json j;
     kap_json_init(&j, out, false);
     kap_json_object(&j);
     kap_json_member_bool(&j, "admin", e->admin);
-    /* Release 0.3.0 ignores `respond_api`, and lets such a user read. */
+    /* Release 0.3.0 ignores `respond_api`. Storing `read_api` with it lets such a user still read there. */
     const unsigned bits = e->permissions & KAP_PERMIT_RESPOND ? e->permissions | KAP_PERMIT_READ : e->permissions;
     kap_json_member_i64(&j, "permissions", bits & (unsigned)~(KAP_PERMIT_EXEC | KAP_PERMIT_FILES));
     kap_json_member_bool(&j, "exec", (e->permissions & KAP_PERMIT_EXEC) != 0);
@@ -210,7 +219,8 @@ static void remove_entry(void *ctx, struct kap_str id)
     users_set_in_memory(ctx, id, NULL);
 }
 
-/* The change that cannot be read may have taken a right away, so the earlier rights must not stay. */
+/* An unreadable entry also removes its previous version. It may have revoked a permission, so the earlier permissions
+ * must not stay in effect. */
 static const struct kap_definition_type type = {
     .service = "auth",
     .unusable_message = "a stored user is damaged and left out",
@@ -221,7 +231,7 @@ static const struct kap_definition_type type = {
     .remove = remove_entry,
 };
 
-/* --- life --- */
+/* --- Creation and destruction --- */
 
 enum kap_status kap_users_new(struct kap_definitions *definitions, int bcrypt_cost, struct kap_users **ret,
                               struct kap_error *err)
@@ -255,7 +265,7 @@ void kap_users_free(struct kap_users *u)
     kap_free(u);
 }
 
-/* --- reading --- */
+/* --- Looking up users --- */
 
 struct entry *users_find(struct kap_users *u, struct kap_str name)
 {
@@ -319,8 +329,9 @@ bool kap_users_has_admin(struct kap_users *u)
     return has;
 }
 
-/* --- passwords --- */
+/* --- Passwords --- */
 
+/* Sets *ret, which must be NULL before, to an allocated bcrypt hash of the password with a random salt. */
 static enum kap_status hash_password(int cost, struct kap_str password, char **ret, struct kap_error *err)
 {
     char random[16], setting[CRYPT_GENSALT_OUTPUT_SIZE];
@@ -339,6 +350,7 @@ static enum kap_status hash_password(int cost, struct kap_str password, char **r
     return *ret ? KAP_OK : kap_fail(err, KAP_EINTERNAL, "hashing password: bcrypt is not available");
 }
 
+/* Returns whether the password matches a bcrypt hash. The comparison takes constant time. */
 static bool password_matches(const char *hash, struct kap_str password)
 {
     if (password.n > MAX_PASSWORD_BYTES || memchr(password.p, '\0', password.n))
@@ -353,6 +365,7 @@ static bool password_matches(const char *hash, struct kap_str password)
     return fits;
 }
 
+/* Computes the SHA-256 of the salt and the password, for the cache of verified passwords. */
 static void digest_password(const unsigned char salt[32], struct kap_str password,
                             unsigned char out[SHA256_DIGEST_LENGTH])
 {
@@ -379,7 +392,8 @@ bool kap_users_is_password_cached(struct kap_users *u, struct kap_str name, stru
 
 bool kap_users_check_password(struct kap_users *u, struct kap_str name, struct kap_str password)
 {
-    /* of no password: a name that does not exist takes as long as a wrong password */
+    /* A hash that matches no password. Checking it makes an unknown name take as long as a wrong password, so timing
+     * does not reveal which users exist. */
     static const char dummy_hash[] = "$2b$10$abcdefghijklmnopqrstuu5s9MUbmbfJQa7GeN1CrqXVtv5NMFNEG";
     kap_lock(&u->lock);
     const struct entry *e = users_find(u, name);
@@ -389,7 +403,8 @@ bool kap_users_check_password(struct kap_users *u, struct kap_str name, struct k
         return false;
     kap_lock(&u->lock);
     struct entry *current = users_find(u, name);
-    const bool same = current && strcmp(current->hash, hash) == 0; /* not changed meanwhile */
+    /* The password may have been changed while bcrypt ran without the lock. */
+    const bool same = current && strcmp(current->hash, hash) == 0;
     if (same) {
         kap_random_system(current->salt, sizeof current->salt);
         digest_password(current->salt, password, current->digest);
@@ -399,7 +414,7 @@ bool kap_users_check_password(struct kap_users *u, struct kap_str name, struct k
     return same;
 }
 
-/* --- changes --- */
+/* --- Changing users --- */
 
 enum kap_status users_store(struct kap_users *u, const struct entry *e, struct kap_error *err)
 {
@@ -415,7 +430,7 @@ enum kap_status users_put(struct kap_users *u, struct entry *e, struct kap_error
     return st;
 }
 
-/* A copy without what is remembered; NULL: no such user. */
+/* Returns an allocated copy of a user's entry without the cached password, or NULL if there is no such user. */
 static struct entry *copy_user_entry(struct kap_users *u, struct kap_str name)
 {
     kap_lock(&u->lock);
@@ -439,7 +454,8 @@ static enum kap_status create_user(struct kap_users *u, const struct kap_user *u
     users_entry_free(old);
     if (old)
         return kap_fail(err, KAP_EEXIST, "creating user: user already exists");
-    /* A member that did not know these tokens may have removed an earlier user of this name. */
+    /* Tokens of an earlier user of this name may remain, if a member that did not know them yet deleted that user. They
+     * must not become valid for the new one. */
     KAP_TRY(users_revoke_tokens(u, user->name, err));
     char *hash = NULL;
     KAP_TRY(hash_password(u->cost, password, &hash, err));
@@ -481,7 +497,7 @@ static enum kap_status update_user(struct kap_users *u, struct kap_str name, con
     if (change->admin) {
         e->admin = *change->admin;
         if (e->admin)
-            e->permissions = KAP_PERMIT_NONE; /* it needs none */
+            e->permissions = KAP_PERMIT_NONE; /* An admin needs no permissions. */
     }
     return users_put(u, e, err);
 }
@@ -500,7 +516,8 @@ enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_er
     kap_lock(&u->change_lock);
     const enum kap_status st = kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, id, err);
     if (st == KAP_OK)
-        users_set_in_memory(u, id, NULL); /* It may have been in memory only. */
+        /* The entry may have existed only in memory, in which case the store has not reported a deletion. */
+        users_set_in_memory(u, id, NULL);
     kap_unlock(&u->change_lock);
     return st;
 }
@@ -508,7 +525,7 @@ enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_er
 enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct kap_error *err)
 {
     if (!kap_user_name_valid(name))
-        return KAP_OK; /* there is none */
+        return KAP_OK; /* No user has such a name, and it could be the ID of another kind of entry. */
     KAP_TRY(users_drop(u, name, err));
     kap_lock(&u->change_lock);
     const enum kap_status st = users_revoke_tokens(u, name, err);
@@ -516,7 +533,7 @@ enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct 
     return st;
 }
 
-/* --- subscriptions --- */
+/* --- Tokens of InfluxDB subscriptions --- */
 
 static char *make_subscription_id(struct kap_str token)
 {

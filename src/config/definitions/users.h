@@ -1,15 +1,17 @@
-/* Users of the HTTP API and the tokens of InfluxDB's subscriptions, kept in the definitions store, so that every
- * member knows them. Passwords are kept as bcrypt hashes; one that was checked is remembered by a salted SHA-256, so
- * that only the first request of a user pays for bcrypt.
+/* The users of the HTTP API with their passwords and permissions, and the tokens with which InfluxDB's subscriptions
+ * write to this server. They are stored in the registry of definitions, so every member of the cluster has them. The
+ * HTTP server uses them to authenticate requests.
  *
- * Permissions are those of the reference: `api` is all but writing points and the configuration, `config_api` the
- * configuration, `write_points` writing; an admin may do everything, and only an admin may see and change users. Ours is
- * `read_api`: to see what `api` may see, and to change nothing; `respond_api`, also to acknowledge, silence and take a shift;
- * `file_api`, to define what reads files of the server;
- * and `exec_api`, to define that and what runs programs or writes files. Users that an earlier version has stored keep what they
- * could do in it.
- * The token of a subscription may write to one database and ping.
- * Ownership: the definitions are borrowed; what is handed out is a copy in the caller's arena. Threads: all. */
+ * Passwords are stored as bcrypt hashes. Because bcrypt is slow, the last verified password of each user is cached in
+ * memory as a salted SHA-256.
+ *
+ * An admin may do everything, and only admins may see and change users. Others have the permissions of enum
+ * kap_permissions, of which `api`, `config_api` and `write_points` are those of Kapacitor 1.5.7. Users stored by an
+ * earlier release keep what they were allowed to do in it. A subscription token may only ping, and write to one
+ * database.
+ *
+ * Results are copied into the caller's arena. All functions are thread-safe, and changes block until they are
+ * stored. */
 #ifndef KAP_CONFIG_DEFINITIONS_USERS_H
 #define KAP_CONFIG_DEFINITIONS_USERS_H
 
@@ -20,78 +22,92 @@ struct kap_users;
 
 enum kap_permissions {
     KAP_PERMIT_NONE = 0,
+    /* `api`: everything except writing points and the configuration. */
     KAP_PERMIT_API = 1,
+    /* `config_api`: the configuration. */
     KAP_PERMIT_CONFIG = 2,
+    /* `write_points`: writing points. */
     KAP_PERMIT_WRITE = 4,
+    /* `all`: the three permissions above. */
     KAP_PERMIT_ALL = 7,
-    KAP_PERMIT_READ = 8, /* part of KAP_PERMIT_API, and never beside it */
+    /* `read_api`: seeing what `api` may see, without changing anything. kap_permissions_reduce() clears it if
+     * KAP_PERMIT_API is set. */
+    KAP_PERMIT_READ = 8,
+    /* `exec_api`: definitions that run programs or write files. Includes KAP_PERMIT_FILES. */
     KAP_PERMIT_EXEC = 16,
+    /* `file_api`: definitions that read files of the server. */
     KAP_PERMIT_FILES = 32,
-    KAP_PERMIT_RESPOND = 64, /* part of KAP_PERMIT_API; it includes KAP_PERMIT_READ */
+    /* `respond_api`: acknowledging and silencing alerts, and taking an on-call shift. Includes KAP_PERMIT_READ, and is
+     * part of KAP_PERMIT_API. */
+    KAP_PERMIT_RESPOND = 64,
 };
-enum { KAP_PERMISSIONS = 7 }; /* that have a name of their own */
+enum { KAP_PERMISSIONS = 7 }; /* Number of distinct permissions, without "none" and "all". */
 
 struct kap_user {
     struct kap_str name;
     bool admin;
-    unsigned permissions; /* of enum kap_permissions; of an admin: none are needed */
+    unsigned permissions; /* Bits of enum kap_permissions. An admin needs none. */
 };
 
-/* Loads what is stored; a damaged entry is logged and left out. `bcrypt_cost`: 4 to 31, each step doubles the time.
- * Owned. */
+/* Creates the object, and loads the stored users. A damaged entry is logged and skipped. `definitions` is borrowed.
+ * `bcrypt_cost` is from 4 to 31, and each step doubles the time of hashing. Free the result with kap_users_free(). */
 enum kap_status kap_users_new(struct kap_definitions *definitions, int bcrypt_cost, struct kap_users **ret,
                               struct kap_error *err);
-void kap_users_free(struct kap_users *u); /* NULL is fine */
+void kap_users_free(struct kap_users *u); /* Accepts NULL. */
 
-/* KAP_ENOTFOUND: "no user exists". */
+/* Looks up a user. Returns KAP_ENOTFOUND if there is none. */
 enum kap_status kap_users_get(struct kap_users *u, struct kap_str name, struct kap_arena *arena, struct kap_user *ret,
                               struct kap_error *err);
-/* Those whose names fit a shell pattern ("": all), by name, from the `offset`-th, at most `limit` (below 0: all). */
+/* Lists the users whose names match a shell pattern, sorted by name. An empty pattern matches all. Skips the first
+ * `offset` users, and returns at most `limit`, or all if that is negative. */
 enum kap_status kap_users_list(struct kap_users *u, struct kap_str pattern, int64_t offset, int64_t limit,
                                struct kap_arena *arena, struct kap_user **ret, size_t *ret_n, struct kap_error *err);
 bool kap_users_has_admin(struct kap_users *u);
 
-/* Letters, digits, '-', '.', '_' and '@'. */
+/* Returns whether `name` consists of one or more letters, digits, '-', '.', '_' and '@'. */
 bool kap_user_name_valid(struct kap_str name);
-/* A permission by its name, "none" and "all" among them; false: unknown. */
+/* Converts the name of a permission, including "none" and "all", to its bits. Returns false if the name is unknown. */
 bool kap_permission_parse(struct kap_str name, unsigned *ret);
-/* The names of those in `bits`; how many. */
+/* Writes the names of the permissions in `bits` to `ret`, and returns their number. */
 size_t kap_permission_names(unsigned bits, const char *ret[KAP_PERMISSIONS]);
-/* All that the user may do: also the permissions that others include, and each one for an admin. */
+/* Returns all permissions that the user effectively has, with those that others include. An admin has every one. */
 unsigned kap_user_expand_permissions(const struct kap_user *user);
-/* Leaves out `read_api` and `respond_api` where another permission includes them. */
+/* Returns `bits` without `read_api` and `respond_api` where another of the permissions includes them. */
 unsigned kap_permissions_reduce(unsigned bits);
 
-/* Waits for bcrypt and for the store. KAP_EEXIST. */
+/* Hashes the password and stores a new user. Returns KAP_EEXIST if the name is in use. */
 enum kap_status kap_users_create(struct kap_users *u, const struct kap_user *user, struct kap_str password,
                                  struct kap_error *err);
 
+/* The new values for kap_users_update(). */
 struct kap_user_change {
-    struct kap_str password; /* empty: stays */
-    const bool *admin;       /* NULL: stays */
+    struct kap_str password; /* If empty, the password is unchanged. */
+    const bool *admin;       /* This value and the next are left unchanged if their pointers are NULL. */
     const unsigned *permissions;
 };
-/* KAP_ENOTFOUND. */
+/* Changes a user. Returns KAP_ENOTFOUND if there is none. */
 enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
                                  struct kap_error *err);
-/* Also revokes the named tokens of the user. */
+/* Deletes a user, and revokes the user's named tokens. A missing user is not an error. */
 enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct kap_error *err);
 
-/* Is it the password that was checked before? At once; false also means "not known yet". */
+/* Returns whether `password` is the one that last passed kap_users_check_password() for this user. This is fast. A
+ * result of false does not mean that the password is wrong, since it may not be cached yet. */
 bool kap_users_is_password_cached(struct kap_users *u, struct kap_str name, struct kap_str password);
-/* Checks it with bcrypt, which takes a while, also for a name that does not exist. */
+/* Checks a password with bcrypt, and caches it if it is correct. This is slow, deliberately also for a user who does
+ * not exist. */
 bool kap_users_check_password(struct kap_users *u, struct kap_str name, struct kap_str password);
 
-/* --- subscriptions --- */
+/* --- Tokens of InfluxDB subscriptions --- */
 
-/* From now on the token may write to `db`. */
+/* Stores a subscription token that may write to the database `db`. */
 enum kap_status kap_users_grant_subscription(struct kap_users *u, struct kap_str token, struct kap_str db,
                                              struct kap_error *err);
 enum kap_status kap_users_revoke_subscription(struct kap_users *u, struct kap_str token, struct kap_error *err);
-/* The database that a token may write to; false: no such token. */
+/* Sets *ret_db to the database that a subscription token may write to. Returns false if the token is unknown. */
 bool kap_users_find_subscription(struct kap_users *u, struct kap_str token, struct kap_arena *arena,
                                  struct kap_str *ret_db);
-/* All tokens, in byte order. */
+/* Lists all subscription tokens in byte order. */
 void kap_users_list_subscriptions(struct kap_users *u, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n);
 
 #endif

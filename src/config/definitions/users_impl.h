@@ -1,4 +1,15 @@
-/* The entries that users, tokens, sessions and keys of links are, for the files that keep them. */
+/* The internals shared by users.c, tokens.c, sessions.c and action_links.c. All four keep their data as entries of one
+ * map in struct kap_users. Each entry is stored as a definition of the kind KAP_DEFINITION_USER, so that every member
+ * of the cluster has it.
+ *
+ * The prefix of the ID determines what an entry is, and which fields it uses. User names cannot contain ':', so they
+ * never collide.
+ *   NAME         a user                      hash, admin, permissions
+ *   _sub:TOKEN   a subscription token        db
+ *   _tok:DIGEST  a named API token           token
+ *   _ses:DIGEST  a login session             user, password_digest, until_s
+ *   _key:NUMBER  a key for action links      link_key, until_s
+ *   _ans:ALERT   use counts of action links  acknowledged, silenced, until_s */
 #ifndef KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
 #define KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
 
@@ -10,45 +21,65 @@
 #include <openssl/sha.h>
 
 struct entry {
-    /* a user has a hash, a token a database, a session both of the next line, and what action_links.h is about what follows */
+    /* `name` is the entry's ID, `hash` the bcrypt hash of a user's password, and `db` the database that a subscription
+     * token may write to. `db` is NULL for users, and "" for the remaining kinds of entries. */
     char *name, *hash, *db;
-    char *user, *password_digest; /* whose session it is; a digest of the password's hash at that time */
+    /* The user of a session, and the SHA-256 of that user's `hash` at the login, by which a change of the password ends
+     * the session. */
+    char *user, *password_digest;
+    /* The secret that signs action links, in base64url. */
     char *link_key;
-    json_t *token;                   /* of a named token (tokens.c) */
-    uint32_t acknowledged, silenced; /* by links */
-    int64_t until_s;                 /* of a session, a key or a number of answers */
-    bool is_unstored;                /* it is in the memory of this member only */
+    /* The attributes of a named token (tokens.c). */
+    json_t *token;
+    /* How often action links have changed the acknowledgement of an alert, and how often they have silenced it. */
+    uint32_t acknowledged, silenced;
+    /* Unix time at which a session, key or use count expires; 0 for other entries. */
+    int64_t until_s;
+    /* The entry exists only in the memory of this member, and not in the store. */
+    bool is_unstored;
     bool admin;
+    /* Bits of enum kap_permissions. */
     unsigned permissions;
-    /* the password that was checked last */
+    /* `digest` is the SHA-256 of `salt` and the last password that passed the bcrypt check. This cache is never
+     * stored. */
     bool has_cached_password;
     unsigned char salt[32], digest[SHA256_DIGEST_LENGTH];
 };
 
 struct kap_users {
     struct kap_definitions *definitions;
+    /* The bcrypt cost for new passwords. */
     int cost;
-    kap_mutex change_lock; /* one change of this member at a time */
-    kap_mutex lock;        /* of the map and the entries */
+    /* Serialises the changes of this member. It is held while waiting for the store, and is taken before `lock`. */
+    kap_mutex change_lock;
+    /* Protects `entries` and their fields. */
+    kap_mutex lock;
+    /* Maps IDs to struct entry, and owns the entries. */
     struct kap_map *entries;
 };
 
-void users_entry_free(struct entry *e); /* NULL is fine */
-/* With the lock held. NULL: no such user. */
+void users_entry_free(struct entry *e); /* Wipes and frees an entry. Accepts NULL. */
+/* Returns the entry of a user, or NULL if there is no such user. The caller holds `lock`. */
 struct entry *users_find(struct kap_users *u, struct kap_str name);
-/* Stores the entry, which puts a copy into memory, and frees it. With `change_lock` held. */
+/* Like users_store(), but frees `e`, also on failure. */
 enum kap_status users_put(struct kap_users *u, struct entry *e, struct kap_error *err);
-/* The same, but the entry stays the caller's. With `change_lock` held. */
+/* Writes the entry to the store, which also puts a copy of it into the map. The caller holds `change_lock`, and keeps
+ * `e`. */
 enum kap_status users_store(struct kap_users *u, const struct entry *e, struct kap_error *err);
-/* Puts the entry, which it owns from then on, into memory; NULL: removes the one of this ID. */
+/* Puts `e` into the map without storing it, and takes ownership. If `e` is NULL, removes the entry `id` from the map.
+ * Takes `lock`. */
 void users_set_in_memory(struct kap_users *u, struct kap_str id, struct entry *e);
-/* Takes `change_lock` itself. */
+/* Deletes an entry from the store and the map. Takes `change_lock`, so the caller must not hold it. */
 enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err);
 
 enum { USERS_HEX_DIGITS = 2 * SHA256_DIGEST_LENGTH };
+
+/* Writes 32 random bytes as a hexadecimal string. */
 void users_make_secret(char ret[USERS_HEX_DIGITS + 1]);
+/* Writes the SHA-256 of `text` as a hexadecimal string. */
 void users_hash_text(struct kap_str text, char ret[USERS_HEX_DIGITS + 1]);
-/* Revokes all named tokens of a stored user. With `change_lock` held. */
+/* Revokes all named tokens of a stored user, but not those of a single sign-on user with the same name. The caller
+ * holds `change_lock`. */
 enum kap_status users_revoke_tokens(struct kap_users *u, struct kap_str name, struct kap_error *err);
 
 #endif

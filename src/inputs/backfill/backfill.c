@@ -1,3 +1,8 @@
+/* Builds the states of stream tasks from past points, as described in backfill.h. One read passes each point to every
+ * task that reads its database.
+ *
+ * Each task has a backfill run, a private copy of its nodes that continues from its checkpoint. After a change of the
+ * script, a second run starts empty for the nodes that lost their state, and the two states are merged at the end. */
 #include "inputs/backfill/backfill.h"
 
 #include "base/duration.h"
@@ -13,39 +18,54 @@
 
 #include <stdatomic.h>
 
-#define LATE_NS (15 * KAP_MINUTE)     /* points that arrive now may be so old */
-#define AHEAD_NS KAP_AHEAD_NS         /* clocks of hosts may differ by so much */
-#define MISSED_NS KAP_MINUTE          /* see kap_past_task.is_restart */
-#define MISSED_POINTS 250000          /* of all tasks; if there are more, none is left to a live task */
-#define INTERVAL_NS (60 * KAP_MINUTE) /* longer ones are not looked for */
-#define LAG_NS (1440 * KAP_MINUTE)    /* older data have ended */
+#define LATE_NS (15 * KAP_MINUTE) /* Points up to this age may still arrive as live input. */
+#define AHEAD_NS KAP_AHEAD_NS     /* The clocks of hosts may be ahead by this much. */
+#define MISSED_NS KAP_MINUTE      /* After a restart, missed points up to this age are left to the live task. */
+/* Limit for the missed points of all tasks. If it is reached, all of them are backfilled instead. */
+#define MISSED_POINTS 250000
+/* The longest interval between points that is searched for, and the default if none is found. */
+#define INTERVAL_NS (60 * KAP_MINUTE)
+#define LAG_NS (1440 * KAP_MINUTE) /* Data that are older than this have stopped, rather than lag. */
 
-struct task { /* that is being filled */
+/* One task while it is being backfilled. */
+struct task {
+    /* The caller's parameters, and the place for the result. */
     struct kap_past_task *request;
-    struct kap_backfill_run *run;       /* continues from the checkpoint; NULL: it has failed */
-    int64_t from_ns;                    /* of its points */
-    struct kap_backfill_run *fresh_run; /* begins without state, for the nodes that lost theirs; NULL: none did */
+    /* The run that continues from the checkpoint. It is NULL if it could not be created. */
+    struct kap_backfill_run *run;
+    /* `run` gets the points from this time on. */
+    int64_t from_ns;
+    /* The run that starts empty, for nodes that lost their state. It is NULL if none did. */
+    struct kap_backfill_run *fresh_run;
+    /* The keys of the recent points that were used. */
     struct kap_point_set *used_points;
-    struct kap_point_set *buffered_points; /* what its hold had when the present hour was read; NULL: it has no hold */
+    /* The keys of the points in the task's reload buffer, or NULL if it has no such buffer. */
+    struct kap_point_set *buffered_points;
+    /* The hour of points for which `buffered_points` was last updated. */
     int64_t buffered_hour;
-    struct kap_recovered_series *series; /* of asked->recovered, or NULL; it may belong to the task before this one */
+    /* The latest point of each series in `request->recovered`, or NULL. Consecutive tasks may share it. */
+    struct kap_recovered_series *series;
 };
 
+/* One call of kap_past_backfill(). */
 struct backfill {
     const struct kap_past_backfill_options *options;
     struct task *tasks;
     size_t n;
-    struct kap_point_set *used_points; /* shared by the tasks without a hold */
+    /* The set that all tasks without a reload buffer share. */
+    struct kap_point_set *used_points;
+    /* Number of points that were left to live tasks. */
     size_t nmissed;
 };
 
-/* --- what is read --- */
+/* --- The query --- */
 
 static void add_sources(struct kap_past_sources *s, struct kap_graph *g)
 {
     kap_past_sources_add(s, g, g->dbrps, g->ndbrps);
 }
 
+/* Returns a query for the sources from `from_ns` to the present, including points of clocks that are ahead. */
 static struct kap_past_query make_query(const struct kap_past_backfill_options *f, const struct kap_past_sources *s,
                                         int64_t from_ns)
 {
@@ -60,8 +80,9 @@ static struct kap_past_query make_query(const struct kap_past_backfill_options *
                                     .cancel = f->cancel };
 }
 
-/* --- how far back --- */
+/* --- How far back to read --- */
 
+/* Sets *ret to the longest interval between the latest two points of any series that the graph reads, or to 0. */
 static enum kap_status find_interval(const struct kap_past_backfill_options *f, struct kap_graph *g, int64_t *ret,
                                      struct kap_error *err)
 {
@@ -98,7 +119,7 @@ enum kap_status kap_past_lookback(const struct kap_past_backfill_options *f, str
     return KAP_OK;
 }
 
-/* --- points --- */
+/* --- Passing points to the tasks --- */
 
 static bool reads_database_of(const struct kap_graph *g, const struct kap_point *p)
 {
@@ -108,7 +129,8 @@ static bool reads_database_of(const struct kap_graph *g, const struct kap_point 
     return false;
 }
 
-/* The reader has all points of an hour before it hands out the first, so the hold is looked at once for each hour. */
+/* Returns whether the point is in the task's reload buffer. The reader has fetched all points of an hour before it
+ * passes on the first, so it is enough to read the buffer's keys once per hour of points. */
 static bool is_buffered(struct task *t, const struct kap_point *p)
 {
     const int64_t hour = p->time_ns / (60 * KAP_MINUTE);
@@ -118,12 +140,15 @@ static bool is_buffered(struct task *t, const struct kap_point *p)
     return kap_point_set_has(t->buffered_points, kap_point_key(p));
 }
 
+/* Returns whether a point that the checkpoint lacks should be left to the live task, because the task has only just
+ * missed it during a restart. */
 static bool is_missed(const struct backfill *f, const struct task *t, const struct kap_point *p)
 {
     return t->request->is_restart && t->request->state.n && !t->fresh_run && f->nmissed < MISSED_POINTS &&
            p->time_ns >= f->options->now_ns - MISSED_NS;
 }
 
+/* Backfills all missed points after all, because there are too many for the live tasks. */
 static void backfill_missed_points(const struct backfill *f)
 {
     for (struct task *t = f->tasks; t < f->tasks + f->n; t++) {
@@ -134,6 +159,7 @@ static void backfill_missed_points(const struct backfill *f)
     }
 }
 
+/* Passes a point to those runs of a task that need it, unless it is left to the live task. */
 static enum kap_status feed_task(struct backfill *f, struct task *t, const struct kap_point *p)
 {
     const bool is_recent = p->time_ns >= f->options->now_ns - LATE_NS;
@@ -154,6 +180,7 @@ static enum kap_status feed_task(struct backfill *f, struct task *t, const struc
     return is_for_fresh_run ? kap_backfill_run_point(t->fresh_run, p, &t->request->err) : KAP_OK;
 }
 
+/* Callback of the reader. Passes a point to all tasks that read its database and have not failed. */
 static enum kap_status on_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
     struct backfill *f = ctx;
@@ -165,9 +192,10 @@ static enum kap_status on_point(void *ctx, const struct kap_point *p, struct kap
     return f->options->cancel && atomic_load(f->options->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
 
-/* --- the whole --- */
+/* --- The whole backfill --- */
 
-/* Tasks that start together have the same recovery. */
+/* Returns the latest points of the series in a task's recovery, or NULL if it has none. Tasks that start together have
+ * the same recovery, so the result for the previous task is reused if possible. */
 static struct kap_recovered_series *get_recovered_series(const struct backfill *f, const struct kap_past_task *request,
                                                          const struct task *t)
 {
@@ -176,6 +204,7 @@ static struct kap_recovered_series *get_recovered_series(const struct backfill *
     return request->recovered ? kap_recovered_series_new(request->recovered, request->measurements) : NULL;
 }
 
+/* Creates the runs of a task, and sets `request->from_ns` to the earliest time that they need. */
 static enum kap_status begin_task(const struct backfill *f, struct kap_past_task *request, struct task *ret)
 {
     struct kap_recovered_series *series = get_recovered_series(f, request, ret);
@@ -204,6 +233,7 @@ static enum kap_status begin_task(const struct backfill *f, struct kap_past_task
     return kap_backfill_run_new(&options, &ret->fresh_run, &request->err);
 }
 
+/* Writes a task's result. With two runs, each node's state is taken from the run that applies to it. */
 static void save_task(const struct task *t)
 {
     KAP_AUTO_BUF struct kap_buf kept = { 0 }, others = { 0 };
@@ -216,6 +246,7 @@ static void save_task(const struct task *t)
                        &t->request->new_state);
 }
 
+/* Reads the sources of all tasks, from the earliest time that any of them needs. */
 static enum kap_status read_all(struct backfill *f, struct kap_error *err)
 {
     struct kap_past_sources s = { .cluster = KAP_STR("") };

@@ -1,6 +1,10 @@
-/* Fills the states of stream tasks with the points of the past (stream/runtime/backfill_run.h). Tasks that read the same
- * measurements share one read.
- * Ownership: all is borrowed for the call. Threads: any; it waits for answers. */
+/* Backfills stream tasks: builds the states of their nodes from past points, so that a task does not start with empty
+ * windows. The points come from the input log (the recent points on the local disk) and from InfluxDB. They run through
+ * a private copy of each task that sends nothing (stream/runtime/backfill_run.h). Several tasks share one read.
+ *
+ * tasks/backfill.c decides when to call this, and then starts the live task with the resulting state. Arguments are
+ * borrowed for the call. The functions block while they wait for InfluxDB, and can be called on any thread that may
+ * block. */
 #ifndef KAP_INPUTS_BACKFILL_BACKFILL_H
 #define KAP_INPUTS_BACKFILL_BACKFILL_H
 
@@ -12,52 +16,75 @@ struct kap_input_buffer; /* stream/engine/input_buffer.h */
 struct kap_recovery;     /* stream/engine/recovery.h */
 struct kap_services;     /* stream/runtime/services.h */
 
+/* The parameters and the result of backfilling one task. */
 struct kap_past_task {
     struct kap_str id;
-    struct kap_graph *graph;                     /* its databases are those that the task reads */
-    struct kap_str state;                        /* a checkpoint to begin with; "": none */
-    bool state_changed;                          /* of an earlier form of the task */
-    int64_t state_ns;                            /* when it was saved */
-    const struct kap_recovery *recovered;        /* the points of the input log that it has; NULL: not known */
-    const struct kap_input_buffer *measurements; /* with `recovered`: a hold of what the task reads */
-    int64_t from_ns; /* points from then on are needed; later: from when on they were read */
-    /* After a change of the script: the nodes that have kept their state (stream/runtime/kept_nodes.h), and from when on the
-     * others need points. NULL: they need none. */
+    /* The task's graph, with the databases that it reads. */
+    struct kap_graph *graph;
+    /* The checkpoint from which the backfill continues, or "". */
+    struct kap_str state;
+    /* The checkpoint belongs to an earlier form of the task. */
+    bool state_changed;
+    /* When the checkpoint was saved. */
+    int64_t state_ns;
+    /* The range of the input log that was replayed into the checkpoint, or NULL if that is unknown. */
+    const struct kap_recovery *recovered;
+    /* With `recovered`, an input buffer that selects the measurements which the task reads. */
+    const struct kap_input_buffer *measurements;
+    /* The task needs the points from this time on. The backfill changes it to the time from which it has used them. */
+    int64_t from_ns;
+    /* After a change of the script, `kept_nodes` says for each node whether it has kept its state
+     * (stream/runtime/kept_nodes.h). The other nodes need the points from `lost_from_ns` on. It is NULL if they need
+     * none. */
     const bool *kept_nodes;
     int64_t lost_from_ns;
-    /* The input since a reload. Its points are left to the live task, so that their outputs are not lost. NULL: none. */
+    /* The input that was buffered since a reload, or NULL. Its points are left to the live task, so that their outputs
+     * are not lost. */
     const struct kap_input_buffer *reload_buffer;
-    /* The task ran until a moment ago. The newest points that its state lacks are left to the live task, as a client that
-     * sends them again would have had their outputs. */
+    /* The task ran until a moment ago. The newest points that its state lacks are then left to the live task, in
+     * `missed`. They thus have the same outputs as if their client had sent them again. */
     bool is_restart;
-    /* The result: */
-    struct kap_batch missed; /* these points; the caller's */
-    struct kap_point_set *
-        used_points; /* the points that may still arrive here: those of the last minutes. A reference; NULL: it failed */
-    struct kap_buf new_state; /* the caller's */
+    /* --- Results, which the caller owns --- */
+    /* The points that the live task must process after a restart. */
+    struct kap_batch missed;
+    /* The keys of the recent points that were used. These may still arrive as live input, and must not count twice. It
+     * is NULL after a failure. */
+    struct kap_point_set *used_points;
+    /* The new state of the task. */
+    struct kap_buf new_state;
     enum kap_status status;
     struct kap_error err;
 };
 
+/* The settings that all tasks of one backfill share. */
 struct kap_past_backfill_options {
-    const char *log; /* these three: see struct kap_past_query */
+    /* The folder of the input log, or NULL if it is not read. */
+    const char *log;
+    /* Points that arrived in the log after this time are left out, unless it is 0. */
     int64_t log_until_ns;
+    /* The InfluxDB client, or NULL if InfluxDB is not read. */
     struct kap_influxdb *influxdb;
-    const struct kap_services *services; /* of live tasks */
-    int64_t budget_bytes;                /* of each task; 0: any */
+    /* The services that the nodes of live tasks use. */
+    const struct kap_services *services;
+    /* Memory limit for each task's state, or 0 for no limit. */
+    int64_t budget_bytes;
     int64_t now_ns;
+    /* Another thread sets this flag to stop the backfill. May be NULL. */
     const _Atomic bool *cancel;
 };
 
-/* Failures are InfluxDB's; those of single tasks are in their results. */
+/* Backfills `n` tasks with one read. Fails only if the read fails or is cancelled. The failure of a single task is in
+ * its `status`. */
 enum kap_status kap_past_backfill(const struct kap_past_backfill_options *f, struct kap_past_task **tasks, size_t n,
                                   struct kap_error *err);
 
-/* How far the data of a running task are behind the clock, by the newest point of its measurements in the log; at most a day. */
+/* Returns how far the task's data lag behind the clock, judged by the newest point of its measurements in the input
+ * log. Returns 0 if there is none within the last day. */
 int64_t kap_past_lag(const struct kap_past_backfill_options *f, struct kap_graph *g);
 
-/* How much of the past a task needs; 0: nothing. `kept`: see kap_graph_lookback_lost(); may be NULL. Points are read only where
- * a node needs a number of points. */
+/* Sets *ret to the task's lookback: how much past data its state depends on, or 0 for none. Unless `kept` is NULL, only
+ * nodes that have not kept their state count. If a node needs a number of points rather than a duration, this reads
+ * points to find their interval. */
 enum kap_status kap_past_lookback(const struct kap_past_backfill_options *f, struct kap_graph *g, const bool *kept,
                                   int64_t *ret, struct kap_error *err);
 

@@ -1,18 +1,23 @@
+/* Translates the conditions of from() nodes into InfluxQL (condition.h). Only comparisons of a tag with a string or
+ * regular expression are translated, joined by AND and OR. Any other part is assumed to be true, so the result never
+ * selects too little. */
 #include "inputs/backfill/condition.h"
 
 #include "lang/lambda/expr.h"
 
 #include <ctype.h>
 
-enum { CONDITION_BYTES = 4000, DEPTH_MAX = 50 }; /* a query is part of a URL */
+enum { CONDITION_BYTES = 4000, DEPTH_MAX = 50 }; /* Limits of length and nesting, because a query is part of a URL. */
 
+/* The state while one condition is translated. */
 struct translation {
     const struct kap_past_schema *schema;
     struct kap_buf *out;
-    bool is_whole; /* no part was left out */
+    bool is_whole; /* No part of the condition was left out. */
 };
 
-/* A condition with state has to see every point. */
+/* Returns whether the expression calls a function with state, such as count(). Such a condition must see every
+ * point. */
 static bool has_state(const struct kap_expr *e)
 {
     if (!e || e->kind == KAP_EXPR_LITERAL)
@@ -24,7 +29,8 @@ static bool has_state(const struct kap_expr *e)
     return has || has_state(e->left) || has_state(e->right);
 }
 
-/* InfluxDB 3 has another implementation of regular expressions. They differ in classes, flags and counted repetitions. */
+/* Returns whether a regular expression means the same in all versions of InfluxDB. Version 3 has another
+ * implementation, which differs in classes, flags and counted repetitions. */
 static bool is_portable(struct kap_str pattern)
 {
     for (size_t i = 0; i < pattern.n; i++) {
@@ -36,6 +42,7 @@ static bool is_portable(struct kap_str pattern)
     return pattern.n > 0;
 }
 
+/* Returns whether the string has no control characters. */
 static bool is_plain(struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++)
@@ -44,6 +51,7 @@ static bool is_plain(struct kap_str s)
     return true;
 }
 
+/* Appends `s` between two `quote` characters, as an InfluxQL string (') or regular expression (/). */
 static void write_escaped(struct kap_buf *out, struct kap_str s, char quote)
 {
     kap_buf_addc(out, quote);
@@ -55,7 +63,8 @@ static void write_escaped(struct kap_buf *out, struct kap_str s, char quote)
     kap_buf_addc(out, quote);
 }
 
-/* Splits "name" OP literal, in either order. */
+/* Splits a binary expression into a reference to a tag or field and a literal, in either order. Returns false if it has
+ * another form. */
 static bool split_comparison(const struct kap_expr *e, const struct kap_expr **name, const struct kap_expr **literal)
 {
     if (e->kind != KAP_EXPR_BINARY)
@@ -66,7 +75,9 @@ static bool split_comparison(const struct kap_expr *e, const struct kap_expr **n
     return (*name)->kind == KAP_EXPR_REFERENCE && (*literal)->kind == KAP_EXPR_LITERAL;
 }
 
-/* Series without the tag are selected too: the node counts an error for their points, which shows a misspelt name. */
+/* Appends the comparison of a tag with a string or regular expression. Returns false and writes nothing for any other
+ * expression. Series without the tag are selected too: the node counts an error for their points, which reveals a
+ * misspelt name. */
 static bool write_comparison(struct translation *w, const struct kap_expr *e)
 {
     const struct kap_expr *name, *literal;
@@ -89,7 +100,8 @@ static bool write_comparison(struct translation *w, const struct kap_expr *e)
     return true;
 }
 
-/* False: the expression may be true for any series, and nothing was written. */
+/* Appends the parts of an expression that can be translated. Returns false and writes nothing if the expression may be
+ * true for any series. */
 static bool write_expr(struct translation *w, const struct kap_expr *e, int depth)
 {
     if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_AND && e->op != KAP_OP_OR) || depth > DEPTH_MAX) {
@@ -113,7 +125,8 @@ static bool write_expr(struct translation *w, const struct kap_expr *e, int dept
     return true;
 }
 
-/* The comparison by which the engine keeps series from the node: the first "name" == 'text' among those joined by AND. */
+/* Returns the first "name" == 'text' among the terms that are joined by AND, or NULL. The engine routes by this
+ * comparison, so series that fail it never reach the node. */
 static const struct kap_expr *find_first_equality(const struct kap_expr *e)
 {
     const struct kap_expr *name, *literal;
@@ -124,7 +137,10 @@ static const struct kap_expr *find_first_equality(const struct kap_expr *e)
     return split_comparison(e, &name, &literal) && e->op == KAP_OP_EQ && literal->value.type == KAP_STRING ? e : NULL;
 }
 
-/* A point that a condition on fields drops still advances the time of windows and joins, so its series is needed. */
+/* Appends the condition for one from() node. Returns false if the node needs all series.
+ *
+ * A point that the node drops may still advance the time of windows and joins below it. If so, and a part of the
+ * condition cannot be translated, such as one on fields, only the comparison by which the engine routes is used. */
 static bool write_filter(const struct kap_past_filter *f, const struct kap_past_schema *schema, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -148,7 +164,8 @@ void kap_past_condition(const struct kap_past_source *s, const struct kap_past_s
         KAP_AUTO_BUF struct kap_buf one = { 0 };
         if (!write_filter(&s->filters[i], schema, &one) || all.n + one.n > CONDITION_BYTES)
             return;
-        if (!kap_str_eq(kap_buf_str(&all), kap_buf_str(&one))) /* rules that differ in a value have the same one */
+        /* Skip a repetition. Tasks that differ only in a threshold have the same condition on tags. */
+        if (!kap_str_eq(kap_buf_str(&all), kap_buf_str(&one)))
             kap_buf_addf(&all, "%s%s", n++ ? " OR " : "", one.p);
     }
     if (n)

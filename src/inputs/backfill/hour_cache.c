@@ -1,3 +1,6 @@
+/* Implements the disk cache for hours of points from InfluxDB (hour_cache.h). A file has a header with the format and
+ * the key, followed by the output of kap_past_points_write(), all compressed with gzip. Its modification time records
+ * its latest use. */
 #include "inputs/backfill/hour_cache.h"
 
 #include "base/duration.h"
@@ -11,16 +14,18 @@
 #include <unistd.h>
 
 #define FORMAT_LINE "kapacitor past 2\n"
-#define FILE_BYTES ((size_t)1 << 30) /* unpacked */
+#define FILE_BYTES ((size_t)1 << 30) /* Largest size of a file after decompression. */
+/* Estimate of the disk space that a file takes beyond its size. */
 #define BLOCK_BYTES 4096
 
-/* The key stands in the file, too. */
+/* Appends the header of a file. It has the whole key, so that keys with equal hashes are not confused. */
 static void write_header(struct kap_str key, struct kap_buf *b)
 {
     kap_buf_addf(b, FORMAT_LINE "%zu\n", key.n);
     kap_buf_add(b, key);
 }
 
+/* Returns the path of an hour's file, which the caller frees. */
 static char *make_path(const char *folder, const struct kap_buf *header, int64_t hour_ns)
 {
     return kap_asprintf("%s/%016llx/%lld", folder, (unsigned long long)kap_str_hash(kap_buf_str(header)),
@@ -36,12 +41,12 @@ static bool read_file(const char *path, struct kap_buf *to)
     for (size_t n; (n = fread(piece, 1, sizeof piece, f)) > 0;)
         kap_buf_addn(to, piece, n);
     const bool ok = !ferror(f);
-    (void)futimens(fileno(f), NULL); /* it was used */
+    (void)futimens(fileno(f), NULL); /* Mark the file as recently used. */
     fclose(f);
     return ok;
 }
 
-/* Its size unpacked, which gzip has at the end: room is made for that. */
+/* Returns the uncompressed size that gzip data state in their last four bytes, up to FILE_BYTES. */
 static size_t get_uncompressed_size(const struct kap_buf *compressed)
 {
     uint32_t n = 0;
@@ -70,6 +75,7 @@ bool kap_hour_cache_load(const char *folder, struct kap_str key, int64_t hour_ns
     return ok;
 }
 
+/* Writes a file under a temporary name and renames it, so that readers never see a part of it. */
 static bool write_file_atomically(const char *path, const struct kap_buf *text)
 {
     KAP_AUTO_FREE char *temporary = kap_asprintf("%s.%d", path, (int)getpid());
@@ -91,7 +97,7 @@ uint64_t kap_hour_cache_save(const char *folder, struct kap_str key, int64_t hou
     write_header(key, &text);
     KAP_AUTO_FREE char *path = make_path(folder, &text, hour_ns);
     if (kap_past_points_count(points) == 0) {
-        (void)unlink(path); /* it had points when it was read before */
+        (void)unlink(path); /* The hour may have had points when it was read before. */
         return 0;
     }
     KAP_AUTO_FREE char *parent = kap_strndup(path, (size_t)(strrchr(path, '/') - path));
@@ -102,20 +108,23 @@ uint64_t kap_hour_cache_save(const char *folder, struct kap_str key, int64_t hou
                : 0;
 }
 
-/* --- the limit --- */
+/* --- Limiting the size of the cache --- */
 
+/* A file of the cache, with the time of its latest use and the disk space that it takes. */
 struct file {
     char *path;
     struct timespec used;
     uint64_t bytes;
 };
 
+/* All files of the cache, and their total disk space. */
 struct files {
     struct file *v;
     size_t n, cap;
     uint64_t bytes;
 };
 
+/* Adds `path` to the list if it is a regular file. Takes ownership of `path`. */
 static void add_file(struct files *to, char *path)
 {
     struct stat s;
@@ -128,7 +137,7 @@ static void add_file(struct files *to, char *path)
     to->bytes += (uint64_t)s.st_blocks * 512;
 }
 
-/* Calls fn with the path of each entry, which it owns. */
+/* Calls fn() with the path of each entry of a folder. fn() takes ownership of the path. */
 static void each_entry(const char *folder, void (*fn)(struct files *to, char *path), struct files *to)
 {
     DIR *dir = opendir(folder);
@@ -139,10 +148,11 @@ static void each_entry(const char *folder, void (*fn)(struct files *to, char *pa
         closedir(dir);
 }
 
+/* Adds the files in the folder of one key to the list, and frees `path`. */
 static void add_folder(struct files *to, char *path)
 {
     each_entry(path, add_file, to);
-    (void)rmdir(path); /* when it is empty */
+    (void)rmdir(path); /* This succeeds only if the folder is empty. */
     kap_free(path);
 }
 

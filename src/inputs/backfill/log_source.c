@@ -1,3 +1,5 @@
+/* Reads past points from the input log on the local disk, as described in log_source.h. Each operation is one scan over
+ * the log, which calls a function for every point of the query's measurements in a range of time. */
 #include "inputs/backfill/log_source.h"
 
 #include "base/duration.h"
@@ -6,38 +8,53 @@
 #include "inputs/log/own_series.h"
 #include "inputs/log/reader.h"
 
-struct series_hour { /* the points of a series in one hour */
+struct series_hour { /* The points of one series in one hour. */
     struct kap_pack pack;
     bool is_unsorted;
 };
 
+/* A series that was found in the log. */
 struct series {
+    /* Its measurement and tags. */
     const struct kap_series *identity;
+    /* The source of the query that selects it. */
     const struct kap_past_source *source;
-    struct series_hour *hours; /* by hour, while hours are read; NULL: it has no points in them */
-    int64_t latest_ns[2];      /* the newest first; INT64_MIN: none */
+    /* One element per hour during kap_past_log_hours(). It is NULL if the series has no points in these hours. */
+    struct series_hour *hours;
+    /* The times of its latest two points, the newest first, or INT64_MIN. */
+    int64_t latest_ns[2];
 };
 
 struct kap_past_log {
     const struct kap_past_query *q;
-    struct kap_log_reader *reader; /* NULL: there is no log */
+    /* NULL if the query has no log. */
+    struct kap_log_reader *reader;
+    /* A private cache of series for the log's reader. */
     struct kap_own_series own;
-    struct kap_map *series; /* by family and tags: the same series may be written with its tags in any order */
+    /* Maps measurement and tags to a struct series. The log may have several IDs for one series, if its tags were
+     * written in different orders. */
+    struct kap_map *series;
+    /* The same series by the ID in their points, for a faster lookup. Unused elements are NULL. */
     struct series **by_id;
     size_t nids;
-    /* of the present scan */
+    /* The range of the current scan, and the function that gets each of its points. */
     int64_t from_ns, to_ns;
     void (*on_point)(struct kap_past_log *l, const struct kap_line_batch *b, size_t i);
+    /* The first and last time that a scan has found. In kap_past_log_hours(), `first_ns` is the beginning of the
+     * `nhours` hours instead. */
     int64_t first_ns, last_ns;
     size_t nhours;
-    struct series **found; /* in the order of their first points */
+    /* The series that have points in these hours, in the order of their first points. */
+    struct series **found;
     size_t nfound, found_cap;
+    /* Scratch space for the fields of one point. */
     struct kap_field *fields;
     size_t fields_cap;
 };
 
-/* --- scanning --- */
+/* --- Scanning the log --- */
 
+/* Returns the source of the query that includes this measurement, or NULL. */
 static const struct kap_past_source *find_source(const struct kap_past_query *q, struct kap_str db, struct kap_str rp,
                                                  struct kap_str measurement)
 {
@@ -48,12 +65,15 @@ static const struct kap_past_source *find_source(const struct kap_past_query *q,
     return NULL;
 }
 
+/* Callback of the log's reader. Returns the database and policy for a measurement that the query reads, or NULL to skip
+ * its points. */
 static const struct kap_source *select_measurement(void *ctx, const struct kap_logged_family *f)
 {
     struct kap_past_log *l = ctx;
     return find_source(l->q, f->db, f->rp, f->name) ? kap_own_series_source(&l->own, f->db, f->rp) : NULL;
 }
 
+/* Returns the struct series for a measurement and its tags, and creates it if necessary. */
 static struct series *find_or_add_series(struct kap_past_log *l, const struct kap_series *series)
 {
     const struct kap_family *f = series->family;
@@ -72,6 +92,7 @@ static struct series *find_or_add_series(struct kap_past_log *l, const struct ka
     return s;
 }
 
+/* Returns the struct series of a point, by its ID if that was seen before. */
 static struct series *get_point_series(struct kap_past_log *l, const struct kap_line_point *p)
 {
     size_t n = l->nids;
@@ -83,6 +104,8 @@ static struct series *get_point_series(struct kap_past_log *l, const struct kap_
     return l->by_id[p->series_id];
 }
 
+/* Callback of the log's reader. Passes on the points of one entry that are in the scan's range. Returns false to stop a
+ * cancelled scan. */
 static bool on_log_entry(void *ctx, int64_t arrived_ns, struct kap_line_batch *b)
 {
     struct kap_past_log *l = ctx;
@@ -92,6 +115,7 @@ static bool on_log_entry(void *ctx, int64_t arrived_ns, struct kap_line_batch *b
     return !l->q->cancel || !atomic_load(l->q->cancel);
 }
 
+/* Calls on_point() for each point from `from_ns` to just before `to_ns` that is also in the query's range. */
 static void scan(struct kap_past_log *l, int64_t from_ns, int64_t to_ns,
                  void (*on_point)(struct kap_past_log *l, const struct kap_line_batch *b, size_t i))
 {
@@ -105,7 +129,7 @@ static void scan(struct kap_past_log *l, int64_t from_ns, int64_t to_ns,
                                   on_log_entry);
 }
 
-/* --- hours --- */
+/* --- Sorting points into hours --- */
 
 static bool is_field_needed(const struct kap_past_source *s, const struct kap_sym *name)
 {
@@ -115,7 +139,8 @@ static bool is_field_needed(const struct kap_past_source *s, const struct kap_sy
     return s->nfields == 0;
 }
 
-/* A point without a needed field keeps its first one, as each point has a field. */
+/* Adds a point with its needed fields to the pack of its series and hour. A point without a needed field keeps its
+ * first one, because every point must have a field. */
 static void pack_point(struct kap_past_log *l, const struct kap_line_batch *b, size_t i)
 {
     struct kap_line_field_buf storage;
@@ -155,8 +180,9 @@ void kap_past_log_hours(struct kap_past_log *l, int64_t first_ns, struct kap_pas
     }
 }
 
-/* --- times --- */
+/* --- Finding the times of points --- */
 
+/* Widens `first_ns` and `last_ns` to include a point. */
 static void note_extent(struct kap_past_log *l, const struct kap_line_batch *b, size_t i)
 {
     l->first_ns = KAP_MIN(l->first_ns, b->points[i].time_ns);
@@ -174,6 +200,8 @@ bool kap_past_log_extent(struct kap_past_log *l, int64_t from_ns, int64_t to_ns,
     return l->first_ns <= l->last_ns;
 }
 
+/* Raises `last_ns` to the newest time in the log's per-measurement summaries, without reading points. Returns false to
+ * stop once it has reached the present. */
 static bool note_spans(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans, size_t n)
 {
     struct kap_past_log *l = ctx;
@@ -193,6 +221,7 @@ int64_t kap_past_log_newest(struct kap_past_log *l)
     return l->last_ns;
 }
 
+/* Updates the latest two distinct times of the point's series. */
 static void note_latest(struct kap_past_log *l, const struct kap_line_batch *b, size_t i)
 {
     int64_t *latest_ns = get_point_series(l, &b->points[i])->latest_ns;
@@ -215,7 +244,7 @@ int64_t kap_past_log_interval(struct kap_past_log *l)
     return longest_ns;
 }
 
-/* --- life --- */
+/* --- Opening and closing --- */
 
 struct kap_past_log *kap_past_log_open(const struct kap_past_query *q)
 {

@@ -1,3 +1,5 @@
+/* Encodes and decodes the points of one series compactly, each relative to the previous one. pack.h describes the
+ * format. */
 #include "inputs/backfill/pack.h"
 
 #include "base/mem.h"
@@ -5,19 +7,24 @@
 #include <math.h>
 
 #define DECIMALS_MAX 9
-#define MAX_EXACT_INT INT64_C(9007199254740992) /* up to there doubles hold each integer */
+#define MAX_EXACT_INT INT64_C(9007199254740992) /* 2^53: up to here a double represents every integer exactly. */
+/* The code that begins each value: the field is missing, a complete value follows, or, from CODE_MORE on, the code
+ * itself holds the value. */
 enum { CODE_MISSING, CODE_NEW, CODE_MORE };
+
+/* Stands in place of the number of decimals if a float follows as its raw 8 bytes. */
 enum { NO_DECIMAL = 255 };
 
 static const double powers_of_ten[DECIMALS_MAX + 1] = { 1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9 };
 
-/* --- writing --- */
+/* --- Writing --- */
 
 static bool matches_column(const struct kap_pack_column *c, const struct kap_field *f)
 {
     return f->key == c->key && f->v.type == c->type;
 }
 
+/* Returns the index of the first field from `k` on that has a value, or `n`. */
 static size_t skip_missing(const struct kap_field *fields, size_t n, size_t k)
 {
     while (k < n && fields[k].v.type == KAP_MISSING)
@@ -25,7 +32,7 @@ static size_t skip_missing(const struct kap_field *fields, size_t n, size_t k)
     return k;
 }
 
-/* Whether the fields are some of the shape, in its order. */
+/* Returns whether the fields can be written with the current shape: all must occur in it, in the same order. */
 static bool fits_shape(const struct kap_pack_state *s, const struct kap_field *fields, size_t n)
 {
     size_t k = skip_missing(fields, n, 0);
@@ -35,6 +42,7 @@ static bool fits_shape(const struct kap_pack_state *s, const struct kap_field *f
     return k == n;
 }
 
+/* Begins a new shape with the fields of this point, which resets all previous values. */
 static void put_shape(struct kap_pack *p, int64_t time_ns, const struct kap_field *fields, size_t n)
 {
     struct kap_pack_state *s = &p->last;
@@ -56,6 +64,7 @@ static void put_shape(struct kap_pack *p, int64_t time_ns, const struct kap_fiel
     s->step_ns = 0;
 }
 
+/* Appends an integer as the difference from the previous one, or in full if that does not fit into a code. */
 static void put_number(struct kap_buf *b, struct kap_pack_column *c, int64_t i)
 {
     const uint64_t u = kap_zigzag((uint64_t)i - (uint64_t)c->last);
@@ -68,6 +77,8 @@ static void put_number(struct kap_buf *b, struct kap_pack_column *c, int64_t i)
     kap_add_le64(b, (uint64_t)i);
 }
 
+/* Returns whether `f` can be restored exactly from an integer with this many decimals, and sets *ret to that
+ * integer. */
 static bool is_decimal(double f, uint8_t decimals, int64_t *ret)
 {
     const double scaled = f * powers_of_ten[decimals];
@@ -77,6 +88,8 @@ static bool is_decimal(double f, uint8_t decimals, int64_t *ret)
     return (double)*ret / powers_of_ten[decimals] == f;
 }
 
+/* Appends a float as a difference if the column's decimals suffice. Otherwise it uses more decimals from here on, or
+ * writes the raw bytes. */
 static void put_float(struct kap_buf *b, struct kap_pack_column *c, double f)
 {
     int64_t i;
@@ -153,7 +166,7 @@ void kap_pack_done(struct kap_pack *p)
     *p = (struct kap_pack){ 0 };
 }
 
-/* --- reading: after damage all is zero --- */
+/* --- Reading. After damaged input, all further reads return zero --- */
 
 static void get_shape(struct kap_pack_reader *r)
 {

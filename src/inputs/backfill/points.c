@@ -1,3 +1,5 @@
+/* Implements the set of past points of points.h. Each series is stored as one sorted pack, and the iteration merges the
+ * series by time with a heap of cursors. */
 #include "inputs/backfill/points.h"
 
 #include "base/heap.h"
@@ -5,15 +7,18 @@
 #include "base/mem.h"
 #include "stream/runtime/util.h"
 
+/* The packed points of one series, sorted by time. A set may have several entries for the same series. */
 struct series {
     const struct kap_sym *db, *rp, *name;
     const struct kap_tags *tags;
     struct kap_pack pack;
+    /* The points come from the input log, and take precedence over copies from InfluxDB. */
     bool is_logged;
 };
 
 struct kap_past_points {
     struct series *v;
+    /* Number of series, capacity of `v`, and total number of points. */
     size_t n, cap, points;
 };
 
@@ -39,7 +44,8 @@ size_t kap_past_points_count(const struct kap_past_points *p)
     return p->points;
 }
 
-/* InfluxDB says "" for a tag that the series lacks. */
+/* Returns a new reference to the tags without those whose value is empty. InfluxDB reports "" for a tag that the series
+ * lacks. */
 static const struct kap_tags *remove_empty_tags(const struct kap_tags *t)
 {
     size_t n = 0;
@@ -58,7 +64,7 @@ static int compare_times(const void *a, const void *b)
     return x->time_ns < y->time_ns ? -1 : x->time_ns > y->time_ns;
 }
 
-/* A query may give the newest first. */
+/* Most blocks are sorted already, but a query may return the newest point first. */
 void kap_past_points_sort(struct kap_block *b)
 {
     bool sorted = true;
@@ -76,7 +82,7 @@ static struct series *add_series(struct kap_past_points *p)
     return s;
 }
 
-/* The buffer grew in steps; it stays as it is from now on. */
+/* Counts the points of a complete series, and frees the spare capacity and the encoder state of its pack. */
 static void finish_series(struct kap_past_points *p, struct series *s)
 {
     if (s->pack.bytes.n)
@@ -105,6 +111,7 @@ void kap_past_points_add(struct kap_past_points *p, const struct kap_sym *db, co
     kap_past_points_add_some(p, db, rp, b, 0, b->n);
 }
 
+/* Sorts a pack by time, by decoding and encoding it again. */
 static void sort_pack(const struct kap_point *of, struct kap_pack *pack)
 {
     struct kap_block *b = kap_block_new(of->name, of->tags, false);
@@ -142,7 +149,7 @@ void kap_past_points_move(struct kap_past_points *p, struct kap_past_points *fro
     from->n = from->points = 0;
 }
 
-/* --- bytes: numbers of 8 bytes, texts with their length --- */
+/* --- The binary form: numbers have 8 bytes, and strings begin with their length --- */
 
 static void put_text(struct kap_buf *to, struct kap_str s)
 {
@@ -199,14 +206,19 @@ enum kap_status kap_past_points_read(struct kap_past_points *p, struct kap_str b
     return in.bad || in.in.n ? kap_fail(err, KAP_EINVAL, "the file is damaged") : KAP_OK;
 }
 
-/* --- in the order of time --- */
+/* --- Iterating in the order of time --- */
 
+/* The position of the iteration in one series. */
 struct cursor {
     struct kap_pack_reader reader;
-    struct kap_point point; /* the next one */
+    /* The next point of the series. */
+    struct kap_point point;
+    /* Index of the series in the set, which orders points with equal times. */
     size_t index;
-    const struct cursor *logged; /* the same series from the input log, with a lower number; NULL: there is none */
-    int64_t previous_ns;         /* the time of the point that was handed out last */
+    /* The cursor of the same series from the input log, which has a lower index, or NULL. */
+    const struct cursor *logged;
+    /* The time of the previous point of the series. */
+    int64_t previous_ns;
 };
 
 static int compare_cursors(const void *a, const void *b)
@@ -225,6 +237,8 @@ static void init_cursor(struct cursor *c, const struct series *s, size_t series_
     c->point = (struct kap_point){ .db = s->db, .rp = s->rp, .name = s->name, .tags = s->tags };
 }
 
+/* Links the cursor of each series from InfluxDB to that of the same series from the input log, so that points which
+ * both have are passed on only once. */
 static void link_logged_series(const struct kap_past_points *p, struct cursor *cursors)
 {
     struct kap_map *logged = kap_map_new();

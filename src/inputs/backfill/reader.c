@@ -1,3 +1,7 @@
+/* Reads past points from the input log and InfluxDB in the order of time, as described in reader.h. It moves a window
+ * of 1 to 24 whole hours over the range. Each window is loaded from the log, the cache and InfluxDB, and then passed to
+ * the caller hour by hour. The window's width adapts to the number of points, and stretches without points are
+ * skipped. */
 #include "inputs/backfill/reader.h"
 
 #include "base/duration.h"
@@ -6,50 +10,63 @@
 #include "inputs/backfill/log_source.h"
 #include "inputs/backfill/select.h"
 
-#define HOURS_MAX 24 /* asked for at a time */
+#define HOURS_MAX 24 /* Most hours in one window. */
 #define DAY_NS (HOURS_MAX * KAP_HOUR)
-#define EDGE_NS (INT64_MAX - 2 * DAY_NS) /* up to there, hours are computed without overflow */
-#define TARGET_POINTS 500000             /* of one query: the next one asks for less */
-#define SETTLED_NS (2 * KAP_HOUR)        /* after its end an hour hardly changes */
+/* The range is clamped to plus or minus this, so that computing hours cannot overflow. */
+#define EDGE_NS (INT64_MAX - 2 * DAY_NS)
+#define TARGET_POINTS 500000      /* After a window with more points than this, the next one is narrower. */
+#define SETTLED_NS (2 * KAP_HOUR) /* This long after its end an hour hardly changes any more, and may be cached. */
 
+/* One read in progress. */
 struct reading {
     struct kap_past_query q;
     struct kap_past_log *log;
-    struct kap_past_select *selects; /* one for each source, if there is an InfluxDB */
+    /* The queries for each of the `nselects` sources. There are none without InfluxDB. */
+    struct kap_past_select *selects;
     size_t nselects;
-    struct kap_past_points *hours[HOURS_MAX]; /* of all sources, from first_ns on */
+    /* The points of all sources in the current window, by hour. */
+    struct kap_past_points *hours[HOURS_MAX];
+    /* The beginning of the current window. */
     int64_t first_ns;
-    int64_t begin_ns, end_ns; /* what is asked for: the range, with the whole of hours that are cached */
-    int64_t width_ns;         /* of a query */
-    uint64_t points;          /* handed out */
-    uint64_t saved_bytes;     /* since the limit of the cache was applied */
+    /* The range that is queried: the caller's, widened to whole hours where these are cached. */
+    int64_t begin_ns, end_ns;
+    /* Width of the next window. */
+    int64_t width_ns;
+    /* Number of points that were passed to fn(). */
+    uint64_t points;
+    /* Bytes written to the cache since its size was last limited. */
+    uint64_t saved_bytes;
     kap_past_fn fn;
     void *ctx;
-    /* of the query under way */
+    /* The source that is being queried, and its response so far, by hour. */
     struct kap_past_select *select;
     struct kap_past_points *response_hours[HOURS_MAX];
 };
 
+/* Returns the length of a range. It is unsigned, because the difference may overflow int64_t. */
 static uint64_t span(int64_t from_ns, int64_t to_ns)
 {
     return (uint64_t)to_ns - (uint64_t)from_ns;
 }
 
+/* Rounds a time down to the beginning of its hour, also before 1970. */
 static int64_t floor_to_hour(int64_t ns)
 {
     const int64_t rest = ns % KAP_HOUR;
     return ns - rest - (rest < 0 ? KAP_HOUR : 0);
 }
 
-/* "Query would scan 500 Parquet files, exceeding the file limit", "max-select-point limit exceeded", .. */
+/* Returns whether InfluxDB has refused a query as too large, as with "Query would scan 500 Parquet files, exceeding the
+ * file limit" or "max-select-point limit exceeded". */
 static bool is_query_too_large(const struct kap_error *err)
 {
     return strcasestr(err->msg, "file limit") || strcasestr(err->msg, "limit exceed") ||
            strcasestr(err->msg, "limit reached");
 }
 
-/* --- life --- */
+/* --- Opening and closing --- */
 
+/* Opens the input log, and reads the schema of each source from InfluxDB. Call close_reading() even after a failure. */
 static enum kap_status open_reading(const struct kap_past_query *q, struct reading *r, struct kap_error *err)
 {
     *r = (struct reading){ .q = *q, .width_ns = KAP_HOUR };
@@ -76,9 +93,9 @@ static void close_reading(struct reading *r)
     kap_past_log_close(r->log);
 }
 
-/* --- one query --- */
+/* --- Querying one source --- */
 
-/* A series, cut where its hours end. */
+/* Receives one series of a response, splits it by hour into `response_hours`, and frees the block. */
 static enum kap_status on_series(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     struct reading *r = ctx;
@@ -104,7 +121,8 @@ static void reset_response(struct reading *r)
     }
 }
 
-/* All hours that r->width_ns has; where that is too much for InfluxDB, in halves. */
+/* Queries the current source for a range, into `response_hours`. If InfluxDB refuses that much, it starts over with
+ * queries of half the length, down to a minute, and narrows later windows. */
 static enum kap_status query_in_parts(struct reading *r, int64_t from_ns, int64_t to_ns, struct kap_error *err)
 {
     int64_t at_ns = from_ns, step_ns = to_ns - from_ns;
@@ -123,20 +141,22 @@ static enum kap_status query_in_parts(struct reading *r, int64_t from_ns, int64_
             step_ns /= 2;
             r->width_ns = KAP_MAX(r->width_ns / 2, KAP_HOUR);
         }
-        at_ns = from_ns; /* series of the part that failed are there already */
+        at_ns = from_ns; /* Start over, because the response so far already has series of the failed query. */
         reset_response(r);
     }
     return KAP_OK;
 }
 
-/* --- hours --- */
+/* --- Loading a window --- */
 
+/* Returns whether there is a cache, and the hour is old enough for it. */
 static bool is_cacheable(const struct kap_past_query *q, int64_t hour_ns)
 {
     return q->cache_folder && hour_ns + KAP_HOUR + SETTLED_NS <= q->now_ns;
 }
 
-/* The limit is applied on the way, as a backtest may be stopped at any moment. */
+/* Writes an hour to the cache. The size limit is applied along the way rather than at the end, because a backtest may
+ * be stopped at any moment. */
 static void cache_hour(struct reading *r, int64_t hour_ns, const struct kap_past_points *points)
 {
     r->saved_bytes += kap_hour_cache_save(r->q.cache_folder, kap_buf_str(&r->select->key), hour_ns, points);
@@ -146,6 +166,8 @@ static void cache_hour(struct reading *r, int64_t hour_ns, const struct kap_past
     r->saved_bytes = 0;
 }
 
+/* Queries the window's hours from `first` to just before `end` for the current source, and caches those that are old
+ * enough. */
 static enum kap_status fetch_hours(struct reading *r, size_t first, size_t end, struct kap_error *err)
 {
     KAP_TRY(query_in_parts(r, KAP_MAX(r->first_ns + (int64_t)first * KAP_HOUR, r->begin_ns),
@@ -158,6 +180,7 @@ static enum kap_status fetch_hours(struct reading *r, size_t first, size_t end, 
     return KAP_OK;
 }
 
+/* Loads hour `i` of the window for the current source from the cache. Returns false if it must be queried. */
 static bool load_cached(struct reading *r, size_t i)
 {
     const struct kap_past_source *s = r->select->source;
@@ -167,7 +190,7 @@ static bool load_cached(struct reading *r, size_t i)
                                r->hours[i]);
 }
 
-/* Consecutive hours that are not cached are asked for together. */
+/* Loads the window's `n` hours for the current source. Consecutive hours that are not cached share a query. */
 static enum kap_status load_source(struct reading *r, size_t n, struct kap_error *err)
 {
     size_t first = 0;
@@ -181,6 +204,8 @@ static enum kap_status load_source(struct reading *r, size_t n, struct kap_error
     return KAP_OK;
 }
 
+/* Loads a window of `n` hours from the log and all sources. Sets *ret_points to an estimate of its distinct points, and
+ * adapts the width of the next window to that. */
 static enum kap_status load_hours(struct reading *r, size_t n, uint64_t *ret_points, struct kap_error *err)
 {
     size_t logged[HOURS_MAX];
@@ -194,7 +219,7 @@ static enum kap_status load_hours(struct reading *r, size_t n, uint64_t *ret_poi
         r->select = &r->selects[i];
         KAP_TRY(load_source(r, n, err));
     }
-    for (size_t i = 0; i < n; i++) /* where both have points, they are mostly the same */
+    for (size_t i = 0; i < n; i++) /* Where both the log and InfluxDB have points, they are mostly the same ones. */
         *ret_points += KAP_MAX(logged[i], kap_past_points_count(r->hours[i]) - logged[i]);
     if (*ret_points > TARGET_POINTS)
         r->width_ns = KAP_MAX(r->width_ns / 2, KAP_HOUR);
@@ -209,13 +234,15 @@ static void drop_hours(struct reading *r)
         kap_past_points_free(KAP_STEAL(r->hours[i]));
 }
 
-/* --- where there are points --- */
+/* --- Finding where there are points --- */
 
-struct extent { /* of the points that were found within a range */
+/* The times of the first and last point that were found in the range from `from_ns` to just before `to_ns`. */
+struct extent {
     int64_t from_ns, to_ns;
-    int64_t first_ns, last_ns; /* to_ns and from_ns - 1: there are none */
+    int64_t first_ns, last_ns; /* They are `to_ns` and `from_ns` - 1 until a point is found. */
 };
 
+/* Widens the struct extent `ctx` to include the points of a block, and frees the block. */
 static enum kap_status note_extent(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     struct extent *e = ctx;
@@ -228,8 +255,8 @@ static enum kap_status note_extent(void *ctx, struct kap_block *b, struct kap_er
     return KAP_OK;
 }
 
-/* Lowers *next_ns to the time of the first point from at_ns on. Where InfluxDB refuses the range, its halves are searched.
- * A day that it still refuses has points. */
+/* Lowers *next_ns to the time of the source's first point from `at_ns` on. If InfluxDB refuses the range as too large,
+ * its halves are searched. A day that it still refuses is assumed to have points. */
 static enum kap_status find_next_in_source(struct kap_past_select *s, int64_t at_ns, int64_t *next_ns,
                                            struct kap_error *err)
 {
@@ -254,7 +281,8 @@ static enum kap_status find_next_in_source(struct kap_past_select *s, int64_t at
     return KAP_OK;
 }
 
-/* *ret: the time of the next point of any source; the end of the range if there is none. */
+/* Sets *ret to the time of the first point from `at_ns` on in the log or any source, or to the end of the range if
+ * there is none. */
 static enum kap_status find_next_point(struct reading *r, int64_t at_ns, int64_t *ret, struct kap_error *err)
 {
     int64_t first_ns, last_ns;
@@ -264,7 +292,7 @@ static enum kap_status find_next_point(struct reading *r, int64_t at_ns, int64_t
     return KAP_OK;
 }
 
-/* Shortens the range to its last point. It stays as it is if InfluxDB does not say. */
+/* Shortens the range so that it ends with its last point. The range is left unchanged if a query fails. */
 static void trim_end(struct reading *r)
 {
     struct extent e = { r->first_ns, r->q.to_ns, r->q.to_ns, r->first_ns - 1 };
@@ -279,16 +307,18 @@ static void trim_end(struct reading *r)
         r->q.to_ns = e.last_ns + 1;
 }
 
-/* --- the limit of points --- */
+/* --- The limit on the number of points --- */
 
-/* As many as there are if the rest of the range is like the hours that were just read. */
+/* Estimates the points of the whole range, assuming that the rest is like the current window, which ends at `end_ns`
+ * and has `loaded` points. */
 static double estimate_total_points(const struct reading *r, int64_t end_ns, uint64_t loaded)
 {
     const double rest = end_ns < r->q.to_ns ? (double)span(end_ns, r->q.to_ns) : 0;
     return (double)(r->points + loaded) + (double)loaded * rest / (double)(end_ns - r->first_ns);
 }
 
-/* A few points are no basis for an estimate. */
+/* Returns whether the range exceeds `max_points`, or is estimated to do so by more than a fifth. The estimate counts
+ * only after a fiftieth of the limit, because a few points are no basis for it. */
 static bool exceeds_point_limit(const struct reading *r, int64_t end_ns, uint64_t loaded)
 {
     const uint64_t most = r->q.max_points, seen = r->points + loaded;
@@ -296,6 +326,8 @@ static bool exceeds_point_limit(const struct reading *r, int64_t end_ns, uint64_
            (seen > most || (seen >= most / 50 && estimate_total_points(r, end_ns, loaded) > 1.2 * (double)most));
 }
 
+/* Fails with KAP_ELIMIT if the range has too many points even without its empty end, and then suggests a later
+ * beginning in `fitting_from_ns`. */
 static enum kap_status check_point_limit(struct reading *r, int64_t end_ns, uint64_t loaded, struct kap_error *err)
 {
     if (!exceeds_point_limit(r, end_ns, loaded))
@@ -311,8 +343,9 @@ static enum kap_status check_point_limit(struct reading *r, int64_t end_ns, uint
                     estimate_total_points(r, end_ns, loaded) / 1e6, (double)r->q.max_points / 1e6);
 }
 
-/* --- the whole range --- */
+/* --- Reading the whole range --- */
 
+/* Passes a point to the caller, unless it is outside the range, as cached hours are loaded whole. */
 static enum kap_status pass_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
     struct reading *r = ctx;
@@ -322,6 +355,7 @@ static enum kap_status pass_point(void *ctx, const struct kap_point *p, struct k
     return r->fn(r->ctx, p, err);
 }
 
+/* Loads a window of `n` hours, and passes its points to the caller. Sets *ret_points as load_hours() does. */
 static enum kap_status read_window(struct reading *r, size_t n, uint64_t *ret_points, struct kap_error *err)
 {
     KAP_TRY(load_hours(r, n, ret_points, err));
@@ -337,6 +371,7 @@ static enum kap_status read_window(struct reading *r, size_t n, uint64_t *ret_po
     return KAP_OK;
 }
 
+/* Reads one window after the other. After an empty one it skips ahead to the hour of the next point. */
 static enum kap_status read_range(struct reading *r, struct kap_error *err)
 {
     const struct kap_past_query *q = &r->q;
@@ -385,8 +420,9 @@ enum kap_status kap_past_has_points(const struct kap_past_query *q, bool *ret, s
     return st;
 }
 
-/* --- how often points come --- */
+/* --- Finding the interval between points --- */
 
+/* Raises *ctx to the time between the latest two points of a block, and frees the block. */
 static enum kap_status note_interval(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     int64_t *longest_ns = ctx;

@@ -1,14 +1,18 @@
-/* Reads the points of some measurements in a range of the past, in the order of time. Backtests and filling both use it.
+/* Reads the past points of some measurements, in the order of time. Backfills use it to build the state of a task
+ * before it starts, and backtests to run a task on old data.
  *
- * The first source is the input log, which has the points as tasks got them. An InfluxDB (1, 2 or 3, by InfluxQL) adds the
- * points of a series at times at which the log has none. It is asked for the whole range: the log lacks what was written
- * while this server was down, or only to other members, and nothing in the log shows that.
+ * The points come first from the input log on the local disk, which has them as tasks received them. InfluxDB (1, 2 or
+ * 3, through InfluxQL) adds the points of a series at times at which the log has none. It is queried for the whole
+ * range, because the log lacks what was written while this server was down or only to other members, and nothing in the
+ * log shows such gaps.
  *
- * It asks for an hour first, then for as many hours at a time as have half a million points, and for less where InfluxDB
- * refuses so much. After an empty response it asks for the time of the next point. The points of an hour are held packed
- * until they are handed out, so memory does not depend on the range. With a folder, hours that have points and ended two
- * hours ago are cached there (inputs/backfill/hour_cache.h).
- * Ownership: all is borrowed for the call. Threads: any; it waits for responses. */
+ * The first query covers one hour. Later ones cover as many hours as have about half a million points, or less if
+ * InfluxDB refuses that much. After an empty response the reader asks for the time of the next point. Only the current
+ * hours are in memory, in packed form, so memory use does not depend on the range. Hours that have points and ended at
+ * least two hours ago can be cached on disk (hour_cache.h).
+ *
+ * Arguments are borrowed for the call. The functions block while they wait for InfluxDB, and can be called on any
+ * thread that may block. */
 #ifndef KAP_INPUTS_BACKFILL_READER_H
 #define KAP_INPUTS_BACKFILL_READER_H
 
@@ -17,48 +21,71 @@
 
 struct kap_expr; /* lang/lambda/expr.h */
 
-struct kap_past_filter { /* the condition of a from() node */
+struct kap_past_filter { /* The where() condition of a from() node. */
     const struct kap_expr *where;
-    bool advances_time; /* points that it drops advance the time of nodes below */
+    bool advances_time; /* Points that the condition drops still advance the time of the nodes below. */
 };
 
+/* A measurement to read, with the fields and series that are needed of it. */
 struct kap_past_source {
-    struct kap_str cluster, db, rp;      /* cluster "": the default InfluxDB */
-    struct kap_str measurement;          /* "": all */
-    const struct kap_sym *const *fields; /* that are needed; names of tags among them do no harm */
-    size_t nfields;                      /* 0: all fields */
-    struct kap_past_filter *filters;     /* a series is needed if one of them may accept it */
-    size_t nfilters;                     /* 0: all series */
+    /* The name of the InfluxDB ("" for the default one), the database and the retention policy. */
+    struct kap_str cluster, db, rp;
+    /* "" selects all measurements. */
+    struct kap_str measurement;
+    /* The needed fields. Names of tags among them do no harm. */
+    const struct kap_sym *const *fields;
+    /* If 0, all fields are needed. */
+    size_t nfields;
+    /* A series is needed if any of these may accept it. */
+    struct kap_past_filter *filters;
+    /* If 0, all series are needed. */
+    size_t nfilters;
 };
 
+/* What to read, and from where. */
 struct kap_past_query {
-    const char *log;               /* the folder of the input log; NULL: it is not read */
-    int64_t log_until_ns;          /* points that arrived there later are left out; 0: none are */
-    struct kap_influxdb *influxdb; /* NULL: it is not read */
+    /* The folder of the input log, or NULL if it is not read. */
+    const char *log;
+    /* Points that arrived in the log after this time are left out, unless it is 0. */
+    int64_t log_until_ns;
+    /* The InfluxDB client, or NULL if InfluxDB is not read. */
+    struct kap_influxdb *influxdb;
     const struct kap_past_source *sources;
     size_t nsources;
-    int64_t from_ns, to_ns; /* without the end */
+    /* The range of time, which excludes `to_ns`. */
+    int64_t from_ns, to_ns;
+    /* The present time, which determines the hours that are old enough to be cached. */
     int64_t now_ns;
-    uint64_t max_points;        /* 0: no limit */
-    int64_t *fitting_from_ns;   /* gets a beginning with which the range should have fewer points; may be NULL */
-    uint64_t sample_points;     /* read with all fields at least (inputs/backfill/select.h); 0: 100,000 */
-    const char *cache_folder;   /* of the cache; NULL: there is none */
-    uint64_t cache_bytes;       /* its limit */
-    bool refresh;               /* cached hours are read again */
-    const _Atomic bool *cancel; /* NULL: nothing ends it */
-    /* After each hour: the end of what was handed out. May be NULL. */
+    /* Limit for the number of points, or 0 for none. */
+    uint64_t max_points;
+    /* If the limit is exceeded, this receives a later `from_ns` with which the range should fit. May be NULL. */
+    int64_t *fitting_from_ns;
+    /* How many points are read with all fields before queries name only the needed ones (select.h). The default, for 0,
+     * is 100,000. */
+    uint64_t sample_points;
+    /* The folder of the cache, or NULL for no cache. */
+    const char *cache_folder;
+    /* Size limit of the cache. */
+    uint64_t cache_bytes;
+    /* Query cached hours again, and replace them. */
+    bool refresh;
+    /* Another thread sets this flag to stop the read. May be NULL. */
+    const _Atomic bool *cancel;
+    /* Called after each hour, with the time up to which points were passed on and their number so far. May be NULL. */
     void (*progress)(void *ctx, int64_t done_ns, uint64_t points);
     void *ctx;
 };
 
-/* Calls fn(ctx) for each point. KAP_ELIMIT: there are more than max_points, which may be known after the first hours.
- * Errors of InfluxDB name it, the measurement and the range of the query. */
+/* Calls fn() with `ctx` for each point. Returns KAP_ELIMIT if the range has more than `max_points`, which may be
+ * estimated from the first hours. An error from InfluxDB names the server, the measurement and the range of the failed
+ * query. */
 enum kap_status kap_past_read(const struct kap_past_query *q, kap_past_fn fn, void *ctx, struct kap_error *err);
 
-/* The longest time between the latest two points of any series in the range; 0: no series has two. */
+/* Sets *ret to the longest time between the latest two points of any series in the range, or to 0 if no series has
+ * two. */
 enum kap_status kap_past_interval(const struct kap_past_query *q, int64_t *ret, struct kap_error *err);
 
-/* Whether the range has a point. If InfluxDB refuses to search it, the result is true. */
+/* Sets *ret to whether the range has any point. If InfluxDB refuses to search that much, the result is true. */
 enum kap_status kap_past_has_points(const struct kap_past_query *q, bool *ret, struct kap_error *err);
 
 #endif

@@ -1,3 +1,5 @@
+/* Reads the names and types of fields from InfluxDB with SHOW FIELD KEYS (schema.h). InfluxDB 3 needs another form of
+ * that query than versions 1 and 2, so it is tried second if the first one is refused. */
 #include "inputs/backfill/schema.h"
 
 #include "base/map.h"
@@ -6,15 +8,17 @@
 
 struct field {
     const struct kap_sym *name;
-    bool is_float, is_integer; /* both in InfluxDB 1 and 2, if the type differs between shards */
+    bool is_float, is_integer; /* Both are set if the type differs between the shards of InfluxDB 1 or 2. */
 };
 
+/* The fields of one measurement. */
 struct measurement {
     struct field *v;
     size_t n, cap;
 };
 
 struct kap_past_schema {
+    /* Maps a measurement's name to its struct measurement. */
     struct kap_map *measurements;
 };
 
@@ -38,6 +42,8 @@ static void add_field(struct measurement *m, const struct kap_sym *name, struct 
     f->is_integer |= kap_str_is(type, "integer") || kap_str_is(type, "unsigned");
 }
 
+/* Adds one series of the response to the schema `ctx`, and frees the block. It has one row for each field of a
+ * measurement. */
 static enum kap_status on_field_keys(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     const struct kap_past_schema *s = ctx;
@@ -57,7 +63,7 @@ static enum kap_status on_field_keys(void *ctx, struct kap_block *b, struct kap_
     return KAP_OK;
 }
 
-/* InfluxDB 1 and 2 take the policy in the FROM clause. */
+/* Appends `"db" FROM "rp".` for InfluxDB 1 and 2, which take the retention policy in the FROM clause. */
 static void write_with_policy(const struct kap_past_source *s, struct kap_buf *b)
 {
     kap_influxdb_quote(b, s->db);
@@ -68,7 +74,8 @@ static void write_with_policy(const struct kap_past_source *s, struct kap_buf *b
     }
 }
 
-/* InfluxDB 3 refuses it there. It has a database for each policy. */
+/* Appends `"db/rp" FROM` for InfluxDB 3. It refuses a policy in the FROM clause, and has a database for each policy
+ * other than the default one. */
 static void write_with_database(const struct kap_past_source *s, struct kap_buf *b)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -79,6 +86,8 @@ static void write_with_database(const struct kap_past_source *s, struct kap_buf 
     kap_buf_adds(b, " FROM ");
 }
 
+/* Runs SHOW FIELD KEYS and adds the result to `to`. write() appends the part of the query that differs between versions
+ * of InfluxDB. */
 static enum kap_status query_field_keys(struct kap_influxdb *influxdb, const struct kap_past_source *s,
                                         const _Atomic bool *cancel,
                                         void (*write)(const struct kap_past_source *s, struct kap_buf *b),
@@ -95,12 +104,14 @@ static enum kap_status query_field_keys(struct kap_influxdb *influxdb, const str
     return kap_influxdb_query(influxdb, &q, on_field_keys, to, err);
 }
 
+/* Returns whether the error is InfluxDB 3 refusing a policy in the FROM clause. */
 static bool is_policy_refused(const struct kap_error *why)
 {
     return strstr(why->msg, "retention policy in from clause") != NULL;
 }
 
-/* InfluxDB 3 looks for the database first, and may only have the one of the policy. */
+/* Returns whether the error says that the database does not exist. InfluxDB 3 checks that first, and may have only the
+ * database "db/rp". */
 static bool is_database_missing(const struct kap_error *why)
 {
     return strstr(why->msg, "not found") || strstr(why->msg, "Cannot retrieve database");
@@ -149,10 +160,12 @@ bool kap_past_schema_has(const struct kap_past_schema *s, struct kap_str field)
     return false;
 }
 
+/* Converts the integer values of one field to floats, in all points of a block. */
 static void make_floats(struct kap_block *b, const struct kap_sym *name)
 {
     for (size_t i = 0; i < b->n; i++) {
-        struct kap_value *v = (struct kap_value *)(uintptr_t)kap_point_field(&b->points[i], name); /* the block's own */
+        /* The block owns its fields, so they may be changed. */
+        struct kap_value *v = (struct kap_value *)(uintptr_t)kap_point_field(&b->points[i], name);
         if (v && v->type == KAP_INT)
             *v = kap_value_f((double)v->i);
     }

@@ -1,18 +1,22 @@
+/* Builds and runs the InfluxQL queries for the past points of one measurement. select.h explains when all fields are
+ * queried and when only the needed ones. */
 #include "inputs/backfill/select.h"
 
 #include "base/gotime.h"
 #include "base/mem.h"
 #include "inputs/backfill/condition.h"
 
+/* By default, this many points must all have had a needed field before queries name only those fields. */
 #define SAMPLE_POINTS 100000
 
-/* --- life --- */
+/* --- Opening, closing and errors --- */
 
 static int compare_names(const void *a, const void *b)
 {
     return kap_sym_cmp(*(const struct kap_sym *const *)a, *(const struct kap_sym *const *)b);
 }
 
+/* Sets `fields` to the needed names that are fields in InfluxDB, sorted. */
 static void choose_fields(struct kap_past_select *s)
 {
     s->fields = KAP_ARRAY(const struct kap_sym *, s->source->nfields + 1);
@@ -22,6 +26,7 @@ static void choose_fields(struct kap_past_select *s)
     qsort((void *)s->fields, s->nfields, sizeof *s->fields, compare_names);
 }
 
+/* Builds the key for the cache from the server, the measurement, the condition and the fields. */
 static void write_key(struct kap_past_select *s)
 {
     const struct kap_past_source *source = s->source;
@@ -58,7 +63,7 @@ enum kap_status kap_past_select_wrap_error(const struct kap_past_select *s, int6
     const struct kap_past_source *source = s->source;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (!kap_influxdb_resolve_name(s->q->influxdb, source->cluster, &text))
-        return st; /* the message says that there is no such InfluxDB */
+        return st; /* The message already says that there is no such InfluxDB. */
     kap_buf_addf(&text, ": %.*s.%.*s.%.*s from ", KAP_STR_ARG(source->db), KAP_STR_ARG(source->rp),
                  KAP_STR_ARG(source->measurement.n ? source->measurement : KAP_STR("*")));
     kap_time_format(&text, from_ns, KAP_STR("2006-01-02T15:04:05Z"));
@@ -68,8 +73,9 @@ enum kap_status kap_past_select_wrap_error(const struct kap_past_select *s, int6
     return st;
 }
 
-/* --- queries --- */
+/* --- Queries --- */
 
+/* Runs "SELECT columns FROM source WHERE range AND condition end", and passes each series of the response to fn(). */
 static enum kap_status run_query(const struct kap_past_select *s, const char *columns, int64_t from_ns, int64_t to_ns,
                                  const char *end, kap_result_fn fn, void *ctx, struct kap_error *err)
 {
@@ -103,12 +109,15 @@ enum kap_status kap_past_select_with_clauses(struct kap_past_select *s, int64_t 
     return run_query(s, "*", from_ns, to_ns, end, fn, ctx, err);
 }
 
+/* The state of one call of kap_past_select_range(), with the caller's callback. */
 struct range_query {
     struct kap_past_select *s;
     kap_result_fn fn;
     void *ctx;
+    /* Number of points received. */
     uint64_t points;
-    bool has_count_mismatch; /* a count is not that of the points */
+    /* InfluxDB's count of some field differs from `points`, so points may be missing. */
+    bool has_count_mismatch;
 };
 
 static bool is_field_needed(const struct kap_past_select *s, const struct kap_sym *name)
@@ -119,10 +128,12 @@ static bool is_field_needed(const struct kap_past_select *s, const struct kap_sy
     return false;
 }
 
-/* A point without a needed field keeps its first one, as each point has a field. */
+/* Removes the unneeded fields from a point, and records whether it had a needed one. If not, it keeps its first field,
+ * because every point must have one. */
 static void drop_fields(struct kap_past_select *s, struct kap_point *p)
 {
-    struct kap_field *fields = (struct kap_field *)(uintptr_t)p->fields; /* the block's own */
+    /* The block owns its fields, so they may be changed. */
+    struct kap_field *fields = (struct kap_field *)(uintptr_t)p->fields;
     uint32_t n = 0;
     for (uint32_t i = 0; i < p->nfields; i++)
         if (is_field_needed(s, fields[i].key))
@@ -132,6 +143,7 @@ static void drop_fields(struct kap_past_select *s, struct kap_point *p)
     p->nfields = KAP_MAX(n, 1U);
 }
 
+/* Passes one series on to the caller, with only the needed fields and with their proper types. */
 static enum kap_status on_series(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     struct range_query *t = ctx;
@@ -142,6 +154,8 @@ static enum kap_status on_series(void *ctx, struct kap_block *b, struct kap_erro
     return t->fn(t->ctx, b, err);
 }
 
+/* Compares the response to count(*), which has one count per field, with the number of points received. Counts of 0 are
+ * ignored. */
 static enum kap_status on_counts(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     struct range_query *t = ctx;

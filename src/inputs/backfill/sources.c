@@ -1,3 +1,5 @@
+/* Collects the measurements, conditions and fields that stream tasks read, from the from() nodes of their graphs
+ * (sources.h). Overlapping sources are merged, so that no point is read twice. */
 #include "inputs/backfill/sources.h"
 
 #include "base/mem.h"
@@ -5,7 +7,8 @@
 #include "stream/nodes/stats.h"
 #include "stream/runtime/plan.h"
 
-/* A source for all measurements contains each of them. */
+/* Returns whether `a` includes the measurement of `b`. A source without a measurement includes all of its database and
+ * policy. */
 static bool includes_source(const struct kap_past_source *a, const struct kap_past_source *b)
 {
     return kap_str_eq(a->db, b->db) && kap_str_eq(a->rp, b->rp) &&
@@ -18,7 +21,8 @@ static void drop_filters(struct kap_past_source *s)
     s->nfilters = 0;
 }
 
-/* `to` also reads the series of `from`, whose filters are freed. */
+/* Widens the filters of `to` so that it also reads the series of `from`, and frees the filters of `from`. A source
+ * without filters reads all series. */
 static void merge_filters(struct kap_past_source *to, struct kap_past_source *from)
 {
     if (from->nfilters == 0)
@@ -31,6 +35,8 @@ static void merge_filters(struct kap_past_source *to, struct kap_past_source *fr
     drop_filters(from);
 }
 
+/* Adds a source and takes ownership of its filters. It is merged into a source that includes it, or else absorbs those
+ * that it includes. */
 static void add_source(struct kap_past_sources *s, struct kap_past_source source)
 {
     size_t nkept = 0;
@@ -51,11 +57,14 @@ static void add_source(struct kap_past_sources *s, struct kap_past_source source
     s->v[s->n++] = source;
 }
 
+/* Returns whether `name` is the wanted one. An empty `wanted` accepts any. */
 static bool matches_name(struct kap_str wanted, struct kap_str name)
 {
     return wanted.n == 0 || kap_str_eq(wanted, name);
 }
 
+/* Adds a source for each of the task's databases that a from() node selects. Its condition becomes a filter, unless the
+ * node has a lateness. */
 static void add_from_node(struct kap_past_sources *s, const struct kap_from *from, bool advances_time,
                           const struct kap_dbrp *dbrps, size_t n)
 {
@@ -73,6 +82,7 @@ static void add_from_node(struct kap_past_sources *s, const struct kap_from *fro
     }
 }
 
+/* Returns whether `n` is the `stream` node at the top of the graph. Accepts NULL. */
 static bool is_root(const struct kap_graph_node *n)
 {
     return n && n->type == &kap_node_stream;
@@ -84,14 +94,14 @@ void kap_past_sources_add(struct kap_past_sources *s, struct kap_graph *g, const
     kap_plan_make(g);
     for (size_t i = 0; i < g->n; i++) {
         const struct kap_graph_node *node = g->nodes[i];
-        if (is_root(kap_stats_source(node))) /* stream|deadman() counts all points */
+        if (is_root(kap_stats_source(node))) /* stream|deadman() and stream|stats() count all points. */
             add_from_node(s, &everything, false, dbrps, n);
         if (node->type != &kap_node_from)
             continue;
         const struct kap_from *from = node->config;
         kap_columns_below(node, &s->columns);
         kap_columns_add_expr(&s->columns, from->where);
-        if (is_root(node->parents[0])) /* one below another selects from what that has */
+        if (is_root(node->parents[0])) /* A from() below another one only selects among the points of that one. */
             add_from_node(s, from, kap_plan(node)->is_progress_wanted, dbrps, n);
     }
     for (size_t i = 0; i < s->n; i++) {

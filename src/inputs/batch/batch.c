@@ -1,4 +1,8 @@
-/* The batch tasks that run, and the tick with which each of them begins. */
+/* Starts and stops the queries of batch tasks, and chooses the first tick (scheduled query time) of a starting task.
+ * batch.h describes the module, and impl.h its data structures and terms.
+ *
+ * To spread the load, the ticks of each task are shifted by a fraction of its query interval. A hash of the task ID
+ * selects the fraction. */
 #include "inputs/batch/impl.h"
 
 #include "base/gotime.h"
@@ -9,9 +13,13 @@
 
 #include <assert.h>
 
-#define SPREAD_MAX_NS (5 * KAP_MINUTE) /* A daily task stays near the hour at which it was enabled. */
-#define DOWNTIME_NS (30 * KAP_S)       /* A store that was down for less has lost no more than a few scrapes. */
-enum { SPREAD_STEPS = 50 };            /* Tasks of the same step share wake-ups, messages and syncs. */
+/* Upper limit of the shift, so that a daily task stays near the hour at which it was enabled. */
+#define SPREAD_MAX_NS (5 * KAP_MINUTE)
+/* Shortest downtime that counts as a possible outage of the store. A store that was down for less has lost only a few
+ * scrapes. */
+#define DOWNTIME_NS (30 * KAP_S)
+/* Number of different shifts. Tasks with the same shift share wake-ups, cluster messages and disk syncs. */
+enum { SPREAD_STEPS = 50 };
 
 struct kap_batches *kap_batches_new(const struct kap_batches_options *options)
 {
@@ -38,7 +46,8 @@ static void free_scheduled_queries(struct scheduled_query *a)
     }
 }
 
-/* With the lock held. Their queries are cut off. */
+/* Unschedules all query nodes of a task, and cancels their queries in progress. A query that still waits for another
+ * replica is dispatched, so that it notices the cancellation. The lock must be held. */
 static void stop_scheduled_queries(struct scheduled_query *first)
 {
     for (struct scheduled_query *a = first; a; a = a->next) {
@@ -50,7 +59,8 @@ static void stop_scheduled_queries(struct scheduled_query *first)
     }
 }
 
-/* With the lock held, which is released while it waits for the queries. */
+/* Stops and frees the scheduled queries of a task. The lock must be held; it is released while waiting for queries in
+ * progress. */
 static void remove_task(struct kap_batches *b, struct kap_str id)
 {
     for (struct scheduled_query *first; (first = kap_map_del(b->tasks, id));) {
@@ -100,6 +110,7 @@ void kap_batches_free(struct kap_batches *b)
     kap_free(b);
 }
 
+/* Prepends a scheduled query for `node` to `*list`, and checks that it reads only the databases in `dbrps`. */
 static enum kap_status add_scheduled_query(struct kap_batches *b, const struct kap_graph_node *node, struct kap_str id,
                                            const struct kap_dbrp *dbrps, size_t ndbrps, struct scheduled_query **list,
                                            struct kap_error *err)
@@ -118,11 +129,13 @@ static enum kap_status add_scheduled_query(struct kap_batches *b, const struct k
     return kap_batch_source_check_dbrps(source, dbrps, ndbrps, err);
 }
 
-/* The earlier queries may have followed the clock of another member, which is ahead of this one. */
+/* Returns the time after which the first tick of a starting task lies: where its earlier queries ended, or else
+ * `now_ns`. The result may be slightly in the future, because the earlier queries may have followed the clock of a
+ * member that is ahead of this one. */
 static int64_t find_start_time(const struct kap_batches *b, struct kap_str id, struct kap_batch_past past,
                                int64_t anchor_ns, int64_t now_ns)
 {
-    /* Release 0.2.0 kept no record of queries, and its checkpoints have no time of one. */
+    /* Release 0.2.0 saved no progress reports, and its checkpoints do not contain the time of a query. */
     if (past.is_restart && !b->opt.done_ns)
         return now_ns;
     const int64_t done_ns = KAP_MAX(past.queried_ns, past.is_restart ? batch_find_previous_progress(b, id) : 0);
@@ -130,13 +143,15 @@ static int64_t find_start_time(const struct kap_batches *b, struct kap_str id, s
     return done_ns && after_ns <= now_ns + MAX_AHEAD_NS ? after_ns : now_ns;
 }
 
-/* A replica that takes the state before the first answer must make the same queries. */
+/* Stores the start time in the task's state, so that a replica that copies the state before the first response makes
+ * the same queries. */
 static void store_start_time(struct kap_instance *s, void *after_ns)
 {
     s->queried_ns = *(const int64_t *)after_ns;
 }
 
-/* All nodes of a task are shifted alike, so that their batches can still be joined. 0: they have fixed times. */
+/* Returns the length of the range within which the task's ticks are shifted, or 0 if align or cron fixes them. All
+ * nodes of a task get the same shift, so that their batches can still be joined. */
 static int64_t find_spread(const struct scheduled_query *first)
 {
     int64_t spread_ns = 0;
@@ -145,23 +160,27 @@ static int64_t find_spread(const struct scheduled_query *first)
     return KAP_MIN(spread_ns, SPREAD_MAX_NS);
 }
 
-/* The latest time up to `run_ns` that is at the task's step. All members must compute the same one. */
+/* Returns the time from which the task's ticks are counted: the latest time up to `run_ns` whose offset within
+ * `spread_ns` is the task's shift. All members must compute the same result. */
 static int64_t shift_anchor(struct kap_str id, int64_t run_ns, int64_t spread_ns)
 {
     const int64_t step_ns = (int64_t)(kap_str_hash(id) % SPREAD_STEPS) * spread_ns / SPREAD_STEPS;
     return kap_time_truncate(run_ns - step_ns, spread_ns) + step_ns;
 }
 
+/* Schedules the first tick for each query node in the list `first`, replacing any task with the same ID. `run_ns` is
+ * when the task was enabled or reloaded. Takes ownership of the list on success. */
 static enum kap_status add_task(struct kap_batches *b, struct scheduled_query *first, int64_t run_ns,
                                 struct kap_batch_past past, struct kap_error *err)
 {
     const struct kap_str id = kap_str(first->task);
     const int64_t now_ns = kap_clock_wall(b->opt.clock), spread_ns = past.is_spread ? find_spread(first) : 0;
     int64_t after_ns = find_start_time(b, id, past, run_ns, now_ns);
-    /* The first tick may follow the start at once. A replica that starts a moment later must not leave it out. */
+    /* The shift can put the first tick right after `run_ns`. A replica that starts a moment later must not skip it. */
     if (!past.queried_ns && !past.is_restart && llabs(now_ns - run_ns) < KAP_MIN(spread_ns, MAX_AHEAD_NS))
         after_ns = run_ns;
-    /* In Kapacitor a task that is enabled for a moment, as for a replay, makes no query. */
+    /* Delay the first tick, because in Kapacitor 1.5.7 a task that is enabled only for a moment, as for a replay, makes
+     * no query. */
     const int64_t enabled_ns = past.enabled_ns ? past.enabled_ns : run_ns;
     if (spread_ns && enabled_ns <= now_ns + MAX_AHEAD_NS)
         after_ns = KAP_MAX(after_ns, enabled_ns + spread_ns / 3);
@@ -184,7 +203,7 @@ static enum kap_status add_task(struct kap_batches *b, struct scheduled_query *f
         a->follows_downtime = past.is_restart && now_ns - a->tick_ns > DOWNTIME_NS;
     }
     b->highest_ns = KAP_MAX(b->highest_ns, now_ns);
-    if (!b->done_ns) { /* The process may end before its first query. */
+    if (!b->done_ns) { /* Save a first progress report, since the server may exit before any query completes. */
         b->done_ns = now_ns;
         batch_report_at_once(b);
     }

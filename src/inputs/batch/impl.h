@@ -1,5 +1,16 @@
-/* What the files of live batch tasks share: batch.c has the tasks, schedule.c decides when their queries run, query.c makes one
- * query, and progress.c records for the next process which ones were made. */
+/* Internal header of the module that runs the queries of live batch tasks (batch.h). batch.c starts and stops tasks,
+ * schedule.c decides when their queries run, query.c runs one query, and progress.c records which queries have
+ * completed, so that the server can continue there after a restart.
+ *
+ * Terms:
+ * - A tick is a time at which a query node is scheduled to query.
+ * - A store is a server that is queried: an InfluxDB or a Prometheus.
+ * - A replica is the copy of a task that one cluster member runs. In a shared call, one replica sends the query and all
+ *   use the response.
+ * - The watcher is the thread that starts the queries that are due. The queries themselves run in a thread pool.
+ * - A progress report is a call of `kap_batches_options.report_progress`.
+ *
+ * "The lock" is `kap_batches.lock`. */
 #ifndef KAP_INPUTS_BATCH_IMPL_H
 #define KAP_INPUTS_BATCH_IMPL_H
 
@@ -11,100 +22,165 @@
 #include "inputs/batch/source.h"
 #include "inputs/batch/store.h"
 
-#define MAX_AHEAD_NS KAP_MINUTE /* An answered tick that lies further in the future came from a wrong clock. */
+/* A completed tick that lies more than this in the future is assumed to come from a wrong clock. */
+#define MAX_AHEAD_NS KAP_MINUTE
 
+/* A server that is queried, with the queries that wait for it. */
 struct store {
-    char *name; /* with its kind: "InfluxDB main" */
+    /* Kind and name, such as "InfluxDB main". */
+    char *name;
+    /* Limits the concurrent queries, and pauses them while the store fails. */
     struct kap_store_limiter limiter;
-    struct kap_heap ready; /* askers that wait for the gate. One that has failed is due anew, so probes take turns. */
-    char *last_error;      /* the text of the latest one */
-    struct kap_prometheus *prometheus; /* NULL: it is an InfluxDB */
-    int64_t recovered_ns;              /* the end of its latest outage; 0: it had none */
-    /* What the latest review has found: */
+    /* Scheduled queries that are due and wait for the limiter, ordered by `due_ns`. A failed query gets a later
+     * `due_ns`, so different queries take turns at probing a store that is down. */
+    struct kap_heap ready;
+    /* Error message of the latest failed query. */
+    char *last_error;
+    /* Client of the store, or NULL if it is an InfluxDB. */
+    struct kap_prometheus *prometheus;
+    /* End of the latest outage, or 0 if there was none. */
+    int64_t recovered_ns;
+    /* Numbers of queries whose tick has passed, and of those among them that are late, as counted by the latest
+     * check_stores(). */
     size_t waiting, late;
-    const struct scheduled_query *oldest; /* of the late ones; valid during the review */
+    /* The late query with the oldest tick. Valid only during check_stores(). */
+    const struct scheduled_query *oldest;
     struct store *next;
 };
 
-/* A query node of a running task. While it is busy, only the thread of its query changes it. */
+/* The schedule of one query node of a running task. While `query` is set, only the thread that runs that query changes
+ * this struct. */
 struct scheduled_query {
     struct kap_batches *owner;
+    /* ID of the task. */
     char *task;
     struct kap_graph *graph;
     struct kap_batch_source *source;
+    /* `run_ns` is when the task was enabled or reloaded. Ticks are counted from `anchor_ns`, which is `run_ns` shifted
+     * by the task's spread (see `kap_batch_past.is_spread`). */
     int64_t run_ns, anchor_ns;
-    int64_t tick_ns;        /* what is asked for next */
-    int64_t due_ns;         /* when */
-    struct kap_heap *queue; /* the schedule, or `ready` of its store. NULL: it is busy, or has no further tick */
-    size_t queue_index;     /* in `queue` */
-    size_t by_tick_index;   /* in kap_batches.by_tick; SIZE_MAX: not in it */
-    struct store *store;    /* NULL: it has not been due yet */
+    /* The next tick to query. */
+    int64_t tick_ns;
+    /* When that query may start: at the tick, or later for a retry. */
+    int64_t due_ns;
+    /* The heap that contains this struct: `kap_batches.schedule`, or `ready` of its store. It is NULL while a query is
+     * in progress, and if there is no further tick. */
+    struct kap_heap *queue;
+    /* Index in `queue`. */
+    size_t queue_index;
+    /* Index in `kap_batches.by_tick`, or SIZE_MAX if absent. */
+    size_t by_tick_index;
+    /* The store to query. It is NULL until the first tick is due. */
+    struct store *store;
     struct kap_store_attempts attempts;
-    unsigned set_backs;        /* of the clock, that it has followed */
-    int64_t repeats_until_ns;  /* Earlier ticks were asked for before the clock was set back. */
-    struct batch_query *query; /* that is under way; NULL: it is not busy */
+    /* Value of `kap_batches.set_backs` to which this schedule is adjusted. */
+    unsigned set_backs;
+    /* Ticks before this time may have been queried already, before the clock was set back. */
+    int64_t repeats_until_ns;
+    /* The query in progress, or NULL. */
+    struct batch_query *query;
+    /* The results of the task depend on earlier responses, so each response is followed by a checkpoint. */
     bool depends_on_past;
-    bool follows_downtime; /* The cluster has not run for a while, and the store may not have either. */
+    /* The next query is the first since the cluster was down for a while. The store may have been down too. */
+    bool follows_downtime;
+    /* The task is being stopped. This cancels the query in progress. */
     _Atomic bool is_stopped;
-    struct scheduled_query *first, *next; /* those of one task, which are stopped together */
+    /* Head and link of the list of the task's scheduled queries, which are stopped together. */
+    struct scheduled_query *first, *next;
 };
 
+/* The scheduler for the queries of all live batch tasks. */
 struct kap_batches {
     struct kap_batches_options opt;
-    const struct kap_clock *input_clock; /* the engine's */
+    /* The engine's clock, which may be behind `opt.clock`. */
+    const struct kap_clock *input_clock;
     pthread_t watcher;
-    struct kap_pool *pool;      /* runs the queries. It and the watcher begin with the first batch task. */
-    kap_mutex lock;             /* Protects all below, the stores and the askers. */
-    pthread_cond_t changed;     /* wakes the watcher */
-    pthread_cond_t query_ended; /* a query of a stopped task has ended, or all queries are halted */
-    struct kap_map *tasks;      /* the first asker of each */
+    /* Runs the queries. The pool and the watcher are started with the first batch task. */
+    struct kap_pool *pool;
+    /* Protects all fields below, the stores and the scheduled queries. */
+    kap_mutex lock;
+    /* Wakes the watcher. */
+    pthread_cond_t changed;
+    /* Signalled when a query of a stopped task has ended, and at shutdown. */
+    pthread_cond_t query_ended;
+    /* Maps a task ID to the task's first scheduled query. */
+    struct kap_map *tasks;
+    /* `schedule` has the scheduled queries that are not due yet, ordered by `due_ns`. `by_tick` has all that have a
+     * tick, including waiting and running ones, ordered by `tick_ns`. */
     struct kap_heap schedule, by_tick;
     struct store *stores;
     struct kap_batches_stats stats;
-    int64_t next_wake_ns, next_check_ns; /* when the watcher wakes next, and reviews the stores; monotonic */
-    int64_t highest_ns;                  /* of the clock, since it was set back */
-    int64_t was_highest_ns;              /* when the clock was last near that time; monotonic */
+    /* Monotonic times at which the watcher next wakes up, and next checks the stores. */
+    int64_t next_wake_ns, next_check_ns;
+    /* Highest wall clock time seen since the clock was last set back. */
+    int64_t highest_ns;
+    /* Monotonic time at which the wall clock was last near `highest_ns`. */
+    int64_t was_highest_ns;
+    /* Number of times that the wall clock was set back. */
     unsigned set_backs;
-    int64_t done_ns;   /* the latest tick that has had its answer */
-    size_t unreported; /* answers since `done` was called */
+    /* The latest tick whose query has completed, over all tasks. */
+    int64_t done_ns;
+    /* Number of queries completed since the latest progress report. */
+    size_t unreported;
+    /* Whether the watcher was started, a thread is writing progress reports, and no more queries may begin. */
     bool has_watcher, is_reporting, is_halted;
 };
 
 /* --- query.c --- */
 
+/* One attempt at the query for one tick. */
 struct batch_query {
     struct scheduled_query *scheduled;
     int64_t tick_ns;
-    uint64_t skipped_ticks;       /* ticks before this one */
-    int64_t incomplete_until_ns;  /* see kap_instance.incomplete_until_ns */
-    bool is_at_fault;             /* A failure is the fault of the query, and not of the store. */
-    struct kap_shared_call *call; /* NULL: each replica asks */
+    /* Number of ticks before this one that were skipped as too old. */
+    uint64_t skipped_ticks;
+    /* Up to this time of the data, responses may lack series because the store has had an outage. It is 0 if that does
+     * not apply. */
+    int64_t incomplete_until_ns;
+    /* A failure is attributed to the query, and not to the store. */
+    bool is_at_fault;
+    /* The shared call, or NULL if each replica queries for itself. */
+    struct kap_shared_call *call;
+    /* The query has been passed to the thread pool. */
     _Atomic bool has_thread;
-    struct kap_error err; /* This and the rest are results. */
+    /* This field and the following ones are set by batch_make_query(). */
+    struct kap_error err;
     enum kap_status status;
     enum kap_store_outcome outcome;
 };
-/* With the lock held. `is_ready` is called when this member has to make the query, or has the answer of another one. */
+/* Begins the shared call for a query. `is_ready` is called when this member has to send the query, or has the response
+ * from another member. Without shared calls it is called at once. The lock must be held. */
 void batch_announce_query(struct batch_query *q, void (*is_ready)(void *query));
-void batch_make_query(struct batch_query *q); /* without the lock */
+/* Gets the response, passes its rows to the task, and stores the result in `q`. Blocks, so the lock must not be
+ * held. */
+void batch_make_query(struct batch_query *q);
 
-/* --- schedule.c; with the lock held --- */
+/* --- schedule.c (the lock must be held, unless noted) --- */
 
 void batch_init_schedule(struct kap_batches *b);
-enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err); /* unless they run */
-void batch_free_schedule(struct kap_batches *b);                                   /* after a halt, without the lock */
+/* Starts the thread pool and the watcher, unless they are running. */
+enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err);
+/* Waits for the threads, and frees the stores and heaps. `is_halted` must be set, and the lock must not be held. */
+void batch_free_schedule(struct kap_batches *b);
+/* Schedules the first tick after `after_ns`, if there is one. */
 void batch_plan_tick(struct scheduled_query *a, int64_t after_ns);
+/* Removes the scheduled query from all heaps. */
 void batch_cancel_tick(struct scheduled_query *a);
-void batch_dispatch_query(void *query); /* Gives it a thread, unless it has one. Needs no lock. */
-/* Visits the askers whose tick is not after `until_ns`. The others cost nothing. */
+/* Passes a struct batch_query to the thread pool, unless that has been done already. Does not need the lock. */
+void batch_dispatch_query(void *query);
+/* Calls `fn` for each scheduled query whose tick is at or before `until_ns`. The cost does not depend on the number of
+ * others. */
 void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns,
                        void (*fn)(const struct scheduled_query *a, void *ctx), void *ctx);
 
-/* --- progress.c; with the lock held --- */
+/* --- progress.c (the lock must be held, unless noted) --- */
 
-void batch_report_completion(struct kap_batches *b); /* releases the lock meanwhile */
+/* Counts a completed query, and writes progress reports until all completed queries are covered. Returns at once if
+ * another thread is already doing so. Releases the lock while it waits. */
+void batch_report_completion(struct kap_batches *b);
+/* Writes a progress report immediately, without waiting for alert events to be stored. */
 void batch_report_at_once(struct kap_batches *b);
-/* The time up to which the previous process has made the queries of a task. Needs no lock. */
+/* Returns the time up to which a task's queries had completed before the server restarted. Does not need the lock. */
 int64_t batch_find_previous_progress(const struct kap_batches *b, struct kap_str id);
 
 #endif

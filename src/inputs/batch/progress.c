@@ -1,28 +1,36 @@
-/* The record of the queries that were made, from which the next process learns which ones it has to make. */
+/* Writes and reads the progress reports of batch tasks, from which a restarted server learns which queries it still has
+ * to run.
+ *
+ * A report has the latest tick (scheduled query time) that any task has completed, and lists the tasks that have an
+ * unfinished tick at or before it. The `report_progress` option saves it. impl.h documents the functions. */
 #include "inputs/batch/impl.h"
 
 #include "base/data/binary.h"
 #include "base/mem.h"
 
-/* A report may sync the disk. The pause after it grows with the number of its answers, and with its size. */
+/* A report may sync the disk, so a pause follows each one. It grows with each completed query and each byte in the
+ * report, up to a limit. */
 #define QUERY_PAUSE_NS (50 * KAP_MS)
 #define BYTE_PAUSE_NS (50 * KAP_US)
 #define PAUSE_MAX_NS KAP_S
 
+/* Appends the task ID and the tick of an unfinished query to the buffer `out`. */
 static void add_unfinished(const struct scheduled_query *a, void *out)
 {
     kap_add_str(out, kap_str(a->task));
     kap_add_i64(out, a->tick_ns);
 }
 
-/* The clock of the input may be behind that of the queries. */
+/* Saves a report. Its own time is limited to the engine's clock, which may be behind the clock that schedules the
+ * queries. */
 static void write_report(const struct kap_batches *b, int64_t done_ns, const struct kap_buf *unfinished)
 {
     const int64_t input_ns = kap_clock_wall(b->input_clock);
     b->opt.report_progress(b->opt.progress_ctx, KAP_MIN(done_ns, input_ns), done_ns, kap_buf_str(unfinished));
 }
 
-/* A query that counts as made is not repeated after a crash, so its events must be stored first. One thread reports for all. */
+/* A query that is reported as complete is not repeated after a crash, so its alert events are stored before the report
+ * is written. */
 void batch_report_completion(struct kap_batches *b)
 {
     b->unreported++;

@@ -1,16 +1,18 @@
-/* Cuts the responses of range queries into the results of single ticks. */
+/* Splits the response of a Prometheus range query (a page) into the results of single query times (ticks). See
+ * prometheus_pages.h. */
 #include "inputs/batch/prometheus_pages.h"
 
 #include "base/mem.h"
 
-enum { PAGE_TICKS = 1024, SHRINK_FACTOR = 4 }; /* Prometheus allows 11,000 steps. */
+/* Initial number of ticks in a page, and its divisor after a failed request. Prometheus allows up to 11,000 steps. */
+enum { PAGE_TICKS = 1024, SHRINK_FACTOR = 4 };
 
 struct kap_prometheus_pages {
     struct kap_prometheus *client;
     struct kap_prometheus_result page;
-    size_t *next;             /* for each series of the page: its first point that was not read */
-    int64_t next_ns, last_ns; /* the ticks that the page still has */
-    int64_t page_ticks;       /* of a page; 1: instant queries are sent */
+    size_t *next; /* Index of the first unread point in each series of the page. It is NULL if there is no page. */
+    int64_t next_ns, last_ns; /* The next unread tick and the last tick of the page. */
+    int64_t page_ticks;       /* Current number of ticks per page. At 1, instant queries are sent instead. */
 };
 
 struct kap_prometheus_pages *kap_prometheus_pages_new(const struct kap_prometheus_store *store)
@@ -36,7 +38,8 @@ void kap_prometheus_pages_free(struct kap_prometheus_pages *p)
     kap_free(p);
 }
 
-/* The query frontends of Thanos and Mimir may move the steps to multiples of their length. */
+/* Returns whether all samples of the page are at the requested steps. The query frontends of Thanos and Mimir may round
+ * the times to multiples of the step. */
 static bool has_requested_steps(const struct kap_prometheus_result *page, const struct kap_prometheus_query *q)
 {
     for (size_t i = 0; i < page->n; i++)
@@ -48,8 +51,9 @@ static bool has_requested_steps(const struct kap_prometheus_result *page, const 
     return true;
 }
 
-/* A page may be too large or too slow for the store, and a range vector has no range query. So a failure leads to smaller pages,
- * and at last to an instant query, which reports the error if there still is one. */
+/* Fetches the page that begins at `q.time_ns`, and retries with smaller pages after a failure, since a page may be too
+ * large or too slow for the store. If all fail, as for an expression that yields a range vector, there is no page. The
+ * caller then sends an instant query, which reports the error if there still is one. */
 static void fetch_page(struct kap_prometheus_pages *p, struct kap_prometheus_query q)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
@@ -66,6 +70,7 @@ static void fetch_page(struct kap_prometheus_pages *p, struct kap_prometheus_que
     }
 }
 
+/* Copies the samples at `time_ns` from the page to `*ret`, and marks them as read. */
 static void extract_tick(struct kap_prometheus_pages *p, int64_t time_ns, struct kap_prometheus_result *ret)
 {
     *ret = (struct kap_prometheus_result){ .series = KAP_ARRAY(struct kap_block *, p->page.n + 1) };
@@ -85,7 +90,8 @@ enum kap_status kap_prometheus_pages_read_tick(struct kap_prometheus_pages *p, c
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     struct kap_prometheus_query tick = *q;
     tick.time_ns -= tick.time_ns % KAP_MS;
-    /* `@ start()` and `@ end()` would mean the ends of the page. */
+    /* Use instant queries if the step is not a whole number of milliseconds, or if the expression may contain `@
+     * start()` or `@ end()`, which would refer to the ends of the page. */
     if (q->step_ns % KAP_MS != 0 || memmem(q->expression.p, q->expression.n, "start()", 7) ||
         memmem(q->expression.p, q->expression.n, "end()", 5))
         p->page_ticks = 1;

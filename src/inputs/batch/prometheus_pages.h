@@ -1,5 +1,11 @@
-/* Answers the past ticks of a queryProm node from range queries. A page has many ticks, so a week takes a few requests.
- * Ownership: the caller's; store and expression are borrowed. Threads: one at a time. */
+/* Fetches past results for a queryProm node efficiently, as for backtests and replays.
+ *
+ * Such a node makes one instant query at each scheduled time (tick). This module instead sends one range query for many
+ * ticks, keeps its response as a page, and returns one tick of it at a time. A week of ticks then takes only a few
+ * requests.
+ *
+ * The caller owns the object, which borrows the store's settings and the expression. Only one thread may use it at a
+ * time. */
 #ifndef KAP_INPUTS_BATCH_PROMETHEUS_PAGES_H
 #define KAP_INPUTS_BATCH_PROMETHEUS_PAGES_H
 
@@ -8,8 +14,9 @@
 struct kap_prometheus_pages;
 
 struct kap_prometheus_pages *kap_prometheus_pages_new(const struct kap_prometheus_store *store);
-void kap_prometheus_pages_free(struct kap_prometheus_pages *p); /* NULL is fine */
-/* The result of an instant query at q->time_ns. Later calls are expected at each step up to q->end_ns, with the same expression. */
+void kap_prometheus_pages_free(struct kap_prometheus_pages *p); /* Accepts NULL. */
+/* Stores in `*ret` what an instant query at `q->time_ns` would return; the caller owns it. Fetches a new page if
+ * necessary, assuming that further calls follow with the same expression at every `q->step_ns` up to `q->end_ns`. */
 enum kap_status kap_prometheus_pages_read_tick(struct kap_prometheus_pages *p, const struct kap_prometheus_query *q,
                                                struct kap_prometheus_result *ret, struct kap_error *err);
 

@@ -1,4 +1,9 @@
-/* One query of a live batch task: it is sent, or its answer is taken from another replica, and the rows enter the task. */
+/* Runs one query of a live batch task for one tick (scheduled query time), on a thread of the pool.
+ *
+ * The query is a shared call: either this member sends it to the store, or it gets the response from another replica of
+ * the task. Each series of the response becomes a block of rows, and the blocks are passed to the task. Functions with
+ * a `struct kap_instance` parameter run on the task's worker, through kap_engine_with_task(). impl.h has the data
+ * structures and the other terms. */
 #include "inputs/batch/impl.h"
 
 #include "base/gotime.h"
@@ -8,19 +13,27 @@
 #include "stream/engine/ordered_input.h"
 #include "stream/runtime/instance.h"
 
-#define QUERY_NS KAP_MINUTE                        /* when an answer takes longer, another replica asks as well */
-enum { BLOCKS_AT_ONCE = 64, ROWS_AT_ONCE = 1024 }; /* in one call of the worker */
+#define QUERY_NS KAP_MINUTE /* If a response takes longer than this, another replica sends the query too. */
+/* Limits on the blocks and rows that are collected for one call to the worker. */
+enum { BLOCKS_AT_ONCE = 64, ROWS_AT_ONCE = 1024 };
 
+/* The state of a response while it is being passed to the task. */
 struct response {
     struct batch_query *query;
     struct scheduled_query *scheduled;
     int64_t tick_ns;
-    struct kap_block *blocks[BLOCKS_AT_ONCE]; /* that the task has not got yet */
+    /* Blocks that have not been passed to the task yet. */
+    struct kap_block *blocks[BLOCKS_AT_ONCE];
     size_t nblocks, rows;
-    int64_t queried_ns; /* of the task, after this answer */
-    bool has_begun;     /* the task has had a part of it */
-    bool is_in_memory;  /* The answer is in memory, so its blocks can wait for each other. */
-    bool is_complete;   /* No further block follows. */
+    /* Value of the task's `queried_ns` after this response. */
+    int64_t queried_ns;
+    /* The task has received a part of the response. */
+    bool has_begun;
+    /* The whole response is in memory, so blocks are collected instead of being passed on one by one. */
+    bool is_in_memory;
+    /* No further block follows. */
+    bool is_complete;
+    /* Whether a timer of the task must fire before the first rows, and whether the task has requested a checkpoint. */
     bool has_due_timer, wants_checkpoint;
 };
 
@@ -29,13 +42,15 @@ static struct kap_node *find_node(struct kap_instance *s, const struct scheduled
     return kap_instance_find_node(s, kap_batch_source_node(a->source)->name);
 }
 
-/* The task may have failed and started again since the first part. */
+/* Decrements the task's count of partly received responses. The count may be 0 already, if the task has failed and
+ * restarted since the first part. */
 static void end_response(struct kap_instance *s, const struct response *d)
 {
     s->unfinished_responses -= d->has_begun && s->unfinished_responses > 0;
 }
 
-/* An error of the node is counted, and seen by explain and trace. One that the store has caused is not logged for each task. */
+/* Reports a failed query as an error of its node, which is counted and shown by explain and trace. If the store is at
+ * fault, the error is not logged, because every task would repeat it. */
 static void report_failure(struct kap_instance *s, void *ctx)
 {
     const struct response *d = ctx;
@@ -47,6 +62,7 @@ static void report_failure(struct kap_instance *s, void *ctx)
     s->hides_errors = was_silent;
 }
 
+/* Reports the skipped ticks as an error of the node. It is not logged if the store is already reported as failing. */
 static void report_skipped_ticks(struct kap_instance *s, void *ctx)
 {
     const struct batch_query *q = ctx;
@@ -70,7 +86,7 @@ static void log_query(const struct scheduled_query *a, int64_t tick_ns)
             kap_kv_s("node", kap_batch_source_node(a->source)->name), kap_kv_n("query", kap_buf_str(&text)));
 }
 
-/* Points that are not in this answer will not come later. */
+/* Notifies the task that the response is complete, so that its nodes stop waiting for points that were not in it. */
 static void complete_response(struct kap_instance *s, struct response *d)
 {
     const struct scheduled_query *a = d->scheduled;
@@ -87,6 +103,7 @@ static void complete_response(struct kap_instance *s, struct response *d)
     end_response(s, d);
 }
 
+/* Passes the collected blocks to the query node, and completes the response if they are the last ones. */
 static void pass_blocks(struct kap_instance *s, void *ctx)
 {
     struct response *d = ctx;
@@ -104,7 +121,8 @@ static void pass_blocks(struct kap_instance *s, void *ctx)
         complete_response(s, d);
 }
 
-/* The timers that were due at the tick fire before its first rows. */
+/* Calls pass_blocks(), unless a timer of the task was due at the tick and must fire before the first rows. Then it sets
+ * `has_due_timer`. */
 static void pass_unless_timer_is_due(struct kap_instance *s, void *ctx)
 {
     struct response *d = ctx;
@@ -114,6 +132,7 @@ static void pass_unless_timer_is_due(struct kap_instance *s, void *ctx)
         pass_blocks(s, d);
 }
 
+/* Passes the collected blocks to the task, waits until its worker has processed them, and frees them. */
 static enum kap_status flush_blocks(struct response *d, struct kap_error *err)
 {
     struct kap_engine *engine = d->scheduled->owner->opt.engine;
@@ -131,6 +150,7 @@ static enum kap_status flush_blocks(struct response *d, struct kap_error *err)
     return st;
 }
 
+/* Takes ownership of one block from the parser of the response, and flushes unless more blocks may be collected. */
 static enum kap_status on_block(void *ctx, struct kap_block *block, struct kap_error *err)
 {
     struct response *d = ctx;
@@ -140,7 +160,8 @@ static enum kap_status on_block(void *ctx, struct kap_block *block, struct kap_e
     return d->is_in_memory && d->nblocks < BLOCKS_AT_ONCE && d->rows < ROWS_AT_ONCE ? KAP_OK : flush_blocks(d, err);
 }
 
-/* A query whose first rows are in the task cannot be repeated. */
+/* Sends the query to the store and returns whether it succeeded. If `ret` is not NULL, it receives a copy of the
+ * response for the other replicas. The outcome permits a retry only if no rows have entered the task yet. */
 static bool query_store(void *ctx, struct kap_shared_call_result *ret)
 {
     struct response *d = ctx;
@@ -165,7 +186,9 @@ void batch_announce_query(struct batch_query *q, void (*is_ready)(void *query))
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_buf_addf(&name, "%s %lld %lld", kap_batch_source_node(a->source)->name, (long long)a->run_ns,
                  (long long)q->tick_ns);
-    if (q->tick_ns < a->repeats_until_ns) /* The members still have the answer from before the clock was set back. */
+    /* Use a different name for the shared call, because the members still cache the response from before the clock was
+     * set back. */
+    if (q->tick_ns < a->repeats_until_ns)
         kap_buf_addf(&name, " %u", a->set_backs);
     const struct kap_shared_call_spec work = { .task = kap_str(a->task),
                                                .name = kap_buf_str(&name),
@@ -177,14 +200,15 @@ void batch_announce_query(struct batch_query *q, void (*is_ready)(void *query))
         is_ready(q);
 }
 
-/* Asks, unless another replica of the task has done it: then its answer is read. */
+/* Finishes the shared call: queries the store, or parses the response if another replica has already got it. */
 static void fetch_response(struct response *d)
 {
     struct batch_query *q = d->query;
     struct scheduled_query *a = d->scheduled;
     struct kap_shared_call_result result = { 0 };
     const struct kap_shared_call_spec work = { .cancel = &a->is_stopped, .run = query_store, .ctx = d };
-    kap_lock(&a->owner->lock); /* The query may have been ready before its announcement has returned. */
+    /* This thread may have started before batch_announce_query() has stored `q->call`. The lock waits for that. */
+    kap_lock(&a->owner->lock);
     struct kap_shared_call *call = KAP_STEAL(q->call);
     kap_unlock(&a->owner->lock);
     const enum kap_shared_call_outcome end = call ? a->owner->opt.finish_shared_call(call, &work, &result)
@@ -202,7 +226,7 @@ static void fetch_response(struct response *d)
     kap_buf_done(&result.data);
 }
 
-/* The time before the first tick that a node of the task has not asked for. */
+/* Returns the time up to which all query nodes of the task have been queried, once `a` has completed `tick_ns`. */
 static int64_t find_queried_time(struct scheduled_query *a, int64_t tick_ns)
 {
     int64_t next_ns = INT64_MAX;

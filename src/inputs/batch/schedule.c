@@ -1,6 +1,13 @@
-/* When the queries of batch tasks run. An asker waits in the schedule until it is due, then at its store until the gate lets it
- * pass, and then for the leader's decision or the answer of another replica. Only then does it get a thread of the pool.
- * One thread, the watcher, follows the clock and never waits for a store. */
+/* Decides when the queries of batch tasks run, and retries failed ones. impl.h has the data structures and terms.
+ *
+ * A scheduled query passes through these stages for each tick (scheduled query time):
+ * 1. It waits in `kap_batches.schedule` until it is due.
+ * 2. It waits in the `ready` heap of its store until the store's concurrency limit admits it.
+ * 3. In a cluster, it waits until the leader selects this member to send it, or until another replica's response
+ *    arrives.
+ * 4. It runs on a thread of the pool, which then schedules the next tick or a retry.
+ *
+ * One thread, the watcher, follows the clock and reports stores that fail or are slow. It never waits for a store. */
 #include "inputs/batch/impl.h"
 
 #include "base/log.h"
@@ -11,15 +18,17 @@
 #include <assert.h>
 #include <limits.h>
 
-#define CHECK_INTERVAL_NS KAP_S /* Problems, and a clock that is set, are noticed within this time. */
-#define SET_BACK_NS KAP_S       /* A smaller step back passes by itself. */
-/* The clock of a cluster also goes back with a delayed message, until the next ones arrive. No query must be repeated for that. */
+/* Interval of the watcher's checks. A failing store or a change of the clock is noticed within this time. */
+#define CHECK_INTERVAL_NS KAP_S
+#define SET_BACK_NS KAP_S /* A smaller backward step of the clock is ignored. */
+/* In a cluster, a backward step counts only after it has lasted this long. The cluster's clock also goes back briefly
+ * when a message is delayed, and that must not repeat any query. */
 #define SETTLED_NS (12 * KAP_S)
-#define LATE_MIN_NS (5 * KAP_S) /* A query is late after two intervals, and at least this time. */
-#define GIVE_UP_NS \
-    KAP_MINUTE /* A tick that fails by its own fault is repeated for one interval, and at least this time. */
+#define LATE_MIN_NS (5 * KAP_S) /* A query counts as late after two of its intervals, but not before this time. */
+/* A query that fails by its own fault is retried for one interval, and at least for this time. */
+#define GIVE_UP_NS KAP_MINUTE
 
-/* --- queues --- */
+/* --- Queues --- */
 
 static int compare_due(const void *a, const void *b)
 {
@@ -43,7 +52,7 @@ static void set_by_tick_index(void *scheduled, size_t index)
     ((struct scheduled_query *)scheduled)->by_tick_index = index;
 }
 
-/* `queue` may be NULL. */
+/* Removes a scheduled query from its current queue, and adds it to `queue` unless that is NULL. */
 static void move_to_queue(struct scheduled_query *a, struct kap_heap *queue)
 {
     if (a->queue)
@@ -53,6 +62,7 @@ static void move_to_queue(struct scheduled_query *a, struct kap_heap *queue)
         kap_heap_push(queue, a);
 }
 
+/* Makes the watcher wake up no later than the monotonic time `mono_ns`. */
 static void wake_watcher_at(struct kap_batches *b, int64_t mono_ns)
 {
     if (mono_ns >= b->next_wake_ns)
@@ -69,6 +79,7 @@ void batch_cancel_tick(struct scheduled_query *a)
     a->by_tick_index = SIZE_MAX;
 }
 
+/* Schedules the query for `tick_ns` to start at `due_ns`. */
 static void schedule_tick(struct scheduled_query *a, int64_t tick_ns, int64_t due_ns)
 {
     struct kap_batches *b = a->owner;
@@ -107,19 +118,22 @@ void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns,
     visit_subtree(&b->by_tick, 0, until_ns, fn, ctx);
 }
 
-/* --- a clock that is set back --- */
+/* --- Backward steps of the clock --- */
 
-/* Its tick would be far away, and the ticks before it were asked for when their data did not exist yet. */
+/* Moves the next tick back to the first one after `now_ns`, if the clock was set back since the last call. Otherwise
+ * the next tick would be far away, and the ticks before it would remain queried only from a time when their data did
+ * not exist yet. A query in progress is adjusted when it ends. */
 static void rewind_schedule(struct scheduled_query *a, int64_t now_ns)
 {
     if (a->set_backs == a->owner->set_backs || !a->queue)
         return;
     a->set_backs = a->owner->set_backs;
-    /* Another replica may have noticed the step later, and asked for further ticks. */
+    /* Add a margin, because another replica may have noticed the step later and queried further ticks. */
     a->repeats_until_ns = KAP_MAX(a->repeats_until_ns, KAP_MIN(a->tick_ns, INT64_MAX - SETTLED_NS) + SETTLED_NS);
     batch_plan_tick(a, KAP_MIN(now_ns, a->tick_ns - 1));
 }
 
+/* Detects that the wall clock was set back, and then rewinds all schedules. The engine is "ordered" in a cluster. */
 static void check_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
 {
     void *first;
@@ -130,7 +144,7 @@ static void check_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
     }
     if (kap_engine_is_ordered(b->opt.engine) && mono_ns - b->was_highest_ns < SETTLED_NS)
         return;
-    /* The ticks of that wait are made up. */
+    /* Include the ticks that have passed while waiting for SETTLED_NS. */
     const int64_t set_to_ns = kap_engine_is_ordered(b->opt.engine) ? now_ns - SETTLED_NS : now_ns;
     b->set_backs++;
     b->highest_ns = now_ns;
@@ -142,9 +156,10 @@ static void check_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
             rewind_schedule(a, set_to_ns);
 }
 
-/* --- stores --- */
+/* --- Stores --- */
 
-/* The configuration may have another default store at each tick. */
+/* Returns the store that a scheduled query uses, and creates it on first use. It is looked up for every tick, because
+ * the default store in the configuration may change. */
 static struct store *find_store(struct kap_batches *b, const struct scheduled_query *a)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -161,6 +176,8 @@ static struct store *find_store(struct kap_batches *b, const struct scheduled_qu
     return s;
 }
 
+/* Counts a query whose tick has passed as waiting for its store, and possibly as late. Ignores a query that is at fault
+ * itself. */
 static void count_waiting(const struct scheduled_query *a, void *now_ns)
 {
     struct store *s = a->store;
@@ -174,6 +191,7 @@ static void count_waiting(const struct scheduled_query *a, void *now_ns)
         s->oldest = a;
 }
 
+/* Raises or ends the problem (a fault that the server reports about itself) that a store fails or is too slow. */
 static void report_store(const struct store *s, int64_t now_ns)
 {
     if (s->limiter.failing)
@@ -187,6 +205,7 @@ static void report_store(const struct store *s, int64_t now_ns)
         kap_problem_end(KAP_PROBLEM_STORE_FAILS, kap_str(s->name));
 }
 
+/* Counts the waiting and late queries of each store, and updates the store's problem. */
 static void check_stores(struct kap_batches *b, int64_t now_ns)
 {
     for (struct store *s = b->stores; s; s = s->next)
@@ -199,7 +218,7 @@ static void check_stores(struct kap_batches *b, int64_t now_ns)
     }
 }
 
-/* --- queries --- */
+/* --- Queries --- */
 
 static void run_query(void *query);
 
@@ -210,8 +229,9 @@ void batch_dispatch_query(void *query)
         kap_pool_run(q->scheduled->owner->pool, run_query, q);
 }
 
-/* A Prometheus that was down has a gap, and answers without series for it. The failure of a single query delays only the ends of its
- * own task, which keeps the time. */
+/* Returns the time up to which the responses of a Prometheus may lack series, or 0. A Prometheus that was down has a
+ * gap in its data, and alerts must not recover because of that. If only this query has failed, only its own task gets
+ * the time, and remembers it. */
 static int64_t find_incomplete_until(const struct scheduled_query *a)
 {
     const struct kap_prometheus_store *settings = kap_batch_source_get_prometheus(a->source);
@@ -233,6 +253,7 @@ static struct batch_query *new_query(struct scheduled_query *a)
     return q;
 }
 
+/* Begins as many of the store's ready queries as its limiter admits. */
 static void begin_queries(struct kap_batches *b, struct store *s, int64_t mono_ns)
 {
     while (s->ready.n && !b->is_halted) {
@@ -249,11 +270,14 @@ static void begin_queries(struct kap_batches *b, struct store *s, int64_t mono_n
     }
 }
 
+/* Passes the outcome of a query to the store's limiter. Logs the first failure of the store, and has the watcher report
+ * it. */
 static void note_outcome(const struct batch_query *q)
 {
     struct store *s = q->scheduled->store;
     const bool was_failing = s->limiter.failing > 0;
-    if (s->limiter.is_down) /* The last query of an outage is the one that is answered. */
+    /* This is updated by each query of an outage. The last of them is the successful one, which marks the recovery. */
+    if (s->limiter.is_down)
         s->recovered_ns = kap_clock_wall(q->scheduled->owner->opt.clock);
     kap_store_end_query(&s->limiter, &q->scheduled->attempts, q->outcome);
     if (q->outcome != KAP_STORE_FAILED || kap_store_is_query_at_fault(&q->scheduled->attempts))
@@ -268,7 +292,8 @@ static void note_outcome(const struct batch_query *q)
                   kap_kv_s("task", q->scheduled->task), kap_kv_s("err", s->last_error));
 }
 
-/* Later ticks wait for a tick that is repeated. */
+/* Returns whether the query for this tick is to be retried. Later ticks of the node wait until it succeeds or is given
+ * up. */
 static bool should_retry(const struct batch_query *q, int64_t now_ns)
 {
     const int64_t age_ns = now_ns - q->tick_ns;
@@ -276,7 +301,7 @@ static bool should_retry(const struct batch_query *q, int64_t now_ns)
                                               age_ns < kap_batch_source_get_interval(q->scheduled->source, q->tick_ns));
 }
 
-/* True: the tick is done. */
+/* Schedules the next tick or a retry of this one. Returns true if this tick is finished, and false for a retry. */
 static bool plan_next_query(struct kap_batches *b, const struct batch_query *q)
 {
     struct scheduled_query *a = q->scheduled;
@@ -292,6 +317,7 @@ static bool plan_next_query(struct kap_batches *b, const struct batch_query *q)
     return is_done;
 }
 
+/* Runs a query on a thread of the pool, frees it, and schedules what follows. */
 static void run_query(void *query)
 {
     KAP_AUTO_FREE struct batch_query *q = query;
@@ -312,8 +338,9 @@ static void run_query(void *query)
     kap_unlock(&b->lock);
 }
 
-/* --- the watcher --- */
+/* --- The watcher thread --- */
 
+/* Moves the queries that are due from the schedule to the `ready` heaps of their stores. */
 static void move_due_queries(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
 {
     struct scheduled_query *a;
@@ -346,7 +373,7 @@ static void *watch_schedule(void *batches)
     return NULL;
 }
 
-/* --- life --- */
+/* --- Setup and shutdown --- */
 
 void batch_init_schedule(struct kap_batches *b)
 {
@@ -357,7 +384,8 @@ void batch_init_schedule(struct kap_batches *b)
 enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err)
 {
     if (!b->pool)
-        b->pool = kap_pool_new("batch", UINT_MAX); /* The gates limit its threads. */
+        /* The pool needs no limit, as each store limits its concurrent queries. */
+        b->pool = kap_pool_new("batch", UINT_MAX);
     if (b->pool && !b->has_watcher)
         b->has_watcher = kap_thread_start(&b->watcher, "batch", watch_schedule, b) == 0;
     return b->has_watcher ? KAP_OK : kap_fail(err, KAP_ELIMIT, "cannot start a thread for queries");

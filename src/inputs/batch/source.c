@@ -1,3 +1,5 @@
+/* Computes the ticks (scheduled query times) and time ranges of a query node, and sends its InfluxQL, Flux or PromQL
+ * query. source.h describes the interface. */
 #include "inputs/batch/source.h"
 
 #include "base/duration.h"
@@ -10,28 +12,30 @@
 
 struct kap_batch_source {
     const struct kap_graph_node *node;
-    const struct kap_query *query; /* One of these three is set. */
+    const struct kap_query *query; /* The node's properties. Exactly one of `query`, `flux` and `prom` is set. */
     const struct kap_query_flux *flux;
     const struct kap_query_prom *prom;
     const struct kap_prometheus_store *prometheus;
-    struct kap_prometheus_pages *pages; /* for requests without a client; NULL: there was none */
+    struct kap_prometheus_pages *pages; /* Caches range queries for past ticks. It is NULL until first used. */
     int64_t every_ns, offset_ns;
     bool align, is_past;
     const struct kap_tz *zone;
     struct kap_influxql *influxql;
-    struct kap_cron *cron;     /* NULL: every */
-    bool counts_days;          /* The period is a number of calendar days. */
-    struct kap_tz *query_zone; /* of these days; NULL: `zone` */
+    struct kap_cron *cron;     /* The cron schedule, or NULL if the node runs at `every_ns`. */
+    bool counts_days;          /* The period is a number of calendar days, which may have 23 or 25 hours. */
+    struct kap_tz *query_zone; /* Time zone of these days, from the query's tz(). If it is NULL, `zone` applies. */
 };
 
+/* The time range that one query covers. */
 struct range {
     int64_t start_ns, stop_ns;
 };
 
+/* A missed tick is skipped if it is older than both LATE_TICKS ticks and LATE_NS. */
 enum { LATE_TICKS = 10, DAY_S = 86400 };
 #define LATE_NS INT64_C(60000000000)
 
-/* A batch is dated by its rows, not by its query. */
+/* Returns whether a batch takes its time from its rows instead of from the tick. */
 static bool has_own_times(const struct kap_batch_source *s)
 {
     return s->flux || (s->query && kap_influxql_is_grouped_by_time(s->influxql));
@@ -61,7 +65,9 @@ static enum kap_status init_influxql(struct kap_batch_source *s, struct kap_erro
     KAP_TRY(kap_query_parse(q, &s->influxql, err));
     const struct kap_str zone = kap_influxql_get_zone(s->influxql);
     s->counts_days = zone.n && q->cron.n && q->period_ns > 0 && q->period_ns % (DAY_S * KAP_S) == 0;
-    if (s->counts_days) /* The parser has refused unknown names, except "Local" and on a system without zone files. */
+    /* The parser has rejected unknown zones, so this fails only for "Local" or without zone files. Then `zone`
+     * applies. */
+    if (s->counts_days)
         (void)kap_tz_new(zone, &s->query_zone, NULL);
     return q->cron.n ? kap_cron_parse(q->cron, &s->cron, err) : KAP_OK;
 }
@@ -161,10 +167,10 @@ bool kap_batch_source_next_live_tick(const struct kap_batch_source *s, int64_t a
     return true;
 }
 
-/* The ticks of cron have no fixed distance, so they are counted. */
+/* Implements kap_batch_source_catch_up() for cron. Its ticks have no fixed interval, so they are enumerated. */
 static int64_t catch_up_cron(const struct kap_batch_source *s, int64_t due_ns, int64_t now_ns, uint64_t *ret_skipped)
 {
-    int64_t latest_ns[LATE_TICKS] = { due_ns }, tick_ns = due_ns; /* a ring */
+    int64_t latest_ns[LATE_TICKS] = { due_ns }, tick_ns = due_ns; /* Ring buffer of the latest LATE_TICKS ticks. */
     for (uint64_t n = 1; latest_ns[*ret_skipped % LATE_TICKS] < now_ns - LATE_NS; n++) {
         if (!kap_cron_next(s->cron, s->zone, tick_ns, &tick_ns) || tick_ns > now_ns)
             break;
@@ -189,8 +195,12 @@ int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t due_
     return due_ns + (int64_t)*ret_skipped * s->every_ns;
 }
 
-/* For a fixed time of day, offset and period count on the clocks of the schedule, so that each range begins where an
- * earlier one has ended. Days of another zone in tz() count if the range ends at midnight there, or slides in intervals. */
+/* Returns the range of a tick when the period is a number of calendar days.
+ *
+ * If cron names a fixed time of day, offset and period are counted in the local time of the schedule. So each range
+ * begins where an earlier one has ended, also across a change of daylight saving time. The days of a different zone in
+ * the query's tz() are used instead if the range ends at midnight in that zone, or if cron names no fixed time of
+ * day. */
 static struct range find_calendar_range(const struct kap_batch_source *s, int64_t tick_ns)
 {
     const struct kap_tz *zone = s->query_zone ? s->query_zone : s->zone;
@@ -205,13 +215,13 @@ static struct range find_calendar_range(const struct kap_batch_source *s, int64_
         zone = s->zone;
         local_s = fixed_s - offset_s;
     } else if (is_midnight) {
-        local_s -= local_s % DAY_S; /* The clocks may have skipped 00:00. */
+        local_s -= local_s % DAY_S; /* A change to daylight saving time may have skipped 00:00. */
     }
     const int64_t start_s = kap_tz_to_utc(zone, local_s - s->query->period_ns / KAP_S, KAP_TZ_REACHED);
     return (struct range){ kap_instant_ns(start_s) - fraction_ns, kap_instant_ns(stop_s) - fraction_ns };
 }
 
-/* Flux names its start itself. */
+/* Returns the time range of a tick. Its start matters only for InfluxQL; a Flux query states its own start. */
 static struct range find_range(const struct kap_batch_source *s, int64_t tick_ns)
 {
     if (s->counts_days)
@@ -226,7 +236,8 @@ int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anch
     if (has_own_times(s) || !kap_batch_source_next_live_tick(s, anchor_ns, tick_ns, &next_ns))
         next_ns = tick_ns;
     const struct range r = find_range(s, next_ns);
-    /* `trickle` subtracts the period to get the oldest point to come, also before a day of 25 hours. */
+    /* A `trickle` node subtracts the period from this time to get the oldest point that can still arrive. That must
+     * also be right before a day of 25 hours. */
     return s->counts_days ? KAP_MIN(r.stop_ns, r.start_ns + s->query->period_ns) : r.stop_ns;
 }
 
@@ -277,7 +288,8 @@ bool kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_i
     return exists;
 }
 
-/* Takes the result. The store's times have only milliseconds, so the sample of an instant gets the time of its batch. */
+/* Calls `fn` with each series of a Prometheus result, and frees the result. The samples of an instant vector get
+ * `time_ns`, the time of their batch, because Prometheus keeps only milliseconds. */
 static enum kap_status pass_series(struct kap_prometheus_result *r, int64_t time_ns, kap_result_fn fn, void *ctx,
                                    struct kap_error *err)
 {
@@ -291,7 +303,8 @@ static enum kap_status pass_series(struct kap_prometheus_result *r, int64_t time
     return st;
 }
 
-/* The copy has the end of the doubt, and then the store's text. */
+/* Runs the query of a queryProm node. The copy for other replicas consists of `incomplete_until_ns` and the body of the
+ * response. */
 static enum kap_status query_prometheus(struct kap_batch_source *s, int64_t tick_ns, struct kap_batch_request *request,
                                         kap_result_fn fn, void *ctx, struct kap_error *err)
 {

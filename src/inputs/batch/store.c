@@ -1,4 +1,5 @@
-/* The share, the pause and the probe of a store. */
+/* Implements the concurrency limit and the circuit breaker for a server (store) that batch tasks query. store.h
+ * explains the rules and terms. */
 #include "inputs/batch/store.h"
 
 #include "base/mem.h"
@@ -9,8 +10,10 @@
 #define PAUSE_MAX_NS (10 * KAP_S)
 
 enum {
-    FAILING_QUERIES = 3, /* pause the store. Fewer are slowed down enough by their own pauses. */
-    LONE_FAILURES = 3,   /* put the blame on the query */
+    /* This many different failing queries pause the store. Fewer are slowed down enough by their own retry delays. */
+    FAILING_QUERIES = 3,
+    /* A query is at fault itself once its `lone_failures` reach this number. */
+    LONE_FAILURES = 3,
 };
 
 static bool is_paused(const struct kap_store_limiter *g)
@@ -54,7 +57,8 @@ void kap_store_forget_failures(struct kap_store_limiter *g)
     g->failed_probes = 0;
 }
 
-/* A pause counts from the beginning of the query, so a time-out is followed by the next probe at once. */
+/* Records a failed query, and sets the time of the next probe. The delay counts from the beginning of the query, so
+ * after a timeout the next probe may follow at once. */
 static void note_failure(struct kap_store_limiter *g, struct kap_store_attempts *q)
 {
     const bool is_lone = q->failures == 0 || q->responses_at_failure != g->responses;

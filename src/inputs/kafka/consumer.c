@@ -1,4 +1,9 @@
-/* The calls of librdkafka for the Kafka input: see consumer.h. */
+/* Implements the Kafka consumer of consumer.h with librdkafka.
+ *
+ * Each partition is fetched into a queue of its own, whose first message is called its head. A timer, the prober,
+ * requests the end offset of each partition once a second. These probes show the lag and which partitions are
+ * reachable. A partition whose latest probe has failed is a suspect, and is probed separately so that it cannot make
+ * the probes of the others fail. */
 #include "inputs/kafka/consumer.h"
 
 #include "alerts/handlers/kafka.h"
@@ -10,26 +15,37 @@
 #include "inputs/kafka/offsets.h"
 #include "inputs/kafka/partitions.h"
 
+/* Interval between probes. */
 #define PROBE_NS KAP_S
+/* Longest wait for librdkafka to close. */
 #define CLOSE_NS (2 * KAP_S)
 enum {
     REQUEST_MS = 2000,
-    PROBES_PER_COUNT = 10, /* of the partitions */
-    /* Fetched messages of all partitions. librdkafka may leave a full queue alone for a second, so this also limits a catch-up, to
-     * 190,000 of Telegraf's lines a second: those of 40,000 hosts. */
+    /* The number of partitions is requested again after this many probes. */
+    PROBES_PER_COUNT = 10,
+    /* Limit on the fetched messages of all partitions together. librdkafka may not refill a full queue for a second, so
+     * this also limits the rate of reading a backlog, to 190,000 Telegraf lines per second (the output of 40,000
+     * hosts). */
     QUEUED_KB = 64 << 10,
-    LEAST_QUEUED_KB = 256, /* of one partition */
+    /* Minimum queue size of one partition. */
+    LEAST_QUEUED_KB = 256,
 };
 
-struct fetch { /* of one partition */
+/* The librdkafka side of one partition. */
+struct fetch {
     rd_kafka_queue_t *queue;
+    /* The next message, already removed from `queue`, or NULL. */
     rd_kafka_message_t *head;
-    rd_kafka_resp_err_t error; /* since its latest message */
-    bool is_at_end;            /* The brokers give no more, although an open transaction may have further offsets. */
-    struct kap_probe probe;    /* under the lock */
-    /* The prober's own: */
+    /* The error since the latest message, if any. */
+    rd_kafka_resp_err_t error;
+    /* The brokers have reported the end of the partition, although an open transaction may have further offsets. */
+    bool is_at_end;
+    /* The latest successful probe. Protected by the consumer's lock. */
+    struct kap_probe probe;
+    /* ID of the broker that leads the partition. Only the prober uses this field and the next. */
     int32_t broker;
-    bool is_suspect; /* Its latest probe has failed. */
+    /* The latest probe has failed. */
+    bool is_suspect;
 };
 
 struct kap_consumer {
@@ -37,17 +53,23 @@ struct kap_consumer {
     struct kap_kafka_client client;
     rd_kafka_topic_t *topic;
     _Atomic int reported_partitions;
-    struct kap_partition *partitions; /* of this cell */
-    struct fetch *fetches;            /* one for each of them */
+    /* The partitions that this cluster reads. */
+    struct kap_partition *partitions;
+    /* One element for each of the `n` partitions. */
+    struct fetch *fetches;
     size_t n;
+    /* The message that was returned last. It is kept so that its text stays valid. */
     rd_kafka_message_t *taken;
+    /* Monotonic times of the start and of the latest poll, and the wall clock time of that poll. */
     int64_t started_ns, polled_ns, polled_wall_ns;
 
     struct kap_timer prober;
     unsigned probes;
-    size_t next_suspect; /* of the suspects */
+    /* Round-robin counter that selects the next suspect to probe. */
+    size_t next_suspect;
     _Atomic bool has_suspects, is_closing;
-    kap_mutex lock; /* Protects the next one, and the probes of the fetches. */
+    /* Protects `probe_failure` and the `probe` of each fetch. */
+    kap_mutex lock;
     struct kap_error probe_failure;
 };
 
@@ -57,6 +79,7 @@ static void free_list(rd_kafka_topic_partition_list_t **list)
 }
 #define AUTO_LIST __attribute__((cleanup(free_list)))
 
+/* Returns a new librdkafka list of the consumer's partitions, each with the given offset. */
 static rd_kafka_topic_partition_list_t *list_partitions(const struct kap_consumer *c, int64_t offset)
 {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)c->n);
@@ -65,24 +88,28 @@ static rd_kafka_topic_partition_list_t *list_partitions(const struct kap_consume
     return list;
 }
 
-/* librdkafka may reorder a list. */
+/* Returns the index in `partitions` of a list element. It is computed from the partition number, since librdkafka may
+ * reorder a list. */
 static size_t find_index(const struct kap_consumer *c, const rd_kafka_topic_partition_t *listed)
 {
     return (size_t)(listed->partition / c->opts.config->cells);
 }
 
+/* Returns the status of a request: `error`, or else the first error in the optional `list`. */
 static enum kap_status check_list(struct kap_consumer *c, rd_kafka_resp_err_t error,
                                   const rd_kafka_topic_partition_list_t *list, struct kap_error *err)
 {
     for (int i = 0; !error && list && i < list->cnt; i++)
         error = list->elems[i].err;
-    if (!error && c->has_suspects) /* The client is to remember why another broker fails. */
+    /* Do not record the success in the client, which must remember why another broker fails. */
+    if (!error && c->has_suspects)
         return KAP_OK;
     return kap_kafka_check_result(&c->client, error, err);
 }
 
-/* ---- probes ---- */
+/* --- Probes --- */
 
+/* Stores the number of partitions and the leading broker of each from a metadata response. */
 static void note_brokers(struct kap_consumer *c, const struct rd_kafka_metadata_topic *topic)
 {
     c->reported_partitions = topic->partition_cnt;
@@ -93,6 +120,7 @@ static void note_brokers(struct kap_consumer *c, const struct rd_kafka_metadata_
     }
 }
 
+/* Requests the topic's metadata, which updates `reported_partitions` and the brokers. */
 static enum kap_status refresh_metadata(struct kap_consumer *c, struct kap_error *err)
 {
     const struct rd_kafka_metadata *m = NULL;
@@ -106,7 +134,8 @@ static enum kap_status refresh_metadata(struct kap_consumer *c, struct kap_error
     return check_list(c, error, NULL, err);
 }
 
-/* Probes the partitions on the broker of `suspect`, or else all that are no suspects. It fails for all of them or for none. */
+/* Requests the end offsets of all partitions on the broker of `suspect`, or, if that is NULL, of all partitions that
+ * are not suspects. The request succeeds or fails for all of them together. */
 static void probe_ends(struct kap_consumer *c, const struct fetch *suspect)
 {
     AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_END);
@@ -133,7 +162,8 @@ static void probe_ends(struct kap_consumer *c, const struct fetch *suspect)
     kap_unlock(&c->lock);
 }
 
-/* In turn, and only up to the first failure, so that dead brokers do not make the others seem unreachable. */
+/* Probes the suspects in turn, and stops at the first failure. Otherwise the timeouts of dead brokers would delay the
+ * next probe of the healthy partitions, and make these seem unreachable. */
 static void probe_suspects(struct kap_consumer *c)
 {
     for (size_t left = c->n; left > 0; left--) {
@@ -146,6 +176,7 @@ static void probe_suspects(struct kap_consumer *c)
     c->has_suspects = false;
 }
 
+/* Runs one round of probes as the prober's callback, and returns the delay until the next. */
 static int64_t probe_topic(void *consumer)
 {
     struct kap_consumer *c = consumer;
@@ -164,7 +195,7 @@ int kap_consumer_count_partitions(const struct kap_consumer *c)
     return c->reported_partitions;
 }
 
-/* ---- offsets ---- */
+/* --- Offsets --- */
 
 static size_t count_without_offset(const struct kap_consumer *c)
 {
@@ -174,6 +205,7 @@ static size_t count_without_offset(const struct kap_consumer *c)
     return n;
 }
 
+/* Gives the group's committed offset to each partition that has no offset yet. */
 static enum kap_status start_at_committed(struct kap_consumer *c, struct kap_error *err)
 {
     AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_INVALID);
@@ -195,6 +227,7 @@ static enum kap_status start_at_ends(struct kap_consumer *c, struct kap_error *e
     return KAP_OK;
 }
 
+/* Sets the first offset to read in each partition, as described at kap_consumer_start(). */
 static enum kap_status choose_start_offsets(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
                                             struct kap_error *err)
 {
@@ -204,7 +237,7 @@ static enum kap_status choose_start_offsets(struct kap_consumer *c, struct kap_s
         KAP_TRY(start_at_committed(c, err));
     if (count_without_offset(c) == c->n && floor.n == 0)
         KAP_TRY(start_at_ends(c, err));
-    for (size_t i = 0; i < c->n; i++) { /* A partition that was added later begins at 0. */
+    for (size_t i = 0; i < c->n; i++) { /* A partition that still has no offset was added later, and begins at 0. */
         const int64_t least = kap_offsets_find(floor, c->partitions[i].id);
         const int64_t next = KAP_MAX(c->partitions[i].next, least);
         c->partitions[i].next = KAP_MAX(next, 0);
@@ -222,7 +255,8 @@ enum kap_status kap_consumer_commit_offsets(struct kap_consumer *c, struct kap_s
 {
     AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_INVALID);
     for (rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++)
-        p->offset = kap_offsets_find(offsets, p->partition); /* Negative ones are left out. */
+        /* A partition without an offset gets -1, which librdkafka does not commit. */
+        p->offset = kap_offsets_find(offsets, p->partition);
     rd_kafka_queue_t *queue = rd_kafka_queue_new(c->client.rk);
     rd_kafka_resp_err_t error = rd_kafka_commit_queue(c->client.rk, list, queue, NULL, NULL);
     rd_kafka_event_t *result = error ? NULL : rd_kafka_queue_poll(queue, REQUEST_MS);
@@ -234,7 +268,7 @@ enum kap_status kap_consumer_commit_offsets(struct kap_consumer *c, struct kap_s
     return st;
 }
 
-/* ---- messages ---- */
+/* --- Messages --- */
 
 static void start_fetch(struct kap_consumer *c, size_t i)
 {
@@ -254,7 +288,8 @@ static void stop_fetch(struct kap_consumer *c, size_t i)
     rd_kafka_queue_destroy(KAP_STEAL(f->queue));
 }
 
-/* The fetch has stopped, as its offset is out of range. If the range is not known, the new fetch stops in the same way. */
+/* Restarts a fetch that has stopped because its offset is out of range, at the nearest valid offset. If the valid range
+ * cannot be determined, the new fetch stops in the same way, and this is tried again. */
 static void jump_into_range(struct kap_consumer *c, size_t i)
 {
     struct kap_partition *p = &c->partitions[i];
@@ -269,12 +304,15 @@ static void jump_into_range(struct kap_consumer *c, size_t i)
     start_fetch(c, i);
 }
 
+/* Returns the timestamp of a message, or the time of the latest poll if it has no valid one. */
 static int64_t get_message_time(const struct kap_consumer *c, const rd_kafka_message_t *m)
 {
     const int64_t ms = rd_kafka_message_timestamp(m, NULL);
     return ms > 0 && ms < INT64_MAX / KAP_MS ? ms * KAP_MS : c->polled_wall_ns;
 }
 
+/* Moves the next message of partition `i` from its queue to `head`. If there is none, updates the partition's
+ * `fetched_end`. */
 static void load_head(struct kap_consumer *c, size_t i)
 {
     struct kap_partition *p = &c->partitions[i];
@@ -282,7 +320,7 @@ static void load_head(struct kap_consumer *c, size_t i)
     for (rd_kafka_message_t *m; (m = rd_kafka_consume_queue(f->queue, 0)); rd_kafka_message_destroy(m)) {
         f->is_at_end = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
         f->error = f->is_at_end ? RD_KAFKA_RESP_ERR_NO_ERROR : m->err;
-        if (f->is_at_end) /* The markers of transactions have offsets too. */
+        if (f->is_at_end) /* Skip the markers of transactions, which occupy offsets too. */
             p->next = KAP_MAX(p->next, m->offset);
         if (m->err)
             continue;
@@ -334,8 +372,9 @@ bool kap_consumer_take_message(struct kap_consumer *c, struct kap_kafka_message 
     return true;
 }
 
-/* ---- lag ---- */
+/* --- Lag --- */
 
+/* Fails with the reason if partition `i` is unreachable, or if an error keeps it from reading further messages. */
 static enum kap_status check_partition(struct kap_consumer *c, size_t i, struct kap_error *err)
 {
     const struct kap_partition *p = &c->partitions[i];
@@ -370,7 +409,7 @@ enum kap_status kap_consumer_check_lag(struct kap_consumer *c, struct kap_kafka_
                     slowest->id, (long long)(ret->ns / KAP_S));
 }
 
-/* ---- life ---- */
+/* --- Setup and shutdown --- */
 
 static enum kap_status open_client(struct kap_consumer *c, struct kap_error *err)
 {
@@ -383,12 +422,13 @@ static enum kap_status open_client(struct kap_consumer *c, struct kap_error *err
         { "topic.auto.commit.enable", "false" },
         { "auto.offset.reset", "error" },
         { "enable.partition.eof", "true" },
-        { "queued.max.messages.kbytes", queued_kb }, /* of each partition */
-        { "fetch.max.bytes", "16777216" },           /* By default it is as small as one queue. */
-        { "fetch.min.bytes", "65536" },              /* A fetch for each host would cost more than its points. */
+        { "queued.max.messages.kbytes", queued_kb }, /* This limit applies to each partition. */
+        { "fetch.max.bytes", "16777216" },           /* The default would be as small as one queue. */
+        /* A separate fetch for each host's message would cost more than processing its points. */
+        { "fetch.min.bytes", "65536" },
         { "fetch.wait.max.ms", "250" },
         { "reconnect.backoff.max.ms",
-          "1000" }, /* Brokers that return together are read within KAP_PARTITION_WAIT_NS. */
+          "1000" }, /* Brokers that come back together must all be read within KAP_PARTITION_WAIT_NS. */
         { "socket.timeout.ms", "10000" },
     };
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
@@ -458,7 +498,8 @@ static void *destroy_consumer(void *consumer)
     return NULL;
 }
 
-/* librdkafka waits for the results of commits, and for the lookup of names. A stop of the server must not. */
+/* Closing runs on a separate thread, because librdkafka waits for the results of commits and for DNS lookups, and these
+ * must not delay the shutdown of the server. */
 void kap_consumer_free(struct kap_consumer *c)
 {
     pthread_t thread;

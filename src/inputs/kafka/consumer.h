@@ -1,7 +1,11 @@
-/* A connection that reads a cell's partitions of a topic, merged by time (partitions.h).
+/* A Kafka consumer, based on librdkafka, that reads partitions of one topic and merges their messages by time
+ * (partitions.h). The thread of the Kafka input (reader.h) uses it. Several independent clusters, called cells, may
+ * share a topic; each reads the partitions whose number modulo `cells` is its `cell`.
  *
- * It joins no balanced group, which would wait 45 s for a dead reader, and give each side of a network partition only some hosts.
- * The group merely stores offsets. Threads: one, except where noted. Calls wait for the brokers for 2 s at a time. */
+ * The consumer group is used only to store offsets. The consumer does not join it for rebalancing, because the group
+ * would wait 45 s for a dead reader, and would give each side of a network partition the data of only some hosts.
+ *
+ * One thread uses a consumer, except where noted. Each request to the brokers blocks for up to 2 s. */
 #ifndef KAP_INPUTS_KAFKA_CONSUMER_H
 #define KAP_INPUTS_KAFKA_CONSUMER_H
 
@@ -9,44 +13,55 @@
 
 struct kap_consumer;
 
-struct kap_consumer_options { /* borrowed */
+/* The consumer borrows what these fields point to. */
+struct kap_consumer_options {
     const struct kap_kafka_input_config *config;
-    const void *section; /* [[kafka]] */
-    int partitions;      /* of the topic; 0: the number is not known yet */
-    /* The partition does not have the offset `from`, and continues at `to`. */
+    /* The [[kafka]] configuration section, with the brokers and credentials. */
+    const void *section;
+    /* Number of partitions of the whole topic, or 0 if it is not known yet. */
+    int partitions;
+    /* Called when a partition does not have the offset `from`, as after messages have expired, and reading continues at
+     * `to`. */
     void (*on_jump)(void *ctx, int32_t partition, int64_t from, int64_t to);
     void *ctx;
 };
 
 enum kap_status kap_consumer_new(const struct kap_consumer_options *opts, struct kap_consumer **ret,
                                  struct kap_error *err);
-void kap_consumer_free(struct kap_consumer *c); /* NULL is fine */
-/* Begins at `offsets` (offsets.h), or else at those of the group, but not before `floor`. If no partition has an offset, all begin at
- * their ends. May be repeated after a failure. */
+/* Closes and frees the consumer. If closing takes more than 2 s, it continues in the background. Accepts NULL. */
+void kap_consumer_free(struct kap_consumer *c);
+/* Starts fetching. Each partition begins at its entry in `offsets`, or else at the group's committed offset, but not
+ * before its entry in `floor`. Both lists have the format of offsets.h. If no partition has any offset, all begin at
+ * their ends. May be called again after a failure. */
 enum kap_status kap_consumer_start(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
                                    struct kap_error *err);
-/* As the brokers have last reported them. If that differs from the options, a new consumer is needed. */
+/* Returns the number of partitions that the brokers last reported. If it differs from the options, a new consumer must
+ * be created. */
 int kap_consumer_count_partitions(const struct kap_consumer *c);
 
-/* The rest is for a consumer that has started. */
+/* --- Functions for a consumer that has started --- */
 
 struct kap_kafka_message {
     int32_t partition;
     int64_t offset, time_ns;
-    struct kap_str text; /* valid until the next one is taken */
+    struct kap_str text; /* The payload. It is valid until the next call of kap_consumer_take_message(). */
 };
 
-void kap_consumer_poll_partitions(struct kap_consumer *c); /* before each batch */
+/* Updates the state of all partitions. Call it before taking each batch of messages. */
+void kap_consumer_poll_partitions(struct kap_consumer *c);
+/* Takes the oldest message of all partitions. Returns false if there is none, or if an older one may still arrive. */
 bool kap_consumer_take_message(struct kap_consumer *c, struct kap_kafka_message *ret);
-void kap_consumer_write_offsets(const struct kap_consumer *c,
-                                struct kap_buf *out); /* after the messages that were taken */
+/* Appends the offsets that follow the messages taken so far, in the format of offsets.h. */
+void kap_consumer_write_offsets(const struct kap_consumer *c, struct kap_buf *out);
 
+/* The number of unread messages, and the time since the slowest partition was last known to be read completely. */
 struct kap_kafka_lag {
     int64_t messages, ns;
 };
-/* As of the latest poll. Fails with the reason if a partition is unreachable or behind. */
+/* Computes the lag as of the latest poll. Also fails with the reason if a partition has an error, is unreachable or
+ * lags too much. */
 enum kap_status kap_consumer_check_lag(struct kap_consumer *c, struct kap_kafka_lag *ret, struct kap_error *err);
-enum kap_status kap_consumer_commit_offsets(struct kap_consumer *c, struct kap_str offsets,
-                                            struct kap_error *err); /* any thread */
+/* Commits `offsets` to the consumer group. May be called from any thread. */
+enum kap_status kap_consumer_commit_offsets(struct kap_consumer *c, struct kap_str offsets, struct kap_error *err);
 
 #endif

@@ -1,4 +1,5 @@
-/* Lists of offsets: see offsets.h. */
+/* Writes and searches the binary lists of (partition, offset) pairs that say where a Kafka input continues reading. See
+ * offsets.h. */
 #include "inputs/kafka/offsets.h"
 
 #include "base/mem.h"

@@ -1,9 +1,11 @@
-/* The order and the lag of partitions: see partitions.h. */
+/* Merges the partitions of a Kafka topic by the time of their next message (the head), and derives their lag from
+ * probes of their end offsets. partitions.h explains the rules. */
 #include "inputs/kafka/partitions.h"
 
 #include "base/mem.h"
 
-/* The message of a host whose clock is ahead would hold up its partition. It gets the time of the previous one. */
+/* A message with a future timestamp keeps the time of the previous one. Otherwise a host whose clock is ahead would
+ * block its partition. */
 void kap_partition_set_head(struct kap_partition *p, int64_t message_ns, int64_t wall_ns)
 {
     p->has_head = true;
@@ -32,6 +34,7 @@ bool kap_partition_is_current(const struct kap_partition *p, int64_t now_ns)
     return kap_partition_is_reachable(p, now_ns) && p->complete_ns && now_ns - p->complete_ns < KAP_PARTITION_LAG_NS;
 }
 
+/* Returns whether the partition has no head yet, but has unread messages or is unreachable and so may have some. */
 static bool expects_message(const struct kap_partition *p, int64_t now_ns)
 {
     return !p->has_head && (p->next < KAP_MAX(p->fetched_end, p->latest.end) || !kap_partition_is_reachable(p, now_ns));

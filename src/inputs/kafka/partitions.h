@@ -1,41 +1,60 @@
-/* Decides which partition of a topic is read next, and how far each one lags.
+/* Decides which partition of a Kafka topic is read next, and tracks how far each one lags. The consumer (consumer.c)
+ * calls it from one thread.
  *
- * The oldest message goes first. Otherwise one partition would run minutes ahead after an outage, and close the windows over
- * several hosts early. The lag does not depend on the times of messages: a *probe* asks the brokers for the end of each partition,
- * and a reader that has reached this end has all messages from before the probe.
- * No I/O. Times are monotonic, except for those of messages. */
+ * The oldest message is read first. Otherwise one partition could run minutes ahead after an outage, and windows over
+ * several hosts would close too early. The next message of a partition is called its head.
+ *
+ * The lag does not depend on the timestamps of messages. A probe requests the end offset of each partition from the
+ * brokers, and a reader that has reached this offset has all messages from before the probe.
+ *
+ * The module does no I/O. Times are monotonic, except for those of messages. */
 #ifndef KAP_INPUTS_KAFKA_PARTITIONS_H
 #define KAP_INPUTS_KAFKA_PARTITIONS_H
 
 #include "base/duration.h"
 
-#define KAP_PARTITION_SILENT_NS (2500 * KAP_MS) /* without a response to a probe; then it is unreachable */
-#define KAP_PARTITION_WAIT_NS (5 * KAP_S)       /* for its next message; then the others go on without it */
-#define KAP_PARTITION_LAG_NS (10 * KAP_S)       /* from which it is behind */
+/* A partition is unreachable after this time without a successful probe. */
+#define KAP_PARTITION_SILENT_NS (2500 * KAP_MS)
+/* Longest wait for a partition's next message before the others continue without it. */
+#define KAP_PARTITION_WAIT_NS (5 * KAP_S)
+#define KAP_PARTITION_LAG_NS (10 * KAP_S) /* A partition counts as lagging from this delay on. */
 
+/* The result of a successful probe. */
 struct kap_probe {
-    int64_t end, time_ns; /* time 0: there was none */
+    int64_t end, time_ns; /* The end offset, and the time of the probe (0 if there was none). */
 };
 
-struct kap_partition { /* zeroed at first */
+/* The reading state of one partition. It starts zeroed. */
+struct kap_partition {
     int32_t id;
-    int64_t next;        /* the offset of the next message */
-    int64_t fetched_end; /* its end according to the latest fetch */
-    bool has_head;       /* The next message has arrived. */
-    int64_t head_ns;     /* the time by which that message is merged */
+    /* Offset of the next message. */
+    int64_t next;
+    /* End offset according to the latest fetch. */
+    int64_t fetched_end;
+    /* The next message has arrived. */
+    bool has_head;
+    /* The time by which that message is ordered among the partitions. */
+    int64_t head_ns;
 
+    /* The latest probe, and the earlier probe whose end the reader has to reach next. */
     struct kap_probe latest, awaited;
-    int64_t complete_ns;       /* the time of the latest probe whose end was reached; 0: there is none */
-    int64_t blocking_since_ns; /* since when other partitions wait for it; 0: they do not */
+    /* Time of the latest probe whose end the reader has reached, or 0. */
+    int64_t complete_ns;
+    /* Since when other partitions have been waiting for this one, or 0. */
+    int64_t blocking_since_ns;
 };
 
-/* `message_ns` and `wall_ns` are times of the wall clock. */
+/* Records that the next message has arrived. `message_ns` is its timestamp, and `wall_ns` is the current wall clock
+ * time. */
 void kap_partition_set_head(struct kap_partition *p, int64_t message_ns, int64_t wall_ns);
-/* Also with an unchanged probe, when the tasks have got the messages before `next`. */
+/* Records the latest probe and updates `complete_ns`. Call it also with an unchanged probe, whenever the tasks have
+ * received the messages before `next`. */
 void kap_partition_note_probe(struct kap_partition *p, struct kap_probe probe);
 bool kap_partition_is_reachable(const struct kap_partition *p, int64_t now_ns);
+/* Returns whether the partition is reachable and lags by less than KAP_PARTITION_LAG_NS. */
 bool kap_partition_is_current(const struct kap_partition *p, int64_t now_ns);
-/* The partition whose head is next. NULL: there is no message, or an older one may be on its way. */
+/* Returns the partition whose head is to be read next. Returns NULL if there is no message, or if an older one may
+ * still arrive. */
 struct kap_partition *kap_partitions_choose_next(struct kap_partition *v, size_t n, int64_t now_ns);
 
 #endif

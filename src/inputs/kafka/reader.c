@@ -1,4 +1,9 @@
-/* The thread of a Kafka input: see reader.h. */
+/* Implements the thread of a Kafka input (see reader.h). While this member is the leader, the thread takes a batch of
+ * messages from the consumer, parses them, and sends the points to the cluster with a bookmark: the offsets at which to
+ * continue. A timer commits the offsets to the consumer group once they are synced to the input log.
+ *
+ * Faults are raised as problems (base/problems.h), which the server reports about itself. Control entries announce a
+ * condition of the input to the tasks on all members. */
 #include "inputs/kafka/reader.h"
 
 #include "alerts/handlers/kafka.h"
@@ -15,12 +20,15 @@
 #include "stream/engine/messages.h"
 #include "stream/engine/control_entries.h"
 
-#define GATHER_NS (100 * KAP_MS)    /* after a batch that is not full */
-#define SPACE_POLL_NS (10 * KAP_MS) /* between two looks at the queues of the workers */
+#define GATHER_NS (100 * KAP_MS)    /* Pause after a batch that is not full. */
+#define SPACE_POLL_NS (10 * KAP_MS) /* Interval for polling the workers' queues while they are full. */
 #define RETRY_NS KAP_S
 #define COMMIT_NS (5 * KAP_S)
 #define ANNOUNCE_NS (5 * KAP_S)
-#define COUNTED_NS (15 * KAP_MINUTE) /* for which a member numbers its equal points (cluster/input/arrivals.h) */
+/* How long a member remembers the points that it has received, in order to count equal ones
+ * (cluster/input/arrivals.h). */
+#define COUNTED_NS (15 * KAP_MINUTE)
+/* Limits of one batch, and the number of bytes of a bad line that are logged. */
 enum { BATCH_BYTES = 1 << 20, BATCH_MESSAGES = 4096, SHOWN_BYTES = 200 };
 
 struct kap_kafka_reader {
@@ -30,27 +38,35 @@ struct kap_kafka_reader {
     pthread_t thread;
     bool is_running;
     _Atomic bool is_stopping, is_reading;
+    /* Statistics for kap_kafka_reader_write_stats(). */
     _Atomic int64_t messages, skipped, lost, lag_messages, lag_ns, committed_ns;
 
-    /* The thread's own. The committer runs only while the consumer has started. */
+    /* The fields from here on belong to the reader's thread. The committer also uses the consumer, and runs only while
+     * that is started. */
     struct kap_consumer *consumer;
-    const void *section; /* of that consumer */
+    /* The [[kafka]] section with which the consumer was opened. */
+    const void *section;
+    /* Number of partitions for which the consumer is opened, or 0 if unknown. */
     int partitions;
     struct kap_timer committer;
-    /* The offsets after this member's latest batch. If it read earlier messages again, they would count as further equal points. */
+    /* The offsets after this member's latest batch. It must not read earlier messages again within COUNTED_NS, because
+     * equal points from the same member count as new points and are not deduplicated. */
     struct kap_buf counted_offsets;
+    /* Monotonic time at which `counted_offsets` was set. */
     int64_t counted_ns;
     int64_t announce_at_ns;
-    bool has_logged_failure; /* since the consumer last started */
+    /* A failure to start was logged since the last successful start. */
+    bool has_logged_failure;
 };
 
-/* ---- reports ---- */
+/* --- Problems and statistics --- */
 
 static void raise_lag_problem(const struct kap_kafka_reader *r, const char *why)
 {
     kap_problem_raise(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name), "the Kafka input %s is behind: %s", r->name, why);
 }
 
+/* Updates the lag statistics, and either raises the problem that the input lags or announces that it is current. */
 static void report_lag(struct kap_kafka_reader *r)
 {
     struct kap_kafka_lag lag;
@@ -66,7 +82,9 @@ static void report_lag(struct kap_kafka_reader *r)
     r->lag_ns = lag.ns;
 }
 
-/* Only the leader's section applies, so a member with another one would lose points as soon as it leads. */
+/* Announces this member's [[kafka-input]] settings every ANNOUNCE_NS, so that differences between members are detected.
+ * Only the leader's settings apply, so a member with different ones would lose points as soon as it becomes the
+ * leader. */
 static void announce_settings(struct kap_kafka_reader *r)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
@@ -78,6 +96,8 @@ static void announce_settings(struct kap_kafka_reader *r)
         r->opts.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_INPUT_SET, kap_str(settings) });
 }
 
+/* Reports that a partition continues at the offset `to` instead of `from`, because messages have expired or it was
+ * truncated. */
 static void report_jump(void *reader, int32_t partition, int64_t from, int64_t to)
 {
     struct kap_kafka_reader *r = reader;
@@ -96,7 +116,8 @@ static void report_jump(void *reader, int32_t partition, int64_t from, int64_t t
             r->name, partition, (long long)from, (long long)to);
 }
 
-/* The text of the problem is for all readers, so only the log has the line. */
+/* Counts and reports skipped messages. The bad line appears only in the server's log, because all users can read the
+ * text of a problem. */
 static void report_skipped(struct kap_kafka_reader *r, const struct kap_kafka_message *m, int64_t count,
                            struct kap_str line, const char *why)
 {
@@ -124,9 +145,9 @@ void kap_kafka_reader_write_stats(const struct kap_kafka_reader *r, struct kap_s
     kap_stat_end(w);
 }
 
-/* ---- offsets ---- */
+/* --- Offsets --- */
 
-/* The result points into `list`. */
+/* Returns the offsets in this input's bookmark from the input log. The result points into `list`. */
 static struct kap_str find_logged_offsets(const struct kap_kafka_reader *r, struct kap_buf *list)
 {
     if (r->opts.log)
@@ -134,7 +155,9 @@ static struct kap_str find_logged_offsets(const struct kap_kafka_reader *r, stru
     return kap_bookmarks_find(kap_buf_str(list), kap_str(r->bookmark_name));
 }
 
-/* The tasks have all messages that were taken. Offsets also move without points: at the start, and past bad or expired messages. */
+/* Records the consumer's offsets in `counted_offsets` and in the input log, once the tasks have received all messages
+ * taken so far. This is needed because offsets also advance without points: at the start, and past bad or expired
+ * messages. */
 static void record_offsets(struct kap_kafka_reader *r)
 {
     static const struct kap_line_batch no_points;
@@ -147,6 +170,8 @@ static void record_offsets(struct kap_kafka_reader *r)
         kap_input_log_add_bookmark(r->opts.log, kap_buf_str(&bookmark), 0, &no_points, false, NULL);
 }
 
+/* Syncs the input log, and commits the offsets of its bookmark to the consumer group. A server in shadow mode does not
+ * commit. */
 static enum kap_status commit_synced_offsets(struct kap_kafka_reader *r, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf list = { 0 };
@@ -160,7 +185,8 @@ static enum kap_status commit_synced_offsets(struct kap_kafka_reader *r, struct 
     return KAP_OK;
 }
 
-/* The problem is raised first, so that it also shows a sync that hangs. */
+/* Commits the offsets as the committer's callback, and returns the delay until the next call. The problem is raised
+ * before the attempt, so that a sync that hangs is reported too. */
 static int64_t commit_offsets(void *reader)
 {
     struct kap_kafka_reader *r = reader;
@@ -177,15 +203,16 @@ static int64_t commit_offsets(void *reader)
     return COMMIT_NS;
 }
 
-/* ---- batches ---- */
+/* --- Batches --- */
 
+/* Messages that are parsed together and sent to the cluster as one write. */
 struct batch {
     struct kap_kafka_reader *reader;
-    struct kap_input *points; /* NULL: there are none */
+    struct kap_input *points; /* The parsed points, or NULL if there are none. */
     struct kap_kafka_message first, latest;
     int64_t messages;
     size_t bytes;
-    struct kap_error fault; /* of the first bad line in the latest message */
+    struct kap_error fault; /* Error of the first bad line in the latest message. */
     struct kap_str bad_line;
 };
 
@@ -194,12 +221,14 @@ static bool is_full(const struct batch *b)
     return b->messages >= BATCH_MESSAGES || b->bytes >= BATCH_BYTES;
 }
 
+/* Returns a number that identifies a message, under which it is quarantined if it repeatedly crashes the server. */
 static uint64_t identify_message(const struct kap_kafka_reader *r, const struct kap_kafka_message *m)
 {
     return r->name_hash ^ (uint64_t)m->partition << 48 ^ (uint64_t)m->offset;
 }
 
-/* The parser holds a lock under which nothing may be logged. */
+/* Remembers the first bad line of a message. It is logged later, because the parser calls this with a lock that forbids
+ * logging. */
 static void skip_line(void *batch, size_t number, struct kap_str line, const char *why)
 {
     struct batch *b = batch;
@@ -210,6 +239,7 @@ static void skip_line(void *batch, size_t number, struct kap_str line, const cha
     b->bad_line = line;
 }
 
+/* Adds the points of `b->latest` to the batch, skipping a UTF-8 byte order mark and bad lines. */
 static void parse_message(struct batch *b)
 {
     KAP_WORK_ON(work, KAP_WORK_ENTRY, { b->reader->opts.config->database }, identify_message(b->reader, &b->latest));
@@ -227,6 +257,7 @@ static void parse_message(struct batch *b)
         report_skipped(b->reader, &b->latest, 1, b->bad_line, b->fault.msg);
 }
 
+/* Takes and parses messages until the batch is full or none is available. */
 static enum kap_status read_batch(struct batch *b, struct kap_error *err)
 {
     const struct kap_kafka_reader *r = b->reader;
@@ -252,7 +283,8 @@ static enum kap_status read_batch(struct batch *b, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Takes the points. */
+/* Waits for space in the workers' queues, and sends the points with their bookmark. Takes ownership of `b->points`. A
+ * batch that is rejected as invalid or over a limit is reported and skipped. */
 static enum kap_status send_batch(struct batch *b, struct kap_error *err)
 {
     struct kap_kafka_reader *r = b->reader;
@@ -271,7 +303,7 @@ static enum kap_status send_batch(struct batch *b, struct kap_error *err)
     return KAP_OK;
 }
 
-/* ---- the consumer ---- */
+/* --- The consumer --- */
 
 static const void *find_section(const struct kap_kafka_reader *r)
 {
@@ -280,7 +312,8 @@ static const void *find_section(const struct kap_kafka_reader *r)
     return kap_kafka_find_section(sections, n, r->opts.config->cluster);
 }
 
-/* An override of any section moves all of them. */
+/* Returns whether the consumer's [[kafka]] section was changed or removed. The contents are compared, because an
+ * override of any section gives all of them new addresses. */
 static bool has_section_changed(struct kap_kafka_reader *r)
 {
     KAP_AUTO_BUF struct kap_buf before = { 0 }, now = { 0 };
@@ -298,6 +331,8 @@ static bool have_partitions_changed(const struct kap_kafka_reader *r)
     return r->consumer && kap_consumer_count_partitions(r->consumer) != r->partitions;
 }
 
+/* Closes the consumer, if there is one. Commits the offsets a last time, unless commits are failing or the input
+ * lags. */
 static void close_consumer(struct kap_kafka_reader *r)
 {
     if (!r->consumer)
@@ -321,6 +356,7 @@ static enum kap_status open_consumer(struct kap_kafka_reader *r, struct kap_erro
     return kap_consumer_new(&opts, &r->consumer, err);
 }
 
+/* Opens the consumer if necessary, and starts reading at the bookmark. */
 static enum kap_status start_consumer(struct kap_kafka_reader *r, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf list = { 0 };
@@ -339,7 +375,7 @@ static enum kap_status start_consumer(struct kap_kafka_reader *r, struct kap_err
     return KAP_OK;
 }
 
-/* Returns the pause until the next call. */
+/* Reads and sends one batch, after (re)starting the consumer if necessary. Returns the pause until the next call. */
 static int64_t read_as_leader(struct kap_kafka_reader *r)
 {
     struct batch b = { r };
@@ -359,7 +395,9 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
     report_lag(r);
     if (read_batch(&b, &err) != KAP_OK || (b.points && send_batch(&b, &err) != KAP_OK)) {
         raise_lag_problem(r, err.msg);
-        close_consumer(r); /* The next one continues at the bookmark, whether or not the cluster has this batch. */
+        /* The next consumer continues at the bookmark, which is right whether or not the cluster has accepted this
+         * batch. */
+        close_consumer(r);
         return RETRY_NS;
     }
     record_offsets(r);
@@ -386,7 +424,7 @@ static void *read_topic(void *reader)
     return NULL;
 }
 
-/* ---- life ---- */
+/* --- Setup and shutdown --- */
 
 enum kap_status kap_kafka_reader_new(const struct kap_kafka_reader_options *opts, struct kap_kafka_reader **ret,
                                      struct kap_error *err)

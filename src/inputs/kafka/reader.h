@@ -1,9 +1,14 @@
-/* The Kafka input: a thread that reads a topic while this member leads, one batch at a time.
+/* The Kafka input: a thread that reads line protocol from a topic, one batch of messages at a time, while this member
+ * is the leader of its cluster. The server creates one reader for each [[kafka-input]] section.
  *
- * Each batch carries the offsets after it as a bookmark (inputs/log/bookmarks.h), so the input log of each member says exactly where to
- * continue. The offsets of the consumer group serve a member that has no bookmark, and are committed after a sync of that log. Where two
- * members have read the same messages, as both sides of a network partition do, the cluster recognises their points as copies.
- * Ownership: the caller's; options are borrowed. Threads: any but a worker and the control loop. */
+ * Each batch carries the offsets that follow it as a bookmark (inputs/log/bookmarks.h). The bookmark is stored with the
+ * points in every member's input log on disk, so any member knows exactly where to continue. The offsets of the
+ * consumer group are only a fallback for a member without a bookmark, and are committed after a sync of the input log.
+ * If two members have read the same messages, as both sides of a network partition do, the cluster deduplicates the
+ * points.
+ *
+ * The caller owns the reader, which borrows what the options point to. Any thread may call the functions, except an
+ * engine worker and the control loop. */
 #ifndef KAP_INPUTS_KAFKA_READER_H
 #define KAP_INPUTS_KAFKA_READER_H
 
@@ -17,20 +22,28 @@ struct kap_kafka_reader;
 
 struct kap_kafka_reader_options {
     const struct kap_kafka_input_config *config;
+    /* Retention policy of the points. */
     struct kap_str rp;
-    struct kap_overrides *overrides; /* have the [[kafka]] sections */
+    /* Provides the current [[kafka]] sections, which can change at run time. */
+    struct kap_overrides *overrides;
     struct kap_engine *engine;
-    struct kap_input_log *log; /* NULL: it could not be opened */
+    /* The input log, or NULL if it could not be opened. */
+    struct kap_input_log *log;
     void *ctx;
+    /* Returns whether this member is the leader, and so has to read. */
     bool (*is_leading)(void *ctx);
-    /* Passes the points to the cluster, and waits for the result: see kap_cluster_input_send_messages(). */
+    /* Passes the points and their bookmark to the cluster, and waits for the result. Takes ownership of `in`.
+     * `identity` identifies the batch, so that it can be quarantined if it crashes the server. See
+     * kap_cluster_input_send_messages(). */
     enum kap_status (*send)(void *ctx, struct kap_input *in, struct kap_str bookmark, uint64_t identity,
                             struct kap_error *err);
 };
 
+/* Creates a reader and starts its thread. */
 enum kap_status kap_kafka_reader_new(const struct kap_kafka_reader_options *opts, struct kap_kafka_reader **ret,
                                      struct kap_error *err);
-void kap_kafka_reader_begin_stop(struct kap_kafka_reader *r); /* does not wait */
+void kap_kafka_reader_begin_stop(struct kap_kafka_reader *r); /* Signals the thread to stop, without waiting for it. */
+/* Stops the thread and waits for it. The statistics remain readable. */
 void kap_kafka_reader_stop(struct kap_kafka_reader *r);
 void kap_kafka_reader_free(struct kap_kafka_reader *r);
 void kap_kafka_reader_write_stats(const struct kap_kafka_reader *r, struct kap_stat_writer *w);

@@ -1,4 +1,5 @@
-/* [[kafka-input]] */
+/* Defines the [[kafka-input]] section of the configuration, for reading line protocol from a Kafka topic: its options,
+ * defaults and validation. See section.h. */
 #include "inputs/kafka/section.h"
 
 #include "base/mem.h"
@@ -6,6 +7,7 @@
 #include <string.h>
 
 #define TOPIC_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+/* Kafka's limit on the length of a topic name. */
 enum { TOPIC_BYTES = 249 };
 
 static void set_defaults(void *config)

@@ -1,3 +1,4 @@
+/* Resolves the bind addresses of the TCP and UDP inputs, and finds the port of a bound socket. See address.h. */
 #include "inputs/listeners/address.h"
 
 #include "base/address.h"
@@ -6,7 +7,8 @@
 #include <arpa/inet.h>
 #include <unistd.h>
 
-/* What any address is: "::" takes IPv4 as well, but a machine may be without IPv6. */
+/* Returns the address family for listening on all interfaces. That is IPv6, whose "::" accepts IPv4 too, unless the
+ * machine has no IPv6. */
 static int find_wildcard_family(int type)
 {
     const struct sockaddr_in6 any = { .sin6_family = AF_INET6 };

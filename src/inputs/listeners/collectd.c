@@ -1,3 +1,7 @@
+/* Parses collectd's binary network protocol, and defines the [collectd] section of the configuration. See collectd.h.
+ *
+ * A datagram is a sequence of parts. Each begins with a 16-bit type and a 16-bit length, both big-endian. Most parts
+ * set a name or the time for the VALUES parts that follow. */
 #include "inputs/listeners/collectd.h"
 
 #include "base/duration.h"
@@ -19,7 +23,7 @@ enum part {
     TYPE = 0x0004,
     TYPE_INSTANCE = 0x0005,
     VALUES = 0x0006,
-    TIME_HIGH = 0x0008, /* in units of 2^-30 s */
+    TIME_HIGH = 0x0008, /* A time in units of 2^-30 s. */
     SIGNED = 0x0200,
     ENCRYPTED = 0x0210,
 };
@@ -31,18 +35,24 @@ enum {
     CHECKSUM_BYTES = 20,
     FILE_BYTES = 16 << 20
 };
+
+/* The protection of data, in ascending order of strength. */
 enum security { NONE, SIGN, ENCRYPT };
 enum value_type { COUNTER, GAUGE, DERIVE, ABSOLUTE };
 
 struct kap_collectd {
     struct kap_arena *arena;
-    struct kap_map *types;     /* struct kap_strings: names of the data sources, by type */
-    struct kap_map *passwords; /* struct kap_str, by user */
+    /* Maps a type to the names of its data sources (struct kap_strings). */
+    struct kap_map *types;
+    /* Maps a user to the password (struct kap_str). */
+    struct kap_map *passwords;
+    /* The minimum protection that values must have. */
     enum security security;
 };
 
-/* ---- files ---- */
+/* --- The types database and the password file --- */
 
+/* Calls `fn` for each line of a file, except for blank lines and comments. */
 static enum kap_status for_each_line(const char *path, void (*fn)(struct kap_collectd *c, struct kap_str line),
                                      struct kap_collectd *c, struct kap_error *err)
 {
@@ -60,6 +70,7 @@ static enum kap_status for_each_line(const char *path, void (*fn)(struct kap_col
     return KAP_OK;
 }
 
+/* Removes and returns the text of `*s` before the first of the characters `ends`. That character stays in `*s`. */
 static struct kap_str cut_until(struct kap_str *s, const char *ends)
 {
     size_t n = 0;
@@ -70,7 +81,7 @@ static struct kap_str cut_until(struct kap_str *s, const char *ends)
     return head;
 }
 
-/* "if_octets  rx:DERIVE:0:U, tx:DERIVE:0:U" */
+/* Adds a line of the types database, such as "if_octets rx:DERIVE:0:U, tx:DERIVE:0:U". */
 static void add_type(struct kap_collectd *c, struct kap_str line)
 {
     struct kap_strings *names = KAP_ARENA_NEW(c->arena, struct kap_strings);
@@ -84,7 +95,7 @@ static void add_type(struct kap_collectd *c, struct kap_str line)
     kap_map_put(c->types, type, names);
 }
 
-/* "user: password" */
+/* Adds a line of the password file, which has the form "user: password". */
 static void add_password(struct kap_collectd *c, struct kap_str line)
 {
     struct kap_str *password = KAP_ARENA_NEW(c->arena, struct kap_str);
@@ -126,7 +137,9 @@ enum kap_status kap_collectd_new(const struct kap_collectd_config *config, struc
     enum kap_status st = read_types(c, config->typesdb.p, err);
     if (st != KAP_OK)
         (void)kap_wrap(err, "typesdb");
-    if (st == KAP_OK) { /* what is encrypted can be read with the passwords only, also where it need not be */
+    /* The passwords are read at every security level, because encrypted packets may arrive even where they are not
+     * required. */
+    if (st == KAP_OK) {
         st = for_each_line(config->auth_file.p, add_password, c, err);
         if (st == KAP_ENOTFOUND && c->security == NONE)
             st = KAP_OK;
@@ -151,14 +164,15 @@ void kap_collectd_free(struct kap_collectd *c)
     kap_free(c);
 }
 
-/* ---- datagrams ---- */
+/* --- Datagrams --- */
 
+/* The parser's state within one datagram: the names and the time that apply to the next values. */
 struct packet {
     const struct kap_collectd *c;
     struct kap_parsed_input *out;
     struct kap_str host, plugin, plugin_instance, type, type_instance;
     int64_t time_ns;
-    enum security protection; /* of the parts that are being read */
+    enum security protection; /* The verified protection of the parts that are being parsed. */
 };
 
 static uint64_t read_big_endian(const char *p, size_t n)
@@ -177,12 +191,13 @@ static double decode_value(enum value_type type, const char *p)
         return (double)(int64_t)bits;
     if (type != GAUGE)
         return (double)bits;
-    bits = __builtin_bswap64(bits); /* the one number that is little endian */
+    bits = __builtin_bswap64(bits); /* Gauges are the only little-endian numbers in the protocol. */
     memcpy(&gauge, &bits, sizeof gauge);
     return gauge;
 }
 
-/* Of a type that is in no file a single value is "value", others have numbers. */
+/* Writes value `i` of a list of `n` as a point. If `names` has no data source name for it, a single value is called
+ * "value", and one of several is called by its index. */
 static void write_value(struct packet *p, const struct kap_strings *names, size_t i, size_t n, double value)
 {
     char number[24], name[512];
@@ -199,10 +214,11 @@ static void write_value(struct packet *p, const struct kap_strings *names, size_
                                    .field = KAP_STR("value"),
                                    .value = value,
                                    .time_ns = p->time_ns };
-    if (isfinite(value)) /* collectd says NaN when it does not know */
+    if (isfinite(value)) /* A NaN is collectd's way to mark an unknown value. */
         kap_reading_write(&p->out->lines, &r);
 }
 
+/* Parses a VALUES part: a 16-bit count, then one type byte for each value, then 8 bytes for each value. */
 static enum kap_status parse_values(struct packet *p, struct kap_str body, struct kap_error *err)
 {
     const size_t n = body.n < 2 ? 0 : (size_t)read_big_endian(body.p, 2);
@@ -223,7 +239,8 @@ static const struct kap_str *find_password(const struct packet *p, struct kap_st
     return kap_map_get(p->c->passwords, user);
 }
 
-/* The signature is that of the user's name and of all that follows. */
+/* Verifies a SIGNED part and parses `rest`, the remainder of the datagram. `body` has an HMAC-SHA-256 and the user's
+ * name; the HMAC covers that name and `rest`. It is not verified if the security level is NONE. */
 static enum kap_status parse_signed(struct packet *p, struct kap_str body, struct kap_str rest, struct kap_error *err)
 {
     unsigned char mac[EVP_MAX_MD_SIZE];
@@ -236,7 +253,8 @@ static enum kap_status parse_signed(struct packet *p, struct kap_str body, struc
         return parse_parts(p, rest, err);
     if (!password)
         return kap_fail(err, KAP_EINVAL, "signed by %.*s, who is not in the auth-file", KAP_STR_ARG(user));
-    const struct kap_str text = kap_strn(user.p, user.n + rest.n); /* they stand behind each other */
+    /* The name and `rest` are adjacent in the datagram. */
+    const struct kap_str text = kap_strn(user.p, user.n + rest.n);
     if (!HMAC(EVP_sha256(), password->p, (int)password->n, (const unsigned char *)text.p, text.n, mac, &n) ||
         n != SIGNATURE_BYTES || CRYPTO_memcmp(mac, body.p, SIGNATURE_BYTES) != 0)
         return kap_fail(err, KAP_EINVAL, "the signature of %.*s is wrong", KAP_STR_ARG(user));
@@ -256,6 +274,8 @@ static bool decrypt(const struct kap_str *password, struct kap_str iv, struct ka
     return ok;
 }
 
+/* Decrypts an ENCRYPTED part and parses the parts inside it. `body` has the 16-bit length of the user's name, the name,
+ * the initialization vector, and then the encrypted SHA-1 checksum and parts. */
 static enum kap_status parse_encrypted(struct packet *p, struct kap_str body, struct kap_error *err)
 {
     const size_t name_bytes = body.n < 2 ? SIZE_MAX / 2 : (size_t)read_big_endian(body.p, 2);
@@ -275,7 +295,7 @@ static enum kap_status parse_encrypted(struct packet *p, struct kap_str body, st
     const struct packet outer = *p;
     p->protection = ENCRYPT;
     const enum kap_status st = parse_parts(p, parts, err);
-    *p = outer; /* its names point into what was decrypted */
+    *p = outer; /* Restore the names, since the new ones point into `plain`, which is freed. */
     return st;
 }
 
@@ -284,6 +304,7 @@ static struct kap_str read_string(struct kap_str body)
     return kap_strn(body.p, strnlen(body.p, body.n));
 }
 
+/* Stores the name or the time that a part sets. */
 static void parse_name_or_time(struct packet *p, enum part part, struct kap_str body)
 {
     switch (part) {
@@ -302,11 +323,11 @@ static void parse_name_or_time(struct packet *p, enum part part, struct kap_str 
                          (int64_t)(((t & 0x3fffffff) * (uint64_t)KAP_S) >> 30);
         }
         break;
-    default: break; /* intervals, notifications */
+    default: break; /* Intervals and notifications are ignored. */
     }
 }
 
-/* Names hold for all values that follow. */
+/* Parses a sequence of parts, and stops at the first invalid one. */
 static enum kap_status parse_parts(struct packet *p, struct kap_str in, struct kap_error *err)
 {
     while (in.n) {
@@ -337,7 +358,7 @@ size_t kap_collectd_parse(const void *collectd, struct kap_str in, int64_t now_n
     return in.n;
 }
 
-/* ---- [collectd] ---- */
+/* --- The [collectd] section --- */
 
 static void set_defaults(void *config)
 {

@@ -1,3 +1,7 @@
+/* Parses Graphite's plaintext protocol, and defines the [[graphite]] section of the configuration. See graphite.h.
+ *
+ * Each line has a dotted path, a value and an optional time. A filter such as "servers.*" selects the template for a
+ * path, and a template such as ".host.measurement.field" gives each part of the path its role. */
 #include "inputs/listeners/graphite.h"
 
 #include "base/duration.h"
@@ -6,32 +10,41 @@
 #include <math.h>
 
 enum { PARTS_MAX = 128, LINE_BYTES = 64 << 10 };
-/* Times that InfluxDB can hold, in seconds. */
+/* The range of times that InfluxDB can store, in seconds. */
 #define TIME_MIN (-9223372036.0)
 #define TIME_MAX 9223372036.0
 
 struct template
 {
-    struct kap_strings parts; /* "measurement", "field*", "" to leave one out, else a tag */
+    /* The role of each part of a path: "measurement" or "field" (with "*" for all remaining parts), "" to ignore it, or
+     * else a tag key. */
+    struct kap_strings parts;
+    /* Fixed tags that the template adds. */
     struct kap_reading_tag *tags;
     size_t ntags;
 };
 
-struct filter { /* one part of a filter; children of a node */
+/* A node in the tree of all filters. Each level matches one part of a path. */
+struct filter {
+    /* The text to match, or "*" for any. */
     struct kap_str part;
     struct filter *next, *children;
+    /* The template of the filter that ends here, or NULL. */
     const struct template *template;
 };
 
 struct kap_graphite {
     struct kap_arena *arena;
+    /* Joins several parts of a path that have the same role. */
     struct kap_str separator;
+    /* Root of the filter tree, which has the default template. */
     struct filter root;
-    struct kap_reading_tag *tags; /* of all readings that do not have them */
+    /* Default tags, for all points that do not have these keys. */
+    struct kap_reading_tag *tags;
     size_t ntags;
 };
 
-/* ---- templates ---- */
+/* --- Templates --- */
 
 static struct kap_strings split(struct kap_arena *arena, struct kap_str s, char separator)
 {
@@ -58,6 +71,7 @@ static struct kap_strings split_words(struct kap_arena *arena, struct kap_str s)
     return ret;
 }
 
+/* Parses `n` texts of the form "key=value" into an array in the arena. */
 static enum kap_status read_tags(struct kap_arena *arena, const struct kap_str *texts, size_t n,
                                  struct kap_reading_tag **ret, struct kap_error *err)
 {
@@ -80,6 +94,7 @@ static bool contains(struct kap_strings parts, const char *name)
     return false;
 }
 
+/* Validates the parts of a template. `text` is the whole template, for error messages. */
 static enum kap_status check_parts(struct kap_strings parts, struct kap_str text, struct kap_error *err)
 {
     size_t fields = 0;
@@ -125,7 +140,7 @@ static enum kap_status add_filter(struct kap_graphite *g, struct kap_str filter,
     return KAP_OK;
 }
 
-/* "template", "filter template", "template tags" or "filter template tags". */
+/* Parses and adds a configured template, which has the form "[filter] template [tags]". */
 static enum kap_status add_template(struct kap_graphite *g, struct kap_str text, struct kap_error *err)
 {
     struct kap_strings w = split_words(g->arena, kap_arena_str(g->arena, text));
@@ -174,7 +189,8 @@ void kap_graphite_free(struct kap_graphite *g)
     kap_free(g);
 }
 
-/* The template of the most exact filter: a part that is named goes before '*', without a way back. */
+/* Returns the template of the most specific filter that matches the path, or else the default. At each level an exact
+ * match is preferred to "*", and there is no backtracking. */
 static const struct template *find_template(const struct kap_graphite *g, struct kap_strings path)
 {
     const struct filter *f = &g->root;
@@ -188,7 +204,7 @@ static const struct template *find_template(const struct kap_graphite *g, struct
     return f->template ? f->template : g->root.template;
 }
 
-/* ---- readings ---- */
+/* --- Lines --- */
 
 static struct kap_str join(struct kap_arena *arena, struct kap_str a, struct kap_str separator, struct kap_str b)
 {
@@ -208,6 +224,7 @@ static struct kap_reading_tag *find_tag(struct tags *tags, struct kap_str key)
     return NULL;
 }
 
+/* Adds a tag. If the key exists already, appends the separator and the new value to its value. */
 static void add_tag(const struct kap_graphite *g, struct kap_arena *arena, struct tags *tags, struct kap_reading_tag t)
 {
     struct kap_reading_tag *existing = find_tag(tags, t.key);
@@ -217,7 +234,8 @@ static void add_tag(const struct kap_graphite *g, struct kap_arena *arena, struc
         tags->v[tags->n++] = t;
 }
 
-/* Takes "disk.used;host=a;rack=1" apart, as Graphite has tags since 1.1; whatever else holds a semicolon is a name. */
+/* Adds the tags of a path in the syntax of Graphite 1.1, such as "disk.used;host=a;rack=1", and returns the name before
+ * them. A path with any other use of semicolons is returned unchanged. */
 static struct kap_str read_path_tags(const struct kap_graphite *g, struct kap_arena *arena, struct kap_str path,
                                      struct tags *tags)
 {
@@ -234,6 +252,7 @@ static struct kap_str read_path_tags(const struct kap_graphite *g, struct kap_ar
     return name;
 }
 
+/* Sets the measurement and the field of `r`, and adds to `tags`, according to the template that matches the path. */
 static void apply_template(const struct kap_graphite *g, struct kap_arena *arena, struct kap_strings path,
                            struct kap_reading *r, struct tags *tags)
 {
@@ -264,7 +283,7 @@ static enum kap_status read_time(struct kap_str path, struct kap_str text, int64
     if (!kap_str_to_f64(text, &seconds))
         return kap_fail(err, KAP_EINVAL, "field \"%.*s\" time: '%.*s' is no number", KAP_STR_ARG(path),
                         KAP_STR_ARG(text));
-    if (seconds == -1) /* now */
+    if (seconds == -1) /* A time of -1 means the current time, which `*ret_ns` already has. */
         return KAP_OK;
     if (!(seconds > TIME_MIN && seconds < TIME_MAX))
         return kap_fail(err, KAP_EINVAL, "timestamp out of range");
@@ -273,6 +292,7 @@ static enum kap_status read_time(struct kap_str path, struct kap_str text, int64
     return KAP_OK;
 }
 
+/* Parses "path value [time]" and appends the point to `out` as line protocol. */
 static enum kap_status read_line(const struct kap_graphite *g, struct kap_arena *arena, struct kap_str line,
                                  int64_t now_ns, struct kap_buf *out, struct kap_error *err)
 {
@@ -319,7 +339,7 @@ size_t kap_graphite_parse(const void *graphite, struct kap_str in, int64_t now_n
     return at;
 }
 
-/* ---- [[graphite]] ---- */
+/* --- The [[graphite]] section --- */
 
 static void set_defaults(void *config)
 {

@@ -1,3 +1,5 @@
+/* Routes the points of listeners and scrapers to the local engine or, in a cluster, to the replicated log. See
+ * intake.h. */
 #include "inputs/listeners/intake.h"
 
 bool kap_intake_has_members(const struct kap_point_intake *in)
@@ -17,7 +19,8 @@ enum kap_status kap_intake_write(const struct kap_point_intake *in, const struct
     const enum kap_status status = kap_engine_parse(in->engine, &lines, &input, n, err);
     const bool has_points = input != NULL;
     lines.parsed = input;
-    if (status != KAP_OK && has_points) { /* Each member would report the bad lines. */
+    /* Send only the valid lines, or else every member would report the bad ones. */
+    if (status != KAP_OK && has_points) {
         kap_engine_format_lines(in->engine, &lines, &good);
         lines.body = kap_buf_str(&good);
     }

@@ -1,3 +1,6 @@
+/* Converts OpenTSDB's "put" lines and HTTP requests to line protocol, and defines the [opentsdb] section of the
+ * configuration (see opentsdb.h). Both formats arrive at the same port, so this file has a minimal HTTP parser of its
+ * own. */
 #include "inputs/listeners/opentsdb.h"
 
 #include "base/duration.h"
@@ -18,13 +21,14 @@ struct tags {
     size_t n;
 };
 
+/* Counts an invalid data point, and keeps the error of the first one. */
 static void count_invalid(struct kap_parsed_input *ret, const struct kap_error *err)
 {
     if (ret->invalid++ == 0)
         ret->first_error = *err;
 }
 
-/* Seconds, or milliseconds when there are that many. */
+/* Sets the time of a reading from a number of seconds, or of milliseconds if it has more than 10 digits. */
 static enum kap_status set_time(struct kap_reading *r, int64_t time, struct kap_error *err)
 {
     const int64_t unit_ns = time < INT64_C(10000000000) ? KAP_S : KAP_MS;
@@ -33,7 +37,7 @@ static enum kap_status set_time(struct kap_reading *r, int64_t time, struct kap_
     return KAP_OK;
 }
 
-/* "1500000000", "1500000000123" or, with milliseconds behind the point, "1500000000.123". */
+/* Parses a time in seconds ("1500000000"), in milliseconds ("1500000000123") or with a fraction ("1500000000.123"). */
 static enum kap_status read_time(struct kap_reading *r, struct kap_str text, struct kap_error *err)
 {
     int64_t t, fraction = 0;
@@ -71,7 +75,7 @@ static enum kap_status add_tag(struct tags *tags, struct kap_str key, struct kap
     return KAP_OK;
 }
 
-/* ---- lines ---- */
+/* --- The line format --- */
 
 static struct kap_str next_word(struct kap_str *line)
 {
@@ -84,6 +88,7 @@ static struct kap_str next_word(struct kap_str *line)
     return word;
 }
 
+/* Parses the arguments of a put command, "METRIC TIME VALUE TAG=VALUE..", and appends the point to `lines`. */
 static enum kap_status read_put(struct kap_str line, struct kap_buf *lines, struct kap_error *err)
 {
     struct tags tags = { .n = 0 };
@@ -99,7 +104,8 @@ static enum kap_status read_put(struct kap_str line, struct kap_buf *lines, stru
     for (struct kap_str tag; (tag = next_word(&line)).n;) {
         const char *equals = memchr(tag.p, '=', tag.n);
         const size_t key = equals ? (size_t)(equals - tag.p) : 0;
-        if (key > 0 && key + 1 < tag.n) /* "host=" and "host" say nothing; the reading counts */
+        /* An incomplete tag such as "host=" or "host" is ignored, and the point is still accepted. */
+        if (key > 0 && key + 1 < tag.n)
             KAP_TRY(add_tag(&tags, kap_strn(tag.p, key), kap_strn(equals + 1, tag.n - key - 1), err));
     }
     return write_reading(&r, &tags, lines, err);
@@ -145,10 +151,11 @@ static enum kap_status read_json_time(struct kap_reading *r, const json_t *v, st
         return read_time(r, get_json_string(v), err);
     if (!json_is_real(v))
         return kap_fail(err, KAP_EINVAL, "a point without a timestamp");
-    const int n = snprintf(text, sizeof text, "%.3f", json_real_value(v)); /* OpenTSDB keeps milliseconds */
+    const int n = snprintf(text, sizeof text, "%.3f", json_real_value(v)); /* OpenTSDB keeps only milliseconds. */
     return read_time(r, kap_strn(text, (size_t)KAP_MIN(n, (int)sizeof text - 1)), err);
 }
 
+/* Converts the JSON object of one data point, and appends it to `lines`. */
 static enum kap_status read_point(const json_t *p, struct kap_arena *arena, struct kap_buf *lines,
                                   struct kap_error *err)
 {
@@ -170,13 +177,14 @@ static enum kap_status read_point(const json_t *p, struct kap_arena *arena, stru
     return write_reading(&r, &tags, lines, err);
 }
 
-/* How a request went. */
+/* The outcome of one HTTP request. */
 struct result {
     size_t success, failed;
-    json_t *errors; /* of points, as OpenTSDB lists them */
+    json_t *errors; /* The invalid data points with their errors, in the format of OpenTSDB's response. */
     struct kap_error first_error;
 };
 
+/* Converts one data point, and records its success or failure in `result`. */
 static void add_point(json_t *point, struct kap_parsed_input *ret, struct result *result)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -191,7 +199,7 @@ static void add_point(json_t *point, struct kap_parsed_input *ret, struct result
     count_invalid(ret, &err);
 }
 
-/* One point or a list of them. */
+/* Parses a JSON body with one data point or an array of them. */
 static void read_points(struct kap_str body, struct kap_parsed_input *ret, struct result *result)
 {
     struct kap_error why = { .msg = "" };
@@ -209,6 +217,7 @@ static void read_points(struct kap_str body, struct kap_parsed_input *ret, struc
     json_decref(json);
 }
 
+/* Decompresses a gzip body. Returns false if it is invalid or exceeds BODY_BYTES. */
 static bool decompress_gzip(struct kap_str in, struct kap_buf *out)
 {
     z_stream z = { .next_in = (Bytef *)(uintptr_t)in.p, .avail_in = (uInt)in.n };
@@ -229,6 +238,7 @@ static bool decompress_gzip(struct kap_str in, struct kap_buf *out)
     return rc == Z_STREAM_END;
 }
 
+/* Returns the value of a header field in the head of a request, or "" if it is missing. */
 static struct kap_str find_header(struct kap_str head, const char *name)
 {
     const size_t n = strlen(name);
@@ -247,6 +257,7 @@ static void respond_empty(struct kap_parsed_input *ret, const char *status)
     kap_buf_addf(&ret->response, "HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n", status);
 }
 
+/* Writes a response with a JSON body. Takes ownership of `json`. */
 static void respond_json(struct kap_parsed_input *ret, const char *status, json_t *json)
 {
     KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
@@ -256,7 +267,8 @@ static void respond_json(struct kap_parsed_input *ret, const char *status, json_
     json_decref(json);
 }
 
-/* http://opentsdb.net/docs/build/html/api_http/put.html */
+/* Handles POST /api/put. `target` is the request line, which may ask for a "summary" or "details" in the response. See
+ * http://opentsdb.net/docs/build/html/api_http/put.html */
 static void handle_put(struct kap_str target, struct kap_str body, struct kap_parsed_input *ret)
 {
     struct result r = { .errors = json_array() };
@@ -293,9 +305,11 @@ static void handle_request(struct kap_str head, struct kap_str body, struct kap_
     }
 }
 
+/* How much of a request's body has arrived. */
 enum body_state { BODY_COMPLETE, BODY_INCOMPLETE, BODY_INVALID };
 
-/* A body in pieces, each behind its length in hexadecimal digits. Sets *used to what was read; `body` NULL: it is only looked at. */
+/* Decodes a body with chunked transfer encoding into `body`, or only checks it if `body` is NULL. If it is complete,
+ * `*used` receives its encoded length. */
 static enum body_state read_chunks(struct kap_str in, struct kap_buf *body, size_t *used)
 {
     size_t at = 0, total = 0;
@@ -313,13 +327,15 @@ static enum body_state read_chunks(struct kap_str in, struct kap_buf *body, size
         if (body)
             kap_buf_addn(body, in.p + at, n);
         at += n + 2;
-        if (n == 0) { /* without trailers, which no client of ours sends */
+        if (n == 0) { /* This is the last chunk. Trailers are not supported, as no known client sends them. */
             *used = at;
             return BODY_COMPLETE;
         }
     }
 }
 
+/* Finds the body in `rest`, the bytes after the head. If it is complete, `*body` points into `rest` or into the buffer
+ * `chunks`, and `*used` is the number of bytes that it occupies in `rest`. */
 static enum body_state read_body(struct kap_str head, struct kap_str rest, struct kap_buf *chunks, struct kap_str *body,
                                  size_t *used)
 {
@@ -342,6 +358,8 @@ static enum body_state read_body(struct kap_str head, struct kap_str rest, struc
     return BODY_COMPLETE;
 }
 
+/* Handles the HTTP request at the start of `in`. Returns the number of bytes consumed, or 0 if the request is
+ * incomplete. */
 static size_t parse_request(struct kap_str in, struct kap_parsed_input *ret)
 {
     const char *end = memmem(in.p, in.n, "\r\n\r\n", 4);
@@ -360,7 +378,8 @@ static size_t parse_request(struct kap_str in, struct kap_parsed_input *ret)
         return in.n;
     }
     if (state == BODY_INCOMPLETE) {
-        if (rest.n == 0 && find_header(head, "Expect").n) /* curl waits a second for it */
+        /* Without this interim response, curl waits a second before it sends the body. */
+        if (rest.n == 0 && find_header(head, "Expect").n)
             kap_buf_adds(&ret->response, "HTTP/1.1 100 Continue\r\n\r\n");
         return 0;
     }
@@ -369,7 +388,7 @@ static size_t parse_request(struct kap_str in, struct kap_parsed_input *ret)
     return head.n + 2 + used;
 }
 
-/* Commands are small letters, methods of HTTP capitals. */
+/* The first letter tells the formats apart: commands are in lower case, and HTTP methods in upper case. */
 size_t kap_opentsdb_parse(const void *protocol, struct kap_str in, int64_t now_ns, struct kap_parsed_input *ret)
 {
     if (in.n == 0)
@@ -377,7 +396,7 @@ size_t kap_opentsdb_parse(const void *protocol, struct kap_str in, int64_t now_n
     return in.p[0] >= 'A' && in.p[0] <= 'Z' ? parse_request(in, ret) : parse_lines(in, ret);
 }
 
-/* ---- [opentsdb] ---- */
+/* --- The [opentsdb] section --- */
 
 static void set_defaults(void *config)
 {

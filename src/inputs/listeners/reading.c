@@ -1,3 +1,5 @@
+/* Writes a reading (a point with one float field, from an input such as Graphite) as line protocol. It omits whatever
+ * would make the line invalid: empty names and duplicate tags. See reading.h. */
 #include "inputs/listeners/reading.h"
 
 #include "base/number.h"
@@ -8,12 +10,14 @@ static bool has_key_and_value(const struct kap_reading_tag *t)
     return kap_line_has_name(t->key) && kap_line_has_name(t->value);
 }
 
+/* Returns whether a name has no backslash or newline, which writing it as line protocol may alter. */
 static bool is_plain(struct kap_str s)
 {
     return !memchr(s.p, '\\', s.n) && !memchr(s.p, '\n', s.n);
 }
 
-/* As they are written: a line with one name twice is no line. */
+/* Returns whether two tag keys are equal once they are written as line protocol, where a duplicate key makes the line
+ * invalid. */
 static bool is_same_key(struct kap_str a, struct kap_str b)
 {
     if (is_plain(a) && is_plain(b))
@@ -25,6 +29,7 @@ static bool is_same_key(struct kap_str a, struct kap_str b)
     return kap_str_eq(kap_buf_str(&x), kap_buf_str(&y));
 }
 
+/* Returns whether tag `i` is complete and no later complete tag has the same key. */
 static bool should_write_tag(const struct kap_reading *r, size_t i)
 {
     bool is_used = has_key_and_value(&r->tags[i]);
@@ -33,7 +38,7 @@ static bool should_write_tag(const struct kap_reading *r, size_t i)
     return is_used;
 }
 
-/* Readers skip tabs and null characters in front of a line: a name of nothing else is none. */
+/* Returns whether a measurement is in effect empty. Parsers skip tabs and null characters at the start of a line. */
 static bool is_blank(struct kap_str name)
 {
     size_t i = 0;

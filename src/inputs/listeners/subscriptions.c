@@ -1,3 +1,11 @@
+/* Creates and drops the InfluxDB subscriptions that forward writes to this server. subscriptions.h explains the naming
+ * and the modes.
+ *
+ * A sync handles each target, which is one [[influxdb]] section, in turn: it reads the existing subscriptions, has
+ * kap_subscribe_plan() compute the changes, and runs the statements in an order that avoids lost or doubled points. To
+ * link is to subscribe, and a receiver is a server to which subscriptions send. The coordinator is the living member
+ * with the smallest ID. A shadow is a server in shadow mode, which runs beside a production server with a copy of its
+ * configuration. */
 #include "inputs/listeners/subscriptions.h"
 
 #include "base/address.h"
@@ -14,26 +22,35 @@
 
 #define RETRY_MIN_NS INT64_C(1000000000)
 #define RETRY_MAX_NS (30 * INT64_C(1000000000))
-#define SYNC_NS (60 * INT64_C(1000000000)) /* when none is configured */
+#define SYNC_NS (60 * INT64_C(1000000000)) /* Default interval between syncs. */
 #define MEMBERS_MAX 256
+/* Seconds that a stopping shadow may take to drop its subscriptions. */
 #define UNLINK_S 5
 
-struct listener { /* the socket of a UDP subscription */
+struct listener { /* The socket of one UDP subscription. */
     char *db, *rp;
     struct kap_udp_socket *socket;
-    bool is_used; /* in the present look */
+    bool is_used; /* The current sync has found that the socket is still needed. */
     struct listener *next;
 };
 
-struct target {                /* an InfluxDB cluster, by name */
-    char *name, *subscription; /* under which name we subscribed there; NULL: we did not */
-    kap_uuid member_of;        /* the cluster in which this server had other members last; "": none since its start */
+/* The state of one [[influxdb]] section, which is kept between syncs. */
+struct target {
+    /* The section's name, and the name of this server's subscriptions there (NULL if it has none). */
+    char *name, *subscription;
+    /* ID of the cluster in which this server last had other members, or "" if it has been alone since it started. */
+    kap_uuid member_of;
+    /* The UDP settings with which `listeners` were opened. */
     char *udp_bind;
     int64_t udp_read_buffer, udp_buffer;
     struct listener *listeners;
+    /* Number of subscriptions that send to this server. */
     size_t count;
-    struct kap_map *removed; /* IDs of removed members whose subscriptions were seen to; the values mean nothing */
-    bool is_configured;      /* in the present configuration */
+    /* Set of the IDs of removed members whose subscriptions have been handled. It is NULL before the first sync. */
+    struct kap_map *removed;
+    /* The current configuration has this section enabled. */
+    bool is_configured;
+    /* Current retry delay, or 0 if the latest sync has succeeded. */
     int64_t retry_ns;
     struct target *next;
 };
@@ -42,21 +59,22 @@ struct kap_subscriptions {
     struct kap_subscriptions_options opt;
     struct kap_timer timer;
     _Atomic size_t count;
-    kap_mutex sync_lock; /* one check at a time; protects the members below */
+    kap_mutex sync_lock; /* Serializes the syncs, and protects the fields below. */
     struct kap_influxdb *client;
-    const struct kap_config *config; /* the client's */
+    const struct kap_config *config; /* The configuration that `client` uses. */
     struct target *targets;
 };
 
-/* --- what one look goes by --- */
+/* --- The membership during a sync --- */
 
+/* One sync, with a snapshot of the cluster's members taken at its start. */
 struct sync_round {
     struct kap_subscriptions *s;
     struct kap_arena *arena;
     kap_uuid cluster_id, server_id;
-    struct kap_subscriptions_member members[MEMBERS_MAX]; /* this member first */
+    struct kap_subscriptions_member members[MEMBERS_MAX]; /* This server is the first element. */
     size_t nmembers;
-    bool is_coordinator; /* this member cares for what the cluster shares */
+    bool is_coordinator; /* This server is the coordinator, and maintains what the members share. */
 };
 
 static void add_member(void *ctx, const struct kap_subscriptions_member *m)
@@ -87,6 +105,7 @@ static void put_self_first(struct sync_round *l)
         }
 }
 
+/* Reads the IDs and the members, and determines whether this server is the coordinator. */
 static void read_membership(struct sync_round *l)
 {
     const struct kap_subscriptions_options *o = &l->s->opt;
@@ -129,7 +148,8 @@ static void close_listeners(struct kap_subscriptions *s, struct target *t, bool 
     }
 }
 
-/* The port that listens for a database and policy; `port` 0: any. */
+/* Opens the socket for the database and policy of `sub` unless it exists, marks it as used, and stores its port in
+ * `*ret_port`. `port` is the required port, or 0 for any. */
 static enum kap_status ensure_listener(struct kap_subscriptions *s, struct target *t,
                                        const struct kap_config_influxdb *c, const struct kap_subscription *sub,
                                        int port, int *ret_port, struct kap_error *err)
@@ -159,18 +179,24 @@ static enum kap_status ensure_listener(struct kap_subscriptions *s, struct targe
     return KAP_OK;
 }
 
-/* --- one InfluxDB --- */
+/* --- Syncing one InfluxDB --- */
 
+/* The state for syncing one target. */
 struct target_sync {
     const struct sync_round *round;
     struct target *target;
     const struct kap_config_influxdb *section;
     struct kap_subscribe_options options;
+    /* The servers whose subscriptions are planned, beginning with this one. */
     struct kap_subscribe_receiver receivers[MEMBERS_MAX];
+    /* Names of obsolete subscriptions, which are to be dropped. */
     struct kap_str *obsolete;
-    bool is_shared;        /* one member keeps those of all */
-    bool has_changed;      /* some subscription, just now */
-    struct kap_buf tokens; /* in use, one a line */
+    /* The coordinator maintains the subscriptions of all members. */
+    bool is_shared;
+    /* This sync has already changed a subscription. */
+    bool has_changed;
+    /* The tokens that are in use, one per line. */
+    struct kap_buf tokens;
 };
 
 static bool is_listed(const struct kap_config_pairs *pairs, struct kap_str db, struct kap_str rp)
@@ -185,6 +211,7 @@ static bool is_listed(const struct kap_config_pairs *pairs, struct kap_str db, s
     return false;
 }
 
+/* Returns whether the configuration asks for a subscription to that database and retention policy. */
 static bool should_subscribe(void *ctx, struct kap_str db, struct kap_str rp)
 {
     const struct kap_config_influxdb *c = ((const struct target_sync *)ctx)->section;
@@ -197,7 +224,8 @@ static bool is_udp(const struct kap_config_influxdb *c)
     return kap_str_is(c->subscription_protocol, "udp");
 }
 
-/* Where this server says that it is: for subscriptions, else to other members, else by its name. */
+/* Returns the host under which InfluxDB reaches this server: kapacitor-hostname, or else the host of the API address
+ * that it advertises to other members, or else its host name. */
 static struct kap_str get_own_host(const struct sync_round *round, const struct kap_config_influxdb *c)
 {
     const struct kap_subscriptions_options *o = &round->s->opt;
@@ -212,7 +240,8 @@ static int64_t get_own_port(const struct sync_round *round, const struct kap_con
 {
     const struct kap_str advertised = round->nmembers ? round->members[0].api_address : KAP_STR("");
     const int port = kap_address_read_port(advertised);
-    if (c->http_port && !kap_is_shadow()) /* it is the port of the server whose configuration the shadow has */
+    /* A shadow ignores the configured port, which belongs to the server whose configuration it has copied. */
+    if (c->http_port && !kap_is_shadow())
         return c->http_port;
     return port > 0 ? port : round->s->opt.http_port;
 }
@@ -222,7 +251,8 @@ static struct kap_str make_subscription_name(const struct sync_round *round, str
     return kap_str(kap_arena_printf(round->arena, "kapacitor-%.*s", KAP_STR_ARG(id)));
 }
 
-/* Members that say that they are at the same address would each be sent everything that comes for one of them. */
+/* Returns whether a receiver with that address is listed already. If two members advertise the same address, a
+ * subscription for each would send every point there twice. */
 static bool is_receiver(const struct target_sync *l, struct kap_str host)
 {
     for (size_t i = 0; i < l->options.nreceivers; i++)
@@ -231,6 +261,7 @@ static bool is_receiver(const struct target_sync *l, struct kap_str host)
     return false;
 }
 
+/* Fills in the receivers and the options for kap_subscribe_plan(). */
 static void set_plan_options(struct target_sync *l)
 {
     const struct sync_round *round = l->round;
@@ -238,7 +269,8 @@ static void set_plan_options(struct target_sync *l)
     const struct kap_config_influxdb *c = l->section;
     if (round->nmembers > 1)
         memcpy(l->target->member_of, round->cluster_id, sizeof l->target->member_of);
-    /* The last member of a cluster keeps its subscriptions: points would be lost while they are replaced. */
+    /* The last remaining member of a cluster does not count as alone. Its subscriptions would be renamed, and points
+     * would be lost meanwhile. */
     const bool alone = strcmp(l->target->member_of, round->cluster_id) != 0,
                by_cluster = kap_str_is(c->subscription_mode, "cluster");
     l->is_shared = by_cluster && !alone && !is_udp(c);
@@ -265,8 +297,9 @@ static void set_plan_options(struct target_sync *l)
             };
 }
 
-/* A removed member that lives on may keep subscriptions under the same name, as a server of its own with
- * subscription-mode "server": so they are dropped once, and not when they were there before us. */
+/* Returns whether the subscriptions of the server `id` are to be dropped because it was removed from the cluster. With
+ * subscription-mode "server", it may keep running alone and subscribe again under the same name. So this is true only
+ * once for each removal and, unless subscriptions are shared, not for a removal from before the first sync. */
 static bool should_drop_removed(const struct target_sync *l, struct kap_str id, bool is_first_sync)
 {
     const struct kap_subscriptions_options *so = &l->round->s->opt;
@@ -280,8 +313,9 @@ static bool should_drop_removed(const struct target_sync *l, struct kap_str id, 
     return l->is_shared || !is_first_sync;
 }
 
-/* What removed members left behind, and the cluster's own subscriptions from when it was one server, or had one set with
- * all members in it. */
+/* Lists the obsolete subscriptions, if this server is the coordinator. They are those of removed members and, in a
+ * cluster with several members, those named after the cluster. These date from when it was a single server, or had one
+ * set of subscriptions for all members. */
 static void find_obsolete(struct target_sync *l, const struct kap_subscribed *existing)
 {
     const bool is_first_sync = !l->target->removed;
@@ -291,7 +325,9 @@ static void find_obsolete(struct target_sync *l, const struct kap_subscribed *ex
     l->options.obsolete = l->obsolete;
     if (!l->round->is_coordinator)
         return;
-    KAP_AUTO_BUF struct kap_buf removed = { 0 }; /* now, one a line: each has a subscription for every policy */
+    /* The IDs found so far, one per line. An ID recurs for each retention policy, but should_drop_removed() is true
+     * only once. */
+    KAP_AUTO_BUF struct kap_buf removed = { 0 };
     for (size_t i = 0; i < existing->n; i++) {
         struct kap_str id;
         if (!kap_subscribe_parse_name(existing->v[i].name, &id))
@@ -320,10 +356,11 @@ static enum kap_status drop_subscription(struct target_sync *l, const struct kap
             kap_kv_n("name", sub->name), kap_kv_n("db", sub->db), kap_kv_n("rp", sub->rp));
     l->has_changed = true;
     const enum kap_status st = run_statement(l, &text, err);
-    /* A policy, or a database, may be gone with its subscriptions since they were read. */
+    /* The policy or database may have been deleted, with its subscriptions, since they were read. */
     return st == KAP_EIO && err && strstr(err->msg, "not found") ? KAP_OK : st;
 }
 
+/* Creates and grants a token for a new subscription, if tokens are required. */
 static enum kap_status new_token(struct target_sync *l, const struct kap_subscription *sub, struct kap_buf *token,
                                  struct kap_error *err)
 {
@@ -335,6 +372,7 @@ static enum kap_status new_token(struct target_sync *l, const struct kap_subscri
     return tokens->grant(tokens->ctx, kap_buf_str(token), sub->db, sub->rp, err);
 }
 
+/* Creates a planned subscription, after opening its UDP socket or granting its token. */
 static enum kap_status create_subscription(struct target_sync *l, const struct kap_subscription *planned,
                                            const struct kap_subscribe_receiver *receiver, struct kap_error *err)
 {
@@ -363,7 +401,8 @@ static enum kap_status create_subscription(struct target_sync *l, const struct k
     return KAP_OK;
 }
 
-/* Is one that looks right of use? The port it sends to may be taken by another program, the token it shows unknown. */
+/* Returns whether an existing subscription can still deliver, and if so marks its socket or token as in use. It cannot
+ * if another program has taken its UDP port, or if its token is not valid. */
 static bool is_usable(struct target_sync *l, const struct kap_subscription *sub)
 {
     int port = 0;
@@ -388,6 +427,7 @@ static bool is_token_in_use(const struct kap_buf *lines, struct kap_str token)
     return false;
 }
 
+/* Revokes the target's tokens that no subscription uses. */
 static void revoke_unused_tokens(const struct target_sync *l)
 {
     const struct kap_subscription_tokens *tokens = l->round->s->opt.tokens;
@@ -395,7 +435,9 @@ static void revoke_unused_tokens(const struct target_sync *l)
     size_t n;
     struct kap_error err;
     if (!l->options.token_prefix.p || !l->round->is_coordinator || (l->round->nmembers > 1 && !l->is_shared))
-        return; /* servers with their own subscriptions share the list: the owner of a token cannot be determined */
+        /* Only a server that maintains all subscriptions may revoke. The list of tokens is shared, and does not say
+         * which member owns one. */
+        return;
     tokens->list(tokens->ctx, l->round->arena, &v, &n);
     for (size_t i = 0; i < n; i++) {
         if (!kap_subscribe_is_token_for(v[i], kap_str(l->target->name)) || is_token_in_use(&l->tokens, v[i]))
@@ -405,20 +447,21 @@ static void revoke_unused_tokens(const struct target_sync *l)
     }
 }
 
-/* InfluxDB reads its subscriptions when one changes, but misses changes while it reads, and identifies them by
- * name. So a subscription that was dropped and created again at once still sends to its old address, and the last
- * of several changes may have no effect. */
+/* Pauses so that InfluxDB can reload its subscriptions. It reloads them when one changes, but misses changes during the
+ * reload, and identifies them by name. Without a pause, a subscription that is dropped and created again would still
+ * send to its old address, and the last of several changes might have no effect. */
 static void wait_for_influxdb_reload(void)
 {
     kap_sleep(200 * KAP_MS);
 }
 
-/* A statement for InfluxDB. */
+/* One CREATE or DROP statement for InfluxDB. The phases run in the order of the enum. */
 struct step {
     const struct kap_subscribe_action *action;
     enum { CREATE_FIRST, DROP, CREATE, PHASES } phase;
 };
 
+/* Returns whether one of the steps drops a subscription with the name of `sub`. */
 static bool is_dropped(const struct step *steps, size_t n, const struct kap_subscription *sub)
 {
     for (size_t i = 0; i < n; i++)
@@ -427,6 +470,7 @@ static bool is_dropped(const struct step *steps, size_t n, const struct kap_subs
     return false;
 }
 
+/* Returns false only if `host` is the API address of another member that is not alive. */
 static bool is_host_alive(const struct sync_round *round, struct kap_str host)
 {
     for (size_t i = 0; i < round->nmembers; i++)
@@ -435,6 +479,7 @@ static bool is_host_alive(const struct sync_round *round, struct kap_str host)
     return true;
 }
 
+/* Returns whether the two actions replace a subscription by one with another name, for a member that is not alive. */
 static bool renames_for_absent_member(const struct target_sync *l, const struct kap_subscribe_action *added,
                                       const struct kap_subscribe_action *dropped)
 {
@@ -446,8 +491,9 @@ static bool renames_for_absent_member(const struct target_sync *l, const struct 
            memmem(url.p, url.n, host.p, host.n) && !is_host_alive(l->round, host);
 }
 
-/* A server that is being added is listed while it is still a single one. It keeps its own subscription until it is alive as a
- * member, as it would count the points of two twice, and bring them along. */
+/* Returns whether the action `a` must be postponed until a joining member is alive. A server that is being added is
+ * already listed while it still runs alone, and must keep its old subscription until then. With two subscriptions it
+ * would count each point twice, and resubmit both to the cluster. */
 static bool must_wait_for_member(const struct target_sync *l, const struct kap_subscribe_action *actions, size_t n,
                                  const struct kap_subscribe_action *a)
 {
@@ -457,8 +503,11 @@ static bool must_wait_for_member(const struct target_sync *l, const struct kap_s
     return false;
 }
 
-/* Members of a cluster count equal points once. So their new subscriptions are created before others are dropped, and no
- * point is lost. A single server would count the points of that time twice. */
+/* Converts the actions to steps, and returns their number. A subscription that is to be kept but is unusable is dropped
+ * and created again.
+ *
+ * A cluster deduplicates points, so there new subscriptions are created before old ones are dropped, and no point is
+ * lost. A single server drops first, because it would count the points of the overlap twice. */
 static size_t plan_steps(struct target_sync *l, const struct kap_subscribe_action *actions, size_t n, struct step *ret)
 {
     size_t nsteps = 0;
@@ -476,6 +525,8 @@ static size_t plan_steps(struct target_sync *l, const struct kap_subscribe_actio
     return nsteps;
 }
 
+/* Runs the steps of one phase. After an earlier change, it pauses for InfluxDB before the first step and before the
+ * last. */
 static enum kap_status run_phase(struct target_sync *l, const struct step *steps, size_t n, unsigned phase,
                                  struct kap_error *err)
 {
@@ -506,7 +557,8 @@ static enum kap_status apply_actions(struct target_sync *l, const struct kap_sub
     return KAP_OK;
 }
 
-/* A shadow drops none but its own: one that sends to its address belongs to another server. */
+/* Fails if the plan would drop a subscription with another name than this server's. A shadow must drop only its own,
+ * even if one of another server sends to its address. */
 static enum kap_status check_drops_only_own(const struct target_sync *l, const struct kap_subscribe_action *actions,
                                             size_t n, struct kap_error *err)
 {
@@ -521,6 +573,7 @@ static enum kap_status check_drops_only_own(const struct target_sync *l, const s
     return KAP_OK;
 }
 
+/* Plans and applies the changes for one target, and then releases the sockets and tokens that are no longer used. */
 static enum kap_status update_subscriptions(struct target_sync *l, const struct kap_subscribed *existing,
                                             struct kap_error *err)
 {
@@ -533,7 +586,7 @@ static enum kap_status update_subscriptions(struct target_sync *l, const struct 
     if (kap_is_shadow())
         KAP_TRY(check_drops_only_own(l, actions, n, err));
     for (size_t i = 0; i < n; i++)
-        count += actions[i].receiver == l->receivers; /* which sends to this server */
+        count += actions[i].receiver == l->receivers; /* The first receiver is this server. */
     if (!l->is_shared || l->round->is_coordinator)
         KAP_TRY(apply_actions(l, actions, n, err));
     close_listeners(l->round->s, l->target, true);
@@ -542,7 +595,8 @@ static enum kap_status update_subscriptions(struct target_sync *l, const struct 
     return KAP_OK;
 }
 
-/* All under a name, unless others are sent the data by them too. */
+/* Drops all subscriptions with that name. If `mine_only` is set, keeps those with several destinations, which also
+ * serve other servers. */
 static enum kap_status drop_by_name(struct target_sync *l, struct kap_str name, bool mine_only, struct kap_error *err)
 {
     struct kap_subscribed existing;
@@ -559,7 +613,7 @@ static void set_subscription_name(struct target *t, struct kap_str name)
     t->subscription = name.p ? kap_strndup(name.p, name.n) : NULL;
 }
 
-/* Sockets are opened anew when what they were opened with has changed. */
+/* Closes the target's sockets if its UDP settings have changed, so that they are opened again with the new ones. */
 static void check_sockets(struct kap_subscriptions *s, struct target *t, const struct kap_config_influxdb *c)
 {
     if (t->udp_bind && kap_str_is(c->udp_bind, t->udp_bind) && t->udp_read_buffer == c->udp_read_buffer &&
@@ -572,6 +626,7 @@ static void check_sockets(struct kap_subscriptions *s, struct target *t, const s
     t->udp_buffer = c->udp_buffer;
 }
 
+/* Syncs the subscriptions at one InfluxDB, or drops them if its section disables subscriptions. */
 static enum kap_status sync_target(const struct sync_round *round, struct target *t,
                                    const struct kap_config_influxdb *c, struct kap_error *err)
 {
@@ -588,7 +643,8 @@ static enum kap_status sync_target(const struct sync_round *round, struct target
     }
     set_plan_options(l);
     check_sockets(round->s, t, c);
-    /* The cluster's own name is dropped by the member that leads: see find_obsolete(). */
+    /* If this server's subscription name has changed, drop the old subscriptions. In a cluster, those named after the
+     * cluster are left to the coordinator (see find_obsolete()). */
     if (t->subscription && !kap_str_is(l->receivers[0].name, t->subscription) &&
         !(round->nmembers > 1 &&
           kap_str_is(make_subscription_name(round, kap_str(round->cluster_id)), t->subscription)))
@@ -602,7 +658,7 @@ static enum kap_status sync_target(const struct sync_round *round, struct target
     return st;
 }
 
-/* --- all of them --- */
+/* --- Syncing all InfluxDBs --- */
 
 static struct target *find_or_add_target(struct kap_subscriptions *s, struct kap_str name)
 {
@@ -628,7 +684,8 @@ static void free_target(struct kap_subscriptions *s, struct target **at)
     kap_free(t);
 }
 
-/* Clusters that are configured no more: with the client that still knows them. */
+/* Drops the subscriptions of the targets that are no longer configured, and frees these targets. It must run before the
+ * client gets the new configuration, in which it could no longer reach them. */
 static void remove_unconfigured_targets(const struct sync_round *round)
 {
     struct kap_subscriptions *s = round->s;
@@ -647,6 +704,7 @@ static void remove_unconfigured_targets(const struct sync_round *round)
     }
 }
 
+/* Adjusts the targets and the client if the configuration has changed. */
 static void apply_config(const struct sync_round *round, const struct kap_config *config)
 {
     struct kap_subscriptions *s = round->s;
@@ -672,7 +730,8 @@ static void update_total_count(struct kap_subscriptions *s)
     s->count = count;
 }
 
-/* Also sets when each is checked again. The first failure is logged. */
+/* Syncs all targets, and stores the delay until the next sync in `*ret_wait_ns`. `err` receives the first error.
+ * Repeated failures of a target are logged only at debug level. */
 static enum kap_status sync_all(struct kap_subscriptions *s, int64_t *ret_wait_ns, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -714,9 +773,9 @@ static enum kap_status sync_all(struct kap_subscriptions *s, int64_t *ret_wait_n
     return first;
 }
 
-/* --- life --- */
+/* --- Setup and shutdown --- */
 
-/* At the end of a shadow: nobody will start it again. */
+/* Drops all subscriptions of this server. A shadow does so when it stops, because it will not be started again. */
 static void drop_all_subscriptions(struct kap_subscriptions *s)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -755,7 +814,8 @@ static int64_t cancel_requests(void *ctx)
     return KAP_TIMER_IDLE;
 }
 
-/* A shadow drops its subscriptions, but does not wait long for an InfluxDB that does not answer. */
+/* The `deadline` timer cancels the requests to InfluxDB: normally at once, but for a shadow only after it has had
+ * UNLINK_S seconds to drop its subscriptions. */
 void kap_subscriptions_stop(struct kap_subscriptions *s)
 {
     struct kap_timer deadline;

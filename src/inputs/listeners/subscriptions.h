@@ -1,16 +1,21 @@
-/* Keeps the subscriptions at the configured InfluxDB servers as they should be, so that what is written there
- * comes here: at start, at every subscriptions-sync-interval (new databases and policies), after a change of
- * the configuration or of the members, and when it is asked to.
+/* Maintains this server's subscriptions at the configured InfluxDB servers. A subscription makes InfluxDB forward every
+ * write for one database and retention policy to Kapacitor. A sync compares the existing subscriptions with the
+ * required ones, and creates or drops the difference. It runs at startup, at every subscriptions-sync-interval (to find
+ * new databases and policies), after a change of the configuration or of the cluster's members, and on request. If an
+ * InfluxDB does not respond, the sync is retried indefinitely with growing pauses.
  *
- * Each server has subscriptions of its own, kapacitor-SERVER-ID; one that is alone, with subscription-mode "cluster",
- * kapacitor-CLUSTER-ID. "cluster" with several members: the living member with the smallest ID keeps those of all, at
- * their API addresses. "server": each keeps its own. UDP ports are a server's own: with several members, "cluster" is
- * "server" there. A server that was removed from the cluster loses its subscriptions (being alive it makes them anew,
- * as a server of its own).
+ * Each server has its own subscriptions, named kapacitor-SERVER-ID. The option subscription-mode says who maintains
+ * them:
+ * - With "server", each server maintains its own.
+ * - With "cluster" and several members, the living member with the smallest ID maintains those of all members, using
+ *   their API addresses. This does not apply to UDP, where only the server itself knows its ports.
+ * - With "cluster" and a single server, the name is kapacitor-CLUSTER-ID instead.
  *
- * An InfluxDB that does not answer is tried again with growing pauses, for as long as it takes. Ownership:
- * options are borrowed until kap_subscriptions_free(). Threads: all functions from any; the work is done on a
- * timer. */
+ * The subscriptions of a server that was removed from the cluster are dropped. If it is still running, it creates new
+ * ones as a single server.
+ *
+ * The options are borrowed until kap_subscriptions_free(). All functions are thread-safe, and the periodic syncs run on
+ * a timer. */
 #ifndef KAP_INPUTS_LISTENERS_SUBSCRIPTIONS_H
 #define KAP_INPUTS_LISTENERS_SUBSCRIPTIONS_H
 
@@ -22,49 +27,61 @@
 struct kap_influxdb;
 struct kap_subscriptions;
 
+/* A member of the Kapacitor cluster. */
 struct kap_subscriptions_member {
     struct kap_str id, api_address;
     bool alive;
 };
 
-/* Tokens that stand in the URLs, when users must show who they are ([http] auth-enabled). A token that was granted
- * here is good at every member. */
+/* Callbacks that manage the tokens in the URLs of subscriptions, with which InfluxDB authenticates when [http]
+ * auth-enabled is set. A token that one member has granted is valid at every member. */
 struct kap_subscription_tokens {
     void *ctx;
     enum kap_status (*grant)(void *ctx, struct kap_str token, struct kap_str db, struct kap_str rp,
                              struct kap_error *err);
     enum kap_status (*revoke)(void *ctx, struct kap_str token, struct kap_error *err);
+    /* Returns whether the token is valid for the database. */
     bool (*is_valid)(void *ctx, struct kap_str token, struct kap_str db);
+    /* Returns all tokens, allocated in `arena`. */
     void (*list)(void *ctx, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n);
 };
 
 struct kap_subscriptions_options {
     void *ctx;
-    /* The configuration in effect; valid until the end. */
+    /* Returns the current configuration. Each result must stay valid until kap_subscriptions_free(). */
     const struct kap_config *(*config)(void *ctx);
-    /* A client for the enabled clusters of a configuration: makes, changes. */
+    /* These create a client for the enabled [[influxdb]] sections of a configuration, and update it for a new
+     * configuration. */
     struct kap_influxdb *(*client_new)(void *ctx, const struct kap_config *config);
     void (*client_change)(void *ctx, struct kap_influxdb *db, const struct kap_config *config);
+    /* Returns the IDs of the cluster and of this server. */
     void (*ids)(void *ctx, kap_uuid cluster_id, kap_uuid server_id);
-    /* This member first. */
+    /* Calls `fn` for each member of the cluster, beginning with this one. */
     void (*members)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m), void *fn_ctx);
-    /* Was a server a member of this cluster, and removed? */
+    /* Returns whether the server with that ID was a member of this cluster and has been removed. */
     bool (*is_removed)(void *ctx, struct kap_str id);
+    /* This server's host name and HTTP port, used if it has no other address to give to InfluxDB. */
     struct kap_str hostname;
     int http_port;
+    /* Opens the sockets for subscriptions over UDP. */
     struct kap_udp *udp;
-    const struct kap_subscription_tokens *tokens; /* NULL: none are needed */
+    /* This is NULL if no authentication is needed. */
+    const struct kap_subscription_tokens *tokens;
 };
 
 enum kap_status kap_subscriptions_new(const struct kap_subscriptions_options *options, struct kap_subscriptions **ret,
                                       struct kap_error *err);
-/* Subscriptions stay: InfluxDB continues as soon as the server is back. A server in shadow mode drops its own. NULL is fine. */
-void kap_subscriptions_stop(struct kap_subscriptions *s); /* looks no more, cuts off what is under way */
+/* Stops syncing and cancels a sync in progress. The subscriptions remain, so that InfluxDB resumes sending as soon as
+ * the server is back. Only a server in shadow mode (which runs beside a production server, without side effects) drops
+ * its own. */
+void kap_subscriptions_stop(struct kap_subscriptions *s);
+/* Stops and frees the object. Accepts NULL. */
 void kap_subscriptions_free(struct kap_subscriptions *s);
-/* Something changed: look again soon. Does not wait. */
+/* Schedules a sync because something has changed. Does not wait for it. */
 void kap_subscriptions_sync_soon(struct kap_subscriptions *s);
-/* Looks again and waits for it. "linking cluster NAME: ..". */
+/* Syncs on the calling thread. An error message has the form "linking cluster NAME: ..". */
 enum kap_status kap_subscriptions_sync(struct kap_subscriptions *s, struct kap_error *err);
+/* Returns the number of subscriptions that send to this server, as of the latest sync. */
 size_t kap_subscriptions_count(struct kap_subscriptions *s);
 
 #endif

@@ -1,3 +1,5 @@
+/* Implements the TCP input of tcp.h. One thread waits with epoll on all listening sockets and connections, passes the
+ * received bytes to the protocol's parser, and writes the resulting points to the engine or the cluster. */
 #include "inputs/listeners/tcp.h"
 
 #include "base/log.h"
@@ -12,35 +14,41 @@
 
 enum { EVENTS = 32, CONNECTIONS_MAX = 4096, READ_BYTES = 64 << 10 };
 
+/* A listening socket, with a copy of its struct kap_tcp_options. */
 struct listener {
     int fd;
     bool is_quiet;
     char *bind, *db, *rp;
     kap_parse_input_fn parse;
     const void *protocol;
-    struct kap_tcp_stats stats; /* guarded by the lock */
+    struct kap_tcp_stats stats; /* Protected by `kap_tcp.lock`. */
     struct listener *next;
 };
 
-struct connection { /* the thread's own */
+/* An accepted connection. Only the input's thread uses it. */
+struct connection {
     int fd;
     struct listener *listener;
+    /* Received bytes that the parser has not consumed yet. */
     struct kap_buf in;
+    /* Links of the list of connections. `prev_link` is the pointer that points to this connection. */
     struct connection *next, **prev_link;
 };
 
 struct kap_tcp {
     struct kap_point_intake *intake;
+    /* The epoll descriptor, and an eventfd that wakes the thread when it has to stop. */
     int epoll, wake;
     pthread_t thread;
     bool is_running;
+    /* Protects the list of listeners, their statistics and `is_stopping`. */
     kap_mutex lock;
     struct listener *listeners, **last;
     struct connection *connections;
     bool is_stopping;
 };
 
-/* ---- connections ---- */
+/* --- Connections --- */
 
 static void close_connection(struct kap_tcp *t, struct connection *c)
 {
@@ -63,6 +71,7 @@ static void log_parse_error(const struct listener *l, const char *why)
                   kap_kv_s("err", why));
 }
 
+/* Writes the points that were parsed from `bytes` bytes of input, and updates the statistics. */
 static void write_points(struct kap_tcp *t, struct listener *l, struct kap_parsed_input *parsed, size_t bytes)
 {
     const struct kap_write w = {
@@ -81,7 +90,8 @@ static void write_points(struct kap_tcp *t, struct listener *l, struct kap_parse
     kap_unlock(&t->lock);
 }
 
-/* Takes what is complete. False: the connection is of no use any more. */
+/* Parses and removes all complete messages in the connection's buffer, writes their points and sends any responses.
+ * Returns false if the connection has to be closed. */
 static bool process_input(struct kap_tcp *t, struct connection *c)
 {
     bool stays_open = true;
@@ -92,7 +102,8 @@ static bool process_input(struct kap_tcp *t, struct connection *c)
         n = c->listener->parse(c->listener->protocol, rest, kap_clock_wall(&kap_clock_system), &parsed);
         write_points(t, c->listener, &parsed, n);
         stays_open = !parsed.should_close;
-        if (parsed.response.n) /* short; a client that does not read it is not waited for */
+        /* Responses are short, so the thread does not wait for a client that fails to read them. */
+        if (parsed.response.n)
             stays_open = send(c->fd, parsed.response.p, parsed.response.n, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0 &&
                          stays_open;
         kap_buf_done(&parsed.lines);
@@ -139,6 +150,7 @@ static void accept_connection(struct kap_tcp *t, struct listener *l)
         close_connection(t, c);
 }
 
+/* Returns the listener to which the pointer of an epoll event refers, or NULL if it refers to something else. */
 static struct listener *find_listener(struct kap_tcp *t, const void *p)
 {
     kap_lock(&t->lock);
@@ -160,7 +172,9 @@ static void *serve_sockets(void *arg)
         kap_unlock(&t->lock);
         if (stopping || (n < 0 && errno != EINTR))
             return NULL;
-        for (int i = 0; i < n; i++) { /* one event for each: none is about a connection that was just closed */
+        /* Each socket has at most one event in the array, so none refers to a connection that this loop has already
+         * closed. */
+        for (int i = 0; i < n; i++) {
             struct listener *l = find_listener(t, events[i].data.ptr);
             if (l)
                 accept_connection(t, l);
@@ -170,7 +184,7 @@ static void *serve_sockets(void *arg)
     }
 }
 
-/* ---- life ---- */
+/* --- Setup and shutdown --- */
 
 enum kap_status kap_tcp_new(struct kap_point_intake *intake, struct kap_tcp **ret, struct kap_error *err)
 {
@@ -232,13 +246,14 @@ void kap_tcp_free(struct kap_tcp *t)
     kap_free(t);
 }
 
+/* Returns a socket that listens at the address, or -1 with errno set. */
 static int listen_at(const struct addrinfo *a)
 {
     const int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return -1;
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int));
-    if (a->ai_family == AF_INET6) /* "::" is any address of both families */
+    if (a->ai_family == AF_INET6) /* Let "::" accept IPv4 connections too. */
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
     if (bind(fd, a->ai_addr, a->ai_addrlen) == 0 && listen(fd, SOMAXCONN) == 0)
         return fd;

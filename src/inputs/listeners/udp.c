@@ -1,3 +1,6 @@
+/* Implements the UDP input of udp.h. The reader thread waits with epoll on all sockets and appends their datagrams to
+ * one queue. The writer, a timer in the background pool, parses them and writes the points to the engine or the
+ * cluster. So reading continues while a write blocks. */
 #include "inputs/listeners/udp.h"
 
 #include "base/address.h"
@@ -15,8 +18,9 @@
 
 #define DATAGRAM_BYTES 65536
 #define EVENTS 16
-#define READS_PER_TURN 64 /* datagrams of one socket before the others have their turn */
+#define READS_PER_TURN 64 /* Maximum number of datagrams read from one socket before the others get a turn. */
 
+/* An open socket, with a copy of its struct kap_udp_options. */
 struct kap_udp_socket {
     int fd, port;
     char *bind, *db, *rp;
@@ -25,9 +29,9 @@ struct kap_udp_socket {
     kap_parse_input_fn parse;
     const void *protocol;
     bool needs_newline;
-    int64_t max_queued; /* datagrams that may wait */
-    int64_t queued;     /* guarded by the lock, as all below */
-    bool is_full;       /* not read from until there is room */
+    int64_t max_queued; /* Maximum number of queued datagrams. */
+    int64_t queued;     /* Number of queued datagrams. `kap_udp.lock` protects this field and the following ones. */
+    bool is_full;       /* The maximum is reached, so the socket is not being read. */
     bool is_closing;
     struct kap_udp_stats stats;
     struct kap_udp_socket *next;
@@ -37,34 +41,39 @@ struct datagram {
     struct kap_udp_socket *socket;
     struct datagram *next;
     size_t n;
-    char text[]; /* with the end of a line behind it */
+    char text[]; /* The `n` bytes of the datagram, followed by a newline. */
 };
 
 struct kap_udp {
     struct kap_point_intake *intake;
+    /* The epoll descriptor, and an eventfd that wakes the reader when it has to stop. */
     int epoll, wake;
     pthread_t reader;
     bool has_reader;
     struct kap_timer writer;
+    /* Protects the fields from `sockets` to `is_stopping`. */
     kap_mutex lock;
+    /* Signalled when the reader or the writer has finished with a socket. */
     pthread_cond_t idle;
     struct kap_udp_socket *sockets, **last;
-    const struct kap_udp_socket *read_from, *written_from; /* right now, by the threads */
+    /* The sockets that the reader and the writer are using at the moment, or NULL. */
+    const struct kap_udp_socket *read_from, *written_from;
     struct datagram *queue, **queue_end;
     bool is_stopping;
+    /* The reader's receive buffer. */
     char datagram[DATAGRAM_BYTES];
 };
 
-/* --- the thread that reads --- */
+/* --- The reader thread --- */
 
-/* With the lock held. */
+/* Sets the epoll events of a socket; 0 suspends reading. The lock must be held. */
 static void set_epoll_events(const struct kap_udp *u, struct kap_udp_socket *s, uint32_t events)
 {
     struct epoll_event event = { .events = events, .data.ptr = s };
     (void)epoll_ctl(u->epoll, EPOLL_CTL_MOD, s->fd, &event);
 }
 
-/* Returns whether another one fits. */
+/* Queues a copy of the datagram that was just received. Returns whether the socket may queue another one. */
 static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
 {
     struct datagram *d = kap_alloc(sizeof *d + bytes + 1);
@@ -85,7 +94,7 @@ static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
     return !full;
 }
 
-/* False: nothing (more) to read. */
+/* Receives and queues one datagram. Returns false if there was none, or if the socket may not queue any more. */
 static bool read_datagram(struct kap_udp *u, struct kap_udp_socket *s)
 {
     const ssize_t n = recv(s->fd, u->datagram, sizeof u->datagram, MSG_DONTWAIT);
@@ -107,7 +116,8 @@ static bool is_open(const struct kap_udp *u, const struct kap_udp_socket *socket
     return false;
 }
 
-/* An event may come late, for a socket that is gone: it is looked up first. */
+/* Reads up to READS_PER_TURN datagrams. It first checks that `s` is still open, since an epoll event may refer to a
+ * socket that has been freed. */
 static void read_socket(struct kap_udp *u, struct kap_udp_socket *s)
 {
     kap_lock(&u->lock);
@@ -139,7 +149,7 @@ static void *run_reader(void *arg)
     }
 }
 
-/* --- the timer that hands over to the engine --- */
+/* --- The writer --- */
 
 static void count_write(struct kap_udp_stats *st, enum kap_status status, int64_t points)
 {
@@ -156,7 +166,8 @@ static void log_parse_error(const struct kap_udp_socket *s, const char *why)
     kap_log_often(KAP_LOG_ERROR, s->service, "failed to parse points", kap_kv_s("bind", s->bind), kap_kv_s("err", why));
 }
 
-/* *ret_wrong: readings of another protocol that could not be understood. */
+/* Parses a datagram and writes its points. `*ret_invalid` receives the number of readings that the socket's own parser
+ * has rejected. */
 static enum kap_status write_datagram(struct kap_udp *u, const struct datagram *d, size_t *ret_points,
                                       size_t *ret_invalid)
 {
@@ -182,7 +193,8 @@ static enum kap_status write_datagram(struct kap_udp *u, const struct datagram *
     return st;
 }
 
-/* With the lock held; NULL: there is none. */
+/* Removes and returns the oldest queued datagram, or returns NULL if there is none or the input is stopping. The lock
+ * must be held. */
 static struct datagram *dequeue(struct kap_udp *u)
 {
     struct datagram *d = u->is_stopping ? NULL : u->queue;
@@ -221,7 +233,7 @@ static int64_t run_writer(void *arg)
     return KAP_TIMER_IDLE;
 }
 
-/* What waits of a socket, or of all (NULL). */
+/* Discards the queued datagrams of a socket, or of all sockets if `s` is NULL. */
 static void drop_queued(struct kap_udp *u, const struct kap_udp_socket *s)
 {
     struct datagram **at = &u->queue;
@@ -237,7 +249,7 @@ static void drop_queued(struct kap_udp *u, const struct kap_udp_socket *s)
     u->queue_end = at;
 }
 
-/* --- life --- */
+/* --- Setup and shutdown --- */
 
 enum kap_status kap_udp_new(struct kap_point_intake *intake, struct kap_udp **ret, struct kap_error *err)
 {
@@ -304,15 +316,16 @@ void kap_udp_free(struct kap_udp *u)
     kap_free(u);
 }
 
-/* --- sockets --- */
+/* --- Sockets --- */
 
+/* Returns a socket that is bound to the address, or -1 with errno set. */
 static int bind_socket(const struct addrinfo *a, const struct kap_udp_options *o)
 {
     const int fd = socket(a->ai_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return -1;
     const int bytes = (int)KAP_MIN(o->read_buffer_bytes, INT32_MAX);
-    if (a->ai_family == AF_INET6) /* "::" is any address of both families */
+    if (a->ai_family == AF_INET6) /* Let "::" receive IPv4 datagrams too. */
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
     if ((bytes > 0 && setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes) != 0) ||
         bind(fd, a->ai_addr, a->ai_addrlen) != 0) {

@@ -1,4 +1,5 @@
-/* Lists of bookmarks: see bookmarks.h. */
+/* Encodes and searches lists of bookmarks, which say how far inputs such as Kafka topics have been read. bookmarks.h
+ * has the format. */
 #include "inputs/log/bookmarks.h"
 
 #include "base/data/binary.h"
@@ -7,6 +8,7 @@ struct bookmark {
     struct kap_str name, value;
 };
 
+/* Decodes the next bookmark. Returns false at the end of the list, or if it is damaged. */
 static bool read_bookmark(struct kap_reader *in, struct bookmark *ret)
 {
     ret->name = kap_get_bytes(in, "name");

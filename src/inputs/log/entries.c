@@ -1,6 +1,6 @@
-/* Encodes the entries of the input log; base/data/logged.h has the format of their points. Each member writes its
- * own log, so the term of an entry is always 1. Each entry and segment lists its measurements with their time
- * ranges, so readers skip the others. */
+/* Encodes and decodes the entries of the input log and the summaries of its segments. entries.h describes the format,
+ * and base/data/logged.h that of the points. Each entry with points, and each summary, lists its measurements with
+ * their time ranges (*spans*), so readers can skip what they do not need. */
 #include "inputs/log/entries.h"
 
 #include "base/mem.h"
@@ -10,8 +10,9 @@
 #include <isa-l/crc.h>
 #include <limits.h>
 
-/* --- entries --- */
+/* --- Entries --- */
 
+/* The head of an entry as it is stored. `n` is the size of the body. */
 struct __attribute__((packed)) head {
     uint32_t checksum, n;
     uint64_t index, term;
@@ -21,12 +22,14 @@ struct __attribute__((packed)) head {
 _Static_assert(sizeof(struct head) == KAP_ENTRY_HEAD_BYTES && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
                "it is written as it stands in memory");
 
+/* Returns the CRC-32C of an entry without its checksum field. */
 static uint32_t compute_checksum(struct kap_str entry)
 {
     const size_t own = sizeof(uint32_t);
     return ~crc32_iscsi((unsigned char *)(uintptr_t)entry.p + own, (int)(entry.n - own), UINT32_MAX);
 }
 
+/* Callback of the segment format: returns the extent and time of the entry that begins with `head`. */
 static struct kap_segment_record describe_entry(const char *head)
 {
     struct head h;
@@ -80,9 +83,10 @@ bool kap_entry_next(struct kap_segment_reader *from, struct kap_entry *ret)
     return true;
 }
 
-/* --- summaries --- */
+/* --- Summaries --- */
 
-/* Each family was named in some bytes of its segment, so `most` bounds their numbers. */
+/* Reads a list of spans, and merges them into the summary. A measurement number of `family_limit` or more counts as
+ * damage. Callers pass a size or offset of the segment for it, because naming a measurement takes at least one byte. */
 static void add_spans(struct kap_log_summary *s, struct kap_reader *in, uint64_t family_limit)
 {
     for (size_t n = kap_get_count(in, "spans"); n > 0; n--) {
@@ -101,12 +105,14 @@ static void add_spans(struct kap_log_summary *s, struct kap_reader *in, uint64_t
     }
 }
 
+/* Records the file offset of a KAP_ENTRY_NAMES. */
 static void add_names_offset(struct kap_log_summary *s, uint64_t at)
 {
     KAP_GROW(s->names, s->names_cap, s->nnames + 1);
     s->names[s->nnames++] = at;
 }
 
+/* Stores the body of a KAP_ENTRY_TICK in the summary. */
 static void set_tick(struct kap_log_summary *s, struct kap_reader *in)
 {
     s->tick_ns = kap_get_i64(in, "time");
@@ -114,6 +120,8 @@ static void set_tick(struct kap_log_summary *s, struct kap_reader *in)
     kap_buf_add(&s->unfinished_queries, in->in);
 }
 
+/* Updates the summary's bookmarks with an entry. A KAP_ENTRY_NEXT_BOOKMARK takes effect only if points follow directly,
+ * so a bookmark whose points were lost in a crash is ignored. */
 static void follow_bookmarks(struct kap_log_summary *s, const struct kap_entry *e)
 {
     if (s->next_bookmark.n && kap_entry_has_points(e))
@@ -168,6 +176,8 @@ void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out)
     (void)kap_entry_finish(out->p + at);
 }
 
+/* Sets `*ret` to the body of the stored summary without its trailing size, and rewinds to the first entry. Returns
+ * false if there is no intact summary. */
 static bool find_summary(struct kap_segment_reader *from, struct kap_str *ret)
 {
     struct kap_entry e;

@@ -1,18 +1,23 @@
+/* Connects the input log to the engine; feed.h describes the interface. It implements the callbacks of `kap_engine_log`
+ * (stream/engine/recovery.h) with log.h and reader.h, and works out which range of the log tasks have to replay. */
 #include "inputs/log/feed.h"
 
 #include "base/activity.h"
 #include "base/mem.h"
 
-#define MARGIN_NS (30 * KAP_S)     /* for writing the checkpoints of all tasks */
-#define SEGMENTS_BYTES (96u << 20) /* see kap_input_log_read_span() */
+#define MARGIN_NS (30 * KAP_S) /* Time allowed for writing the checkpoints of all tasks. */
+/* kap_input_log_read_span() reads only the newest segments, up to about this size. */
+#define SEGMENTS_BYTES (96u << 20)
 
-/* --- the engine's view of the log --- */
+/* --- The callbacks for the engine --- */
 
+/* Points that an input buffer needs are always offered to the log, whatever their rate. */
 static bool is_accepting(void *log, bool is_buffered)
 {
     return is_buffered || kap_input_log_is_accepting(log);
 }
 
+/* Appends points with the function that fits them. Returns true if an input buffer can rely on the log for them. */
 static bool add_points(void *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read, bool is_buffered,
                        struct kap_str bookmark)
 {
@@ -37,10 +42,11 @@ static int64_t get_lost_position(void *log)
     return kap_input_log_stats(log).lost_ns;
 }
 
+/* A cursor over the log's files that also sees the entries which are still in memory, by flushing them first. */
 struct cursor {
     struct kap_input_log *log;
     struct kap_log_cursor *files;
-    int64_t flushed_ns; /* the files have the entries up to this position */
+    int64_t flushed_ns; /* The files have all entries up to this position. */
 };
 
 static void *open_cursor(void *log, const struct kap_past_selection *s)
@@ -80,8 +86,9 @@ void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine)
     kap_engine_set_log(engine, &view, kap_input_log_stats(log).last_ns);
 }
 
-/* --- reading for the cluster --- */
+/* --- Reading for the cluster --- */
 
+/* The arguments of kap_input_log_read_span(), for the reader's callbacks. */
 struct span {
     struct kap_engine *engine;
     bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *points);
@@ -130,13 +137,15 @@ struct kap_logged_responses kap_input_log_read_responses(struct kap_input_log *l
     return all;
 }
 
-/* --- recoveries --- */
+/* --- Recoveries --- */
 
 int64_t kap_input_log_unsaved_span(int64_t checkpoint_interval_ns)
 {
     return checkpoint_interval_ns > 0 ? checkpoint_interval_ns + MARGIN_NS : 0;
 }
 
+/* Limits `span` to what the log has and may replay, and completes its other fields. Returns NULL if nothing is left, or
+ * if there is no log. */
 static struct kap_recovery *plan_recovery(struct kap_input_log *log, int64_t checkpoint_interval_ns,
                                           struct kap_recovery_span span)
 {

@@ -1,15 +1,20 @@
+/* Writes the segment files of the input log, and checks and repairs them at the start; files.h describes the interface.
+ * Callbacks of the segmented log build the summary of a segment while it is written, and append it when the segment is
+ * sealed. */
 #include "inputs/log/files.h"
 
 #include "base/mem.h"
 #include "storage/damage.h"
 
-/* A start checks every entry of so many of the newest bytes, and only the summaries of older segments. */
+/* A start checks every entry in this many of the newest bytes. Of older segments it reads only the summaries. */
 #define CHECKED_BYTES (64u << 20)
+/* The largest nominal size of a segment. */
 #define SEGMENT_BYTES (32u << 20)
-enum { MIN_SEGMENTS = 32 }; /* that share the limits of size and age, at least */
+enum { MIN_SEGMENTS = 32 }; /* The limits of size and age are divided among at least this many segments. */
 
-/* --- writing --- */
+/* --- Writing --- */
 
+/* Callback for each entry that has been written. The first entry of a segment resets the summary. */
 static void add_to_summary(void *files, uint64_t offset, struct kap_str record)
 {
     struct kap_log_files *f = files;
@@ -20,6 +25,7 @@ static void add_to_summary(void *files, uint64_t offset, struct kap_str record)
     f->last_index = e.index;
 }
 
+/* Callback that appends the summary to a segment that is being sealed. */
 static void put_summary(void *files, struct kap_buf *end)
 {
     kap_log_summary_put(&((struct kap_log_files *)files)->summary, end);
@@ -36,9 +42,11 @@ enum kap_status kap_log_files_write(struct kap_log_files *f, struct kap_error *e
     return st;
 }
 
-/* --- the start --- */
+/* --- Checking at the start --- */
 
-/* Reads the summary of a segment, or makes one from its intact entries. False: the segment is no longer listed. */
+/* Loads the summary of segment `i` into `f->summary`. If the segment has no stored summary, or with `checks_entries`,
+ * the summary is built from the entries. An open or damaged segment is cut after its last intact entry. Returns false
+ * if the segment was removed from the list because it is unreadable, foreign or empty. */
 static bool load_segment(struct kap_log_files *f, size_t i, bool checks_entries, struct kap_segment_reader *r)
 {
     struct kap_segment *s = &f->log.v[i];
@@ -67,6 +75,8 @@ static bool load_segment(struct kap_log_files *f, size_t i, bool checks_entries,
     return f->summary.last_index != 0;
 }
 
+/* Checks all segments, the newest first, and sets the fields of `f` that describe what the previous process has
+ * left. */
 static void load_segments(struct kap_log_files *f)
 {
     struct kap_segment_reader r = { 0 };

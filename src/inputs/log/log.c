@@ -1,3 +1,7 @@
+/* Writes the input log; log.h describes the interface, and entries.h the format. Callers encode entries into the buffer
+ * `files.log.waiting` under `lock`. The thread "input log", or a caller that flushes, takes that buffer and writes it
+ * under `files_lock` alone, so adding never waits for the disk. Where a segment file ends is decided while adding,
+ * because each segment has its own dictionary of names. */
 #include "inputs/log/log.h"
 
 #include "base/activity.h"
@@ -10,26 +14,35 @@
 #include "inputs/log/files.h"
 #include "inputs/log/old_journal.h"
 
+/* The rate limit is a token bucket that counts time. These are the cost of one point, and the bucket's capacity. */
 #define POINT_NS (KAP_S / KAP_INPUT_LOG_POINTS_PER_SECOND)
 #define BURST_NS (KAP_INPUT_LOG_BURST_POINTS * POINT_NS)
-#define PAUSE_NS (10 * KAP_S) /* the longest time after a larger burst until points are logged again */
-#define GATHER_NS KAP_MS      /* between two writes, while entries keep coming */
-#define RETRY_NS KAP_S        /* after a write that has failed */
+#define PAUSE_NS (10 * KAP_S) /* After a burst that exceeds the bucket, points are logged again within this time. */
+#define GATHER_NS KAP_MS      /* The pause between two writes while entries keep arriving. */
+#define RETRY_NS KAP_S /* Points are left out for this long after a failed write, or when the disk is too slow. */
+/* How long the warning lasts after points were left out. */
 #define WARNING_NS KAP_MINUTE
-#define WAITING_BYTES (32u << 20) /* for the disk */
-/* A log with lower limits may delete points while a task waits for them. */
+#define WAITING_BYTES (32u << 20) /* The most data that may be queued for the disk. */
+/* Starting tasks rely on the log only if its limits are at least these. Otherwise it might delete points while a task
+ * waits for them. */
 #define RELIABLE_BYTES (64u << 20)
 #define RELIABLE_NS (10 * KAP_MINUTE)
 enum {
+    /* Larger writes are split into entries of this many points. */
     ENTRY_POINTS = 2048,
+    /* A write buffer that has grown beyond this is freed after use. */
     KEPT_BUFFER_BYTES = 1 << 20,
-    /* See is_segment_over(). The names of 30,000 Telegraf hosts reach the last one. */
+    /* A segment grows past its usual size until it is this many times as large as its names. It stops growing at the
+     * share of the log that FEWEST_SEGMENTS gives, or at MOST_NAME_BYTES, which the names of 30,000 Telegraf hosts
+     * reach. */
     BYTES_PER_NAME_BYTE = 12,
     FEWEST_SEGMENTS = 8,
     MOST_NAME_BYTES = 128 << 20,
-    FIRST_TERM = 1, /* a log that is not replicated has no other */
+    /* The term of all entries, as this log is not replicated. */
+    FIRST_TERM = 1,
 };
 
+/* Why points are left out. */
 enum reason { ABOVE_RATE, DISK_IS_SLOW, DISK_FAILS };
 
 struct kap_input_log {
@@ -38,40 +51,62 @@ struct kap_input_log {
     pthread_t thread;
     bool has_thread;
 
-    kap_mutex files_lock; /* Protects the next two, except files.log.waiting. Take it before lock. */
+    /* Protects `retention` and `files`, except `files.log.waiting`. Take it before `lock`. */
+    kap_mutex files_lock;
     struct kap_retention retention;
     struct kap_log_files files;
 
-    kap_mutex lock; /* of the entries that wait, which have no checksums yet, and of all that follows */
+    /* Protects `files.log.waiting`, whose entries have no checksums yet, and all following fields. */
+    kap_mutex lock;
+    /* `added` wakes the writing thread for new entries. `closed` ends its pause between two writes when the log is
+     * closed. */
     pthread_cond_t added, closed;
+    /* `is_sleeping`: the writing thread waits for `added`. `is_closing`: the thread is to end. */
     bool is_sleeping, is_closing;
-    struct kap_logged_writer *writer; /* of the present segment; NULL: the next entry begins one */
-    uint64_t index;                   /* of the latest entry */
-    uint64_t bytes, name_bytes;       /* of the segment; of its names */
-    int64_t began_ns;                 /* the segment */
+    /* Encodes points with the dictionary of the current segment. If NULL, the next entry begins a new segment. */
+    struct kap_logged_writer *writer;
+    /* Index of the latest entry. */
+    uint64_t index;
+    /* Size of the current segment, and of the names in it. */
+    uint64_t bytes, name_bytes;
+    /* Time of the current segment's first entry. */
+    int64_t began_ns;
+    /* The position from kap_input_log_note_responses_from(). Each segment repeats it. */
     int64_t responses_from_ns;
-    int64_t noted_complete_ns; /* what the present segment says of stats.complete_after_ns */
-    bool knows_gaps;           /* A cluster reports them. */
+    /* The value of `stats.complete_after_ns` that the current segment has recorded. */
+    int64_t noted_complete_ns;
+    /* A cluster reports the gaps in its input, so the log can count as complete. */
+    bool knows_gaps;
     struct kap_input_log_stats stats;
+    /* Number of points that are queued for the disk. */
     uint64_t waiting_points;
-    int64_t promised_ns; /* the latest entry for which kap_input_log_add_buffered() has returned true */
-    bool is_leaving_out; /* since the latest points that were put */
-    bool is_failing;     /* since the latest points that were written */
+    /* Position of the latest entry that a starting task was promised it can read from the log. */
+    int64_t promised_ns;
+    /* Points were left out since the last ones that were added. */
+    bool is_leaving_out;
+    /* A write has failed, and no points have been written since. */
+    bool is_failing;
     struct {
         struct kap_buf list;
-        /* The number of its changes; of those that the present segment has; and of those that are synced. */
+        /* The number of changes of the list, and how many of them the current segment has recorded, and how many are
+         * synced. */
         uint64_t changes, noted, synced;
     } bookmarks;
-    /* Monotonic: */
-    int64_t spent_until_ns;           /* when the input so far is within the average again */
-    _Atomic int64_t refuses_until_ns; /* 0: it never has */
-    int64_t left_out_ns;              /* the latest point */
+    /* --- Leaving out points. The times are monotonic --- */
+    /* The token bucket: the time at which the points so far are within the average rate again. */
+    int64_t spent_until_ns;
+    /* Points are left out until this time. 0 if that has never happened. */
+    _Atomic int64_t refuses_until_ns;
+    /* When points were last left out. */
+    int64_t left_out_ns;
     enum reason reason;
+    /* The error of the latest failed write. */
     struct kap_error failure;
 };
 
-/* --- adding; under the lock --- */
+/* --- Adding entries. The static functions need `lock`, except for add_points() --- */
 
+/* Queues an entry whose body is `first` followed by `second`. */
 static void put_entry(struct kap_input_log *log, enum kap_log_kind kind, int64_t time_ns, struct kap_str first,
                       struct kap_str second)
 {
@@ -84,6 +119,7 @@ static void put_entry(struct kap_input_log *log, enum kap_log_kind kind, int64_t
     log->stats.last_ns = KAP_MAX(log->stats.last_ns, time_ns);
 }
 
+/* Queues an entry whose body is `before` followed by the signed number `i`. */
 static void put_number(struct kap_input_log *log, enum kap_log_kind kind, int64_t time_ns, struct kap_str before,
                        int64_t i)
 {
@@ -91,7 +127,8 @@ static void put_number(struct kap_input_log *log, enum kap_log_kind kind, int64_
     put_entry(log, kind, time_ns, before, kap_strn(bytes, (size_t)(kap_put_i64(bytes, i) - bytes)));
 }
 
-/* Each segment names its series again. So with many series it grows past its usual size, until the names are a small part of it. */
+/* Returns true if the current segment has reached its size or age. Each segment repeats the names of its series, so
+ * with many series it may grow past its usual size, until the names are a small part of it. */
 static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
 {
     const bool grows = log->bytes < BYTES_PER_NAME_BYTE * log->name_bytes && log->name_bytes < MOST_NAME_BYTES &&
@@ -99,6 +136,7 @@ static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
     return kap_seglog_is_full(&log->files.log, grows ? 0 : log->bytes, (uint64_t)KAP_MAX(time_ns - log->began_ns, 0));
 }
 
+/* Begins a segment with an empty dictionary, and arranges for it to repeat the log's current state. */
 static void begin_segment(struct kap_input_log *log, int64_t time_ns)
 {
     log->noted_complete_ns = INT64_MAX;
@@ -112,7 +150,9 @@ static void begin_segment(struct kap_input_log *log, int64_t time_ns)
         put_number(log, KAP_ENTRY_RESPONSES_FROM, time_ns, KAP_STR(""), log->responses_from_ns);
 }
 
-/* Precedes each entry that may have a later time, so the log never ends after a gap that it does not mention. */
+/* Prepares for the next entry: begins a new segment if needed, and records changes of `complete_after_ns` and of the
+ * bookmarks. It must precede each entry that may have a later time, so that the log never continues past a gap without
+ * recording it. */
 static void continue_segment(struct kap_input_log *log, int64_t time_ns)
 {
     if (!log->writer || is_segment_over(log, time_ns))
@@ -125,7 +165,8 @@ static void continue_segment(struct kap_input_log *log, int64_t time_ns)
     log->bookmarks.noted = log->bookmarks.changes;
 }
 
-/* Points with a bookmark form one entry, so that a crash leaves all of them or none. */
+/* Encodes and queues points, each part after the names that are new to the segment. Points with a bookmark are not
+ * split, so that a crash leaves all of them or none. */
 static void put_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read,
                        struct kap_str bookmark)
 {
@@ -149,6 +190,7 @@ static void put_points(struct kap_input_log *log, int64_t time_ns, const struct 
     log->waiting_points += points->n;
 }
 
+/* Makes the log leave out points until `until_ns`, unless it already does so for longer. */
 static void refuse_until(struct kap_input_log *log, int64_t until_ns, enum reason reason)
 {
     if (until_ns <= atomic_load(&log->refuses_until_ns))
@@ -157,7 +199,8 @@ static void refuse_until(struct kap_input_log *log, int64_t until_ns, enum reaso
     log->reason = reason;
 }
 
-/* A token bucket. Points that are left out count as well, as a log with a part of them would cost time and fill no window. */
+/* Charges points to the token bucket, and begins to leave out points if it is empty. Points that are left out are
+ * charged too: logging only a part of a sustained overload would cost time, and could fill no window. */
 static void charge_rate_limit(struct kap_input_log *log, size_t points, int64_t now_ns)
 {
     const int64_t until_ns = KAP_MAX(log->spent_until_ns, now_ns) + (int64_t)points * POINT_NS;
@@ -166,6 +209,7 @@ static void charge_rate_limit(struct kap_input_log *log, size_t points, int64_t 
         refuse_until(log, log->spent_until_ns - BURST_NS, ABOVE_RATE);
 }
 
+/* Records that points are missing: in the statistics, and with one KAP_ENTRY_LEFT_OUT at the beginning of the gap. */
 static void count_left_out(struct kap_input_log *log, uint64_t points, int64_t now_ns)
 {
     if (log->writer && !log->is_leaving_out)
@@ -182,6 +226,7 @@ bool kap_input_log_is_accepting(struct kap_input_log *log)
     return until_ns == 0 || kap_clock_mono(log->clock) >= until_ns;
 }
 
+/* Releases `lock`, and wakes the writing thread if it sleeps and entries are queued. */
 static void unlock_and_wake(struct kap_input_log *log)
 {
     const bool wakes = log->is_sleeping && log->files.log.waiting.n > 0;
@@ -191,12 +236,15 @@ static void unlock_and_wake(struct kap_input_log *log)
         pthread_cond_signal(&log->added);
 }
 
+/* Returns true if a starting task can count on reading from the log what is added now. */
 static bool is_reliable(const struct kap_input_log *log)
 {
     return !log->is_failing && log->files.log.waiting.n < WAITING_BYTES && log->stats.most_bytes >= RELIABLE_BYTES &&
            (!log->age_ns || log->age_ns >= RELIABLE_NS);
 }
 
+/* Queues the points, or leaves them out. Buffered points bypass the rate limit while the log is reliable, and the
+ * result is true in just that case. */
 static bool add_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read,
                        bool is_buffered)
 {
@@ -238,7 +286,7 @@ void kap_input_log_leave_out(struct kap_input_log *log, size_t points)
 void kap_input_log_note_stop(struct kap_input_log *log)
 {
     kap_lock(&log->lock);
-    if (log->stats.last_ns) { /* with the time of the latest entry, so that it keeps no segment from ageing */
+    if (log->stats.last_ns) { /* The entry has the time of the latest one, so that it keeps no segment from expiring. */
         continue_segment(log, log->stats.last_ns);
         put_entry(log, KAP_ENTRY_STOP, log->stats.last_ns, KAP_STR(""), KAP_STR(""));
     }
@@ -260,7 +308,7 @@ void kap_input_log_note_tick(struct kap_input_log *log, int64_t time_ns, int64_t
     const struct kap_str tick = kap_strn(body, (size_t)(kap_put_i64(body, tick_ns) - body));
     kap_lock(&log->lock);
     log->stats.tick_ns = tick_ns;
-    /* Members compare the times of their latest entries. */
+    /* The time must not step back, because members compare the times of their latest entries. */
     time_ns = KAP_MAX(time_ns, log->stats.last_ns);
     continue_segment(log, time_ns);
     put_entry(log, KAP_ENTRY_TICK, time_ns, tick, unfinished_queries);
@@ -272,7 +320,8 @@ struct kap_str kap_input_log_unfinished_queries(const struct kap_input_log *log)
     return kap_buf_str(&log->files.unfinished_queries);
 }
 
-/* Both have the time of the latest entry, as members compare these times to find the one with the latest points. */
+/* This entry and those of responses have the time of the latest entry, because members compare these times to find who
+ * has the newest points. */
 void kap_input_log_note_responses_from(struct kap_input_log *log, int64_t position_ns)
 {
     kap_lock(&log->lock);
@@ -310,16 +359,18 @@ void kap_input_log_resume(struct kap_input_log *log)
     kap_unlock(&log->lock);
 }
 
-/* --- bookmarks --- */
+/* --- Bookmarks --- */
 
-/* Under the lock, as is the next one. */
+/* Returns true unless the disk is too slow or has just failed. The rate limit does not matter. The caller holds
+ * `lock`. */
 static bool is_disk_usable(const struct kap_input_log *log, int64_t now_ns)
 {
     return log->files.log.waiting.n < WAITING_BYTES &&
            (log->reason == ABOVE_RATE || now_ns >= atomic_load(&log->refuses_until_ns));
 }
 
-/* With the time of the latest entry, as members compare these times. A log without entries has no points that could count twice. */
+/* Records the bookmarks if they have changed. The entry has the time of the latest one, because members compare these
+ * times. An empty log records nothing, as it has no points that could be read twice. The caller holds `lock`. */
 static void note_bookmarks(struct kap_input_log *log)
 {
     if (log->bookmarks.noted != log->bookmarks.changes && log->stats.last_ns)
@@ -392,9 +443,10 @@ bool kap_input_log_sync_bookmarks(struct kap_input_log *log)
     return is_synced;
 }
 
-/* --- writing --- */
+/* --- Writing to the disk --- */
 
-/* What waits refers to names that the disk has not taken, so it is lost too. Under both locks. */
+/* Handles a failed write of `points` points. The entries that were queued meanwhile are dropped too, because they refer
+ * to names that did not reach the disk. The caller holds both locks. */
 static void handle_write_failure(struct kap_input_log *log, uint64_t points, const struct kap_error *err)
 {
     const int64_t now_ns = kap_clock_mono(log->clock);
@@ -409,7 +461,9 @@ static void handle_write_failure(struct kap_input_log *log, uint64_t points, con
     refuse_until(log, now_ns + RETRY_NS, DISK_FAILS);
 }
 
-/* Under both locks, before stats.first_ns becomes `first_ns`. A log that is full at the start has deleted segments before. */
+/* Updates `is_full`, and also `deleted_ns` and `lost_ns` if segments were deleted. A log that is full at the start is
+ * taken to have deleted segments before. The caller holds both locks, and sets `stats.first_ns` to `first_ns`
+ * afterwards. */
 static void note_deletion(struct kap_input_log *log, int64_t first_ns)
 {
     struct kap_input_log_stats *s = &log->stats;
@@ -421,7 +475,7 @@ static void note_deletion(struct kap_input_log *log, int64_t first_ns)
     s->lost_ns = KAP_MAX(s->lost_ns, lost_ns);
 }
 
-/* Under the lock of the files. */
+/* Deletes the segments that exceed the size or age limit, and updates the statistics. The caller holds `files_lock`. */
 static void apply_limits(struct kap_input_log *log)
 {
     struct kap_seglog *all = &log->files.log;
@@ -437,7 +491,8 @@ static void apply_limits(struct kap_input_log *log)
     kap_unlock(&log->lock);
 }
 
-/* `is_idle`: a segment that is old enough is sealed, so that it can be deleted in time. */
+/* Writes all queued entries, and applies the limits. With `is_idle`, it also seals a segment that is old enough, so
+ * that it can be deleted in time. */
 static void write_waiting(struct kap_input_log *log, bool is_idle)
 {
     struct kap_error err;
@@ -483,6 +538,7 @@ bool kap_input_log_sync(struct kap_input_log *log)
     return is_synced;
 }
 
+/* The main loop of the writing thread. It also wakes without entries, to seal and delete old segments. */
 static void *run_writer(void *arg)
 {
     struct kap_input_log *log = arg;
@@ -495,7 +551,8 @@ static void *run_writer(void *arg)
         const bool is_idle = log->files.log.waiting.n == 0;
         log->is_sleeping = false;
         kap_unlock(&log->lock);
-        /* After a single entry the pause would only wake this thread once more. */
+        /* Pause to gather entries only if they keep arriving. After a single entry, the pause would just wake this
+         * thread once more. */
         const bool should_gather = kap_clock_mono(&kap_clock_system) - written_ns < 2 * GATHER_NS;
         write_waiting(log, is_idle);
         written_ns = kap_clock_mono(&kap_clock_system);
@@ -507,7 +564,7 @@ static void *run_writer(void *arg)
     return NULL;
 }
 
-/* --- figures --- */
+/* --- Statistics --- */
 
 struct kap_input_log_stats kap_input_log_stats(struct kap_input_log *log)
 {
@@ -535,8 +592,9 @@ bool kap_input_log_get_warning(struct kap_input_log *log, struct kap_buf *ret)
     return warns;
 }
 
-/* --- life --- */
+/* --- Opening and closing --- */
 
+/* Appends one record of the old journal to the log, without the rate limit. */
 static void add_old_points(void *ctx, int64_t time_ns, const struct kap_line_batch *points)
 {
     struct kap_input_log *log = ctx;
@@ -548,7 +606,8 @@ static void add_old_points(void *ctx, int64_t time_ns, const struct kap_line_bat
         kap_input_log_flush(log);
 }
 
-/* A start that was interrupted has converted the records up to the latest entry. */
+/* Copies the input journal of version 0.2.0 into the log, and deletes it if no point was lost. An interrupted start has
+ * already converted the records up to the log's latest entry, so those are skipped. */
 static void convert_old_journal(struct kap_input_log *log)
 {
     if (!kap_old_journal_read(log->files.log.folder, log->files.last_ns, add_old_points, log))
@@ -558,6 +617,7 @@ static void convert_old_journal(struct kap_input_log *log)
         kap_old_journal_remove(log->files.log.folder);
 }
 
+/* Opens the files, restores what the previous process has recorded, and starts the writing thread. */
 static enum kap_status start_log(struct kap_input_log *log, const struct kap_input_log_options *opts,
                                  struct kap_error *err)
 {

@@ -1,3 +1,5 @@
+/* Reads and deletes the input journal of version 0.2.0, which the input log converts at the start. old_journal.h
+ * describes its format. */
 #include "inputs/log/old_journal.h"
 
 #include "base/mem.h"
@@ -7,6 +9,7 @@
 #include "storage/journal.h"
 #include "storage/journal_file.h"
 
+/* The state of kap_old_journal_read(), for read_record(). */
 struct reading {
     struct kap_own_series series;
     struct kap_line_parser *parser;
@@ -15,6 +18,7 @@ struct reading {
     void *ctx;
 };
 
+/* Returns the number of the journal's files, and deletes them if `should_remove` is set. */
 static size_t count_files(const char *folder, bool should_remove)
 {
     size_t n;
@@ -24,6 +28,7 @@ static size_t count_files(const char *folder, bool should_remove)
     return n;
 }
 
+/* Decodes one record, and passes its points to the callback. A record with damaged names is skipped. */
 static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
 {
     struct reading *r = ctx;
@@ -42,7 +47,7 @@ bool kap_old_journal_read(const char *folder, int64_t after_ns,
 {
     const struct kap_journal_options options = { .folder = folder, .max_bytes = UINT64_MAX };
     struct kap_journal *journal;
-    struct kap_error ignored; /* the files stay for the next start */
+    struct kap_error ignored; /* After an error the files stay for the next start. */
     if (count_files(folder, false) == 0 || kap_journal_open(&options, &journal, &ignored) != KAP_OK)
         return false;
     struct reading r = { .parser = kap_line_parser_new(), .fn = fn, .ctx = ctx };

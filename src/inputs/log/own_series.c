@@ -1,3 +1,5 @@
+/* A series cache without a size limit, and a map of its sources, for reading the input log without an engine.
+ * own_series.h describes the interface. */
 #include "inputs/log/own_series.h"
 
 #include "base/map.h"

@@ -1,3 +1,6 @@
+/* Reads the segment files of the input log; reader.h describes readers and cursors, and entries.h the format. Segments
+ * and entries list the number and time range of their points for each measurement (*spans*), so those without matching
+ * points are skipped without decoding them. */
 #include "inputs/log/reader.h"
 
 #include "base/activity.h"
@@ -5,6 +8,7 @@
 #include "base/data/binary.h"
 #include "inputs/log/entries.h"
 
+/* A segment file as it was when the reader was opened. Nothing after `bytes` is read as points. */
 struct segment {
     uint64_t number, bytes;
     struct kap_log_summary summary;
@@ -12,11 +16,11 @@ struct segment {
 
 struct kap_log_reader {
     char *folder;
-    struct segment *v; /* the oldest first */
+    struct segment *v; /* The oldest is first. */
     size_t n;
 };
 
-/* --- life --- */
+/* --- Opening and closing a reader --- */
 
 struct kap_log_reader *kap_log_reader_open(const char *folder)
 {
@@ -56,9 +60,10 @@ int64_t kap_log_reader_last_stop(const struct kap_log_reader *r)
     return stop_ns;
 }
 
-/* --- what is worth reading --- */
+/* --- Selecting segments and entries --- */
 
-/* `names` NULL: of any family. */
+/* Returns true if the span has points in the query's time range, and its measurement is selected. If `names` is NULL,
+ * any measurement counts. */
 static bool is_wanted(const struct kap_log_query *q, const struct kap_logged_names *names,
                       const struct kap_logged_span *s)
 {
@@ -66,6 +71,7 @@ static bool is_wanted(const struct kap_log_query *q, const struct kap_logged_nam
            (!names || (s->family < names->nfamilies && names->families[s->family].source));
 }
 
+/* Returns true if the segment may have points for the query. `names` may be NULL, as for is_wanted(). */
 static bool has_wanted_points(const struct kap_log_query *q, const struct kap_logged_names *names,
                               const struct segment *s)
 {
@@ -89,6 +95,7 @@ static bool is_entry_wanted(const struct kap_log_query *q, const struct kap_logg
     return false;
 }
 
+/* Returns the index of the oldest segment that the query's `most_bytes` allows. */
 static size_t find_first_segment(const struct kap_log_reader *r, const struct kap_log_query *q)
 {
     size_t first = r->n;
@@ -97,9 +104,10 @@ static size_t find_first_segment(const struct kap_log_reader *r, const struct ka
     return first;
 }
 
-/* --- reading --- */
+/* --- Reading segments --- */
 
-/* Opens a segment and reads its names. False: it is gone, or has no wanted points. */
+/* Opens a segment, reads its dictionary of names into `ret`, and asks the query which measurements it selects. Returns
+ * false if the segment is gone, or has no matching points. */
 static bool begin_segment(const struct kap_log_reader *r, const struct kap_log_query *q, const struct segment *s,
                           struct kap_segment_reader *file, struct kap_logged_names *ret)
 {
@@ -117,7 +125,8 @@ static bool begin_segment(const struct kap_log_reader *r, const struct kap_log_q
     return has_wanted_points(q, ret, s);
 }
 
-/* Entries that were added after the reader was opened may need names that its summary does not list. */
+/* Passes the matching entries of a segment to `fn`, and returns false if `fn` did. Entries that were added after the
+ * reader was opened are not read, because they may need names that the summary does not list. */
 static bool read_points(const struct kap_log_query *q, const struct segment *s, struct kap_segment_reader *file,
                         struct kap_logged_names *names,
                         bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points))
@@ -163,16 +172,19 @@ void kap_log_reader_each_segment(const struct kap_log_reader *r, const struct ka
     }
 }
 
-/* --- cursors --- */
+/* --- Cursors --- */
 
 struct kap_log_cursor {
     const char *folder;
     struct kap_log_query query;
-    struct kap_segment_reader file; /* It keeps its number while it is closed. */
+    /* The current segment. While it is closed, its `number` still says after which segment to continue. */
+    struct kap_segment_reader file;
+    /* The dictionary of the current segment, as far as it has been read. */
     struct kap_logged_names names;
     struct kap_log_entry_info info;
 };
 
+/* Returns true if the segment is sealed and has no entry later than `time_ns`. */
 static bool ends_by(const char *folder, uint64_t number, int64_t time_ns)
 {
     struct kap_segment_reader file;
@@ -203,13 +215,15 @@ void kap_log_cursor_close(struct kap_log_cursor *c)
     kap_free(c);
 }
 
+/* Records a gap at the cursor's current position. */
 static void note_damage(struct kap_log_cursor *c)
 {
     c->info.gap_ns = KAP_MAX(c->info.arrived_ns, c->query.after_ns);
 }
 
-/* At the end of what was known of a segment. A segment is complete once a later one exists, so the folder is listed first.
- * False: the log ends here for now. */
+/* Called at the known end of a segment. Checks whether the segment has grown, and otherwise opens the next one. Returns
+ * false if the log ends here for now. The folder is listed before that check, because a segment is certain to be
+ * complete only once a later one exists. */
 static bool find_more_entries(struct kap_log_cursor *c)
 {
     size_t n, next = 0;
@@ -225,7 +239,8 @@ static bool find_more_entries(struct kap_log_cursor *c)
     kap_logged_names_done(&c->names);
     kap_segment_close(&c->file);
     (void)kap_segment_open(&kap_log_format, c->folder, numbers[next], &c->file);
-    if (!c->file.has_first_line && next + 1 == n) { /* It is being begun, and has no entries yet. */
+    /* The newest segment is just being created, and has no entries yet. */
+    if (!c->file.has_first_line && next + 1 == n) {
         kap_segment_close(&c->file);
         c->file.number--;
         return false;
@@ -235,7 +250,8 @@ static bool find_more_entries(struct kap_log_cursor *c)
     return true;
 }
 
-/* True: the entry has wanted points. */
+/* Processes one entry: records gaps, extends the dictionary, or decodes points. Returns true if `points` has received
+ * matching points. */
 static bool decode_entry(struct kap_log_cursor *c, const struct kap_entry *e, struct kap_line_batch *points)
 {
     size_t known = c->names.nfamilies;
@@ -274,8 +290,10 @@ bool kap_log_cursor_read(struct kap_log_cursor *c, int64_t until_ns, struct kap_
     return is_found;
 }
 
-/* --- responses --- */
+/* --- Responses --- */
 
+/* Appends the segment's responses after `after_ns` to `all`, whose capacity is `*cap`, and sets `all->from_ns` if the
+ * segment records it. */
 static void read_responses(struct kap_segment_reader *file, int64_t after_ns, struct kap_logged_responses *all,
                            size_t *cap)
 {
@@ -295,7 +313,7 @@ struct kap_logged_responses kap_log_reader_responses(const struct kap_log_reader
                                                      size_t max_count)
 {
     struct kap_logged_responses all = { 0 };
-    int64_t left_out_ns = q->after_ns; /* The responses that are left out are for points up to this position. */
+    int64_t left_out_ns = q->after_ns; /* The responses that are not returned are for points up to this position. */
     size_t cap = 0;
     const struct segment *first = r->v + find_first_segment(r, q);
     for (const struct segment *s = r->v; s < r->v + r->n; s++) {

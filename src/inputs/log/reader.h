@@ -1,6 +1,13 @@
-/* Reads the input log by measurement and by the time of the data or of their arrival. It only reads files, so it works
- * in any process, while the server writes. A segment that has been deleted meanwhile is skipped, as is the rest of a damaged one.
- * Ownership: the caller's. Threads: one at a time. */
+/* Reads the input log, which stores the points that this server has received (log.h). Points are selected by
+ * measurement, by their timestamps and by their time of arrival. There are two ways:
+ * - A *reader* sees the segment files as they were when it was opened, and uses their summaries to skip what a query
+ *   does not need.
+ * - A *cursor* reads entry by entry, and follows the log while that grows.
+ *
+ * Both only read files, so they work in any process while the server writes. A segment that has been deleted meanwhile
+ * is skipped, as is the rest of a damaged one. A *family* is one measurement of one database and retention policy.
+ *
+ * The caller owns readers and cursors. One thread at a time may use each. */
 #ifndef KAP_INPUTS_LOG_READER_H
 #define KAP_INPUTS_LOG_READER_H
 
@@ -8,56 +15,76 @@
 
 struct kap_log_reader;
 
+/* Selects the points to read. */
 struct kap_log_query {
-    struct kap_series_cache *cache; /* gets the series that are read */
-    /* NULL: the points of this measurement are not wanted. */
+    /* The cache in which the series of the points are interned. */
+    struct kap_series_cache *cache;
+    /* Returns the source (database and retention policy) for the points of a family, or NULL to skip them. */
     const struct kap_source *(*source_of)(void *ctx, const struct kap_logged_family *f);
-    void *ctx;              /* also of the function that gets the result */
-    int64_t from_ns, to_ns; /* of the data, with both ends. Other points of the same writes may come too */
-    int64_t after_ns;       /* only what has arrived later */
-    int64_t until_ns;       /* and not later than this; 0: any */
-    uint64_t most_bytes;    /* only the newest segments, until they have so many; 0: all */
+    /* Passed to `source_of`, and to the function that receives the results. */
+    void *ctx;
+    /* The range of timestamps, including both ends. Other points of the same writes may be returned too. */
+    int64_t from_ns, to_ns;
+    /* Only points that arrived after this time are read. */
+    int64_t after_ns;
+    /* Only points that arrived up to this time are read. 0 means no limit. */
+    int64_t until_ns;
+    /* Only the newest segments are read, until their sizes add up to this. 0 means all. */
+    uint64_t most_bytes;
 };
 
-struct kap_log_reader *kap_log_reader_open(const char *folder); /* a missing folder is an empty log */
-void kap_log_reader_close(struct kap_log_reader *r);            /* NULL is fine */
-/* The points up to this time of arrival are in the checkpoints of a clean stop; 0: there was none. */
+/* Opens a reader. A missing folder counts as an empty log. */
+struct kap_log_reader *kap_log_reader_open(const char *folder);
+void kap_log_reader_close(struct kap_log_reader *r); /* Accepts NULL. */
+/* Returns the time of arrival up to which a clean stop has saved all points in checkpoints, or 0 if the log records no
+ * such stop. */
 int64_t kap_log_reader_last_stop(const struct kap_log_reader *r);
 
-/* Calls fn with the points of each entry, in the order of their arrival. It may take the batch, and leave a zeroed one; its series
- * then need a pin from before this call. False ends the call. */
+/* Calls `fn` with the points of each matching entry in the order of arrival, until it returns false. `fn` may keep the
+ * batch and leave a zeroed one in its place. Its series then stay valid only with a pin (kap_series_pin()) from before
+ * this call. */
 void kap_log_reader_each_batch(const struct kap_log_reader *r, const struct kap_log_query *q,
                                bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points));
-/* Calls fn with the names of each segment, the newest first, and with its points by family. Reads no points. */
+/* Calls `fn` for each segment with matching points, the newest first, until it returns false. `fn` gets the segment's
+ * dictionary of names, and the number and time range of the points of each family. No points are read. */
 void kap_log_reader_each_segment(const struct kap_log_reader *r, const struct kap_log_query *q,
                                  bool (*fn)(void *ctx, struct kap_logged_names *names,
                                             const struct kap_logged_span *spans, size_t nspans));
 
-/* A cursor reads entry by entry, and follows the log while that grows. It ignores `until_ns` and `most_bytes` of the query. */
+/* A cursor ignores `until_ns` and `most_bytes` of its query. */
 struct kap_log_cursor;
+/* Describes the entry that a cursor has read last. */
 struct kap_log_entry_info {
     int64_t arrived_ns;
-    bool is_read;   /* a task was reading the database */
-    int64_t gap_ns; /* the latest time of arrival so far next to which points are missing; 0: there is none */
+    bool is_read;   /* A task was reading the database when the points arrived. */
+    int64_t gap_ns; /* The latest time of arrival so far next to which points are missing, or 0. */
 };
-struct kap_log_cursor *kap_log_cursor_open(const char *folder, const struct kap_log_query *q); /* borrows the folder */
-/* Replaces the points of the batch, whose series need a pin from before this call. False: the files have no further entry up to
- * that time of arrival. *ret is set in both cases. */
+
+/* Opens a cursor before the first entry that arrived after `q->after_ns`. `folder` is borrowed until the cursor is
+ * closed. */
+struct kap_log_cursor *kap_log_cursor_open(const char *folder, const struct kap_log_query *q);
+/* Replaces the contents of `points` with the next matching entry. The series stay valid only with a pin from before
+ * this call. Returns false if the files have no further entry that arrived up to `until_ns`. `*ret` is set in both
+ * cases. */
 bool kap_log_cursor_read(struct kap_log_cursor *c, int64_t until_ns, struct kap_line_batch *points,
                          struct kap_log_entry_info *ret);
 void kap_log_cursor_close(struct kap_log_cursor *c);
 
+/* The logged results of requests that tasks have made, such as those of httpPost nodes. Each has the key of its request
+ * and a result code (base/shared_call.h). */
 struct kap_logged_responses {
     struct kap_logged_response {
         uint64_t key;
         int64_t code;
-        int64_t after_ns; /* the time of the entry before it */
-    } * v;                /* the oldest first; the caller frees it */
+        /* Time of the entry before this response. */
+        int64_t after_ns;
+        /* The oldest is first. The caller frees the array. */
+    } * v;
     size_t n;
-    int64_t
-        from_ns; /* they answer all requests that were made for points from this position on; 0: that is not known */
+    /* The array has the responses to all requests for points from this position on. 0 if no such position is known. */
+    int64_t from_ns;
 };
-/* The newest responses, `most` at most. Uses only `after_ns` and `most_bytes` of the query. */
+/* Returns the newest responses, at most `max_count` of them. Only `after_ns` and `most_bytes` of the query apply. */
 struct kap_logged_responses kap_log_reader_responses(const struct kap_log_reader *r, const struct kap_log_query *q,
                                                      size_t max_count);
 

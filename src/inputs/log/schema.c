@@ -1,3 +1,5 @@
+/* Lists the databases, measurements, fields and tags in the input log as JSON; schema.h describes the interface. It
+ * first merges the dictionaries of names of all segments by measurement, and then writes them sorted by name. */
 #include "inputs/log/schema.h"
 
 #include "base/map.h"
@@ -5,30 +7,38 @@
 #include "inputs/log/own_series.h"
 #include "inputs/log/reader.h"
 
+/* What all segments have of one measurement. */
 struct measurement {
     const struct kap_source *source;
     struct kap_str name;
+    /* The number and time range of its points. */
     struct kap_logged_span span;
-    struct kap_map *fields; /* a set of names, each followed by a null character and its type */
-    struct kap_map *series; /* struct kap_tags, by their hashes */
+    /* A set. Each key is a field's name, a null character, and a byte with the field's type. */
+    struct kap_map *fields;
+    /* Maps the hash of each series' tags to its `kap_tags`. */
+    struct kap_map *series;
 };
 
+/* The listing while it is collected. */
 struct schema {
     const struct kap_log_schema_query *q;
     struct kap_own_series own;
     struct kap_arena *arena;
-    struct kap_map *measurements; /* by the ID of the source and the name */
+    /* Maps the ID of the source, followed by the name, to a `measurement`. */
+    struct kap_map *measurements;
     size_t nseries;
+    /* There are more series than the query's `most_series`. */
     bool is_truncated;
 };
 
-/* --- collecting --- */
+/* --- Collecting --- */
 
 static bool passes_filter(struct kap_str wanted, struct kap_str name)
 {
     return wanted.n == 0 || kap_str_eq(wanted, name);
 }
 
+/* Callback of the reader: returns the source of a measurement that passes the filters, otherwise NULL. */
 static const struct kap_source *select_source(void *ctx, const struct kap_logged_family *f)
 {
     struct schema *s = ctx;
@@ -37,6 +47,7 @@ static const struct kap_source *select_source(void *ctx, const struct kap_logged
     return is_wanted ? kap_own_series_source(&s->own, f->db, f->rp) : NULL;
 }
 
+/* Finds or creates the measurement, and adds the number and time range of its points in one segment. */
 static struct measurement *add_span(struct schema *s, const struct kap_logged_family *f,
                                     const struct kap_logged_span *span)
 {
@@ -68,6 +79,7 @@ static void add_fields(struct measurement *m, const struct kap_logged_shape *sha
     }
 }
 
+/* Adds a series to its measurement, unless it is known already or the limit of series is reached. */
 static void add_series(struct schema *s, struct measurement *m, const struct kap_series *series)
 {
     const struct kap_tags *tags = kap_series_tags(series);
@@ -81,6 +93,7 @@ static void add_series(struct schema *s, struct measurement *m, const struct kap
     s->nseries++;
 }
 
+/* Callback of the reader: merges the measurements, fields and series of one segment into the listing. */
 static bool add_segment(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans, size_t nspans)
 {
     struct schema *s = ctx;
@@ -100,7 +113,7 @@ static bool add_segment(void *ctx, struct kap_logged_names *names, const struct 
     return true;
 }
 
-/* --- writing --- */
+/* --- Writing JSON --- */
 
 static int compare_strings(const void *a, const void *b)
 {
@@ -137,7 +150,8 @@ static int compare_tags(const void *a, const void *b)
     return x->key == y->key ? kap_str_cmp(x->val, y->val) : kap_sym_cmp(x->key, y->key);
 }
 
-/* The tags are sorted. Returns the index after those with the key of the i-th. */
+/* Writes the tag of `v[i]` with its first distinct values and the number of all. `v` must be sorted by key and value.
+ * Returns the index of the next key. */
 static size_t write_tag(const struct kap_tag *v, size_t i, size_t n, size_t most_values, struct kap_json *j)
 {
     const size_t first = i;
@@ -205,6 +219,7 @@ static int compare_measurements(const void *a, const void *b)
     return cmp ? cmp : kap_str_cmp(x->name, y->name);
 }
 
+/* Opens the object {"name":name,key:[ which end_list() closes. */
 static void begin_list(struct kap_json *j, const struct kap_sym *name, const char *key)
 {
     kap_json_object(j);
@@ -220,6 +235,7 @@ static void end_list(struct kap_json *j)
     kap_json_object_end(j);
 }
 
+/* Writes the sorted measurements, nested by database and retention policy. */
 static void write_databases(struct measurement *const *v, size_t n, size_t most_values, struct kap_json *j)
 {
     kap_json_array(j);
@@ -238,7 +254,7 @@ static void write_databases(struct measurement *const *v, size_t n, size_t most_
     kap_json_array_end(j);
 }
 
-/* --- the whole --- */
+/* --- The entry point --- */
 
 static void collect_schema(const char *folder, struct schema *s)
 {

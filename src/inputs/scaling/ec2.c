@@ -1,4 +1,6 @@
-/* Auto Scaling groups of EC2. https://docs.aws.amazon.com/autoscaling/ec2/APIReference/API_SetDesiredCapacity.html */
+/* Reads and sets the desired capacity of an EC2 Auto Scaling group, for the ec2Autoscale node. This is one of the
+ * scalers of scaling.h; its `cluster` argument is an [[ec2]] section of the configuration (struct kap_aws).
+ * https://docs.aws.amazon.com/autoscaling/ec2/APIReference/API_SetDesiredCapacity.html */
 #include "inputs/scaling/scaling.h"
 
 #include "base/percent.h"
@@ -27,7 +29,7 @@ static enum kap_status get_replicas(const void *cluster, const struct kap_scale_
                : kap_fail(err, KAP_ENOTFOUND, "there is no Auto Scaling group \"%.*s\"", KAP_STR_ARG(target->name));
 }
 
-/* The node has cooldowns of its own. */
+/* Sets the desired capacity. The group's cooldown is ignored, because the autoscale node applies its own. */
 static enum kap_status set_replicas(const void *cluster, const struct kap_scale_target *target, int64_t replicas,
                                     struct kap_error *err)
 {

@@ -1,4 +1,6 @@
-/* Workloads of Kubernetes, by their scale subresource.
+/* Reads and sets the number of replicas of a Kubernetes workload through its scale subresource, for the k8sAutoscale
+ * node. This is one of the scalers of scaling.h; its `cluster` argument is a [[kubernetes]] section of the
+ * configuration (struct kap_kubernetes).
  * https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/deployment-v1/ */
 #include "inputs/scaling/scaling.h"
 
@@ -6,18 +8,20 @@
 #include "base/percent.h"
 #include "inputs/scraping/kubernetes.h"
 
+/* Gets the target's scale subresource, or patches it if `patch` is not empty. The caller owns the JSON response in
+ * `*ret`. */
 static enum kap_status request_scale(const struct kap_kubernetes *k, const struct kap_scale_target *target,
                                      struct kap_str patch, json_t **ret, struct kap_error *err)
 {
     const char *group = kap_str_is(target->kind, "replicationcontrollers") ? "api/v1" : "apis/apps/v1";
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_addf(&path, "/%s/namespaces/%.*s/%.*s/", group, KAP_STR_ARG(target->namespace), KAP_STR_ARG(target->kind));
-    kap_url_escape(&path, target->name); /* of a tag, maybe */
+    kap_url_escape(&path, target->name); /* The name may come from a tag of a point. */
     kap_buf_adds(&path, "/scale");
     return kap_kubernetes_call(k, path.p, patch, NULL, ret, err);
 }
 
-/* Fields that are zero are left out. */
+/* Reads `spec.replicas`. Kubernetes omits that field if it is 0, so a missing one counts as 0. */
 static enum kap_status get_replicas(const void *cluster, const struct kap_scale_target *target, int64_t *ret,
                                     struct kap_error *err)
 {

@@ -1,9 +1,13 @@
+/* Implements scaling.h, which reads and sets the number of replicas of a workload. Each function finds the scaler for
+ * the kind of cluster (Kubernetes, Swarm or EC2) and the cluster's section in the configuration, and passes the call
+ * on. */
 #include "inputs/scaling/scaling.h"
 
 #include "inputs/scraping/discovery.h"
 
 static const struct kap_scaler *const scalers[] = { &kap_scaler_kubernetes, &kap_scaler_swarm, &kap_scaler_ec2 };
 
+/* Returns the scaler whose configuration section has that name, which must exist. */
 static const struct kap_scaler *find_scaler(const char *service)
 {
     size_t i = 0;
@@ -12,7 +16,7 @@ static const struct kap_scaler *find_scaler(const char *service)
     return scalers[i];
 }
 
-/* NULL: *err says why. */
+/* Returns the scaler's configuration section with that ID. Returns NULL and sets `err` if it is missing or disabled. */
 static const void *find_cluster(const struct kap_config *config, const struct kap_scaler *s, struct kap_str id,
                                 struct kap_error *err)
 {

@@ -1,4 +1,6 @@
-/* [[swarm]]: services of a Docker Swarm. https://docs.docker.com/reference/api/engine/ (Service) */
+/* Reads and sets the number of replicas of a Docker Swarm service, for the swarmAutoscale node, and defines the
+ * [[swarm]] section of the configuration. This is one of the scalers of scaling.h. See "Service" in
+ * https://docs.docker.com/reference/api/engine/ */
 #include "inputs/scaling/scaling.h"
 
 #include "base/duration.h"
@@ -7,13 +9,15 @@
 #include "inputs/scraping/discovery.h"
 #include "config/http_client.h"
 
+/* One [[swarm]] section. `props` describes its options. */
 struct swarm {
     struct kap_discovery head;
     struct kap_strings servers;
     struct kap_input_tls tls;
 };
 
-/* The first server that does it. `post` "": a question. */
+/* Sends a request to each server in turn until one succeeds. It is a POST of `body`, or a GET if that is empty. The
+ * caller owns the JSON response in `*ret`. */
 static enum kap_status send_request(const struct swarm *s, const char *path, struct kap_str body, json_t **ret,
                                     struct kap_error *err)
 {
@@ -32,7 +36,8 @@ static enum kap_status send_request(const struct swarm *s, const char *path, str
     return st;
 }
 
-/* The service, and in it how many copies there are to be; *ret is owned. */
+/* Fetches the description of a service into `*ret`, which the caller owns. `*ret_replicated` points to the object in it
+ * that has the number of replicas. Fails if the service is not in replicated mode. */
 static enum kap_status fetch_service(const struct swarm *s, struct kap_str name, json_t **ret, json_t **ret_replicated,
                                      struct kap_error *err)
 {
@@ -59,7 +64,8 @@ static enum kap_status get_replicas(const void *cluster, const struct kap_scale_
     return KAP_OK;
 }
 
-/* All settings of the service are sent back with their version, so that a change by another client is not undone. */
+/* Sets the number of replicas by sending back the service's whole specification. The request includes the version that
+ * was read, so that a concurrent change by another client is not undone. */
 static enum kap_status set_replicas(const void *cluster, const struct kap_scale_target *target, int64_t replicas,
                                     struct kap_error *err)
 {
@@ -100,7 +106,7 @@ enum kap_status kap_swarm_test_connection(const struct kap_config *config, struc
     return kap_fail(err, KAP_ENOTFOUND, "unknown swarm cluster \"%.*s\"", KAP_STR_ARG(id));
 }
 
-/* ---- the section ---- */
+/* --- The [[swarm]] section --- */
 
 static void set_defaults(void *config)
 {

@@ -1,3 +1,5 @@
+/* Sends requests to the Query API of AWS, signed by libcurl, and extracts values from the XML responses with Expat. See
+ * aws.h; the credentials come from aws_credentials.c. */
 #include "inputs/scraping/aws.h"
 
 #include "base/duration.h"
@@ -9,13 +11,14 @@
 const struct kap_aws_service kap_aws_ec2 = { "ec2", "AWS_ENDPOINT_URL_EC2", "2016-11-15" };
 const struct kap_aws_service kap_aws_autoscaling = { "autoscaling", "AWS_ENDPOINT_URL_AUTO_SCALING", "2011-01-01" };
 
-/* ---- reading ---- */
+/* --- XML responses --- */
 
+/* The state of kap_aws_find_elements() during parsing. */
 struct xml_search {
     const char *wanted_path;
     void (*found)(void *ctx, struct kap_str text);
     void *ctx;
-    struct kap_buf path, text; /* "Response/item"; of the element */
+    struct kap_buf path, text; /* The path of the current element, such as "Response/item", and its text so far. */
 };
 
 static void on_element_start(void *data, const XML_Char *name, const XML_Char **attributes)
@@ -56,7 +59,7 @@ enum kap_status kap_aws_find_elements(struct kap_str xml, const char *path,
     return st;
 }
 
-/* ---- asking ---- */
+/* --- Requests --- */
 
 char *kap_aws_make_url(const struct kap_aws *a, const struct kap_aws_service *service)
 {

@@ -1,3 +1,6 @@
+/* Finds the credentials for requests to AWS in the usual sources of Amazon's own clients: the configuration, the
+ * environment, a web identity, the shared credentials file, and the role of the container or the EC2 instance. aws.h
+ * gives the order. Nothing is cached. */
 #include "inputs/scraping/aws.h"
 
 #include "base/duration.h"
@@ -8,8 +11,8 @@
 
 #include <stdio.h>
 
-#define INSTANCE_METADATA_URL "http://169.254.169.254" /* the metadata service of an instance */
-#define CONTAINER_METADATA_URL "http://169.254.170.2"  /* the same for a container of ECS */
+#define INSTANCE_METADATA_URL "http://169.254.169.254" /* The metadata service of an EC2 instance. */
+#define CONTAINER_METADATA_URL "http://169.254.170.2"  /* The credentials service of an ECS container. */
 #define TOKEN_BYTES 65536
 #define METADATA_TIMEOUT_NS (2 * KAP_S)
 
@@ -21,6 +24,7 @@ void kap_aws_credentials_done(struct kap_aws_credentials *c)
     *c = (struct kap_aws_credentials){ 0 };
 }
 
+/* Copies the credentials to `*ret`. Returns false and copies nothing if the key or the secret is empty. */
 static bool copy_credentials(struct kap_aws_credentials *ret, struct kap_str key, struct kap_str secret,
                              struct kap_str token)
 {
@@ -32,15 +36,17 @@ static bool copy_credentials(struct kap_aws_credentials *ret, struct kap_str key
     return true;
 }
 
+/* Returns the value of an environment variable, or "" if it is not set. */
 static struct kap_str get_env(const char *name)
 {
     const char *v = getenv(name);
     return kap_str(v ? v : "");
 }
 
-/* ---- the shared credentials file ----
- * https://docs.aws.amazon.com/cli/latest/userguide/cli-configure-files.html */
+/* --- The shared credentials file --- */
 
+/* Returns the name of the profile to use. The file's format is described at
+ * https://docs.aws.amazon.com/cli/latest/userguide/cli-configure-files.html */
 static struct kap_str get_profile_name(const struct kap_aws *a)
 {
     const struct kap_str given = a->profile.n ? a->profile : get_env("AWS_PROFILE");
@@ -54,7 +60,8 @@ static FILE *open_credentials_file(void)
     return fopen(path, "re");
 }
 
-/* "NAME = VALUE" */
+/* Parses a line "NAME = VALUE". If it sets the key, the secret or the token, stores the value in that element of
+ * `values`. */
 static void read_setting(struct kap_str line, struct kap_buf values[3])
 {
     static const char *const names[] = { "aws_access_key_id", "aws_secret_access_key", "aws_session_token" };
@@ -93,9 +100,10 @@ static bool load_from_file(const struct kap_aws *a, struct kap_aws_credentials *
     return ok;
 }
 
-/* ---- the role of this instance ----
- * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/configuring-instance-metadata-service.html (version 2) */
+/* --- The role of the EC2 instance --- */
 
+/* Sends one request to the instance metadata service (version 2), and returns whether it has succeeded. See
+ * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/configuring-instance-metadata-service.html */
 static bool request_metadata(const char *method, const char *path, const char *header, struct kap_str value,
                              const _Atomic bool *cancel, struct kap_buf *ret)
 {
@@ -114,6 +122,8 @@ static bool request_metadata(const char *method, const char *path, const char *h
     return kap_input_request_send(&r, METADATA_TIMEOUT_NS, cancel, &status, ret, &err) == KAP_OK && status == 200;
 }
 
+/* Fetches a session token for the metadata service, then the name of the instance's role, and then the keys of that
+ * role. */
 static bool fetch_from_instance(const _Atomic bool *cancel, struct kap_aws_credentials *ret)
 {
     static const char header[] = "X-aws-ec2-metadata-token", roles_path[] = "meta-data/iam/security-credentials/";
@@ -131,10 +141,10 @@ static bool fetch_from_instance(const _Atomic bool *cancel, struct kap_aws_crede
     return ok;
 }
 
-/* ---- the role of this container: ECS and EKS ----
- * https://docs.aws.amazon.com/sdkref/latest/guide/feature-container-credentials.html */
+/* --- The role of the container, in ECS and EKS --- */
 
-/* Without TLS the token may only go to this machine and to the two agents. */
+/* Returns whether the container's authorization token may be sent to the URL. Without TLS it may only go to this
+ * machine, or to the agent of ECS or EKS. */
 static bool is_trusted(struct kap_str url)
 {
     static const char *const prefixes[] = {
@@ -151,12 +161,14 @@ static enum kap_status read_container_token(struct kap_buf *ret, struct kap_erro
 {
     const struct kap_str file = get_env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
     if (file.n)
-        return kap_text_read_file(file.p, TOKEN_BYTES, ret, err); /* it is renewed from time to time */
+        return kap_text_read_file(file.p, TOKEN_BYTES, ret, err); /* The token is rotated, so it is read each time. */
     kap_buf_add(ret, get_env("AWS_CONTAINER_AUTHORIZATION_TOKEN"));
     return KAP_OK;
 }
 
-/* KAP_ENOTFOUND: this is no such container. One that is does not take the role of the machine below it. */
+/* Fetches the credentials of the container's role. Returns KAP_ENOTFOUND if the environment names no such service.
+ * Other failures end the search, so that a container does not get the role of its host instead. See
+ * https://docs.aws.amazon.com/sdkref/latest/guide/feature-container-credentials.html */
 static enum kap_status fetch_from_container(const _Atomic bool *cancel, struct kap_aws_credentials *ret,
                                             struct kap_error *err)
 {

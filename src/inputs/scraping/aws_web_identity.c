@@ -1,5 +1,7 @@
-/* The role of a pod of EKS ("IAM roles for service accounts"), and of other processes with a token of an identity
- * provider that AWS trusts: https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRoleWithWebIdentity.html */
+/* Gets temporary AWS credentials in exchange for a web identity token, which comes from an identity provider that AWS
+ * trusts. This is how a pod in EKS gets its role ("IAM roles for service accounts"). It is one of the sources of
+ * kap_aws_credentials_find() in aws.h.
+ * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRoleWithWebIdentity.html */
 #include "inputs/scraping/aws.h"
 
 #include "base/duration.h"
@@ -18,6 +20,7 @@ static void add_parameter(struct kap_buf *form, const char *name, struct kap_str
     kap_url_escape(form, value);
 }
 
+/* Replaces the string to which `ctx` points by a copy of `text`. */
 static void store_text(void *ctx, struct kap_str text)
 {
     char **to = ctx;
@@ -41,7 +44,8 @@ static enum kap_status read_credentials(struct kap_str xml, struct kap_aws_crede
     return ret->key && ret->secret && ret->token ? KAP_OK : kap_fail(err, KAP_EIO, "the response has no credentials");
 }
 
-/* The token is its own proof: the request has no signature. */
+/* Exchanges the token for credentials of `role` at the Security Token Service. The request is not signed, as the token
+ * authenticates it. */
 static enum kap_status assume_role(const struct kap_aws *a, struct kap_str role, struct kap_str token,
                                    const _Atomic bool *cancel, struct kap_aws_credentials *ret, struct kap_error *err)
 {
@@ -74,12 +78,14 @@ enum kap_status kap_aws_assume_web_identity(const struct kap_aws *a, const _Atom
     if (!role || !*role)
         return kap_fail(err, KAP_EINVAL, "AWS_WEB_IDENTITY_TOKEN_FILE is set, AWS_ROLE_ARN is not");
     *ret = (struct kap_aws_credentials){ 0 };
-    enum kap_status st = kap_text_read_file(file, TOKEN_BYTES, &token, err); /* it is renewed from time to time */
+    /* The token is rotated, so it is read each time. */
+    enum kap_status st = kap_text_read_file(file, TOKEN_BYTES, &token, err);
     if (st == KAP_OK)
         st = assume_role(a, kap_str(role), kap_str_trim(kap_buf_str(&token)), cancel, ret, err);
     if (st == KAP_OK)
         return KAP_OK;
     kap_aws_credentials_done(ret);
     kap_wrap(err, "credentials of the role %s", role);
-    return KAP_EIO; /* whatever it was: the role of the machine is no substitute */
+    /* Never return KAP_ENOTFOUND here, as the caller would then fall back to the role of the machine. */
+    return KAP_EIO;
 }

@@ -1,3 +1,6 @@
+/* Updates the scrape targets of the discovery sections in the background (see discoveries.h). Each section in use has a
+ * struct source, and a timer starts a background job for each source that is due. Kinds that can detect changes
+ * cheaply, such as files, are also polled between the regular updates. */
 #include "inputs/scraping/discoveries.h"
 
 #include "base/clock.h"
@@ -9,23 +12,34 @@
 #include "base/problems.h"
 #include "base/timer.h"
 
+/* Interval for polling the fingerprint of a source. */
 #define WATCH_NS KAP_S
-#define HANGS_NS KAP_MINUTE /* A look that takes longer is a problem. Reading a file has no time limit. */
+/* An update that takes longer is reported as a problem. This is needed because reading a file has no timeout. */
+#define HANGS_NS KAP_MINUTE
 
+/* One discovery section, with its current targets. */
 struct source {
     struct kap_discoveries *owner;
-    char *name; /* kind and ID */
+    /* "KIND/ID", for problem reports. */
+    char *name;
     const struct kap_discoverer *kind;
-    const struct kap_discovery *config; /* stays valid */
+    /* The section. Its memory stays valid after the configuration has changed. */
+    const struct kap_discovery *config;
     struct kap_found found;
-    int64_t due_ns; /* by kap_clock_mono(); INT64_MAX: never again */
-    int64_t
-        next_update_ns; /* when to look again at the latest, if the state of the source shows whether it has changed */
+    /* Monotonic time of the next job, or INT64_MAX for never. */
+    int64_t due_ns;
+    /* Time of the next regular update. Jobs before it only update the targets if the fingerprint has changed. */
+    int64_t next_update_ns;
+    /* The result of the kind's `get_fingerprint` at the latest update. */
     uint64_t fingerprint;
+    /* Whether an enabled scraper names this section, and whether the latest update has failed. */
     bool is_used, is_failing;
-    bool is_busy;        /* A job looks at it, so it must not be freed. */
-    int64_t began_ns;    /* of that job */
-    _Atomic bool cancel; /* The result of that job is not needed any more. */
+    /* A job is running for this source, so it must not be freed. */
+    bool is_busy;
+    /* When that job began. */
+    int64_t began_ns;
+    /* The result of that job is no longer needed. */
+    _Atomic bool cancel;
     struct source *next;
 };
 
@@ -33,9 +47,9 @@ struct kap_discoveries {
     void (*changed)(void *ctx);
     void *ctx;
     struct kap_timer timer;
-    kap_mutex lock; /* guards what is below */
+    kap_mutex lock; /* Protects the list of sources and their fields. */
     struct source *sources;
-    pthread_cond_t job_ended; /* a job */
+    pthread_cond_t job_ended; /* Signalled when a job ends. */
 };
 
 static const struct kap_discoverer *const kinds[] = {
@@ -57,7 +71,7 @@ bool kap_discoveries_supports_kind(struct kap_str kind)
     return find_kind(kind) != NULL;
 }
 
-/* ---- looking ---- */
+/* --- Updates --- */
 
 static bool have_same_labels(const struct kap_found_target *a, const struct kap_found_target *b)
 {
@@ -75,6 +89,7 @@ static bool have_same_targets(const struct kap_found *a, const struct kap_found 
     return same;
 }
 
+/* Logs when a source begins to fail or recovers, and raises its problem while it fails. */
 static void report_result(struct source *s, enum kap_status st, const struct kap_error *err)
 {
     if (st != KAP_OK && !s->is_failing)
@@ -96,7 +111,8 @@ static void set_due(struct source *s)
                                          : s->next_update_ns;
 }
 
-/* Under the lock, as update_targets(). */
+/* Returns whether the regular update is due, or the fingerprint or the configuration has changed. The lock must be
+ * held; it is released while the fingerprint is computed. */
 static bool needs_update(struct kap_discoveries *d, const struct source *s)
 {
     const struct kap_discovery *config = s->config;
@@ -108,20 +124,21 @@ static bool needs_update(struct kap_discoveries *d, const struct source *s)
     return fingerprint != s->fingerprint || config != s->config;
 }
 
-/* Under the lock, which is released while it looks. */
+/* Discovers the targets of a source, stores them, and calls `changed` if they differ. The lock must be held; it is
+ * released during the discovery and the callback. */
 static void update_targets(struct kap_discoveries *d, struct source *s)
 {
     struct kap_found found;
     struct kap_error err = { 0 };
     const struct kap_discovery *config = s->config;
     kap_found_init(&found);
-    found.previous = &s->found; /* which only this job changes */
+    found.previous = &s->found; /* Reading this without the lock is safe, as only this job changes it. */
     kap_unlock(&d->lock);
     const uint64_t fingerprint = s->kind->get_fingerprint ? s->kind->get_fingerprint(config) : 0;
     const enum kap_status st = s->kind->find_targets(config, &s->cancel, &found, &err);
     kap_lock(&d->lock);
     bool has_changed = false;
-    if (atomic_load(&s->cancel)) { /* of no use any more */
+    if (atomic_load(&s->cancel)) { /* The configuration has changed, or the server is stopping. */
         kap_found_done(&found);
         return;
     }
@@ -151,7 +168,7 @@ static void free_source(struct source *s)
     kap_free(s);
 }
 
-/* Each source has a job of its own, so one that hangs delays no other. */
+/* The background job for one source. Each source has its own job, so that one that hangs does not delay the others. */
 static void update_source(void *source)
 {
     struct source *s = source;
@@ -169,7 +186,8 @@ static void update_source(void *source)
     kap_unlock(&d->lock);
 }
 
-/* Under the lock. Returns when the source needs the timer again. */
+/* Starts the source's job if it is due, or reports a job that hangs. Returns when the source has to be checked again.
+ * The lock must be held. */
 static int64_t check_source(struct source *s, int64_t now_ns)
 {
     if (!s->is_busy && s->due_ns > now_ns)
@@ -187,6 +205,7 @@ static int64_t check_source(struct source *s, int64_t now_ns)
     return INT64_MAX;
 }
 
+/* Frees the unused sources and checks the others, as the timer's callback. Returns the delay until the next call. */
 static int64_t check_sources(void *ctx)
 {
     struct kap_discoveries *d = ctx;
@@ -208,7 +227,7 @@ static int64_t check_sources(void *ctx)
     return next_ns == INT64_MAX ? KAP_TIMER_IDLE : next_ns - now_ns;
 }
 
-/* ---- which there are ---- */
+/* --- The sections in use --- */
 
 static const struct kap_discovery *find_config(const struct kap_config *config, const struct kap_discoverer *kind,
                                                struct kap_str id)
@@ -248,7 +267,8 @@ static struct source *find_source(const struct kap_discoveries *d, const struct 
     return NULL;
 }
 
-/* One that was there keeps its targets until it has looked with the new configuration. */
+/* Marks a section as used and due for an update, and creates its source if necessary. An existing source keeps its
+ * targets until it has been updated with the new configuration. */
 static void use_section(struct kap_discoveries *d, const struct kap_config *config, const struct kap_discovery_use *use)
 {
     const struct kap_discoverer *kind = find_kind(use->kind);
@@ -297,7 +317,7 @@ bool kap_discoveries_visit_targets(struct kap_discoveries *d, const struct kap_d
     return exists;
 }
 
-/* ---- life ---- */
+/* --- Setup and shutdown --- */
 
 enum kap_status kap_discoveries_new(void (*changed)(void *ctx), void *ctx, struct kap_discoveries **ret,
                                     struct kap_error *err)

@@ -1,3 +1,5 @@
+/* Helpers that all kinds of service discovery share: building the list of scrape targets (struct kap_found), and
+ * checking the ID of a configuration section. See discovery.h. */
 #include "inputs/scraping/discovery.h"
 
 #include "base/address.h"

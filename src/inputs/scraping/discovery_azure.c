@@ -1,7 +1,9 @@
-/* [[azure]]: the virtual machines of a subscription of Azure, also those of scale sets.
- * https://learn.microsoft.com/en-us/rest/api/compute/virtual-machines/list-all
- * https://learn.microsoft.com/en-us/rest/api/compute/virtual-machine-scale-set-vms/list
- * AZURE_AUTHORITY_HOST and ARM_ENDPOINT lead to other clouds than the public one, as with Azure's own clients. */
+/* Discovers scrape targets in Azure, and defines the [[azure]] section of the configuration (see discovery.h for the
+ * interface). The targets are the private addresses of a subscription's virtual machines, including those in scale
+ * sets. As with Azure's own clients, the environment variables AZURE_AUTHORITY_HOST and ARM_ENDPOINT select a cloud
+ * other than the public one. The lists are described at:
+ * - https://learn.microsoft.com/en-us/rest/api/compute/virtual-machines/list-all
+ * - https://learn.microsoft.com/en-us/rest/api/compute/virtual-machine-scale-set-vms/list */
 #include "inputs/scraping/discovery.h"
 
 #include "base/buf.h"
@@ -13,15 +15,19 @@
 
 #define REQUEST_TIMEOUT_NS (30 * KAP_S)
 
+/* One [[azure]] section. `props` describes its options. */
 struct discovery {
     struct kap_discovery head;
     struct kap_str subscription_id, tenant_id, client_id, client_secret;
     int64_t port;
 };
 
+/* The state of one update of the targets. */
 struct lookup {
     const struct discovery *config;
+    /* Base URL of the Azure Resource Manager. */
     const char *endpoint;
+    /* Value of the Authorization header. It is empty before log_in(). */
     struct kap_buf bearer;
     const _Atomic bool *cancel;
 };
@@ -32,6 +38,7 @@ static const char *get_env_or(const char *variable, const char *fallback)
     return given ? given : fallback;
 }
 
+/* Sends a GET request, or a POST if `form` is not empty. The caller owns the JSON response in `*ret`. */
 static enum kap_status send_request(const struct lookup *l, const char *url, struct kap_str form, json_t **ret,
                                     struct kap_error *err)
 {
@@ -46,7 +53,8 @@ static enum kap_status send_request(const struct lookup *l, const char *url, str
     return kap_input_request_send_json(&r, REQUEST_TIMEOUT_NS, l->cancel, ret, err);
 }
 
-/* https://learn.microsoft.com/en-us/entra/identity-platform/v2-oauth2-client-creds-grant-flow */
+/* Gets an access token with the client's credentials. See
+ * https://learn.microsoft.com/en-us/entra/identity-platform/v2-oauth2-client-creds-grant-flow */
 static enum kap_status log_in(struct lookup *l, struct kap_error *err)
 {
     const struct discovery *d = l->config;
@@ -76,8 +84,8 @@ static bool is_last_duplicate(const struct kap_found *found)
     return false;
 }
 
-/* For a stopped machine it is not known which interface is the primary one. Interfaces in scale sets have an API
- * version of their own. */
+/* Adds the private address of a network interface if it is the primary one. Azure does not mark that for a stopped
+ * machine, which is therefore omitted. Interfaces in scale sets need a different API version. */
 static enum kap_status add_interface(const struct lookup *l, struct kap_str id, struct kap_found *ret,
                                      struct kap_error *err)
 {
@@ -86,7 +94,7 @@ static enum kap_status add_interface(const struct lookup *l, struct kap_str id, 
     KAP_AUTO_FREE char *url = kap_asprintf("%s%.*s?api-version=%s", l->endpoint, KAP_STR_ARG(id),
                                            is_in_scale_set ? "2018-10-01" : "2023-05-01");
     const enum kap_status st = send_request(l, url, KAP_STR(""), &response, err);
-    if (st == KAP_ENOTFOUND) /* it is gone since the list was made */
+    if (st == KAP_ENOTFOUND) /* The interface was deleted after it was listed. */
         return KAP_OK;
     KAP_TRY(st);
     const json_t *properties = json_object_get(response, "properties");
@@ -94,16 +102,17 @@ static enum kap_status add_interface(const struct lookup *l, struct kap_str id, 
     if (json_is_true(json_object_get(properties, "primary")))
         kap_found_add_port(ret, kap_json_get_str(json_object_get(first, "properties"), "privateIPAddress"),
                            l->config->port);
-    ret->n -= is_last_duplicate(
-        ret); /* flexible scale sets are made of machines that are listed by themselves as well */
+    /* Remove a duplicate. The machines of a flexible scale set are also in the list of single machines. */
+    ret->n -= is_last_duplicate(ret);
     json_decref(response);
     return KAP_OK;
 }
 
-/* Adds what one item of a list stands for. */
+/* Adds the targets for one item of a list. */
 typedef enum kap_status (*item_fn)(const struct lookup *l, const json_t *item, struct kap_found *ret,
                                    struct kap_error *err);
 
+/* Fetches all pages of the list at `path`, and calls `add` for each item. Follows only links to the same endpoint. */
 static enum kap_status add_all(const struct lookup *l, const char *path, item_fn add, struct kap_found *ret,
                                struct kap_error *err)
 {
@@ -139,7 +148,7 @@ static enum kap_status add_scale_set(const struct lookup *l, const json_t *set, 
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%.*s/virtualMachines", KAP_STR_ARG(kap_json_get_str(set, "id")));
     const enum kap_status st = add_all(l, path, add_machine, ret, err);
-    return st == KAP_ENOTFOUND ? KAP_OK : st; /* it is gone since the list was made */
+    return st == KAP_ENOTFOUND ? KAP_OK : st; /* The scale set may have been deleted after it was listed. */
 }
 
 static enum kap_status add_all_machines(struct lookup *l, struct kap_found *ret, struct kap_error *err)
@@ -151,7 +160,8 @@ static enum kap_status add_all_machines(struct lookup *l, struct kap_found *ret,
     KAP_AUTO_FREE char *scale_sets = kap_asprintf("%s/virtualMachineScaleSets", compute);
     KAP_TRY(add_all(l, machines, add_machine, ret, err));
     const enum kap_status st = add_all(l, scale_sets, add_scale_set, ret, err);
-    return st == KAP_ESTATE || st == KAP_ENOTFOUND ? KAP_OK : st; /* who may not see them has the machines */
+    /* A client without permission to list scale sets (HTTP 403 or 404) still gets the single machines. */
+    return st == KAP_ESTATE || st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
 static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,

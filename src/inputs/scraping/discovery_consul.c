@@ -1,4 +1,6 @@
-/* [[consul]]: the services of a Consul catalog. https://developer.hashicorp.com/consul/api-docs/catalog */
+/* Discovers scrape targets in the service catalog of Consul, and defines the [[consul]] section of the configuration
+ * (see discovery.h for the interface). Each instance of a selected service is a target.
+ * https://developer.hashicorp.com/consul/api-docs/catalog */
 #include "inputs/scraping/discovery.h"
 
 #include "base/duration.h"
@@ -7,6 +9,7 @@
 #include "base/percent.h"
 #include "config/http_client.h"
 
+/* One [[consul]] section. `props` describes its options. */
 struct discovery {
     struct kap_discovery head;
     struct kap_str address, scheme, token, datacenter, tag_separator, username, password;
@@ -14,7 +17,7 @@ struct discovery {
     struct kap_input_tls tls;
 };
 
-/* GET /v1/catalog/PATH */
+/* Sends GET /v1/catalog/PATH. The caller owns the JSON response in `*ret`. */
 static enum kap_status query_catalog(const struct discovery *d, const char *path, const _Atomic bool *cancel,
                                      json_t **ret, struct kap_error *err)
 {
@@ -30,7 +33,7 @@ static enum kap_status query_catalog(const struct discovery *d, const char *path
     return kap_input_request_send_json(&r, 10 * KAP_S, cancel, ret, err);
 }
 
-/* A service may have an address of its own, else it is at that of its node. */
+/* Adds each instance of a service at its own address or, if it has none, at the address of its Consul node. */
 static void add_instances(const json_t *instances, struct kap_found *ret)
 {
     for (size_t i = 0; i < json_array_size(instances); i++) {
@@ -53,6 +56,7 @@ static enum kap_status add_service(const struct discovery *d, const char *name, 
     return KAP_OK;
 }
 
+/* Returns whether the configuration selects the service. An empty list selects all. */
 static bool is_wanted(const struct discovery *d, const char *name)
 {
     for (size_t i = 0; i < d->services.n; i++)

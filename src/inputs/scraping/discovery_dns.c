@@ -1,5 +1,6 @@
-/* [[dns]]: targets from records of the domain name system: SRV (host and port), A or AAAA (an address; the port is
- * configured). The system's resolver is asked, which knows its servers and search domains (/etc/resolv.conf). */
+/* Discovers scrape targets in DNS records, and defines the [[dns]] section of the configuration (see discovery.h for
+ * the interface). An SRV record gives host and port; an A or AAAA record gives an address, and the port is configured.
+ * Queries use the system's resolver, with the servers and search domains of /etc/resolv.conf. */
 #include "inputs/scraping/discovery.h"
 
 #include "base/duration.h"
@@ -11,8 +12,9 @@
 #include <resolv.h>
 
 #define RESPONSE_BYTES 65535
-#define RETRY_S 2 /* a server that does not answer is asked again, twice in all */
+#define RETRY_S 2 /* Seconds to wait for a name server. Each one is tried twice. */
 
+/* One [[dns]] section. `props` describes its options. */
 struct discovery {
     struct kap_discovery head;
     struct kap_strings record_names;
@@ -20,7 +22,8 @@ struct discovery {
     int64_t port;
 };
 
-static int parse_record_type(struct kap_str name) /* 0: none that is known */
+/* Returns the record type with that name, or 0 if it is not supported. */
+static int parse_record_type(struct kap_str name)
 {
     static const struct {
         const char *name;
@@ -32,7 +35,8 @@ static int parse_record_type(struct kap_str name) /* 0: none that is known */
     return 0;
 }
 
-/* RFC 2782: priority, weight, port, target. */
+/* Adds the target of an SRV record. Its data is a priority, a weight and a port of 16 bits each, and then the host (RFC
+ * 2782). */
 static void add_srv(const ns_msg *response, const ns_rr *record, struct kap_found *ret)
 {
     char host[NS_MAXDNAME];
@@ -50,6 +54,7 @@ static void add_address(const ns_rr *record, int family, size_t length, int64_t 
         kap_found_add_port(ret, kap_str(text), port);
 }
 
+/* Adds a target for each record of `type` in a DNS response. */
 static enum kap_status parse_response(const unsigned char *bytes, int n, int type, int64_t port, struct kap_found *ret,
                                       struct kap_error *err)
 {
@@ -61,7 +66,7 @@ static enum kap_status parse_response(const unsigned char *bytes, int n, int typ
         if (ns_parserr(&response, ns_s_an, i, &record) < 0)
             return kap_fail(err, KAP_EINVAL, "the response is damaged");
         if ((int)ns_rr_type(record) != type)
-            continue; /* a CNAME on the way */
+            continue; /* Skip other records, such as a CNAME that led to the result. */
         if (type == ns_t_srv)
             add_srv(&response, &record, ret);
         else
@@ -76,13 +81,13 @@ static enum kap_status resolve_name(struct __res_state *resolver, const char *na
     KAP_AUTO_FREE unsigned char *response = kap_alloc(RESPONSE_BYTES);
     const int n = res_nsearch(resolver, name, ns_c_in, type, response, RESPONSE_BYTES);
     if (n < 0 && (resolver->res_h_errno == HOST_NOT_FOUND || resolver->res_h_errno == NO_DATA))
-        return KAP_OK; /* there are none */
+        return KAP_OK; /* A name without records has no targets. */
     if (n < 0)
         return kap_fail(err, KAP_EIO, "cannot resolve %s: %s", name, hstrerror(resolver->res_h_errno));
     return parse_response(response, KAP_MIN(n, RESPONSE_BYTES), type, port, ret, err);
 }
 
-/* Each name by itself: one that cannot be asked for keeps what it had. */
+/* Resolves each configured name separately. A name whose query fails keeps its previous targets. */
 static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
                                     struct kap_error *err)
 {

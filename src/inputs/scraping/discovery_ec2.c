@@ -1,4 +1,5 @@
-/* [[ec2]]: the instances of an account in a region.
+/* Discovers scrape targets in Amazon EC2, and defines the [[ec2]] section of the configuration (see discovery.h for the
+ * interface). The targets are the private addresses of an account's instances in one region.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html */
 #include "inputs/scraping/aws.h"
 
@@ -6,6 +7,7 @@
 #include "base/mem.h"
 #include "base/percent.h"
 
+/* The context of add_instance(). */
 struct lookup {
     const struct kap_aws *config;
     struct kap_found *found;
@@ -22,7 +24,7 @@ static void store_page_token(void *ctx, struct kap_str token)
     kap_buf_add(ctx, token);
 }
 
-/* Long lists have several pages, each with a token for the next one. */
+/* Lists all instances. A long list has several pages, each with a token for the next one. */
 static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
                                     struct kap_error *err)
 {

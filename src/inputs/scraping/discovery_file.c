@@ -1,4 +1,5 @@
-/* [[file-discovery]]: targets from files as Prometheus has them, in JSON or YAML:
+/* Discovers scrape targets in files, and defines the [[file-discovery]] section of the configuration (see discovery.h
+ * for the interface). The files have Prometheus' format, in JSON or YAML, which is a list of groups:
  *     [{"targets": ["host:port"], "labels": {"name": "value"}}] */
 #include "inputs/scraping/discovery.h"
 
@@ -10,11 +11,13 @@
 #include <glob.h>
 #include <sys/stat.h>
 
+/* One [[file-discovery]] section. `files` are glob patterns. */
 struct discovery {
     struct kap_discovery head;
     struct kap_strings files;
 };
 
+/* Adds the targets of one group, each with the group's labels. */
 static enum kap_status add_group(struct kap_found *ret, const json_t *group, struct kap_error *err)
 {
     const json_t *targets = json_object_get(group, "targets");
@@ -37,13 +40,13 @@ static enum kap_status add_group(struct kap_found *ret, const json_t *group, str
     return KAP_OK;
 }
 
-/* Addresses and labels, whatever they look like. */
+/* Makes the YAML reader keep every value as a string, even an address or a label that looks like a number. */
 static bool is_text(const char *key)
 {
     return true;
 }
 
-/* All of a file, or nothing: it may be half written. */
+/* Adds all targets of a file, or none if it has an error, since it may be half written. */
 static enum kap_status add_file(struct kap_found *ret, const char *path, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -62,7 +65,7 @@ static enum kap_status add_file(struct kap_found *ret, const char *path, struct 
     return kap_wrap(err, "%s", path);
 }
 
-/* *fn for each file that there is. */
+/* Calls `fn` for each file that matches one of the configured patterns. */
 static void for_each_file(const struct discovery *d, void (*fn)(void *ctx, const char *path), void *ctx)
 {
     for (size_t i = 0; i < d->files.n; i++) {
@@ -74,12 +77,14 @@ static void for_each_file(const struct discovery *d, void (*fn)(void *ctx, const
     }
 }
 
+/* The state of one update of the targets. */
 struct lookup {
     struct kap_found *found;
     struct kap_error *err;
     enum kap_status status;
 };
 
+/* Adds the targets of a file or, if it cannot be read, the targets that it had before. */
 static void add_file_or_previous(void *ctx, const char *path)
 {
     struct lookup *l = ctx;
@@ -91,7 +96,7 @@ static void add_file_or_previous(void *ctx, const char *path)
     l->status = st;
 }
 
-/* One bad file takes nothing from the others, and what it had before stays. */
+/* Reads all files. An invalid one makes the update fail, but does not affect the targets of the others. */
 static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
                                     struct kap_error *err)
 {
@@ -110,6 +115,7 @@ static void hash_file_status(void *ctx, const char *path)
     kap_hash_add(ctx, kap_strn((const char *)facts, sizeof facts));
 }
 
+/* Returns a hash of the names, inodes, sizes and modification times of all files. */
 static uint64_t get_fingerprint(const void *config)
 {
     struct kap_hash *h = kap_hash_new();

@@ -1,6 +1,7 @@
-/* [[gce]]: the instances of a project in a zone of Google Compute Engine.
- * https://cloud.google.com/compute/docs/reference/rest/v1/instances/list
- * CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE leads to another server, as with gcloud. */
+/* Discovers scrape targets in Google Compute Engine, and defines the [[gce]] section of the configuration (see
+ * discovery.h for the interface). The targets are a project's instances in one zone. As with gcloud, the environment
+ * variable CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE selects another server.
+ * https://cloud.google.com/compute/docs/reference/rest/v1/instances/list */
 #include "inputs/scraping/discovery.h"
 
 #include "base/duration.h"
@@ -9,12 +10,15 @@
 #include "inputs/scraping/google.h"
 #include "config/http_client.h"
 
+/* One [[gce]] section. `props` describes its options. */
 struct discovery {
     struct kap_discovery head;
     struct kap_str project, zone, filter, tag_separator;
     int64_t port;
 };
 
+/* Returns the URL of one page of the instance list; `page` is its token, or "" for the first. The caller frees the
+ * result. */
 static char *make_list_url(const struct discovery *d, struct kap_str page)
 {
     const char *given = getenv("CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE");
@@ -28,6 +32,7 @@ static char *make_list_url(const struct discovery *d, struct kap_str page)
     return kap_buf_take(&url);
 }
 
+/* Adds each instance of a page at the address of its first network interface. */
 static void add_instances(const struct discovery *d, const json_t *response, struct kap_found *ret)
 {
     size_t i;

@@ -1,5 +1,6 @@
-/* [[kubernetes]]: nodes, pods, services or endpoints of a Kubernetes cluster.
- * https://kubernetes.io/docs/reference/kubernetes-api/ (core/v1) */
+/* Discovers scrape targets in Kubernetes, and defines the [[kubernetes]] section of the configuration (see discovery.h
+ * for the interface). The `resource` option selects whether the cluster's nodes, pods, services or endpoints are
+ * listed. See core/v1 in https://kubernetes.io/docs/reference/kubernetes-api/ */
 #include "inputs/scraping/kubernetes.h"
 
 #include "base/address.h"
@@ -11,14 +12,14 @@
 #include "base/percent.h"
 #include "config/http_client.h"
 
-/* ---- objects ---- */
+/* --- The targets of each kind of object --- */
 
 static const json_t *get_nested(const json_t *object, const char *outer, const char *inner)
 {
     return json_object_get(json_object_get(object, outer), inner);
 }
 
-/* The kubelet, at the first of these addresses that the node has. */
+/* Adds the kubelet of a node, at the first type of address in `kinds` that the node has. */
 static void add_node(const json_t *node, struct kap_found *ret)
 {
     static const char *const kinds[] = { "InternalIP", "ExternalIP", "LegacyHostIP", "Hostname" };
@@ -35,7 +36,8 @@ static void add_node(const json_t *node, struct kap_found *ret)
         }
 }
 
-/* Each port that a container names; a pod that names none is asked at the usual one. */
+/* Adds a target for each port that the pod's containers declare. A pod without any is scraped at the default port of
+ * the scheme. */
 static void add_pod(const json_t *pod, struct kap_found *ret)
 {
     const struct kap_str ip = kap_json_get_str(json_object_get(pod, "status"), "podIP");
@@ -82,7 +84,8 @@ static void add_endpoints(const json_t *endpoints, struct kap_found *ret)
     }
 }
 
-/* A slice has at most 1000 addresses, of one family; a service has as many slices as it takes. */
+/* Adds the targets of an EndpointSlice. A slice has at most 1000 addresses of one family, so a service may have several
+ * slices. */
 static void add_slice(const json_t *slice, struct kap_found *ret)
 {
     size_t i, k;
@@ -96,6 +99,8 @@ static void add_slice(const json_t *slice, struct kap_found *ret)
     }
 }
 
+/* The values of the `resource` option, each with its name in API paths and the function that adds an object's
+ * targets. */
 static const struct resource {
     const char *name, *path;
     bool is_namespaced;
@@ -117,18 +122,20 @@ static const struct resource *find_resource(struct kap_str name)
     return NULL;
 }
 
-/* ---- asking ---- */
+/* --- Listing objects --- */
 
-/* Parsed JSON takes 25 times the memory of its text: a page of pods with 8 KB each takes 50 MiB. */
+/* Pages are small because parsed JSON takes 25 times the memory of its text. A page of pods with 8 KB each takes 50
+ * MiB. */
 enum { PAGE_ITEMS = 250, PAGES_MAX = 4000, LIST_ATTEMPTS = 3 };
 
+/* A request to list all objects of one kind, and to call `add` for each. */
 struct listing {
     const struct kap_kubernetes *k;
     const _Atomic bool *cancel;
     const char *api, *resource;
     bool is_namespaced;
     void (*add)(const json_t *item, struct kap_found *ret);
-    const struct kap_map *pod_ips; /* only pods with these addresses are added; NULL: all items */
+    const struct kap_map *pod_ips; /* If this set is not NULL, only pods with these IP addresses are added. */
 };
 
 static void write_page_path(const struct listing *l, struct kap_str token, struct kap_buf *path)
@@ -140,7 +147,8 @@ static void write_page_path(const struct listing *l, struct kap_str token, struc
     kap_url_escape(path, token);
 }
 
-/* Replaces the token by that of the next page; "": this was the last one. */
+/* Adds the targets of the page that `token` identifies, and replaces `token` by that of the next page. It is empty
+ * before the first page and after the last. */
 static enum kap_status read_page(const struct listing *l, struct kap_buf *token, struct kap_found *ret,
                                  struct kap_error *err)
 {
@@ -171,7 +179,8 @@ static enum kap_status read_pages(const struct listing *l, struct kap_found *ret
     return kap_fail(err, KAP_ELIMIT, "the list of %s has more than %d pages", l->resource, PAGES_MAX);
 }
 
-/* Adds the whole list or nothing. The token of a page expires when etcd compacts its revision; then the list begins anew. */
+/* Adds the targets of the whole list, or nothing on failure. Starts again if a page token has expired (KAP_ETIMEOUT),
+ * which happens when etcd compacts its revision. */
 static enum kap_status list_objects(const struct listing *l, struct kap_found *ret, struct kap_error *err)
 {
     const size_t before = ret->n;
@@ -184,7 +193,8 @@ static enum kap_status list_objects(const struct listing *l, struct kap_found *r
     return st;
 }
 
-/* As Prometheus does: the pods behind a service are asked at their other ports as well. Who may not list pods does without. */
+/* Adds all declared ports of the pods behind the endpoints in `ret`, as Prometheus does. A failure is ignored, as the
+ * account may lack the permission to list pods. */
 static void add_other_ports(const struct kap_kubernetes *k, const _Atomic bool *cancel, struct kap_found *ret)
 {
     if (ret->n == 0)
@@ -201,7 +211,7 @@ static int compare_addresses(const void *a, const void *b)
     return kap_str_cmp(((const struct kap_found_target *)a)->address, ((const struct kap_found_target *)b)->address);
 }
 
-/* One target for each address and port, whatever names it. */
+/* Sorts the targets, and keeps one for each address and port. */
 static void remove_duplicates(struct kap_found *ret)
 {
     size_t n = 0;
@@ -213,7 +223,8 @@ static void remove_duplicates(struct kap_found *ret)
     ret->n = n;
 }
 
-/* Slices of endpoints since Kubernetes 1.21; the older Endpoints are cut at 1000 addresses. */
+/* Adds the endpoints of all services. Prefers EndpointSlices (Kubernetes 1.21 and later), since the older Endpoints are
+ * truncated at 1000 addresses. */
 static enum kap_status find_endpoints(const struct kap_kubernetes *k, const _Atomic bool *cancel, struct kap_found *ret,
                                       struct kap_error *err)
 {
@@ -236,7 +247,7 @@ static enum kap_status find_targets(const void *config, const _Atomic bool *canc
         &(struct listing){ k, cancel, "/api/v1/", resource->path, resource->is_namespaced, resource->add }, ret, err);
 }
 
-/* ---- the section ---- */
+/* --- The [[kubernetes]] section --- */
 
 static void set_defaults(void *config)
 {

@@ -1,10 +1,13 @@
-/* [[marathon]]: the tasks of apps that Marathon runs. https://mesosphere.github.io/marathon/api-console/index.html */
+/* Discovers scrape targets in Marathon, the container orchestrator of Mesos, and defines the [[marathon]] section of
+ * the configuration (see discovery.h for the interface). Each port of each Marathon task is a target.
+ * https://mesosphere.github.io/marathon/api-console/index.html */
 #include "inputs/scraping/discovery.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 #include "config/http_client.h"
 
+/* One [[marathon]] section. `props` describes its options. */
 struct discovery {
     struct kap_discovery head;
     struct kap_strings servers;
@@ -13,12 +16,14 @@ struct discovery {
     struct kap_input_tls tls;
 };
 
+/* Fetches all apps with their tasks from one server. The caller owns the JSON response in `*ret`. */
 static enum kap_status fetch_apps(const struct discovery *d, struct kap_str server, const _Atomic bool *cancel,
                                   json_t **ret, struct kap_error *err)
 {
     struct kap_input_request r;
     KAP_AUTO_FREE char *url = kap_asprintf("%.*s/v2/apps/?embed=apps.tasks", KAP_STR_ARG(server));
-    KAP_AUTO_FREE char *token = kap_asprintf("token=%.*s", KAP_STR_ARG(d->bearer_token)); /* as DC/OS wants it */
+    /* DC/OS requires this form instead of "Bearer". */
+    KAP_AUTO_FREE char *token = kap_asprintf("token=%.*s", KAP_STR_ARG(d->bearer_token));
     if (!kap_input_request_begin(&r, url, &d->tls))
         return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
     kap_input_request_add_header(&r, "Authorization", d->bearer_token.n ? kap_str(token) : KAP_STR(""));
@@ -37,7 +42,7 @@ static void add_tasks(const json_t *app, struct kap_found *ret)
     }
 }
 
-/* The first server that answers has the complete list. */
+/* Tries the servers in turn and uses the first response, since each server has the complete list. */
 static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
                                     struct kap_error *err)
 {

@@ -1,6 +1,8 @@
-/* [[nerve]]: members that are registered in a ZooKeeper as Nerve does it (https://github.com/airbnb/nerve). */
+/* Discovers scrape targets that Nerve (https://github.com/airbnb/nerve) has registered in ZooKeeper, and defines the
+ * [[nerve]] section of the configuration. discovery.h has the interface, and zookeeper.h reads the registrations. */
 #include "inputs/scraping/zookeeper.h"
 
+/* Adds the target of one registration, which has the form {"host": .., "port": ..}. */
 static void add_registration(const json_t *registration, struct kap_found *ret)
 {
     const char *host = json_string_value(json_object_get(registration, "host"));

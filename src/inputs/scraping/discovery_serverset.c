@@ -1,6 +1,9 @@
-/* [[serverset]]: members that are registered in a ZooKeeper as ServerSet does it (https://github.com/twitter/commons). */
+/* Discovers scrape targets that ServerSet (https://github.com/twitter/commons) has registered in ZooKeeper, and defines
+ * the [[serverset]] section of the configuration. discovery.h has the interface, and zookeeper.h reads the
+ * registrations. */
 #include "inputs/scraping/zookeeper.h"
 
+/* Adds the target of one registration, which has the form {"serviceEndpoint": {"host": .., "port": ..}}. */
 static void add_registration(const json_t *registration, struct kap_found *ret)
 {
     const json_t *endpoint = json_object_get(registration, "serviceEndpoint");

@@ -1,14 +1,17 @@
-/* [[static-discovery]]: targets by address. */
+/* Defines the [[static-discovery]] section of the configuration, which lists the addresses of scrape targets directly.
+ * It is the simplest implementation of the interface in discovery.h. */
 #include "inputs/scraping/discovery.h"
 
 #include "base/mem.h"
 
+/* One [[static-discovery]] section. `props` describes its options. */
 struct discovery {
     struct kap_discovery head;
     struct kap_strings targets;
     struct kap_config_pairs labels;
 };
 
+/* Adds each configured address with the configured labels. */
 static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
                                     struct kap_error *err)
 {

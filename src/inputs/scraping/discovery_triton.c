@@ -1,4 +1,5 @@
-/* [[triton]]: containers that Joyent's Triton lists at its endpoint for monitoring (CMON).
+/* Discovers scrape targets in Joyent's Triton, and defines the [[triton]] section of the configuration (see discovery.h
+ * for the interface). The targets are the containers that its Container Monitor (CMON) lists.
  * https://github.com/joyent/rfd/blob/master/rfd/0027/README.md */
 #include "inputs/scraping/discovery.h"
 
@@ -6,6 +7,7 @@
 #include "base/mem.h"
 #include "config/http_client.h"
 
+/* One [[triton]] section. `props` describes its options. */
 struct discovery {
     struct kap_discovery head;
     struct kap_str account, dns_suffix, endpoint;
@@ -13,6 +15,7 @@ struct discovery {
     struct kap_input_tls tls;
 };
 
+/* Fetches the list of containers, and adds each as the host UUID.DNS-SUFFIX. */
 static enum kap_status find_targets(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
                                     struct kap_error *err)
 {

@@ -1,3 +1,5 @@
+/* Fetches an access token for the Google Cloud API with a service account's key, a user's refresh token, or from the
+ * instance's metadata server. google.h says which of them is used. */
 #include "inputs/scraping/google.h"
 
 #include "base/base64.h"
@@ -14,6 +16,7 @@
 #define TOKEN_URL "https://oauth2.googleapis.com/token"
 #define REQUEST_TIMEOUT_NS (10 * KAP_S)
 
+/* The arguments of kap_google_fetch_token(). */
 struct token_request {
     struct kap_str scope;
     const struct kap_clock *clock;
@@ -21,7 +24,8 @@ struct token_request {
     struct kap_buf *ret;
 };
 
-/* `form` "": a plain question. The answer names the token. */
+/* Sends a GET request, or a POST if `form` is not empty, and appends the access token of the response to `f->ret`. If
+ * `header` is not NULL, it is sent with the value "Google". */
 static enum kap_status request_token(const struct token_request *f, const char *url, const char *header,
                                      struct kap_str form, struct kap_error *err)
 {
@@ -43,9 +47,9 @@ static enum kap_status request_token(const struct token_request *f, const char *
     return ok ? KAP_OK : kap_fail(err, KAP_EINVAL, "the response has no access_token");
 }
 
-/* ---- key files ---- */
+/* --- Credentials files --- */
 
-/* RS256, RFC 7518 */
+/* Completes the JSON Web Token in `token` by appending its RS256 signature (RFC 7518). */
 static enum kap_status sign_jwt(struct kap_buf *token, struct kap_str private_key, struct kap_error *err)
 {
     if (private_key.n == 0)
@@ -67,7 +71,8 @@ static enum kap_status sign_jwt(struct kap_buf *token, struct kap_str private_ke
     return KAP_OK;
 }
 
-/* https://developers.google.com/identity/protocols/oauth2/service-account#authorizingrequests */
+/* Exchanges a JSON Web Token, signed with the service account's key, for an access token. See
+ * https://developers.google.com/identity/protocols/oauth2/service-account#authorizingrequests */
 static enum kap_status fetch_for_service_account(const struct token_request *f, const json_t *file,
                                                  struct kap_error *err)
 {
@@ -90,6 +95,7 @@ static enum kap_status fetch_for_service_account(const struct token_request *f, 
     return request_token(f, url.p, NULL, kap_buf_str(&form), err);
 }
 
+/* Exchanges a user's refresh token for an access token. */
 static enum kap_status fetch_for_user(const struct token_request *f, const json_t *file, struct kap_error *err)
 {
     static const char *const names[] = { "client_id", "client_secret", "refresh_token" };
@@ -115,7 +121,7 @@ static enum kap_status fetch_with_file(const struct token_request *f, const char
     return st == KAP_OK ? KAP_OK : kap_wrap(err, "%s", path);
 }
 
-/* ---- */
+/* --- Choosing the credentials --- */
 
 enum kap_status kap_google_fetch_token(struct kap_str scope, const struct kap_clock *clock, const _Atomic bool *cancel,
                                        struct kap_buf *ret, struct kap_error *err)

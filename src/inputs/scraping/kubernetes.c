@@ -1,3 +1,6 @@
+/* Sends requests to the Kubernetes API (see kubernetes.h). It uses either the configured servers and token or, with the
+ * option in-cluster, the address and the service account that Kubernetes provides to the pod in which the server
+ * runs. */
 #include "inputs/scraping/kubernetes.h"
 
 #include "base/address.h"
@@ -8,9 +11,11 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define SERVICE_ACCOUNT_DIR "/var/run/secrets/kubernetes.io/serviceaccount/" /* what a pod is given */
+/* The directory in which a pod finds its token and the cluster's certificate. */
+#define SERVICE_ACCOUNT_DIR "/var/run/secrets/kubernetes.io/serviceaccount/"
 #define TOKEN_BYTES 65536
 
+/* One request, which may be sent to several servers. */
 struct call {
     struct kap_str token;
     struct kap_input_tls tls;
@@ -34,7 +39,7 @@ static enum kap_status send_request(const struct call *c, struct kap_str server,
     return kap_input_request_send_json(&r, 10 * KAP_S, c->cancel, ret, err);
 }
 
-/* The token changes now and then: it is read each time. */
+/* Reads the pod's token into a buffer of TOKEN_BYTES. Kubernetes rotates the token, so it is read for each request. */
 static enum kap_status read_token(char *token, size_t *ret_n, struct kap_error *err)
 {
     FILE *f = fopen(SERVICE_ACCOUNT_DIR "token", "re");

@@ -1,10 +1,11 @@
-/* [[kubernetes]]: how a cluster's API is reached, for the discovery of targets and for scaling.
- * https://kubernetes.io/docs/reference/using-api/ Threads: all; a call waits for its answer. */
+/* A small client for the Kubernetes API (https://kubernetes.io/docs/reference/using-api/), used to discover scrape
+ * targets and to scale workloads. It is thread-safe. */
 #ifndef KAP_INPUTS_SCRAPING_KUBERNETES_H
 #define KAP_INPUTS_SCRAPING_KUBERNETES_H
 
 #include "inputs/scraping/discovery.h"
 
+/* One [[kubernetes]] section of the configuration. discovery_kubernetes.c describes its options. */
 struct kap_kubernetes {
     struct kap_discovery head;
     bool in_cluster;
@@ -12,8 +13,12 @@ struct kap_kubernetes {
     struct kap_str token, ca_path, namespace, resource;
 };
 
-/* Asks the first server that answers for `path`, or has `patch` merged into what is there (RFC 7386) unless that is "".
- * *ret is owned. KAP_ETIMEOUT: the status is 410, which all servers would answer. */
+/* Sends a GET request for `path` or, if `patch` is not empty, applies it as a JSON merge patch (RFC 7386). Tries the
+ * API servers in turn until one succeeds, and blocks until then or until `cancel` (which may be NULL) is set. The
+ * caller owns the JSON response in `*ret`.
+ *
+ * KAP_ETIMEOUT stands for the HTTP status 410 (Gone). Then no further server is tried, since all would respond
+ * alike. */
 enum kap_status kap_kubernetes_call(const struct kap_kubernetes *k, const char *path, struct kap_str patch,
                                     const _Atomic bool *cancel, json_t **ret, struct kap_error *err);
 

@@ -1,3 +1,6 @@
+/* Parses scraped metrics in the Prometheus text format or OpenMetrics, and converts them to line protocol (see
+ * prometheus.h). A sample is one line of the form `name{label="value",..} value [timestamp]`. The consume_ functions
+ * remove a token and the following blanks from the start of `*s`. */
 #include "inputs/scraping/prometheus.h"
 
 #include "base/arena.h"
@@ -8,11 +11,15 @@
 
 enum { LABELS_MAX = 256 };
 
+/* The state of the parser. */
 struct parser {
     struct kap_arena *arena;
+    /* The tags of the scraped target. */
     const struct kap_reading_tag *target;
     size_t ntarget;
-    int64_t unit_ns; /* of times that are whole numbers */
+    /* Unit of integer timestamps: seconds in OpenMetrics, and otherwise milliseconds. */
+    int64_t unit_ns;
+    /* The `n` tags of the current line. */
     struct kap_reading_tag tags[LABELS_MAX];
     size_t n;
 };
@@ -41,7 +48,8 @@ static bool consume_char(struct kap_str *s, char c)
     return true;
 }
 
-/* In quotes, with \\, \" and \n. */
+/* Consumes a quoted string, and stores it in `*ret` with the escapes \\, \" and \n decoded. Returns false if there is
+ * no complete one. */
 static bool consume_quoted(struct kap_str *s, struct kap_arena *arena, struct kap_str *ret)
 {
     if (s->n == 0 || s->p[0] != '"')
@@ -60,6 +68,7 @@ static bool consume_quoted(struct kap_str *s, struct kap_arena *arena, struct ka
     return true;
 }
 
+/* Returns the tag key for a label: its name, with the prefix "exported_" if that is "job" or a tag of the target. */
 static struct kap_str make_tag_key(struct parser *r, struct kap_str name)
 {
     bool is_reserved = kap_str_is(name, "job");
@@ -104,7 +113,8 @@ static struct kap_str consume_word(struct kap_str *s)
     return word;
 }
 
-/* "1700000000.789": seconds, as only OpenMetrics has fractions. */
+/* Parses a timestamp that is not an integer, such as "1700000000.789". It is in seconds, as only OpenMetrics allows
+ * these. */
 static bool read_seconds(struct kap_str s, int64_t *ret_ns)
 {
     enum { DIGITS = 9 };
@@ -118,7 +128,8 @@ static bool read_seconds(struct kap_str s, int64_t *ret_ns)
         if (strspn(fraction, "0123456789") == DIGITS && kap_str_to_i64(kap_str(fraction), &ns))
             return !__builtin_mul_overflow(seconds, KAP_S, ret_ns) && !__builtin_add_overflow(*ret_ns, ns, ret_ns);
     }
-    if (!kap_str_to_f64(s, &any) || !(fabs(any) < 9e9)) /* 1.7e9, or before 1970 */
+    /* Other forms, such as 1.7e9 or a negative time, are rounded to milliseconds. */
+    if (!kap_str_to_f64(s, &any) || !(fabs(any) < 9e9))
         return false;
     *ret_ns = llround(any * 1000) * KAP_MS;
     return true;
@@ -130,7 +141,7 @@ static bool read_time(const struct parser *r, struct kap_str s, int64_t *ret_ns)
     return kap_str_to_i64(s, &n) ? !__builtin_mul_overflow(n, r->unit_ns, ret_ns) : read_seconds(s, ret_ns);
 }
 
-/* OpenMetrics ends with this line. */
+/* Returns whether the text ends with the line that terminates OpenMetrics. */
 static bool is_openmetrics(struct kap_str text)
 {
     return kap_str_has_suffix(kap_str_trim(text), KAP_STR("# EOF"));
@@ -149,8 +160,8 @@ static enum kap_status read_line(struct parser *r, struct kap_str line, int64_t 
     if (consume_char(&line, '{'))
         KAP_TRY(read_labels(r, &line, err));
     const struct kap_str value = consume_word(&line);
-    const struct kap_str time = line.n && *line.p == '#' ? KAP_STR("")
-                                                         : consume_word(&line); /* an exemplar may follow */
+    /* A "#" begins an exemplar, which is ignored. */
+    const struct kap_str time = line.n && *line.p == '#' ? KAP_STR("") : consume_word(&line);
     if (!kap_str_to_f64(value, &point.value))
         return kap_fail(err, KAP_EINVAL, "the value of %.*s is no number", KAP_STR_ARG(point.name));
     if (time.n && !read_time(r, time, &point.time_ns))

@@ -1,3 +1,11 @@
+/* Implements the scraper of scraper.h, which fetches Prometheus metrics over HTTP, and defines the [[scraper]] section
+ * of the configuration.
+ *
+ * A job is an enabled [[scraper]] section, and a target is one URL that it scrapes. One thread keeps the targets in a
+ * heap by their due time, and runs the requests with libcurl's multi interface. When the configuration or the
+ * discovered targets change, a refresh marks the jobs and targets that still exist, and frees the others. In a cluster,
+ * every member knows all targets, but only one writes the points of each. A problem is a fault that the server reports
+ * about itself (base/problems.h). */
 #include "inputs/scraping/scraper.h"
 
 #include "base/address.h"
@@ -21,13 +29,16 @@
 
 #define BODY_BYTES ((size_t)64 << 20)
 enum {
-    SPREAD_STEPS = 100, /* of an interval. The targets of one step share a wake-up. */
-    FILES_SHARE = 4,    /* Idle connections take at most one of so many file descriptors: 16,384 under systemd. */
-    /* Requests in progress get a turn after so many new ones. A busy server would otherwise begin all handshakes, and finish none in
-     * time. */
+    /* Number of start times within an interval. Targets with the same one share a wake-up. */
+    SPREAD_STEPS = 100,
+    /* Idle connections use at most this fraction (a quarter) of the file descriptors, which is 16,384 under systemd. */
+    FILES_SHARE = 4,
+    /* After this many new requests, those in progress get a turn. A busy server would otherwise begin all handshakes,
+     * and finish none in time. */
     STARTS_PER_TURN = 8,
 };
 
+/* One [[scraper]] section. `scraper_props` describes its options. */
 struct scraper_config {
     bool enabled;
     struct kap_str name, type, db, rp, scheme, metrics_path, username, password, bearer_token;
@@ -38,39 +49,59 @@ struct scraper_config {
     int64_t interval_ns, timeout_ns;
 };
 
+/* The result of the latest request to a target. */
 enum health {
     UNKNOWN,
     UP,
     DOWN,
-    OTHERS_UP, /* of a target that another member scrapes; see needs_check() */
+    /* This value and the next are for a target that another member scrapes, and that this one has only checked (see
+     * needs_check()). */
+    OTHERS_UP,
     OTHERS_DOWN,
     HEALTH_COUNT
 };
 
-struct job {                             /* an enabled scraper */
-    const struct scraper_config *config; /* in a configuration that stays valid */
-    char *name;                          /* differs from that of other jobs */
+/* An enabled [[scraper]] section. */
+struct job {
+    /* The section. Its memory stays valid after the configuration has changed. */
+    const struct scraper_config *config;
+    /* The section's name, made unique among the jobs. */
+    char *name;
+    /* Number of the job's targets for each enum health. */
     size_t targets[HEALTH_COUNT];
-    char *last_error; /* the latest one, with its target */
+    /* The latest error, with the name of its target. */
+    char *last_error;
+    /* The discovery section that the job names exists and is enabled. */
     bool has_discovery;
-    uint64_t refresh; /* the latest one that has found it */
+    /* Number of the latest refresh that has found this job. */
+    uint64_t refresh;
 };
 
 struct target {
     struct job *job;
-    struct kap_arena *arena; /* of url and tags */
+    /* Holds `url` and `tags`. */
+    struct kap_arena *arena;
     const char *url;
-    struct kap_reading_tag *tags; /* The first one is `instance`. */
+    /* Tags for all points of the target. The first one is `instance`. */
+    struct kap_reading_tag *tags;
     size_t ntags;
     enum health health;
-    bool has_logged_failure; /* Its failure was logged. */
-    bool is_own;             /* This member writes the points of the present request. */
+    /* The current failure has been logged. */
+    bool has_logged_failure;
+    /* This member is responsible for the target, and writes the points of the current request. */
+    bool is_own;
+    /* Number of the latest refresh that has found this target. */
     uint64_t refresh;
-    int64_t interval_ns;              /* with which due_ns was computed */
-    int64_t due_ns, ended_ns;         /* monotonic */
-    int64_t requested_ns;             /* the time of its points */
-    size_t heap_index;                /* in the schedule; SIZE_MAX: it is not in it, as during its request */
-    struct kap_input_request request; /* easy NULL: none is under way */
+    /* The interval with which `due_ns` was computed. */
+    int64_t interval_ns;
+    /* Monotonic times of the next request, and of the end of the previous one. */
+    int64_t due_ns, ended_ns;
+    /* Wall clock time at which the request began. It is the time of samples without a timestamp. */
+    int64_t requested_ns;
+    /* Index in the schedule, or SIZE_MAX if the target is not in it, as during its request. */
+    size_t heap_index;
+    /* The request in progress. Its `easy` is NULL if there is none. */
+    struct kap_input_request request;
     struct kap_buf body;
 };
 
@@ -78,18 +109,26 @@ struct kap_scraper {
     struct kap_scraper_options opt;
     pthread_t thread;
     bool is_running;
-    _Atomic bool is_stopping, has_new_config, has_new_targets; /* the configuration; targets */
+    /* Other threads set these flags, and then wake the scraper's thread. */
+    _Atomic bool is_stopping, has_new_config, has_new_targets;
     CURLM *multi;
     struct kap_discoveries *discoveries;
-    const struct kap_config *config; /* the thread's own, as what follows */
-    struct kap_map *jobs;            /* by name */
-    struct kap_map *targets;         /* by the scraper's name, the URL and the tags */
+    /* The configuration in use. Only the scraper's thread uses this field and the following ones. */
+    const struct kap_config *config;
+    /* Maps a job's name to its struct job. */
+    struct kap_map *jobs;
+    /* Maps a key of job name, URL and tags to its struct target. */
+    struct kap_map *targets;
+    /* The targets without a request in progress, ordered by `due_ns`. */
     struct kap_heap schedule;
+    /* Number of refreshes so far. */
     uint64_t refreshes;
 };
 
-/* ---- the health of a scraper ---- */
+/* --- The health of a job --- */
 
+/* Raises the job's problem if it lacks its discovery section or all its targets are down. Ends it if any is up, or none
+ * of this member's is down. */
 static void report_job(const struct job *j)
 {
     const struct scraper_config *c = j->config;
@@ -115,15 +154,16 @@ static void set_health(struct target *t, enum health health)
     report_job(t->job);
 }
 
-/* The share of a member may be a single dead host. So when all its targets are down, it also asks those of other members until
- * one answers, and then only that one. These requests give no points. */
+/* Returns whether to request a target that another member scrapes, only to learn its health. This member's share may be
+ * a single dead host, which does not mean that the job fails. So while all its own targets are down, it checks those of
+ * other members until one responds, and then only that one. These requests write no points. */
 static bool needs_check(const struct target *t)
 {
     const size_t *n = t->job->targets;
     return n[DOWN] && !n[UP] && (!n[OTHERS_UP] || t->health == OTHERS_UP);
 }
 
-/* ---- the schedule ---- */
+/* --- The schedule --- */
 
 static int compare_due(const void *a, const void *b)
 {
@@ -143,7 +183,8 @@ static void unschedule_target(struct kap_scraper *s, struct target *t)
     t->heap_index = SIZE_MAX;
 }
 
-/* The wall clock is read only here, so that a target keeps its rhythm after a restart, and on another member. */
+/* Schedules a target at the offset within its interval that `hash` selects. The offset refers to the wall clock, so
+ * that it is the same after a restart and on another member. Later due times follow the monotonic clock. */
 static void spread_target(struct kap_scraper *s, struct target *t, uint64_t hash)
 {
     const int64_t interval_ns = t->interval_ns = t->job->config->interval_ns;
@@ -155,7 +196,9 @@ static void spread_target(struct kap_scraper *s, struct target *t, uint64_t hash
         kap_heap_push(&s->schedule, t);
 }
 
-/* Missed scrapes are not made up for. Time-outs of a dead target add up to one now and then, which is not the scraper's fault. */
+/* Advances `due_ns` to the first due time after `now_ns`, skipping missed scrapes, and raises a problem if this scrape
+ * is a whole interval late. For a target that is not up, lateness counts from the end of its previous request, since
+ * its timeouts are not the scraper's fault. */
 static void advance_target(struct target *t, int64_t now_ns)
 {
     const int64_t late_ns = now_ns - (t->health == UP ? t->due_ns : KAP_MAX(t->due_ns, t->ended_ns));
@@ -167,7 +210,7 @@ static void advance_target(struct target *t, int64_t now_ns)
                           (long long)(late_ns / KAP_S));
 }
 
-/* ---- which targets there are ---- */
+/* --- Refreshing jobs and targets --- */
 
 #define PARAM "__param_"
 
@@ -187,7 +230,8 @@ static void add_param(struct kap_buf *url, struct kap_str name, struct kap_str v
     kap_url_escape_part(url, value);
 }
 
-/* Those of the configuration; a label __param_NAME stands for the first value of NAME. */
+/* Appends the query parameters of the configuration and of the target's labels. A label __param_NAME replaces the first
+ * configured value of NAME, or adds that parameter. */
 static void add_params(struct kap_buf *url, const struct scraper_config *c, const struct kap_found_target *t)
 {
     for (size_t i = 0; i < c->params.n; i++) {
@@ -213,6 +257,7 @@ static struct kap_str add_default_port(struct kap_arena *arena, struct kap_str a
     return kap_str(kap_arena_printf(arena, "%.*s:%d", KAP_STR_ARG(address), kap_str_is(scheme, "https") ? 443 : 80));
 }
 
+/* Sets the tags of a target: `instance`, and its labels except for "instance", "job" and those that begin with "__". */
 static void add_tags(struct target *to, const struct kap_found_target *t, struct kap_str instance)
 {
     to->tags = KAP_ARENA_ARRAY(to->arena, struct kap_reading_tag, t->nlabels + 1);
@@ -233,13 +278,15 @@ static bool is_listed(const struct kap_strings *list, struct kap_str s)
     return false;
 }
 
+/* The context of add_target(). */
 struct job_refresh {
     struct kap_scraper *s;
     const struct scraper_config *c;
     struct job *job;
 };
 
-/* A target that is known keeps its time and its request. Takes the arena of `found`. */
+/* Adds a target unless it exists, and marks it as found by the current refresh. An existing one keeps its request and,
+ * unless its interval has changed, its due time. Takes ownership of `found->arena`. */
 static void register_target(struct kap_scraper *s, const struct target *found)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
@@ -260,6 +307,7 @@ static void register_target(struct kap_scraper *s, const struct target *found)
         spread_target(s, t, kap_str_hash(kap_buf_str(&key)));
 }
 
+/* Builds the URL and the tags of a discovered target, and registers it unless it is on the blacklist. */
 static void add_target(void *ctx, const struct kap_found_target *found)
 {
     struct job_refresh *to = ctx;
@@ -319,7 +367,7 @@ static void remove_stale(struct kap_scraper *s)
     }
 }
 
-/* A new configuration: which discoveries are needed now. */
+/* Loads the current configuration, and selects the discovery sections that its enabled scrapers name. */
 static void load_config(struct kap_scraper *s)
 {
     size_t n, nuses = 0;
@@ -338,6 +386,7 @@ static void load_config(struct kap_scraper *s)
     kap_free(uses);
 }
 
+/* Finds or creates the job for a section, and registers its current targets. */
 static void refresh_job(struct kap_scraper *s, const struct scraper_config *c)
 {
     const struct kap_discovery_use use = { c->discoverer_service, c->discoverer_id };
@@ -345,7 +394,7 @@ static void refresh_job(struct kap_scraper *s, const struct scraper_config *c)
     struct job *j;
     kap_buf_add(&name, c->name);
     while ((j = kap_map_get(s->jobs, kap_buf_str(&name))) && j->refresh == s->refreshes)
-        kap_buf_addc(&name, '+'); /* A file may have two sections of one name. */
+        kap_buf_addc(&name, '+'); /* The configuration file may have two sections with the same name. */
     if (!j) {
         j = KAP_NEW(struct job);
         j->name = kap_strdup(name.p);
@@ -366,13 +415,14 @@ static void refresh(struct kap_scraper *s)
         if (scrapers[i].enabled)
             refresh_job(s, &scrapers[i]);
     remove_stale(s);
-    /* Each target keeps its connection, as a TLS handshake costs more than most scrapes. */
+    /* Keep a connection open for each target, as a TLS handshake costs more than most scrapes. */
     const long wanted = (long)kap_map_len(s->targets) + 1, most = sysconf(_SC_OPEN_MAX) / FILES_SHARE;
     curl_multi_setopt(s->multi, CURLMOPT_MAXCONNECTS, KAP_MIN(wanted, most));
 }
 
-/* ---- asking ---- */
+/* --- Requests --- */
 
+/* Appends received bytes to the body, as libcurl's write callback. Aborts the request if the body becomes too large. */
 static size_t on_body_data(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_buf *body = ctx;
@@ -399,11 +449,12 @@ static void begin_request(struct kap_scraper *s, struct target *t)
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(KAP_MIN(c->timeout_ns, c->interval_ns) / KAP_MS));
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_body_data);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, &t->body);
-    kap_http_proxy(h, c->proxy_url.n ? c->proxy_url.p : ""); /* as Prometheus: never what the environment says */
+    /* As in Prometheus, proxy settings in the environment are ignored. */
+    kap_http_proxy(h, c->proxy_url.n ? c->proxy_url.p : "");
     curl_multi_add_handle(s->multi, h);
 }
 
-/* Statistics of each request, as Prometheus has them. */
+/* Appends a point about the scrape itself, such as "up", as Prometheus does. */
 static void add_scrape_metric(const struct target *t, const char *name, double value, struct kap_buf *lines)
 {
     struct kap_reading_tag *tags = KAP_ARRAY(struct kap_reading_tag, t->ntags + 1);
@@ -419,7 +470,8 @@ static void add_scrape_metric(const struct target *t, const char *name, double v
     kap_free(tags);
 }
 
-/* Logged when a target fails first, not each time. */
+/* Stores the error for the job's problem. Logs it only for the first failure in a row, and only if this member is
+ * responsible for the target. */
 static void report_down(struct target *t, const char *why)
 {
     kap_free(t->job->last_error);
@@ -431,6 +483,8 @@ static void report_down(struct target *t, const char *why)
     t->has_logged_failure = true;
 }
 
+/* Handles a finished request: parses the metrics, writes them if this member is responsible for the target, updates its
+ * health and puts it back into the schedule. */
 static void finish_request(struct kap_scraper *s, struct target *t, CURLcode code)
 {
     struct kap_parsed_input parsed = { 0 };
@@ -449,7 +503,8 @@ static void finish_request(struct kap_scraper *s, struct target *t, CURLcode cod
         report_down(t, code == CURLE_OK ? why : curl_easy_strerror(code));
     if (parsed.invalid)
         report_down(t, parsed.first_error.msg);
-    const bool up = has_response && parsed.invalid == 0; /* a login page is no answer */
+    /* A response that does not parse, such as a login page, counts as down. */
+    const bool up = has_response && parsed.invalid == 0;
     t->has_logged_failure = t->has_logged_failure && !up;
     add_scrape_metric(t, "up", up, &parsed.lines);
     add_scrape_metric(t, "scrape_duration_seconds", seconds, &parsed.lines);
@@ -526,7 +581,7 @@ static void *run_scraper(void *arg)
     return NULL;
 }
 
-/* ---- life ---- */
+/* --- Setup and shutdown --- */
 
 static void on_targets_changed(void *ctx)
 {
@@ -584,7 +639,7 @@ void kap_scraper_free(struct kap_scraper *s)
     kap_free(s);
 }
 
-/* ---- sections ---- */
+/* --- The [[scraper]] section --- */
 
 static void init_scraper(void *config)
 {

@@ -1,7 +1,10 @@
-/* Asks targets for their metrics, in Prometheus' text format, and writes them into the engine: [[scraper]] sections with the
- * targets that their discoverer finds (inputs/scraping/discovery.h). One thread asks all of them, spread over the interval, and
- * waits for none.
- * Ownership: options are borrowed until freed. Threads: all functions from any thread but a worker. */
+/* The scraper is an input that fetches metrics in the Prometheus text format from HTTP targets at regular intervals,
+ * and writes them as points to the intake (inputs/listeners/intake.h). Each [[scraper]] section of the configuration
+ * names a discovery section, which provides its targets (inputs/scraping/discovery.h). One thread serves all sections
+ * with non-blocking requests, which are spread over the interval.
+ *
+ * What the options point to is borrowed until kap_scraper_free(). Any thread except an engine worker may call the
+ * functions. */
 #ifndef KAP_INPUTS_SCRAPING_SCRAPER_H
 #define KAP_INPUTS_SCRAPING_SCRAPER_H
 
@@ -14,16 +17,20 @@ struct kap_scraper;
 
 struct kap_scraper_options {
     void *ctx;
-    const struct kap_config *(*config)(void *ctx); /* as it is now; stays valid until freed */
+    /* Returns the current configuration. Each result must stay valid until kap_scraper_free(). */
+    const struct kap_config *(*config)(void *ctx);
     struct kap_point_intake *intake;
-    /* In a cluster one member scrapes each target: is it this one? */
+    /* Returns whether this member is the one in its cluster that scrapes the target with that URL. */
     bool (*is_responsible)(void *ctx, struct kap_str url);
 };
 
+/* Creates the scraper and starts its thread. */
 enum kap_status kap_scraper_new(const struct kap_scraper_options *options, struct kap_scraper **ret,
                                 struct kap_error *err);
-void kap_scraper_reload(struct kap_scraper *s); /* the configuration has changed */
-void kap_scraper_stop(struct kap_scraper *s);   /* nothing more enters the engine; NULL is fine */
-void kap_scraper_free(struct kap_scraper *s);   /* NULL is fine */
+/* Notifies the scraper that the configuration has changed. Does not wait. */
+void kap_scraper_reload(struct kap_scraper *s);
+/* Stops the thread and waits for it, so that no more points are written. Accepts NULL. */
+void kap_scraper_stop(struct kap_scraper *s);
+void kap_scraper_free(struct kap_scraper *s); /* Stops and frees the scraper. Accepts NULL. */
 
 #endif

@@ -1,3 +1,6 @@
+/* Reads the registrations of services from ZooKeeper, for the [[nerve]] and [[serverset]] discovery of scrape targets,
+ * and defines the options of these sections (see zookeeper.h). Each update opens a new session, and walks the tree
+ * breadth-first. */
 #include "inputs/scraping/zookeeper.h"
 
 #include "base/duration.h"
@@ -5,12 +8,12 @@
 #include "base/thread.h"
 
 #include <time.h>
-#define THREADED /* the calls that wait for their answer */
+#define THREADED /* Makes the ZooKeeper library's header declare its synchronous API. */
 #include <zookeeper/zookeeper.h>
 
 enum { DATA_BYTES = 65536, PATHS_MAX = 100000 };
 
-struct paths { /* still to be looked at; owned */
+struct paths { /* The queue of paths to read. It owns the strings. */
     char **v;
     size_t n, cap;
 };
@@ -21,10 +24,12 @@ static void add_path(struct paths *p, char *path)
     p->v[p->n++] = path;
 }
 
+/* Ignores the session's events, since its state is polled. */
 static void on_event(zhandle_t *zh, int type, int state, const char *path, void *ctx)
 {
 }
 
+/* Opens a session, and waits until it is connected. Returns NULL and sets `err` on failure, timeout or cancellation. */
 static zhandle_t *open_session(const struct kap_zookeeper *z, const _Atomic bool *cancel, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf hosts = { 0 };
@@ -43,6 +48,8 @@ static zhandle_t *open_session(const struct kap_zookeeper *z, const _Atomic bool
     return NULL;
 }
 
+/* Reads one node, passes its content to `add` if that is a JSON object, and appends the paths of its children to
+ * `more`. */
 static enum kap_status read_node(zhandle_t *zh, const char *path, struct paths *more,
                                  void (*add)(const json_t *member, struct kap_found *ret), struct kap_found *ret,
                                  struct kap_error *err)
@@ -54,7 +61,7 @@ static enum kap_status read_node(zhandle_t *zh, const char *path, struct paths *
     if (code == ZOK)
         code = zoo_get_children(zh, path, 0, &children);
     if (code == ZNONODE)
-        return KAP_OK; /* there is no such member, or not any more */
+        return KAP_OK; /* The node does not exist, or has just been deleted. */
     if (code != ZOK)
         return kap_fail(err, KAP_EIO, "%s: %s", path, zerror(code));
     json_t *registration = json_loadb(data, (size_t)KAP_MAX(n, 0), 0, NULL);
@@ -87,7 +94,7 @@ enum kap_status kap_zookeeper_find_targets(const struct kap_zookeeper *z, const 
     return st;
 }
 
-/* ---- the section ---- */
+/* --- The configuration section --- */
 
 void kap_zookeeper_init(void *config)
 {

@@ -1,5 +1,9 @@
-/* Parts of a SELECT that InfluxDB refuses whatever the data: reported when a task is enabled, not at each tick,
- * with the texts and the order of the reference. Names of calls are in lower case here. */
+/* Validates a parsed SELECT statement (ast.h). It finds what InfluxDB would reject regardless of the data, so that the
+ * error is reported once when a task is enabled, instead of at every run of its query. The messages and the order of
+ * the checks are those of Kapacitor 1.5.7.
+ *
+ * A field here is one expression of the SELECT clause, a column is a reference to stored data, and a dimension is an
+ * item of GROUP BY. The parser has converted function names to lower case. */
 #include "base/mem.h"
 #include "lang/influxql/ast.h"
 
@@ -16,12 +20,13 @@ static bool is_one_of(struct kap_str name, const char *const *names, size_t n)
     return false;
 }
 
-/* top(), bottom(): several values of one series. */
+/* Returns true for a call of top() or bottom(), which return several values of one series. */
 static bool is_top_or_bottom(const struct ql_expr *e)
 {
     return is_call(e, "top") || is_call(e, "bottom");
 }
 
+/* Returns true for a function that computes its results from consecutive values, such as derivative(). */
 static bool is_transformation(struct kap_str name)
 {
     static const char *const names[] = { "derivative",     "non_negative_derivative", "difference",
@@ -34,11 +39,13 @@ static bool is_forecast(struct kap_str name)
     return kap_str_is(name, "holt_winters") || kap_str_is(name, "holt_winters_with_fit");
 }
 
+/* Returns true for the name of a field or tag, a wildcard or a regular expression. */
 static bool is_column(const struct ql_expr *e)
 {
     return e->kind == QL_EXPR_VAR || e->kind == QL_EXPR_WILDCARD || e->kind == QL_EXPR_REGEX;
 }
 
+/* Returns the name of the expression's Go type in InfluxDB's parser, for error messages. */
 static const char *get_go_type_name(const struct ql_expr *e)
 {
     static const char *const names[] = {
@@ -59,7 +66,7 @@ static const char *get_go_type_name(const struct ql_expr *e)
     return names[e->kind];
 }
 
-/* Calls fn for each call that is not an argument of another one, until it fails. */
+/* Calls `fn` for each function call in `e` that is not an argument of another call. Stops at the first failure. */
 static enum kap_status for_each_call(const struct ql_expr *e,
                                      enum kap_status (*fn)(const struct ql_select *s, const struct ql_expr *call,
                                                            struct kap_error *err),
@@ -72,9 +79,10 @@ static enum kap_status for_each_call(const struct ql_expr *e,
     return e->right ? for_each_call(e->right, fn, s, err) : KAP_OK;
 }
 
-/* ---- fields ---- */
+/* --- Fields --- */
 
-/* The names of columns; those in calls are counted only where they are arguments themselves. */
+/* Adds the number of column names in `e` to `*n`, and clears `*only_time` if one is not "time". Inside a call, only
+ * names that are direct arguments count. */
 static void count_names(const struct ql_expr *e, size_t *n, bool *only_time)
 {
     if (e->kind == QL_EXPR_VAR) {
@@ -90,12 +98,14 @@ static void count_names(const struct ql_expr *e, size_t *n, bool *only_time)
         count_names(e->right, n, only_time);
 }
 
+/* Whether an expression contains function calls, and columns outside of calls. */
 struct mixture {
     bool has_calls, has_columns;
 };
 
 static enum kap_status scan_operands(const struct ql_expr *e, struct mixture *m, struct kap_error *err);
 
+/* Fails if a binary expression combines function calls with raw columns, as in mean(a) + b. */
 static enum kap_status check_binary(const struct ql_expr *e, struct kap_error *err)
 {
     struct mixture m = { false, false };
@@ -105,6 +115,8 @@ static enum kap_status check_binary(const struct ql_expr *e, struct kap_error *e
                : KAP_OK;
 }
 
+/* Records in `m` what a part of a binary expression contains. Fails for top() and bottom(), and for an invalid binary
+ * argument of a call. */
 static enum kap_status scan_operands(const struct ql_expr *e, struct mixture *m, struct kap_error *err)
 {
     if (e->kind == QL_EXPR_CALL) {
@@ -136,6 +148,7 @@ static enum kap_status check_fields(const struct ql_select *s, struct kap_error 
     return KAP_OK;
 }
 
+/* Fails if DISTINCT is selected together with anything else, or does not have exactly one argument. */
 static enum kap_status check_distinct(const struct ql_select *s, struct kap_error *err)
 {
     const struct ql_expr *first = s->fields[0].expr;
@@ -151,13 +164,14 @@ static enum kap_status check_distinct(const struct ql_select *s, struct kap_erro
     return KAP_OK;
 }
 
-/* ---- GROUP BY of the text; the task's takes its place ---- */
+/* --- The GROUP BY clause of the text, which the task's dimensions replace later --- */
 
 static bool is_time(const struct ql_expr *e)
 {
     return e->kind == QL_EXPR_VAR && kap_str_is_nocase(e->text, "time");
 }
 
+/* Checks a call in GROUP BY, which must be time(INTERVAL) or time(INTERVAL, OFFSET). */
 static enum kap_status check_time_call(const struct ql_expr *e, struct kap_error *err)
 {
     if (!is_call(e, "time"))
@@ -191,6 +205,8 @@ static enum kap_status check_dimensions(const struct ql_select *s, struct kap_er
     return KAP_OK;
 }
 
+/* Returns true if the text has GROUP BY time() with a positive interval. The dimensions must have passed
+ * check_dimensions(). */
 static bool is_text_grouped_by_time(const struct ql_select *s)
 {
     for (size_t i = 0; i < s->ndims; i++)
@@ -199,10 +215,13 @@ static bool is_text_grouped_by_time(const struct ql_select *s)
     return false;
 }
 
-/* ---- functions ---- */
+/* --- Function calls --- */
 
+/* A summary of the outermost function calls in expressions. */
 struct call_summary {
     size_t n;
+    /* All calls are selectors, which are functions like max() that pick existing points instead of computing a
+     * value. */
     bool only_selectors;
 };
 
@@ -220,11 +239,12 @@ static void count_calls(const struct ql_expr *e, struct call_summary *c)
         count_calls(e->right, c);
 }
 
-/* One selector may stand beside columns, as it picks a row that has them. */
+/* Returns the error message if the SELECT clause mixes function calls with raw columns, or NULL if it is valid. One
+ * selector may be combined with columns, because it picks a point that has them. */
 static const char *find_mix_error(const struct ql_select *s)
 {
     struct call_summary all = { .only_selectors = true };
-    size_t aggregates = 0; /* fields that are made of calls */
+    size_t aggregates = 0; /* Number of fields that contain calls. */
     for (size_t i = 0; i < s->nfields; i++) {
         const size_t before = all.n;
         count_calls(s->fields[i].expr, &all);
@@ -252,6 +272,7 @@ static enum kap_status fail_field_expected(const struct ql_expr *e, struct kap_e
     return kap_fail(err, KAP_EINVAL, "expected field argument in %.*s()", KAP_STR_ARG(e->text));
 }
 
+/* Checks a call of top() or bottom(), which takes names of fields or tags followed by an integer limit. */
 static enum kap_status check_top_or_bottom(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf printed = { 0 };
@@ -278,7 +299,7 @@ static enum kap_status check_top_or_bottom(const struct ql_select *s, const stru
     return KAP_OK;
 }
 
-/* percentile(), sample(): a column and a number. */
+/* Checks a call of percentile() or sample(), which takes a column and a number. */
 static enum kap_status check_percentile_or_sample(const struct ql_select *s, const struct ql_expr *e,
                                                   struct kap_error *err)
 {
@@ -294,7 +315,8 @@ static enum kap_status check_percentile_or_sample(const struct ql_select *s, con
     return KAP_OK;
 }
 
-/* One column; for count() also what is distinct of one. */
+/* Checks an ordinary aggregate such as mean(), which takes one column. An outermost count() also accepts DISTINCT of
+ * one column. */
 static enum kap_status check_aggregate(const struct ql_expr *e, bool outermost, struct kap_error *err)
 {
     const bool is_count = outermost && is_call(e, "count");
@@ -325,7 +347,8 @@ static enum kap_status check_moving_average(const struct ql_expr *e, struct kap_
     return KAP_OK;
 }
 
-/* derivative(), non_negative_derivative(), elapsed(): a unit may follow. */
+/* Checks the arguments of derivative(), non_negative_derivative() or elapsed(): one value, and optionally a duration as
+ * the unit. */
 static enum kap_status check_optional_unit(const struct ql_expr *e, struct kap_error *err)
 {
     if (e->nargs < 1 || e->nargs > 2)
@@ -338,6 +361,7 @@ static enum kap_status check_optional_unit(const struct ql_expr *e, struct kap_e
     return KAP_OK;
 }
 
+/* Checks a call such as derivative(), and the aggregate that is its first argument if it has one. */
 static enum kap_status check_transformation(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
 {
     KAP_TRY(check_mix(s, err));
@@ -355,6 +379,7 @@ static enum kap_status check_transformation(const struct ql_select *s, const str
     return is_call(arg, "percentile") ? check_percentile_or_sample(s, arg, err) : check_aggregate(arg, false, err);
 }
 
+/* Checks a call of holt_winters() or holt_winters_with_fit(), which takes an aggregate and two integers. */
 static enum kap_status check_forecast(const struct ql_expr *e, struct kap_error *err)
 {
     if (e->nargs != 3)
@@ -385,8 +410,9 @@ static enum kap_status check_call(const struct ql_select *s, const struct ql_exp
     return check_aggregate(e, true, err);
 }
 
-/* ---- time() among the dimensions: some calls need it, others must not have it ---- */
+/* --- GROUP BY time(), which some calls require and others forbid --- */
 
+/* Checks a call in a query without GROUP BY time(), where a nested aggregate as in derivative(mean(x)) is invalid. */
 static enum kap_status check_ungrouped(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
 {
     if ((is_transformation(e->text) || is_forecast(e->text)) && e->args[0]->kind == QL_EXPR_CALL)
@@ -394,6 +420,7 @@ static enum kap_status check_ungrouped(const struct ql_select *s, const struct q
     return KAP_OK;
 }
 
+/* Checks a call in a query with GROUP BY time(), where a transformation needs a nested aggregate. */
 static enum kap_status check_grouped(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
 {
     if (is_transformation(e->text) && e->args[0]->kind != QL_EXPR_CALL)
@@ -401,6 +428,7 @@ static enum kap_status check_grouped(const struct ql_select *s, const struct ql_
     return KAP_OK;
 }
 
+/* Checks that all calls suit a query with GROUP BY time() if `grouped` is set, or else a query without it. */
 static enum kap_status check_interval(const struct ql_select *s, bool grouped, struct kap_error *err)
 {
     struct call_summary all = { 0 };
@@ -412,6 +440,7 @@ static enum kap_status check_interval(const struct ql_select *s, bool grouped, s
                                  : KAP_OK;
 }
 
+/* Returns true if the WHERE clause `e`, which may be NULL, has a comparison with "time" on its left side. */
 static bool has_time_condition(const struct ql_expr *e)
 {
     if (!e || e->kind == QL_EXPR_PAREN)

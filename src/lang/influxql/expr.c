@@ -1,3 +1,6 @@
+/* Parses InfluxQL expressions into the tree of ast.h: columns, function calls, literals and binary operators. It
+ * follows InfluxDB's parser, including the error messages. parser.h describes the exported functions. On failure a
+ * function records the error in the parser and returns NULL or false. */
 #include "lang/influxql/parser.h"
 
 #include "base/duration.h"
@@ -42,7 +45,7 @@ struct ql_expr *ql_parse_regex(struct ql_parser *p)
     struct kap_error why;
     if (kap_regex_new(t.text, &re, &why) != KAP_OK)
         return ql_fail_at(p, KAP_EINVAL, &t, why.msg);
-    kap_regex_unref(re); /* InfluxDB runs it; only its syntax matters here */
+    kap_regex_unref(re); /* The expression was compiled only to check its syntax. InfluxDB executes it. */
     p->lexer.pos = t.end;
     return new_expr(p, QL_EXPR_REGEX, t.text);
 }
@@ -53,22 +56,24 @@ struct ql_expr *ql_parse_regex_or_expr(struct ql_parser *p)
     return regex || p->status != KAP_OK ? regex : ql_parse_expr(p);
 }
 
-/* ---- names ---- */
+/* --- Names --- */
 
+/* Reports that a dotted name has too many parts. Returns false. */
 static bool fail_too_many_segments(struct ql_parser *p, const struct ql_path *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     for (size_t i = 0; i + 1 < path->n; i++)
         kap_buf_addf(&text, path->v[i].n ? "\"%.*s\"." : "%.*s.", KAP_STR_ARG(path->v[i]));
     ql_ident_print(&text, path->v[path->n - 1]);
-    return ql_fail(p, "too many segments in %s at line 1, char 1", text.p); /* where the reference sees it */
+    /* Kapacitor 1.5.7 always reports this position. */
+    return ql_fail(p, "too many segments in %s at line 1, char 1", text.p);
 }
 
 bool ql_parse_path(struct ql_parser *p, struct ql_path *ret)
 {
     struct ql_path path = { 0 };
     for (char after_dot = 0; !path.ends_with_dot;) {
-        const struct ql_lexeme name = after_dot == '.' /* db..name */
+        const struct ql_lexeme name = after_dot == '.' /* In db..name the middle part is empty. */
                                           ? (struct ql_lexeme){ .type = QL_IDENT, .text = KAP_STR("") }
                                           : ql_next(p);
         if (name.type != QL_IDENT)
@@ -86,7 +91,8 @@ bool ql_parse_path(struct ql_parser *p, struct ql_path *ret)
     return path.n <= QL_MAX_PATH_PARTS || fail_too_many_segments(p, &path);
 }
 
-/* Takes the type behind a column: "::float", "::tag". */
+/* Parses the optional type after a column or wildcard, such as "::float" or "::tag", and returns `column`. `expected`
+ * lists the valid types for the error message. */
 static struct ql_expr *parse_cast(struct ql_parser *p, struct ql_expr *column, const char *expected)
 {
     static const char *const types[] = { "float", "integer", "unsigned", "string", "boolean" };
@@ -94,7 +100,7 @@ static struct ql_expr *parse_cast(struct ql_parser *p, struct ql_expr *column, c
         return column;
     const size_t from = p->lexer.pos;
     struct ql_lexeme t = ql_next(p);
-    if (t.space_before) /* must not be there */
+    if (t.space_before) /* White space after "::" is an error, and is reported as the unexpected token. */
         t = (struct ql_lexeme){ .type = QL_ILLEGAL, .pos = from, .text = { p->lexer.text.p + from, t.pos - from } };
     column->cast = ql_is_keyword(&t, "TAG") ? "tag" : ql_is_keyword(&t, "FIELD") ? "field" : NULL;
     for (size_t i = 0; column->kind == QL_EXPR_VAR && t.type == QL_IDENT && i < KAP_COUNT(types); i++)
@@ -103,6 +109,7 @@ static struct ql_expr *parse_cast(struct ql_parser *p, struct ql_expr *column, c
     return column->cast ? column : ql_fail_unexpected(p, &t, expected);
 }
 
+/* Parses the name of a field or tag with its optional type. The parts of a dotted name are joined into one name. */
 static struct ql_expr *parse_column(struct ql_parser *p)
 {
     struct ql_path path;
@@ -118,15 +125,17 @@ static struct ql_expr *parse_column(struct ql_parser *p)
     return parse_cast(p, e, "float, integer, string, boolean, field, tag");
 }
 
-/* ---- calls ---- */
+/* --- Function calls --- */
 
-/* The parenthesis that makes a name a call stands right behind it. */
+/* Consumes a '(' that directly follows the previous token, and returns whether there was one. Only such a parenthesis
+ * makes a name a call. */
 static bool accept_opening(struct ql_parser *p)
 {
     return !ql_peek(p).space_before && ql_accept(p, QL_LPAREN);
 }
 
-/* Its "(" is taken. */
+/* Parses the arguments and the ')' of a call whose '(' has been consumed. The function's name is stored in lower
+ * case. */
 static struct ql_expr *parse_call(struct ql_parser *p, struct kap_str name)
 {
     char *lower = kap_arena_raw(p->arena, name.n + 1);
@@ -145,6 +154,7 @@ static struct ql_expr *parse_call(struct ql_parser *p, struct kap_str name)
     return expect_closing(p) ? e : NULL;
 }
 
+/* Parses a call or a column, which both begin with an identifier. */
 static struct ql_expr *parse_call_or_column(struct ql_parser *p)
 {
     const size_t from = p->lexer.pos;
@@ -155,6 +165,7 @@ static struct ql_expr *parse_call_or_column(struct ql_parser *p)
     return parse_column(p);
 }
 
+/* Parses DISTINCT(..) or DISTINCT NAME. */
 static struct ql_expr *parse_distinct(struct ql_parser *p)
 {
     (void)ql_next(p);
@@ -166,8 +177,9 @@ static struct ql_expr *parse_distinct(struct ql_parser *p)
     return new_expr(p, QL_EXPR_DISTINCT, t.text);
 }
 
-/* ---- operands ---- */
+/* --- Operands --- */
 
+/* Converts an integer token. A value above INT64_MAX becomes QL_EXPR_UNSIGNED. */
 static struct ql_expr *parse_integer(struct ql_parser *p, const struct ql_lexeme *t)
 {
     struct ql_expr *e = new_expr(p, QL_EXPR_INT, t->text);
@@ -182,6 +194,7 @@ static struct ql_expr *parse_integer(struct ql_parser *p, const struct ql_lexeme
     return e;
 }
 
+/* Parses the operand after a unary '+' or '-'. A literal takes the sign, and anything else is multiplied by 1 or -1. */
 static struct ql_expr *parse_signed(struct ql_parser *p, const struct ql_lexeme *sign)
 {
     const bool minus = sign->op == QL_SUB;
@@ -211,6 +224,7 @@ static struct ql_expr *parse_signed(struct ql_parser *p, const struct ql_lexeme 
     return new_binary(p, QL_MUL, factor, e);
 }
 
+/* Converts the consumed token `t` to a literal. A bound parameter such as $x is an error, because tasks supply none. */
 static struct ql_expr *parse_literal(struct ql_parser *p, const struct ql_lexeme *t)
 {
     struct ql_expr *e;
@@ -237,6 +251,7 @@ static struct ql_expr *parse_parenthesised(struct ql_parser *p)
     return e->right && expect_closing(p) ? e : NULL;
 }
 
+/* Does the work of parse_unary(), without the check of the nesting depth. */
 static struct ql_expr *parse_unary_unlimited(struct ql_parser *p)
 {
     const struct ql_lexeme t = ql_peek(p);
@@ -259,6 +274,7 @@ static struct ql_expr *parse_unary_unlimited(struct ql_parser *p)
     return parse_literal(p, &t);
 }
 
+/* Parses one operand: a column, call, literal, wildcard, signed operand or expression in parentheses. */
 static struct ql_expr *parse_unary(struct ql_parser *p)
 {
     if (++p->depth > KAP_INFLUXQL_MAX_DEPTH) {
@@ -270,8 +286,9 @@ static struct ql_expr *parse_unary(struct ql_parser *p)
     return e;
 }
 
-/* ---- operators ---- */
+/* --- Binary operators --- */
 
+/* Returns how tightly an operator binds; higher is tighter. The comparisons have 3. */
 static int get_precedence(enum ql_op op)
 {
     switch (op) {
@@ -289,6 +306,7 @@ static int get_precedence(enum ql_op op)
     }
 }
 
+/* Parses the right operand of `op`, which for =~ and !~ must be a regular expression. */
 static struct ql_expr *parse_right_operand(struct ql_parser *p, enum ql_op op)
 {
     if (op != QL_MATCH && op != QL_NOT_MATCH)
@@ -300,7 +318,8 @@ static struct ql_expr *parse_right_operand(struct ql_parser *p, enum ql_op op)
     return ql_fail_unexpected(p, &t, "regex");
 }
 
-/* A new operator goes down the right edge of the tree, below all that bind more loosely. */
+/* Builds the tree from left to right. Each new operator is inserted on the right edge of the tree, below all operators
+ * that bind more loosely. */
 struct ql_expr *ql_parse_expr(struct ql_parser *p)
 {
     struct ql_expr *root = parse_unary(p);

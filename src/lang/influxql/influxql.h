@@ -1,8 +1,10 @@
-/* The part of InfluxQL that batch queries need: one SELECT statement is parsed, gets time bounds, GROUP BY and fill from the
- * task, and is printed as InfluxDB's own parser prints it (identifiers lose needless quotes, keywords are upper case). Messages
- * are those of github.com/influxdata/influxql and of the reference implementation. Limits: KAP_INFLUXQL_MAX_BYTES of text,
- * KAP_INFLUXQL_MAX_DEPTH of parentheses and calls in each other, KAP_INFLUXQL_MAX_OPERATORS in all. Ownership: a query is the caller's.
- * Threads: once set up it is read-only, printing may happen on any thread. */
+/* Parses and rewrites the InfluxQL queries of batch tasks, which periodically query InfluxDB. A query is one SELECT
+ * statement. The task sets its GROUP BY dimensions and fill option once, and then prints it with a new time range for
+ * each run.
+ *
+ * The text is printed as InfluxDB's own parser prints it, with upper-case keywords and without needless quotes. Error
+ * messages are those of github.com/influxdata/influxql and Kapacitor 1.5.7. Once it is set up, a query is read-only and
+ * any thread may print it. */
 #ifndef KAP_LANG_INFLUXQL_INFLUXQL_H
 #define KAP_LANG_INFLUXQL_INFLUXQL_H
 
@@ -10,66 +12,93 @@
 #include "base/buf.h"
 #include "base/data/value.h"
 
+/* Maximum length of a query's text. */
 #define KAP_INFLUXQL_MAX_BYTES (64 * 1024)
+/* Maximum nesting depth of parentheses and function calls. */
 #define KAP_INFLUXQL_MAX_DEPTH 100
+/* Maximum number of binary operators in a query. */
 #define KAP_INFLUXQL_MAX_OPERATORS 4000
 
 struct kap_influxql;
 
-/* Fails with "failed to parse InfluxQL query: found FRM, expected FROM at line 1, char 10", "query must be a
- * single select statement, got 2 statements" or "query is not a select statement \"SHOW DATABASES\"". */
+/* Parses and validates a text with exactly one SELECT statement. The caller frees the result with kap_influxql_free().
+ * Typical errors are:
+ *    failed to parse InfluxQL query: found FRM, expected FROM at line 1, char 10
+ *    query must be a single select statement, got 2 statements
+ *    query is not a select statement "SHOW DATABASES" */
 enum kap_status kap_influxql_parse(struct kap_str text, struct kap_influxql **ret, struct kap_error *err);
-void kap_influxql_free(struct kap_influxql *q); /* NULL is fine */
-/* Takes the first statement off a text of several, which semicolons part; false: there is none left. */
+void kap_influxql_free(struct kap_influxql *q); /* Frees a query. Accepts NULL. */
+/* Splits off the first of the semicolon-separated statements in `*text`, without validating it. `*ret` points into the
+ * text, and `*text` becomes the rest. Returns false if no statement is left. */
 bool kap_influxql_next_statement(struct kap_str *text, struct kap_str *ret);
 
+/* The database and retention policy of a measurement in the FROM clause. Each is empty if the query does not name
+ * it. */
 struct kap_influxql_source {
     struct kap_str db, rp;
 };
-/* Where it reads from, one for each source, empty where the text does not say; borrowed from q. */
+/* Returns one entry for each of the `*n` measurements in the FROM clause. The array is borrowed from `q`. */
 const struct kap_influxql_source *kap_influxql_sources(const struct kap_influxql *q, size_t *n);
 
 enum kap_influxql_dim_kind {
+    /* Group by one tag. */
     KAP_INFLUXQL_TAG,
+    /* Group by all tags (*). */
     KAP_INFLUXQL_STAR,
+    /* Group by time intervals. */
     KAP_INFLUXQL_TIME,
 };
+
+/* A dimension, which is one item of a GROUP BY clause. */
 struct kap_influxql_dim {
     enum kap_influxql_dim_kind kind;
-    struct kap_str tag;          /* copied */
-    int64_t every_ns, offset_ns; /* TIME */
+    struct kap_str tag;          /* The tag's name, for KAP_INFLUXQL_TAG. */
+    int64_t every_ns, offset_ns; /* Length and offset of the intervals, for KAP_INFLUXQL_TIME. */
 };
-/* Replaces the GROUP BY of the text, also when n is 0. At most one may be TIME. */
+/* Replaces the GROUP BY clause of the text by a copy of `dims`, even if `n` is 0. Fails if more than one is
+ * KAP_INFLUXQL_TIME. */
 enum kap_status kap_influxql_set_group_by(struct kap_influxql *q, const struct kap_influxql_dim *dims, size_t n,
                                           struct kap_error *err);
+/* Returns true if one of the dimensions from kap_influxql_set_group_by() is KAP_INFLUXQL_TIME. */
 bool kap_influxql_is_grouped_by_time(const struct kap_influxql *q);
-bool kap_influxql_has_into(const struct kap_influxql *q);        /* SELECT .. INTO */
-bool kap_influxql_has_only_counts(const struct kap_influxql *q); /* each column is a count() */
-/* The name in its tz(), or empty. Borrowed from q. */
+/* Returns true if the query writes to InfluxDB with SELECT .. INTO. */
+bool kap_influxql_has_into(const struct kap_influxql *q);
+/* Returns true if every selected column is a count(). */
+bool kap_influxql_has_only_counts(const struct kap_influxql *q);
+/* Returns the time zone in the query's tz() clause, or an empty string. It is borrowed from `q`. */
 struct kap_str kap_influxql_get_zone(const struct kap_influxql *q);
-/* False: it reads several measurements, or names them by a regular expression. Borrowed from q. */
+/* Sets `*ret` to the name of the queried measurement, borrowed from `q`. Returns false if the query reads several
+ * measurements or selects them by a regular expression. */
 bool kap_influxql_get_measurement(const struct kap_influxql *q, struct kap_str *ret);
 struct kap_influxql_column {
-    struct kap_str name; /* in the response; "": the text alone does not say */
+    /* The column's name in InfluxDB's response, or "" if the query's text alone does not determine it. */
+    struct kap_str name;
+    /* The column is a count(). */
     bool is_count;
 };
-/* False: there are not so many. The name is borrowed from q, or lives in the arena. */
+/* Describes the selected column with the index `i`. Returns false if there is no such column. The name is borrowed from
+ * `q` or allocated in `arena`. */
 bool kap_influxql_get_column(const struct kap_influxql *q, size_t i, struct kap_arena *arena,
                              struct kap_influxql_column *ret);
-/* The text has a GROUP BY, and nothing was put in its place. */
+/* Returns true if the text has a GROUP BY clause but the task has set no dimensions, so that the printed query is not
+ * grouped at all. */
 bool kap_influxql_drops_group_by(const struct kap_influxql *q);
-/* Once the dimensions are set: "derivative aggregate requires a GROUP BY interval" and the like, which InfluxDB would say
- * each time. `text_counts`: time() in the GROUP BY of the text will do, although it is replaced. */
+/* Checks that the selected functions suit the presence or absence of a time dimension. Call it after
+ * kap_influxql_set_group_by(). It reports errors that InfluxDB would return on every run, such as "derivative aggregate
+ * requires a GROUP BY interval". With `is_lenient`, any query with a time dimension passes, even if that is only in the
+ * text's GROUP BY clause, which is replaced. */
 enum kap_status kap_influxql_check_interval(const struct kap_influxql *q, bool is_lenient, struct kap_error *err);
-/* The offset of time() is such that a group starts where the query does. */
+/* Makes printing choose the offset of GROUP BY time() so that an interval starts at the start of the queried range. */
 void kap_influxql_align_group(struct kap_influxql *q);
 
-/* Replaces the fill() of the text: a STRING ("null", "none", "previous", "linear"), an INT or a FLOAT. */
+/* Replaces the fill() option of the text. `fill` must be an integer, a float, or the string "null", "none", "previous"
+ * or "linear". */
 enum kap_status kap_influxql_set_fill(struct kap_influxql *q, struct kap_value fill, struct kap_error *err);
 
-/* The text with "time >= START AND time < STOP" added to its condition. */
+/* Appends the query's text, with "time >= START AND time < STOP" added to its WHERE clause. */
 void kap_influxql_print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, struct kap_buf *out);
-/* The same for a query of the past: now() in its condition is replaced by a time. */
+/* Like kap_influxql_print(), but also replaces now() in the WHERE clause by `now_ns`. Use it to run a query as of a
+ * past time. */
 void kap_influxql_print_at(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, int64_t now_ns,
                            struct kap_buf *out);
 

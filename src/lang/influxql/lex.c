@@ -1,3 +1,6 @@
+/* The lexer of InfluxQL, which follows InfluxDB's scanner. ast.h describes the tokens and the exported functions. The
+ * lexer never advances by itself: it returns the token at its position, and the parser consumes it. Each lex function
+ * gets a token `t` whose start offset is set, and returns it completed. */
 #include "base/mem.h"
 #include "lang/influxql/ast.h"
 
@@ -35,6 +38,7 @@ const char *ql_op_text(enum ql_op op)
     return texts[op];
 }
 
+/* Returns the byte at `pos`, or 0 past the end of the text. */
 static uint8_t byte_at(const struct ql_lexer *l, size_t pos)
 {
     return pos < l->text.n ? (uint8_t)l->text.p[pos] : 0;
@@ -55,6 +59,8 @@ static bool is_word_char(uint8_t c)
     return is_letter(c) || is_digit(c) || c == '_';
 }
 
+/* Returns 2 if the two bytes of the micro sign (U+00B5), which durations may contain, are at `pos`. Otherwise returns
+ * 0. */
 static size_t micro_sign_length(const struct ql_lexer *l, size_t pos)
 {
     return byte_at(l, pos) == 0xC2 && byte_at(l, pos + 1) == 0xB5 ? 2 : 0;
@@ -67,7 +73,7 @@ static size_t skip_whitespace(const struct ql_lexer *l, size_t pos)
     return pos;
 }
 
-/* White space and comments; it stops at a comment that is not closed. */
+/* Returns the offset after any white space and comments at `pos`. It stops at a block comment that is not closed. */
 static size_t skip_space_and_comments(const struct ql_lexer *l, size_t pos)
 {
     for (;;) {
@@ -87,6 +93,7 @@ static size_t skip_space_and_comments(const struct ql_lexer *l, size_t pos)
     }
 }
 
+/* Returns `t` with its type set, and a length of `width` bytes. */
 static struct ql_lexeme finish_token(struct ql_lexeme t, enum ql_token type, size_t width)
 {
     t.type = type;
@@ -101,8 +108,9 @@ static struct ql_lexeme finish_operator(struct ql_lexeme t, enum ql_op op, size_
     return finish_token(t, QL_OPERATOR, width);
 }
 
-/* The text from pos to end without its backslashes, where `n` stands for a newline when `newlines`. A token
- * is looked at several times, so only what has escapes is copied. */
+/* Returns the text from `pos` to `end` with its backslash escapes decoded. If `escaped` is not 0, only a backslash
+ * before that character is an escape. With `newlines`, \n becomes a newline. The text is copied only if it has a
+ * backslash, because the parser reads each token several times. */
 static struct kap_str unescape(const struct ql_lexer *l, size_t pos, size_t end, uint8_t escaped, bool newlines)
 {
     const struct kap_str raw = kap_strn(l->text.p + pos, end - pos);
@@ -121,7 +129,7 @@ static struct kap_str unescape(const struct ql_lexer *l, size_t pos, size_t end,
     return kap_strn(out, n);
 }
 
-/* Quoted with ' or ": \n, \\, \" and \' are escapes, others are errors. */
+/* Reads a string in single quotes or an identifier in double quotes. The only valid escapes are \n, \\, \" and \'. */
 static struct ql_lexeme lex_quoted(const struct ql_lexer *l, struct ql_lexeme t, enum ql_token type)
 {
     const uint8_t quote = byte_at(l, t.pos);
@@ -144,12 +152,14 @@ static struct ql_lexeme lex_quoted(const struct ql_lexer *l, struct ql_lexeme t,
     return finish_token(t, QL_BADSTRING, pos - t.pos);
 }
 
+/* Reads an identifier, a keyword, or the operator AND or OR. */
 static struct ql_lexeme lex_word(const struct ql_lexer *l, struct ql_lexeme t)
 {
     size_t end = t.pos;
     while (is_word_char(byte_at(l, end)))
         end++;
-    if (byte_at(l, end) == '"') { /* to InfluxDB a"b" is b, and FROM"db" no FROM */
+    /* InfluxDB drops a word that directly precedes a quote: a"b" is the identifier b, and FROM"db" has no keyword. */
+    if (byte_at(l, end) == '"') {
         struct ql_lexeme name = lex_quoted(l, (struct ql_lexeme){ .pos = end, .space_before = t.space_before },
                                            QL_IDENT);
         if (name.type == QL_IDENT)
@@ -170,6 +180,7 @@ static struct ql_lexeme lex_word(const struct ql_lexer *l, struct ql_lexeme t)
     return t;
 }
 
+/* Reads an integer, a number with a decimal point, or a duration such as 10m. */
 static struct ql_lexeme lex_number(const struct ql_lexer *l, struct ql_lexeme t)
 {
     size_t end = t.pos;
@@ -194,6 +205,7 @@ static struct ql_lexeme lex_number(const struct ql_lexer *l, struct ql_lexeme t)
     return finish_token(t, type, end - t.pos);
 }
 
+/* Returns the character at the token's position as a QL_ILLEGAL token. */
 static struct ql_lexeme lex_illegal(const struct ql_lexer *l, struct ql_lexeme t)
 {
     uint32_t rune;
@@ -204,6 +216,7 @@ static struct ql_lexeme lex_illegal(const struct ql_lexer *l, struct ql_lexeme t
     return finish_token(t, QL_ILLEGAL, width);
 }
 
+/* Reads an operator or a punctuation mark. */
 static struct ql_lexeme lex_symbol(const struct ql_lexer *l, struct ql_lexeme t)
 {
     const uint8_t next = byte_at(l, t.pos + 1);

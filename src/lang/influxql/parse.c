@@ -1,9 +1,10 @@
-/* Statements: a text has one SELECT, or it is refused. */
+/* The top level of the InfluxQL parser. It splits a text into statements, and accepts it only if it is exactly one
+ * SELECT, which select.c parses. influxql.h describes the exported functions. */
 #include "lang/influxql/parser.h"
 
 #include "base/mem.h"
 
-/* Another kind of statement: its words up to the next semicolon. They are not checked. */
+/* Consumes the tokens up to the next semicolon without checking them, and returns their text. */
 static struct kap_str skip_statement(struct ql_parser *p)
 {
     const size_t from = ql_peek(p).pos;
@@ -31,6 +32,7 @@ bool kap_influxql_next_statement(struct kap_str *text, struct kap_str *ret)
     return true;
 }
 
+/* Returns true if the token is the first keyword of a statement other than SELECT. */
 static bool starts_other_statement(const struct ql_lexeme *t)
 {
     static const char *const words[] = {
@@ -43,6 +45,8 @@ static bool starts_other_statement(const struct ql_lexeme *t)
     return false;
 }
 
+/* Parses all statements, and counts them in `*count`. Sets `*select` to the last SELECT, and `*other` to the text of
+ * the last statement of another kind. Returns false on an error. */
 static bool parse_statements(struct ql_parser *p, struct ql_select **select, struct kap_str *other, int *count)
 {
     for (;; ++*count) {
@@ -63,6 +67,7 @@ static bool parse_statements(struct ql_parser *p, struct ql_select **select, str
     }
 }
 
+/* Parses the whole text, and fails unless it is exactly one SELECT statement. */
 static enum kap_status parse_query(struct ql_parser *p, struct ql_select **ret)
 {
     struct kap_str other = { 0 };

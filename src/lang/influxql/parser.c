@@ -1,17 +1,19 @@
+/* Helpers of the InfluxQL parser, which parser.h describes: reading tokens, and reporting errors. The messages and
+ * their positions match those of InfluxDB's parser, including its off-by-one positions. */
 #include "lang/influxql/parser.h"
 
 #include "base/mem.h"
 
 #include <ctype.h>
 
-#define MAX_QUOTED_BYTES 300 /* of what was found, in messages */
+#define MAX_QUOTED_BYTES 300 /* Maximum length of a token that an error message quotes. */
 
 void ql_parser_init(struct ql_parser *p, struct kap_str text, struct kap_arena *arena, struct kap_error *err)
 {
     *p = (struct ql_parser){ .lexer = { .text = text, .arena = arena }, .arena = arena, .err = err };
 }
 
-/* ---- tokens ---- */
+/* --- Tokens --- */
 
 struct ql_lexeme ql_peek(const struct ql_parser *p)
 {
@@ -54,16 +56,18 @@ bool ql_expect_keyword(struct ql_parser *p, const char *keyword)
     return ql_is_keyword(&t, keyword) || ql_fail_unexpected(p, &t, keyword);
 }
 
-/* ---- failures ---- */
+/* --- Errors --- */
 
-/* InfluxDB's scanner places what is quoted one character before it begins. */
+/* Returns true for strings and regular expressions, which InfluxDB's scanner reports one character before their
+ * start. */
 static bool is_reported_early(const struct ql_lexeme *t)
 {
     return t->type == QL_STRING || t->type == QL_BADSTRING || t->type == QL_REGEX || t->type == QL_BADREGEX;
 }
 
-/* InfluxDB's scanner counts the end of the text as a character if it has read it before: to see whether a word or
- * white space continues, or whether a regex follows. */
+/* Returns true if InfluxDB's scanner counts the end of the text as one more character, given the text's last byte. It
+ * does so if it has already read ahead to the end, to see whether a word or white space continues or a regular
+ * expression follows. */
 static bool is_eof_counted(char last)
 {
     return isalpha((unsigned char)last) || isspace((unsigned char)last) || strchr("_\".,~", last);
@@ -74,7 +78,8 @@ struct ql_position ql_locate_token(const struct ql_parser *p, const struct ql_le
     const struct kap_str text = p->lexer.text;
     struct ql_position at = { 1, 1 }, before = at;
     for (size_t i = 0; i < t->pos && i < text.n; i++) {
-        if (((unsigned char)text.p[i] & 0xC0) == 0x80) /* characters, not bytes */
+        /* Skip UTF-8 continuation bytes, because positions count characters. */
+        if (((unsigned char)text.p[i] & 0xC0) == 0x80)
             continue;
         before = at;
         at = text.p[i] == '\n' ? (struct ql_position){ at.line + 1, 1 }
@@ -103,6 +108,7 @@ void *ql_fail_at(struct ql_parser *p, enum kap_status status, const struct ql_le
     return NULL;
 }
 
+/* Returns how an error message names a token: by its text, or by its type if it has no text. */
 static struct kap_str describe_token(const struct ql_lexeme *t)
 {
     static const char *const names[] = {

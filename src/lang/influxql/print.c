@@ -1,9 +1,12 @@
-/* The text of a query, as InfluxDB's own parser prints it. */
+/* Turns a parsed query (ast.h) back into the InfluxQL text that is sent to InfluxDB, adding the time range and the
+ * task's GROUP BY dimensions. The format is the one in which InfluxDB's own parser prints statements. influxql.h
+ * describes the entry points. */
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/number.h"
 #include "lang/influxql/ast.h"
 
+/* Appends `s` with newlines, backslashes and the character `quote` escaped. */
 static void add_escaped(struct kap_buf *b, struct kap_str s, char quote)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -17,6 +20,7 @@ static void add_escaped(struct kap_buf *b, struct kap_str s, char quote)
     }
 }
 
+/* Returns true if an identifier is empty, is a keyword, or is not a plain ASCII name. */
 static bool needs_quotes(struct kap_str s)
 {
     if (s.n == 0 || ql_find_keyword(s))
@@ -40,7 +44,7 @@ void ql_ident_print(struct kap_buf *b, struct kap_str s)
         kap_buf_addc(b, '"');
 }
 
-/* Three decimals at least, as the reference writes them; it cuts off the others. */
+/* Appends a float with at least three decimals. Kapacitor 1.5.7 writes exactly three, but we keep the further ones. */
 static void add_number(struct kap_buf *b, double f)
 {
     const size_t from = b->n;
@@ -66,7 +70,7 @@ static void add_regex(struct kap_buf *b, struct kap_str s)
 
 static void add_call(struct kap_buf *b, const struct ql_expr *e)
 {
-    if (kap_str_is(e->text, "distinct")) /* a keyword that may be called */
+    if (kap_str_is(e->text, "distinct")) /* DISTINCT is a keyword, but must not be quoted as a function name. */
         kap_buf_add(b, e->text);
     else
         ql_ident_print(b, e->text);
@@ -115,6 +119,7 @@ void ql_expr_print(struct kap_buf *b, const struct ql_expr *e)
         kap_buf_addf(b, "::%s", e->cast);
 }
 
+/* Appends a measurement of the FROM or INTO clause, with its database and retention policy if it has them. */
 static void add_source(struct kap_buf *b, const struct ql_source *s)
 {
     if (s->location.db.n > 0) {
@@ -142,6 +147,8 @@ static void add_time_range(struct kap_buf *b, int64_t start_ns, int64_t stop_ns)
     kap_buf_addc(b, '\'');
 }
 
+/* Appends one GROUP BY dimension. `start_ns` is the start of the queried range, to which time intervals may be
+ * aligned. */
 static void add_dim(struct kap_buf *b, const struct kap_influxql *q, const struct kap_influxql_dim *d, int64_t start_ns)
 {
     switch (d->kind) {
@@ -173,6 +180,7 @@ static void add_fill(struct kap_buf *b, const struct ql_select *s)
     }
 }
 
+/* Appends the SELECT, INTO and FROM clauses. */
 static void add_leading_clauses(struct kap_buf *b, const struct ql_select *s)
 {
     kap_buf_adds(b, "SELECT ");
@@ -197,6 +205,7 @@ static void add_leading_clauses(struct kap_buf *b, const struct ql_select *s)
     }
 }
 
+/* Appends the clauses that follow GROUP BY. */
 static void add_trailing_clauses(struct kap_buf *b, const struct ql_select *s)
 {
     add_fill(b, s);
@@ -217,7 +226,7 @@ static void add_trailing_clauses(struct kap_buf *b, const struct ql_select *s)
     }
 }
 
-/* `now_ns`: the time that stands in place of now(); NULL: none does. */
+/* Appends the condition of the WHERE clause. Unless `now_ns` is NULL, each now() is replaced by that time. */
 static void add_condition(struct kap_buf *b, const struct ql_expr *e, const int64_t *now_ns)
 {
     if (now_ns && e->kind == QL_EXPR_CALL && e->nargs == 0 && kap_str_is_nocase(e->text, "now")) {

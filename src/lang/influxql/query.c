@@ -1,4 +1,5 @@
-/* What a task adds to a query. */
+/* Reads the properties of a parsed InfluxQL query, and applies the settings of its batch task: the GROUP BY dimensions,
+ * their alignment and the fill option. influxql.h describes the functions. */
 #include "base/mem.h"
 #include "lang/influxql/ast.h"
 
@@ -65,7 +66,9 @@ bool kap_influxql_get_measurement(const struct kap_influxql *q, struct kap_str *
     return ret->n > 0;
 }
 
-/* A wildcard stands for columns that only InfluxDB knows. */
+/* Returns the name of a selected column in InfluxDB's response: its alias, or else the name of its function or field.
+ * Returns "" for other expressions, and for a call with a wildcard or regular expression, which expands to columns that
+ * only InfluxDB knows. */
 static struct kap_str get_column_name(const struct ql_field *f)
 {
     const struct ql_expr *e = f->expr;
@@ -81,7 +84,8 @@ bool kap_influxql_get_column(const struct kap_influxql *q, size_t i, struct kap_
     if (i >= q->select->nfields)
         return false;
     const struct ql_field *fields = q->select->fields;
-    size_t duplicates = 0; /* InfluxDB numbers repeated names: count, count_1. Aliases take their names first. */
+    /* InfluxDB numbers repeated names, as in count and count_1. Aliases get their names first. */
+    size_t duplicates = 0;
     *ret = (struct kap_influxql_column){ get_column_name(&fields[i]), is_count(fields[i].expr) };
     for (size_t k = 0; k < q->select->nfields && ret->name.n && !fields[i].alias.n; k++)
         duplicates += (k < i || fields[k].alias.n) && kap_str_eq(get_column_name(&fields[k]), ret->name);

@@ -1,4 +1,6 @@
-/* The clauses of SELECT, in their order. */
+/* Parses the clauses of an InfluxQL SELECT statement into a `struct ql_select` (ast.h). The functions are in the order
+ * of the clauses. Each returns false after recording an error in the parser (parser.h), and returns true without
+ * consuming anything if its optional clause is absent. */
 #include "lang/influxql/parser.h"
 
 #include "base/gotime.h"
@@ -6,9 +8,10 @@
 
 #include <limits.h>
 
-/* ---- fields ---- */
+/* --- SELECT --- */
 
-/* The comparison or logical operator that has no place in a SELECT clause, if any. */
+/* Returns the text of a comparison or logical operator in `e`, or NULL if there is none. Such operators are invalid in
+ * the SELECT clause. */
 static const char *find_boolean_operator(const struct ql_expr *e)
 {
     const char *op = NULL;
@@ -21,6 +24,7 @@ static const char *find_boolean_operator(const struct ql_expr *e)
     return e->right && !op ? find_boolean_operator(e->right) : op;
 }
 
+/* Parses one selected expression and its optional "AS alias". */
 static bool parse_field(struct ql_parser *p, struct ql_field *f)
 {
     const struct ql_lexeme first = ql_peek(p);
@@ -51,8 +55,10 @@ static bool parse_fields(struct ql_parser *p, struct ql_select *s)
     return true;
 }
 
-/* ---- INTO, FROM ---- */
+/* --- INTO and FROM --- */
 
+/* Assigns the parts of a dotted name, from the right, to the measurement, retention policy and database. The name has
+ * no measurement part if a regular expression or :MEASUREMENT follows it. */
 static void assign_path(struct ql_source *s, const struct ql_path *path)
 {
     size_t n = path->n;
@@ -64,6 +70,8 @@ static void assign_path(struct ql_source *s, const struct ql_path *path)
         s->location.db = path->v[n - 2];
 }
 
+/* Parses one measurement of the FROM clause: a name or regular expression, optionally after a database and retention
+ * policy. */
 static bool parse_source(struct ql_parser *p, struct ql_source *s)
 {
     s->regex = ql_parse_regex(p);
@@ -101,7 +109,7 @@ static bool parse_into(struct ql_parser *p, struct ql_select *s)
     return !s->target->keeps_source_name || ql_expect_keyword(p, "MEASUREMENT");
 }
 
-/* ---- GROUP BY, fill() ---- */
+/* --- GROUP BY and fill() --- */
 
 static bool parse_dimensions(struct ql_parser *p, struct ql_select *s)
 {
@@ -119,7 +127,9 @@ static bool parse_dimensions(struct ql_parser *p, struct ql_select *s)
     return true;
 }
 
-/* The argument of fill(..) or tz(..); NULL with status OK: the call does not come here. */
+/* Parses the optional clause fill(..) or tz(..), as selected by `name`, and returns its argument. Returns NULL on an
+ * error, and also if the clause is absent, in which case `p->status` stays KAP_OK. `count_error` is the message for a
+ * wrong number of arguments. */
 static struct ql_expr *parse_option(struct ql_parser *p, const char *name, const char *count_error)
 {
     const struct ql_lexeme t = ql_peek(p);
@@ -165,7 +175,7 @@ static bool parse_fill(struct ql_parser *p, struct ql_select *s)
     return true;
 }
 
-/* ---- ORDER BY, LIMIT and the like, tz() ---- */
+/* --- ORDER BY, limits, offsets and tz() --- */
 
 static bool parse_order(struct ql_parser *p, struct ql_select *s)
 {
@@ -190,6 +200,8 @@ static bool parse_order(struct ql_parser *p, struct ql_select *s)
     return ql_peek(p).type != QL_COMMA || ql_fail(p, "only ORDER BY time supported at this time");
 }
 
+/* Parses the optional clause LIMIT, OFFSET, SLIMIT or SOFFSET, as selected by `keyword`, and stores its number in
+ * `*ret`. */
 static bool parse_count(struct ql_parser *p, const char *keyword, int64_t *ret)
 {
     if (!ql_accept_keyword(p, keyword))

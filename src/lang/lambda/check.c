@@ -1,5 +1,7 @@
-/* The checked tree: names resolved to slots, functions to the table, and what the reference refuses when a task is
- * enabled: operators whose operand types are known without data. */
+/* The first step of compiling a lambda expression (internal.h): builds the checked tree from the syntax tree. Each
+ * field reference and constant gets a slot, which is its index in the lambda's array of values, and function names are
+ * looked up. Operators whose operand types are wrong regardless of the data are rejected, as Kapacitor 1.5.7 does when
+ * a task is enabled. Unknown functions and all other type errors are left to specialise.c. */
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -14,6 +16,7 @@ struct checker {
 
 static enum kap_status check_expr(struct checker *ck, const struct kap_expr *e, struct kap_lnode **ret);
 
+/* Returns the slot of the reference `name`, and adds the reference if it is new. */
 static int get_ref_slot(struct kap_lambda *l, struct kap_str name)
 {
     const struct kap_sym *sym = kap_sym(name);
@@ -25,8 +28,8 @@ static int get_ref_slot(struct kap_lambda *l, struct kap_str name)
     return (int)l->nrefs++;
 }
 
-/* Slots of constants follow those of references, which are not all known yet: numbered from 0 here, moved by
- * shift_constants. */
+/* Adds a constant and returns its provisional slot, counted from 0. The constants belong after the references, whose
+ * number is not known yet, so shift_constants() corrects the slots later. */
 static int add_constant(struct kap_lambda *l, struct kap_value v)
 {
     KAP_GROW(l->values, l->values_cap, l->nvalues + 1);
@@ -43,13 +46,15 @@ static enum kap_status check_literal(struct checker *ck, struct kap_lnode *n)
             re = kap_regex_ref(v.re);
         else
             KAP_TRY(kap_regex_new(n->e->regex, &re, ck->err));
-        v.re = re; /* released in kap_lambda_free */
+        v.re = re; /* kap_lambda_free() releases this reference. */
     }
     n->slot = add_constant(ck->l, v);
     n->const_type = (int)v.type;
     return KAP_OK;
 }
 
+/* Checks an operand or argument, and links it to `parent`. `arg` is the position of an argument, counted from 1. For an
+ * operand it is 0, and `what` names the operand in the error message. */
 static enum kap_status check_child(struct checker *ck, const struct kap_lnode *parent, const struct kap_expr *e,
                                    struct kap_lnode **ret, const char *what, int arg)
 {
@@ -71,6 +76,8 @@ static enum kap_status check_unary(struct checker *ck, struct kap_lnode *n)
     return KAP_OK;
 }
 
+/* Checks a binary operator and infers its result type if possible. Fails if the types of both operands are independent
+ * of the data and the operator does not exist for them. */
 static enum kap_status check_binary(struct checker *ck, struct kap_lnode *n)
 {
     const enum kap_op op = n->e->op;
@@ -97,10 +104,12 @@ static const struct kap_lambda_extra *find_extra_function(const struct kap_lambd
     return NULL;
 }
 
+/* Looks up the function, notes whether it makes the lambda impure or stateful, and checks the arguments. */
 static enum kap_status check_call(struct checker *ck, struct kap_lnode *n)
 {
     n->is_dynamic = true;
-    /* Without arguments the function of the place wins over a built-in one: duration() in match expressions. */
+    /* In a call without arguments, a function that the caller supplied hides a built-in one, as duration() does in
+     * match expressions. */
     n->extra = n->e->nargs == 0 ? find_extra_function(ck->l->extra, n->e->name) : NULL;
     if (n->extra)
         ck->l->pure = false;
@@ -141,9 +150,10 @@ static enum kap_status check_kind(struct checker *ck, struct kap_lnode *n)
     return kap_fail(ck->err, KAP_EINVAL, "%s cannot be used in a lambda expression", kap_buf_str(&text).p);
 }
 
+/* Builds the checked tree for `e` in the lambda's arena. */
 static enum kap_status check_expr(struct checker *ck, const struct kap_expr *e, struct kap_lnode **ret)
 {
-    if (e->kind == KAP_EXPR_LAMBDA) /* a var that holds a lambda */
+    if (e->kind == KAP_EXPR_LAMBDA) /* This is the value of a variable that holds a lambda. */
         return check_expr(ck, e->left, ret);
     struct kap_lnode *n = KAP_ARENA_NEW(ck->l->arena, struct kap_lnode);
     n->e = e;
@@ -154,6 +164,7 @@ static enum kap_status check_expr(struct checker *ck, const struct kap_expr *e, 
     return KAP_OK;
 }
 
+/* Adds `by` to the slot of every constant in the tree. */
 static void shift_constants(struct kap_lnode *n, int by)
 {
     if (!n)
@@ -166,7 +177,8 @@ static void shift_constants(struct kap_lnode *n, int by)
         shift_constants(n->args[i], by);
 }
 
-/* References first, then constants; and the names that are not "time". */
+/* Builds the final array of values, with the references before the constants, and the list of referenced names other
+ * than "time". */
 static void lay_out_values(struct kap_lambda *l)
 {
     struct kap_value *values = KAP_ARRAY(struct kap_value, l->nrefs + l->nvalues + 1);
@@ -176,8 +188,8 @@ static void lay_out_values(struct kap_lambda *l)
     l->values = values;
     l->nvalues += l->nrefs;
     l->values_cap = l->nvalues;
-    l->refs = kap_realloc(l->refs,
-                          l->nrefs * sizeof *l->refs); /* there may be thousands of tasks that nothing comes for */
+    /* Release unused capacity, as there may be thousands of idle tasks. */
+    l->refs = kap_realloc(l->refs, l->nrefs * sizeof *l->refs);
     l->refs_cap = l->nrefs;
     l->value_ptrs = KAP_ARENA_ARRAY(l->arena, const struct kap_value *, l->nvalues);
     for (size_t i = 0; i < l->nvalues; i++)
@@ -201,7 +213,7 @@ enum kap_status kap_lambda_check(struct kap_lambda *l, struct kap_error *err)
     return KAP_OK;
 }
 
-/* --- text of a node in messages, as the reference prints it --- */
+/* --- Text of a node in error messages, as Kapacitor 1.5.7 prints it --- */
 
 static void format_literal(struct kap_buf *b, const struct kap_expr *e)
 {

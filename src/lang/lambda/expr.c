@@ -1,3 +1,5 @@
+/* Prints the syntax tree of a TICKscript expression (expr.h) as one line of source text, copies trees, and creates
+ * literals. Literals are printed as they were written where the tree has recorded that. */
 #include "lang/lambda/expr.h"
 #include "base/buf.h"
 #include "base/duration.h"
@@ -16,7 +18,7 @@ const char *kap_op_text(enum kap_op op)
     return texts[op];
 }
 
-/* Text between `quote`s, inner quotes escaped. */
+/* Appends `s` enclosed in `quote`, with a backslash before each `quote` inside it. */
 static void format_quoted(struct kap_buf *b, struct kap_str s, char quote)
 {
     kap_buf_addc(b, quote);
@@ -39,7 +41,7 @@ static void format_string(struct kap_buf *b, const struct kap_expr *e)
     kap_buf_adds(b, "'''");
 }
 
-/* Integers written with a leading zero are octal and stay so. */
+/* Appends an integer. One that was written with a leading zero is octal, and is printed as octal again. */
 static void format_int(struct kap_buf *b, const struct kap_expr *e)
 {
     if (e->text.n > 1 && e->text.p[0] == '0')
@@ -48,6 +50,7 @@ static void format_int(struct kap_buf *b, const struct kap_expr *e)
         kap_number_i64(b, e->value.i);
 }
 
+/* Appends a float, always with a decimal point so that it is not parsed back as an integer. */
 static void format_float(struct kap_buf *b, double f)
 {
     const size_t start = b->n;
@@ -57,6 +60,7 @@ static void format_float(struct kap_buf *b, double f)
         kap_buf_adds(b, ".0");
 }
 
+/* Appends a regex between slashes. If it was not parsed from a script, the slashes in its pattern are escaped. */
 static void format_regex(struct kap_buf *b, const struct kap_expr *e)
 {
     kap_buf_addc(b, '/');

@@ -1,3 +1,7 @@
+/* The table of the built-in functions of lambda expressions (functions.h), the matching of their signatures, and their
+ * implementations. Only the string functions are elsewhere, in functions_str.c. Results and error texts follow
+ * Kapacitor 1.5.7 and thus Go's library. An implementation can rely on its arguments matching one of its signatures in
+ * the table. */
 #include "lang/lambda/functions.h"
 #include "base/buf.h"
 #include "base/duration.h"
@@ -9,7 +13,7 @@
 #include "lang/lambda/internal.h"
 #include <math.h>
 
-/* The signature of every implementation. */
+/* Begins the definition of a kap_lambda_call_fn, in which `a` is the array of the `n` arguments. */
 #define FN(name) \
     static bool name(struct kap_run *r, const struct kap_value *a, size_t n, struct kap_value *ret, \
                      struct kap_error *err)
@@ -20,13 +24,15 @@ static bool fail(struct kap_error *err, const char *text)
     return false;
 }
 
+/* Copies the buffer to the evaluation's scratch arena, where string results live. */
 static struct kap_str copy_to_scratch(struct kap_run *r, const struct kap_buf *b)
 {
     return kap_arena_str(r->env->scratch, kap_buf_str(b));
 }
 
-/* --- conversion --- */
+/* --- Type conversion --- */
 
+/* Parses the texts that Go's strconv.ParseBool() accepts. The first half of the list means true. */
 static bool parse_bool(struct kap_str s, bool *ret)
 {
     static const char *const texts[] = {
@@ -69,13 +75,14 @@ FN(fn_bool)
     return true;
 }
 
-/* "+7" is a number to Go; digits only is what kap_str_to_i64 takes. */
+/* Removes a plus sign before a digit. Go accepts "+7" as a number, but kap_str_to_i64() does not. */
 static struct kap_str drop_plus(struct kap_str s)
 {
     const bool plus = s.n > 1 && s.p[0] == '+' && s.p[1] >= '0' && s.p[1] <= '9';
     return plus ? kap_strn(s.p + 1, s.n - 1) : s;
 }
 
+/* Returns true if `s` consists of digits with an optional sign. If such a text cannot be parsed, it is out of range. */
 static bool is_integer_text(struct kap_str s)
 {
     size_t i = s.n > 1 && (s.p[0] == '-' || s.p[0] == '+');
@@ -153,11 +160,11 @@ FN(fn_duration)
     return true;
 }
 
-/* --- math: Go's special cases where C's differ --- */
+/* --- Mathematics, with Go's special cases where they differ from C's --- */
 
 static double go_j1(double x)
 {
-    return x == 0 || isinf(x) ? 0 : j1(x); /* never -0 */
+    return x == 0 || isinf(x) ? 0 : j1(x); /* Go never returns -0 here. */
 }
 
 static double go_y0(double x)
@@ -204,6 +211,7 @@ static double square_or_pow(double x, double y)
     return y == 2 ? x * x : kap_pow(x, y);
 }
 
+/* Defines the implementation `name`, which applies a C function to two floats. */
 #define MATH2(name, function) \
     FN(name) \
     { \
@@ -223,7 +231,8 @@ FN(fn_pow10)
     return true;
 }
 
-/* Orders beyond these are 0 (jn) or -Inf (yn) for every argument that is not huge, and would take long to compute. */
+/* The order of the Bessel functions jn() and yn() is limited to this. Higher orders take long to compute, and give 0
+ * (jn) or -Inf (yn) unless the argument is huge. */
 #define MAX_BESSEL_ORDER 100000
 
 static int clamp_bessel_order(int64_t n)
@@ -243,13 +252,15 @@ FN(fn_yn)
     return true;
 }
 
-/* --- time, in the zone of the process --- */
+/* --- Time, in the time zone of the process --- */
 
 FN(fn_unix_nano)
 {
     *ret = kap_value_i(a[0].i);
     return true;
 }
+
+/* Defines the implementation `name`, which returns one component of a local date and time. */
 #define CIVIL(name, member) \
     FN(name) \
     { \
@@ -269,7 +280,7 @@ FN(fn_now)
     return true;
 }
 
-/* --- presence, choice, human readable --- */
+/* --- Presence, choice and display --- */
 
 FN(fn_is_present)
 {
@@ -283,7 +294,7 @@ FN(fn_if)
     return true;
 }
 
-/* Go's conversion of a float to uint64 on amd64. */
+/* Converts a float to uint64 as Go does on amd64. */
 static uint64_t float_to_uint(double f)
 {
     if (f < 9223372036854775808.0)
@@ -307,17 +318,19 @@ FN(fn_human_bytes)
     return true;
 }
 
-/* --- state: one for each expression, shared by all calls of a function in it, as in the reference --- */
+/* --- Stateful functions --- */
 
+/* Advances count(). As in Kapacitor 1.5.7, all calls of a function within one expression share its state. */
 static union kap_cell count_step(struct kap_lambda_state *s, union kap_cell x)
 {
     return (union kap_cell){ .i = ++s->count };
 }
 
-/* Welford's running mean and variance. */
+/* Adds `x` to the running mean and variance (Welford's algorithm), and returns its distance from the mean in standard
+ * deviations. */
 static union kap_cell sigma_step(struct kap_lambda_state *s, union kap_cell x)
 {
-    if (!isfinite(x.f)) /* it would make all later results undefined */
+    if (!isfinite(x.f)) /* NaN and infinity are not added, as they would make all later results undefined. */
         return (union kap_cell){ .f = s->sigma_n == 0 ? 0 : isnan(x.f) ? x.f : INFINITY };
     s->sigma_n++;
     const double delta = x.f - s->sigma_mean;
@@ -327,6 +340,7 @@ static union kap_cell sigma_step(struct kap_lambda_state *s, union kap_cell x)
     return (union kap_cell){ .f = variance == 0 ? 0 : fabs(x.f - s->sigma_mean) / sqrt(variance) };
 }
 
+/* Adds `x` to the range of values seen, and returns the width of that range. */
 static union kap_cell spread_step(struct kap_lambda_state *s, union kap_cell x)
 {
     if (x.f < s->spread_min)
@@ -364,7 +378,7 @@ FN(fn_rand)
     return true;
 }
 
-/* --- the table --- */
+/* --- The table of functions --- */
 
 #define CONVERSION "Type conversion"
 #define MATH "Mathematics"
@@ -372,6 +386,7 @@ FN(fn_rand)
 #define TIME "Time"
 #define MISC "Presence, choice and display"
 #define STATE "Stateful functions"
+/* A table entry for a function from one float to a float. */
 #define MATH1(name, function, doc) \
     { \
         name, MATH, "f:f", doc, NULL, function, 0 \
@@ -499,6 +514,7 @@ const struct kap_lambda_fn *kap_lambda_fn_find(struct kap_str name)
     return NULL;
 }
 
+/* Returns the enum kap_type that a letter of a signature stands for. */
 static int letter_type(char letter)
 {
     switch (letter) {
@@ -513,7 +529,7 @@ static int letter_type(char letter)
     }
 }
 
-/* Whether the signature at p has these arguments. */
+/* Returns true if the signature that starts at `p`, such as "si:s", has exactly these argument types. */
 static bool signature_fits(const char *p, const enum kap_type *args, size_t nargs)
 {
     for (size_t i = 0; i < nargs; i++)
@@ -558,7 +574,7 @@ void kap_lambda_fn_signatures(struct kap_buf *b, const struct kap_lambda_fn *fn)
             first = true;
         } else if (*p == ':') {
             kap_buf_addc(b, ')');
-            p++; /* the result */
+            p++; /* Skip the letter of the result type. */
         } else {
             kap_buf_addf(b, "%s%s", first ? "" : ",", kap_type_name((enum kap_type)letter_type(*p)));
             first = false;
@@ -573,10 +589,10 @@ struct kap_value kap_code_call(const struct kap_code *c, struct kap_run *r)
     const struct kap_lambda_fn *fn = c->node->fn;
     struct kap_value ret = { .type = KAP_MISSING };
     struct kap_value args[KAP_LAMBDA_ARGS];
-    args[0].f = 0; /* functions with math have one, which the analyzer does not know */
+    args[0].f = 0; /* The static analyzer cannot see that a function with `math` always has an argument. */
     for (size_t i = 0; i < c->nargs; i++)
         args[i] = kap_code_value(c->args[i], r);
-    if (r->status != KAP_OK) /* no state changes behind a failure */
+    if (r->status != KAP_OK) /* The function must not change its state after an argument has failed. */
         return ret;
     if (extra)
         return extra->fn(r->env->ctx);

@@ -1,5 +1,7 @@
-/* String functions with the meaning of Go's package strings: positions are bytes, character sets are code points;
- * a byte that is not UTF-8 counts as one character, U+FFFD. */
+/* The string functions of lambda expressions, such as strContains() and strReplace(). They are listed in the table in
+ * functions.c, and behave like those of Go's package strings. Positions are byte offsets. A "rune" is a Unicode code
+ * point, and a `set` is a string that is used as a set of runes. A byte that is not valid UTF-8 counts as one rune,
+ * U+FFFD. */
 #include "lang/lambda/functions_str.h"
 #include "base/buf.h"
 #include "base/mem.h"
@@ -9,8 +11,10 @@
 #include <wctype.h>
 
 #define RUNE_ERROR 0xfffd
-#define MAX_RESULT_BYTES ((size_t)16 * 1024 * 1024) /* strReplace can multiply */
+/* Maximum size of the result of a replacement, which can be many times that of its input. */
+#define MAX_RESULT_BYTES ((size_t)16 * 1024 * 1024)
 
+/* Decodes the first rune of the `n` bytes at `p` into `ret`, and returns its length in bytes. */
 static size_t rune_at(const char *p, size_t n, uint32_t *ret)
 {
     const size_t width = kap_utf8_decode(p, n, ret);
@@ -20,7 +24,7 @@ static size_t rune_at(const char *p, size_t n, uint32_t *ret)
     return 1;
 }
 
-/* The character that ends at s.p[end]; end > 0. */
+/* Decodes the rune that ends just before the offset `end`, which must be positive, and returns its length in bytes. */
 static size_t rune_before(struct kap_str s, size_t end, uint32_t *ret)
 {
     for (size_t width = 1; width <= 4 && width <= end; width++)
@@ -41,6 +45,7 @@ static bool in_set(struct kap_str set, uint32_t rune)
     return false;
 }
 
+/* Returns the offset of the first `part` in `s` at or after `from`, or -1. */
 static int64_t index_of(struct kap_str s, struct kap_str part, size_t from)
 {
     if (part.n == 0)
@@ -59,6 +64,7 @@ static int64_t last_index_of(struct kap_str s, struct kap_str part)
     return -1;
 }
 
+/* Returns the offset of the first rune of `s` that is in `set`, or -1. */
 static int64_t index_any(struct kap_str s, struct kap_str set)
 {
     uint32_t rune;
@@ -91,6 +97,7 @@ static int64_t count_runes(struct kap_str s)
     return n;
 }
 
+/* Counts the non-overlapping occurrences of `part`. An empty one occurs before each rune and at the end. */
 static int64_t count_parts(struct kap_str s, struct kap_str part)
 {
     if (part.n == 0)
@@ -125,11 +132,12 @@ static struct kap_str trim_right(struct kap_str s, struct kap_str set)
     return s;
 }
 
-/* --- case --- */
+/* --- Upper and lower case --- */
 
 static locale_t unicode;
 
-/* The rules of Unicode, whatever the environment says; without them ASCII only. */
+/* Opens a locale with Unicode's case rules, independent of the environment. If the system has none, only ASCII letters
+ * change case. */
 static void open_unicode(void)
 {
     unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
@@ -153,6 +161,7 @@ static uint32_t change_case(uint32_t rune, bool upper)
     return (uint32_t)(upper ? towupper_l(rune, unicode_locale()) : towlower_l(rune, unicode_locale()));
 }
 
+/* Returns `s` in upper or lower case, allocated in the evaluation's scratch arena. */
 static struct kap_str convert_case(struct kap_run *r, struct kap_str s, bool upper)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -165,14 +174,17 @@ static struct kap_str convert_case(struct kap_run *r, struct kap_str s, bool upp
     return kap_arena_str(r->env->scratch, kap_buf_str(&b));
 }
 
-/* --- the functions --- */
+/* --- The exported functions --- */
 
+/* Defines a function that cannot fail, and whose result is the expression `value`. */
 #define DEFINE(name, value) \
     KAP_STRING_FN(name) \
     { \
         *ret = (value); \
         return true; \
     }
+
+/* A and B are the first and second argument, as strings. */
 #define A args[0].s
 #define B args[1].s
 
@@ -219,7 +231,8 @@ KAP_STRING_FN(str_substring)
     return true;
 }
 
-/* An empty `part` stands before each character and at the end. */
+/* Appends `s` with the first `times` occurrences of `part` replaced by `with`. There must be that many. An empty `part`
+ * occurs before each rune and at the end. */
 static void replace_parts(struct kap_buf *b, struct kap_str s, struct kap_str part, struct kap_str with, int64_t times)
 {
     size_t from = 0;

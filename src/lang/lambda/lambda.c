@@ -1,14 +1,20 @@
+/* Creates lambda expressions and their states, and evaluates them for single points (lambda.h). An evaluation looks up
+ * the value of each referenced field or tag, selects the code that is specialised for the types of these values (a
+ * "spec"), and runs it. internal.h explains the data structures. */
 #include "lang/lambda/lambda.h"
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/lambda/internal.h"
 #include <math.h>
 
+/* Version of the format of struct saved_state. */
 #define STATE_VERSION 1
+/* The fixed seed of rand(). */
 #define STATE_SEED 0x6b6170
 
-/* --- life --- */
+/* --- Compiling and freeing --- */
 
+/* Returns true if the tree `e`, which is at level `depth`, extends below level KAP_LAMBDA_DEPTH. */
 static bool is_too_deep(const struct kap_expr *e, int depth)
 {
     if (!e || e->kind == KAP_EXPR_LITERAL)
@@ -21,6 +27,7 @@ static bool is_too_deep(const struct kap_expr *e, int depth)
     return false;
 }
 
+/* Returns a hash of the expression's text, by which a saved state is matched to its expression. */
 static uint64_t hash_expr(const struct kap_expr *e)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -65,7 +72,8 @@ void kap_lambda_free(struct kap_lambda *l)
 {
     if (!l)
         return;
-    for (size_t i = l->names ? l->nrefs : 0; i < l->nvalues; i++) /* constants only */
+    /* Only constants hold references to regexes. If compiling failed, `names` is NULL and all values are constants. */
+    for (size_t i = l->names ? l->nrefs : 0; i < l->nvalues; i++)
         if (l->values[i].type == KAP_REGEX)
             kap_regex_unref(l->values[i].re);
     for (size_t i = 0; i < KAP_LAMBDA_SPECS; i++) {
@@ -99,7 +107,7 @@ bool kap_lambda_stateful(const struct kap_lambda *l)
     return l->stateful;
 }
 
-/* --- state --- */
+/* --- State of the stateful functions --- */
 
 struct kap_lambda_state *kap_lambda_state_new(const struct kap_lambda *l)
 {
@@ -121,10 +129,11 @@ void kap_lambda_state_reset(struct kap_lambda_state *s)
     if (!s)
         return;
     *s = (struct kap_lambda_state){ .expr_hash = s->expr_hash, .spread_min = INFINITY, .spread_max = -INFINITY };
-    kap_random_seed(&s->random, STATE_SEED); /* every copy of a task draws the same numbers */
+    kap_random_seed(&s->random, STATE_SEED); /* All replicas of a task must draw the same numbers. */
 }
 
-struct saved_state { /* as it lies in checkpoints: one machine's, never sent between architectures */
+/* The format of a state in checkpoints. It is the native memory layout, so it is not portable between architectures. */
+struct saved_state {
     char magic[4];
     uint32_t version;
     struct kap_lambda_state state;
@@ -154,13 +163,16 @@ enum kap_status kap_lambda_state_load(struct kap_lambda_state *s, struct kap_str
     return KAP_OK;
 }
 
-/* --- evaluation --- */
+/* --- Evaluation --- */
 
+/* Returns true if the field at the index `at` exists and is called `name`. */
 static inline bool is_field_at(const struct kap_field *v, size_t n, uint32_t at, const struct kap_sym *name)
 {
     return at < n && v[at].key == name;
 }
 
+/* Searches all fields for the reference, and remembers the index for the next point. Returns NULL if it is not
+ * found. */
 static const struct kap_value *search_field(struct kap_ref *ref, const struct kap_lambda_env *env)
 {
     for (size_t i = 0; i < env->nfields; i++)
@@ -176,6 +188,7 @@ static const struct kap_value *search_field(struct kap_ref *ref, const struct ka
     return NULL;
 }
 
+/* Returns the value of the referenced field, or NULL. The indexes at which it was last found are tried first. */
 static inline const struct kap_value *find_field(struct kap_ref *ref, const struct kap_lambda_env *env)
 {
     if (is_field_at(env->fields, env->nfields, ref->field_hint, ref->name))
@@ -193,6 +206,7 @@ static inline bool is_tag(const struct kap_tags *tags, const struct kap_sym *nam
     return false;
 }
 
+/* Returns the value of the referenced tag, or NULL. The index at which it was last found is tried first. */
 static const struct kap_str *find_tag(struct kap_ref *ref, const struct kap_tags *tags)
 {
     if (!tags)
@@ -207,7 +221,7 @@ static const struct kap_str *find_tag(struct kap_ref *ref, const struct kap_tags
     return NULL;
 }
 
-/* The value of a reference that is no field. */
+/* Sets `value` for a reference that is not a field: to the point's time, to a tag, or to "missing". */
 static void set_non_field_value(struct kap_value *value, struct kap_ref *ref, const struct kap_lambda_env *env)
 {
     const struct kap_str *tag = ref->is_time ? NULL : find_tag(ref, env->tags);
@@ -218,7 +232,8 @@ static void set_non_field_value(struct kap_value *value, struct kap_ref *ref, co
         value->i = env->time_ns;
 }
 
-/* Finds the values of all references; *same: their types are those of the last time. */
+/* Points `l->value_ptrs` at the values of all references. `*has_same_types` says whether `l->spec` still fits their
+ * types. */
 static enum kap_status look_up_refs(struct kap_lambda *l, const struct kap_lambda_env *env, bool *has_same_types,
                                     struct kap_error *err)
 {
@@ -230,7 +245,8 @@ static enum kap_status look_up_refs(struct kap_lambda *l, const struct kap_lambd
         if (value) {
             if (!env->has_distinct_names && is_tag(env->tags, ref->name))
                 return kap_fail(err, KAP_EINVAL, "cannot have field and tags with same name \"%s\"", ref->name->s);
-            if (value->type == KAP_MISSING) /* a null that a join has filled in: not even isPresent() takes it */
+            /* The field is a null that a join has filled in. Not even isPresent() accepts that. */
+            if (value->type == KAP_MISSING)
                 return kap_fail(err, KAP_EINVAL, "reference \"%s\" is null", ref->name->s);
         } else {
             set_non_field_value(&l->values[i], ref, env);
@@ -243,6 +259,7 @@ static enum kap_status look_up_refs(struct kap_lambda *l, const struct kap_lambd
     return KAP_OK;
 }
 
+/* Returns true if `spec` was generated for the types that the references currently have. */
 static inline bool spec_fits(const struct kap_lambda *l, const struct kap_spec *spec)
 {
     if (!spec->types)
@@ -253,6 +270,7 @@ static inline bool spec_fits(const struct kap_lambda *l, const struct kap_spec *
     return true;
 }
 
+/* Generates the code for the current types, and makes it `l->spec`. It replaces the oldest entry of the cache. */
 static void new_spec(struct kap_lambda *l)
 {
     struct kap_spec *spec = &l->specs[l->next_spec];
@@ -277,6 +295,8 @@ void kap_lambda_select_spec(struct kap_lambda *l)
     new_spec(l);
 }
 
+/* Looks up the references, and stores the code for their types in `ret`. Fails if the expression is invalid for these
+ * types. */
 static inline enum kap_status prepare_evaluation(struct kap_lambda *l, struct kap_lambda_state *s,
                                                  const struct kap_lambda_env *env, const struct kap_spec **ret,
                                                  struct kap_error *err)
@@ -294,7 +314,7 @@ static inline enum kap_status prepare_evaluation(struct kap_lambda *l, struct ka
     return KAP_OK;
 }
 
-/* Results that no field can hold. */
+/* Fails for a result that a field cannot hold: a missing value, a time or a regex. */
 static enum kap_status fail_invalid_result(const struct kap_lnode *n, enum kap_type type, struct kap_error *err)
 {
     if (type != KAP_MISSING)

@@ -1,3 +1,5 @@
+/* Implements linear.h, the C interface to the regular expression library RE2. It translates RE2's error codes into the
+ * messages of Go's regexp package, and skips matches that Go would not find. */
 #include "lang/lambda/linear.h"
 
 #include <re2/re2.h>
@@ -8,14 +10,15 @@
 
 struct kap_linear {
     std::optional<RE2> re;
-    bool has_non_boundary; /* \B, which RE2 also finds between the bytes of a character */
+    bool has_non_boundary; /* The pattern may contain \B, which RE2 also matches between the bytes of one character. */
 };
 
 struct kap_linear *kap_linear_new(const char *pattern, size_t n)
 {
     kap_linear *l = new kap_linear();
     RE2::Options options(RE2::Quiet);
-    /* RE2 may fill its budget with cached states, so only a large pattern gets a large one. */
+    /* Use the smallest memory budget with which the pattern compiles, because RE2 may fill all of it with cached
+     * states. */
     for (const int64_t mib : { 1, 8, 128 }) {
         options.set_max_mem(mib << 20);
         if (l->re.emplace(re2::StringPiece(pattern, n), options).error_code() != RE2::ErrorPatternTooLarge)
@@ -28,7 +31,8 @@ struct kap_linear *kap_linear_new(const char *pattern, size_t n)
 const char *kap_linear_get_error(const struct kap_linear *l, const char **part)
 {
     const std::string &arg = l->re->error_arg();
-    *part = arg == "(?<=" || arg == "(?<!" ? "(?<" : arg.c_str(); /* versions of RE2 differ here */
+    /* Versions of RE2 quote different parts of a lookbehind, so the part is normalised. */
+    *part = arg == "(?<=" || arg == "(?<!" ? "(?<" : arg.c_str();
     if (arg == l->re->pattern())
         *part = nullptr;
     switch (l->re->error_code()) {
@@ -46,7 +50,8 @@ const char *kap_linear_get_error(const struct kap_linear *l, const char **part)
     case RE2::ErrorBadPerlOp: return "invalid or unsupported Perl syntax";
     case RE2::ErrorBadNamedCapture: return "invalid named capture";
     case RE2::ErrorPatternTooLarge: *part = nullptr; return "expression too large";
-    default: *part = nullptr; return "invalid escape sequence"; /* RE2 takes a final \x{ for bad UTF-8 */
+    /* RE2 reports a pattern that ends with \x{ as invalid UTF-8. */
+    default: *part = nullptr; return "invalid escape sequence";
     }
 }
 
@@ -74,7 +79,8 @@ bool kap_linear_match(const struct kap_linear *l, const char *text, size_t n, si
         if (!l->re->Match({ text, n }, from, n, RE2::UNANCHORED, groups.data(), static_cast<int>(groups.size())))
             return false;
         from = groups.empty() ? n : static_cast<size_t>(groups[0].data() - text);
-    } while (from < n && (text[from++] & 0xc0) == 0x80); /* no match begins inside a character */
+    /* Search on from the next byte if the match begins inside a UTF-8 character. */
+    } while (from < n && (text[from++] & 0xc0) == 0x80);
     for (size_t i = 0; i < npairs; i++) {
         const bool took_part = groups[i].data() != nullptr;
         pairs[2 * i] = took_part ? static_cast<size_t>(groups[i].data() - text) : SIZE_MAX;

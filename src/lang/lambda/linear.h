@@ -1,6 +1,8 @@
-/* Regular expressions in time linear in the text, whatever the expression: RE2, which Go's engine is a port of. PCRE2 is faster for ordinary
- * expressions (lang/lambda/regex.c).
- * Ownership: the caller's. Threads: all may match at a time. */
+/* A C interface to RE2, the C++ library that matches any regular expression in time linear in the length of the text.
+ * Go's regexp package is a port of it. regex.c uses it to validate patterns, and to match those that are unsuitable for
+ * PCRE2, which is faster for ordinary ones.
+ *
+ * Ownership: the caller frees a struct kap_linear. Threads: several may match with the same one at a time. */
 #ifndef KAP_LANG_LAMBDA_LINEAR_H
 #define KAP_LANG_LAMBDA_LINEAR_H
 
@@ -13,14 +15,17 @@ extern "C" {
 
 struct kap_linear;
 
-/* Never NULL: ask kap_linear_get_error() before any other use. */
+/* Compiles a pattern of `n` bytes. Never returns NULL, so call kap_linear_get_error() before any other use. */
 struct kap_linear *kap_linear_new(const char *pattern, size_t n);
-/* Go's text for the fault of the pattern; NULL: it has none. *part: the faulty part; NULL: the whole pattern. */
+/* Returns Go's error text if the pattern is invalid, and NULL otherwise. `*part` is set to the invalid part of the
+ * pattern, or to NULL if the error concerns all of it. */
 const char *kap_linear_get_error(const struct kap_linear *l, const char **part);
 size_t kap_linear_count_groups(const struct kap_linear *l);
-const char *kap_linear_get_group_name(const struct kap_linear *l, size_t group); /* from 1; NULL: it has no name */
-void kap_linear_free(struct kap_linear *l);                                      /* NULL is fine */
-/* The first match from `from` on, in UTF-8. `pairs`: begin and end of the match and of its groups, `npairs` of them; SIZE_MAX: the group
+/* Returns the name of a capture group, counted from 1, or NULL if it has none. */
+const char *kap_linear_get_group_name(const struct kap_linear *l, size_t group);
+void kap_linear_free(struct kap_linear *l); /* Accepts NULL. */
+/* Searches the UTF-8 `text` from the offset `from` on, and returns whether there is a match. `pairs` receives `npairs`
+ * pairs of start and end offsets, first for the whole match and then for each group. Both are SIZE_MAX for a group that
  * did not take part. */
 bool kap_linear_match(const struct kap_linear *l, const char *text, size_t n, size_t from, size_t *pairs,
                       size_t npairs);

@@ -1,10 +1,15 @@
+/* The binary operators of lambda expressions: one function for each operator and pair of operand types, and the table
+ * of rules in which the compiler finds them (internal.h). The suffix of a function's name gives the operand types, so
+ * lt_fi() is float < int.
+ *
+ * Most operators exist twice: NAME() evaluates one point, and NAME_rows() whole columns of points (base/data/rows.h).
+ * Operands are evaluated from left to right, because functions in them may keep state. */
 #include "base/buf.h"
 #include "lang/lambda/internal.h"
 
-/* --- code of operators; operands are evaluated left to right, as functions in them may keep state ---
- *
- * Each is there twice: for one point, and for columns. Sides and results: F float, I integer, N an integer that is taken as a
- * float, B boolean, S string. */
+/* The macros below take types as letters: F float, I integer, N an integer converted to float, B boolean, S string. For
+ * each letter, TYPE_ is the C type, CODE_ evaluates an operand, CELL_ reads a cell of a column, and CELL_.._OF makes a
+ * cell. */
 
 #define TYPE_F double
 #define TYPE_I int64_t
@@ -37,6 +42,7 @@
         .i = (value) \
     }
 
+/* Defines name() and name_rows() for an operator that cannot fail. `expr` computes the result from `x` and `y`. */
 #define BINARY(name, ret, left_type, right_type, expr) \
     static TYPE_##ret name(const struct kap_code *c, struct kap_run *r) \
     { \
@@ -54,6 +60,8 @@
         } \
         return n; \
     }
+
+/* Defines the six comparisons for one pair of types. */
 #define COMPARE(suffix, left_type, right_type) \
     BINARY(eq_##suffix, B, left_type, right_type, x == y) \
     BINARY(ne_##suffix, B, left_type, right_type, x != y) \
@@ -67,7 +75,7 @@ COMPARE(ii, I, I)
 COMPARE(fi, F, N)
 COMPARE(if, N, F)
 
-/* Most comparisons are decided by the length or the first byte. */
+/* Returns true if two strings are equal. The length or the first byte decides most comparisons without memcmp(). */
 static inline bool are_strings_equal(struct kap_str x, struct kap_str y)
 {
     return x.n == y.n && (x.n == 0 || (x.p[0] == y.p[0] && (x.n == 1 || memcmp(x.p, y.p, x.n) == 0)));
@@ -86,7 +94,7 @@ BINARY(sub_ff, F, F, F, x - y)
 BINARY(mul_ff, F, F, F, x *y)
 BINARY(div_ff, F, F, F, x / y)
 
-/* Integers wrap around, as Go's do. */
+/* Integers wrap around on overflow, as in Go. */
 BINARY(add_ii, I, I, I, (int64_t)((uint64_t)x + (uint64_t)y))
 BINARY(sub_ii, I, I, I, (int64_t)((uint64_t)x - (uint64_t)y))
 BINARY(mul_ii, I, I, I, (int64_t)((uint64_t)x *(uint64_t)y))
@@ -94,6 +102,7 @@ BINARY(mul_if, I, I, F, kap_float_to_int((double)x *y))
 BINARY(mul_fi, I, F, I, kap_float_to_int(x *(double)y))
 BINARY(div_if, I, I, F, kap_float_to_int((double)x / y))
 
+/* Fails the evaluation, unless it has already failed. Returns 0 as a placeholder. */
 static int64_t fail_division_by_zero(struct kap_run *r)
 {
     if (r->status == KAP_OK)
@@ -101,13 +110,13 @@ static int64_t fail_division_by_zero(struct kap_run *r)
     return 0;
 }
 
-/* Many processors divide numbers of 32 bits faster than those of 64 bits. */
+/* Returns true if both numbers fit into 32 unsigned bits, which many processors divide faster than 64 bits. */
 static inline bool fit_in_32_bits(int64_t x, int64_t y)
 {
     return ((uint64_t)x | (uint64_t)y) <= UINT32_MAX;
 }
 
-/* The divisor is not 0. */
+/* Returns x / y, where y is not 0. A divisor of -1 is handled separately, because INT64_MIN / -1 would trap. */
 static inline int64_t quotient(int64_t x, int64_t y)
 {
     if (fit_in_32_bits(x, y))
@@ -121,6 +130,7 @@ static inline int64_t remainder_of(int64_t x, int64_t y)
     return y == -1 ? 0 : x % y;
 }
 
+/* Defines name() and name_rows() for an integer operator that fails if the divisor is 0. */
 #define DIVISION(name, function) \
     static int64_t name(const struct kap_code *c, struct kap_run *r) \
     { \
@@ -144,12 +154,13 @@ DIVISION(mod_ii, remainder_of)
 
 static struct kap_str add_ss(const struct kap_code *c, struct kap_run *r);
 
+/* Returns true if the node is a concatenation of strings. */
 static inline bool is_concatenation(const struct kap_code *c)
 {
     return c->slot < 0 && c->eval.s == add_ss;
 }
 
-/* a + b + c.. as one text, without a copy for each sum on the way. */
+/* Concatenates a + b + c.. into the scratch arena at once, without copying each intermediate result. */
 static struct kap_str concatenate_all(const struct kap_code *c, struct kap_run *r)
 {
     size_t n = 1, bytes = 0;
@@ -171,6 +182,7 @@ static struct kap_str concatenate_all(const struct kap_code *c, struct kap_run *
     return kap_strn(text, bytes);
 }
 
+/* Concatenates two strings into the scratch arena. */
 static struct kap_str add_ss(const struct kap_code *c, struct kap_run *r)
 {
     if (is_concatenation(c->left))
@@ -196,7 +208,8 @@ static bool or_bb(const struct kap_code *c, struct kap_run *r)
     return kap_code_b(c->left, r) || (r->status == KAP_OK && kap_code_b(c->right, r));
 }
 
-/* Where both sides can be computed for all points it makes no difference that they are. */
+/* AND and OR on columns do not short-circuit. They are used only if both operands can be computed for all points, so
+ * that the results are the same. */
 static uint32_t and_bb_rows(const struct kap_rows *r, uint32_t n, const union kap_cell *a, const union kap_cell *b,
                             union kap_cell *v)
 {
@@ -232,12 +245,15 @@ static bool not_match(const struct kap_code *c, struct kap_run *r)
     return !match(c, r);
 }
 
-/* --- which operators exist --- */
+/* --- The table of operators --- */
 
+/* A rule for an operator that only works point by point. */
 #define POINT_RULE(op, l, r, ret, fn) \
     { \
         KAP_OP_##op, KAP_##l, KAP_##r, KAP_##ret, (void (*)(void))(fn), NULL \
     }
+
+/* A rule for an operator that also works on columns. */
 #define RULE(op, l, r, ret, fn) \
     { \
         KAP_OP_##op, KAP_##l, KAP_##r, KAP_##ret, (void (*)(void))(fn), fn##_rows \
@@ -304,7 +320,7 @@ bool kap_op_is_logical(enum kap_op op)
     return op == KAP_OP_AND || op == KAP_OP_OR;
 }
 
-/* Whether any rule for the operator has the type on either side. */
+/* Returns true if any rule for the operator has this type on either side. */
 static bool type_has_op(int type, enum kap_op op)
 {
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)

@@ -1,3 +1,7 @@
+/* Implements regular expressions with Go's behaviour (regex.h) on top of two libraries. RE2 (linear.h) validates each
+ * pattern. The faster PCRE2 matches it if regex_scan.c finds that both interpret it alike. When PCRE2 exceeds a limit,
+ * the regex switches to RE2 for good. A "pair" is the start and end offset of a match or of one of its capture
+ * groups. */
 #include "lang/lambda/regex.h"
 #include "base/mem.h"
 #include "lang/lambda/linear.h"
@@ -7,7 +11,7 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-/* Steps of backtracking before an expression is left to RE2: some milliseconds, once. */
+/* Backtracking steps after which PCRE2 gives up and the regex switches to RE2. They cost a few milliseconds, once. */
 #define MATCH_LIMIT 500000
 #define HEAP_LIMIT_KIB 16384
 #define JIT_STACK_BYTES (1024 * 1024)
@@ -15,19 +19,27 @@
 
 struct kap_regex {
     _Atomic uint32_t refs;
-    pcre2_code *code;                    /* NULL: the pattern is for RE2 only */
-    _Atomic(struct kap_linear *) linear; /* used if present: without code, or since backtracking took too long */
+    /* The pattern compiled by PCRE2, or NULL if only RE2 may match it. */
+    pcre2_code *code;
+    /* The pattern compiled by RE2, which is used whenever it is set: if there is no `code`, or after PCRE2 has exceeded
+     * a limit. */
+    _Atomic(struct kap_linear *) linear;
+    /* Number of capture groups. */
     size_t ngroups;
-    char **names; /* by the number of the group; NULL for a group without a name */
+    /* The name of each group by its number, or NULL for a group without a name. */
+    char **names;
+    /* Length of `pattern` in bytes. */
     size_t n;
     char pattern[];
 };
 
-/* What each thread needs to match, made at its first match, freed as it ends. */
+/* The working memory of one thread for matching. It is created at the thread's first match, and freed when the thread
+ * exits. */
 struct matcher {
     pcre2_match_context *context;
     pcre2_jit_stack *stack;
     pcre2_match_data *data;
+    /* Number of pairs that `data` can hold. */
     uint32_t pairs;
 };
 
@@ -64,6 +76,7 @@ static struct matcher *matcher_new(void)
     return m;
 }
 
+/* Returns the calling thread's matcher, with space for at least `pairs` pairs. */
 static struct matcher *get_thread_matcher(uint32_t pairs)
 {
     struct matcher *m = thread_matcher ? thread_matcher : matcher_new();
@@ -75,7 +88,7 @@ static struct matcher *get_thread_matcher(uint32_t pairs)
     return m;
 }
 
-/* Bytes before the first one that is not UTF-8, s.n: all are. */
+/* Returns the length of the longest prefix of `s` that is valid UTF-8. ASCII text is skipped eight bytes at a time. */
 static size_t count_valid_utf8_bytes(struct kap_str s)
 {
     for (size_t i = 0, width; i < s.n; i += width) {
@@ -99,7 +112,8 @@ static enum kap_status fail_invalid_pattern(const char *fault, struct kap_str pa
     return kap_fail(err, KAP_EINVAL, "error parsing regexp: %s: `%.*s`", fault, KAP_STR_ARG(part));
 }
 
-/* Sets re->linear, unless another thread is faster. */
+/* Compiles the pattern with RE2 and sets `re->linear`, unless another thread has set it first. Fails if the pattern is
+ * invalid. */
 static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
 {
     const struct kap_str pattern = kap_regex_pattern(re);
@@ -110,7 +124,8 @@ static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
         return fail_invalid_pattern("invalid escape sequence", KAP_STR("\\C"), err);
     struct kap_linear *none = NULL, *fresh = kap_linear_new(kap_buf_str(&translated).p, translated.n);
     const char *part, *fault = kap_linear_get_error(fresh, &part);
-    const bool quotable = part && strstr(re->pattern, part); /* not if its spelling was changed */
+    /* The invalid part is quoted only if the user wrote it so, and it does not result from the translation for RE2. */
+    const bool quotable = part && strstr(re->pattern, part);
     const enum kap_status status = fault ? fail_invalid_pattern(fault, quotable ? kap_str(part) : pattern, err)
                                          : KAP_OK;
     if (fault || !atomic_compare_exchange_strong(&re->linear, &none, fresh))
@@ -118,7 +133,8 @@ static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
     return status;
 }
 
-/* NULL: the pattern is left to RE2. The options give ^ and $ their meaning in Go; \b is ASCII without PCRE2_UCP. */
+/* Compiles the pattern with PCRE2, or returns NULL if it must be left to RE2. The options give ^ and $ the meaning that
+ * they have in Go. PCRE2_UCP is not set, so that \b is ASCII-only. */
 static pcre2_code *compile_pcre2(struct kap_str pattern)
 {
     KAP_AUTO_BUF struct kap_buf translated = { 0 };
@@ -134,6 +150,7 @@ static pcre2_code *compile_pcre2(struct kap_str pattern)
     return pcre2_compile((PCRE2_SPTR)translated.p, translated.n, options, &code, &offset, NULL);
 }
 
+/* Validates the pattern with RE2, records its groups, and compiles it with PCRE2 if possible. */
 static enum kap_status compile_pattern(struct kap_str pattern, struct kap_regex *re, struct kap_error *err)
 {
     KAP_TRY(compile_re2(re, err));
@@ -145,8 +162,8 @@ static enum kap_status compile_pattern(struct kap_str pattern, struct kap_regex 
     }
     re->code = compile_pcre2(pattern);
     if (re->code) {
-        pcre2_jit_compile(re->code, PCRE2_JIT_COMPLETE);     /* falls back to the interpreter where there is no JIT */
-        kap_linear_free(atomic_exchange(&re->linear, NULL)); /* saves memory: few patterns need RE2 again */
+        pcre2_jit_compile(re->code, PCRE2_JIT_COMPLETE);     /* If there is no JIT, PCRE2 uses its interpreter. */
+        kap_linear_free(atomic_exchange(&re->linear, NULL)); /* This saves memory, as few patterns need RE2 again. */
     }
     return KAP_OK;
 }
@@ -169,7 +186,7 @@ enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, st
     return KAP_OK;
 }
 
-/* Regexes are immutable but for their count. */
+/* Casts away const. A regex never changes, except for its atomic members `refs` and `linear`. */
 static struct kap_regex *drop_const(const struct kap_regex *re)
 {
     union {
@@ -206,7 +223,8 @@ struct kap_str kap_regex_pattern(const struct kap_regex *re)
     return kap_strn(re->pattern, re->n);
 }
 
-/* The first match in valid UTF-8 from `from` on; *pairs: where it and its groups are, `npairs` of them at least. */
+/* Searches `s`, which is valid UTF-8, from the offset `from` on, and stores in `ret` whether there is a match. `*pairs`
+ * then points to at least `npairs` pairs in the matcher. If PCRE2 exceeds a limit, the regex switches to RE2. */
 static enum kap_status find_match(const struct kap_regex *re, struct matcher *m, struct kap_str s, size_t from,
                                   size_t npairs, bool *ret, size_t **pairs, struct kap_error *err)
 {
@@ -222,8 +240,9 @@ static enum kap_status find_match(const struct kap_regex *re, struct matcher *m,
     return KAP_OK;
 }
 
-/* Go takes a byte that is not UTF-8 for the character U+FFFD: such a text is copied with these in it. `at` gets the place
- * in s for each byte of the copy and its end (NULL: not wanted). */
+/* Returns `s` if it is valid UTF-8. Otherwise returns a copy in `copy` with U+FFFD for each invalid byte, which is how
+ * Go reads such a text. In that case `*offsets`, unless `offsets` is NULL, receives an array that maps each offset of
+ * the copy, including its end, to the offset in `s`. The caller frees it. */
 static struct kap_str repair_utf8(struct kap_str s, struct kap_buf *copy, size_t **offsets)
 {
     if (count_valid_utf8_bytes(s) == s.n)
@@ -256,14 +275,15 @@ enum kap_status kap_regex_match(const struct kap_regex *re, struct kap_str text,
     return find_match(re, m, s, 0, 0, ret, &pairs, err);
 }
 
-/* --- replacement --- */
+/* --- Replacement --- */
 
 static bool is_name_char(char c)
 {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
 }
 
-/* The name after a '$' at s: "name", "1" or "{name}"; returns the bytes it takes, 0: malformed. */
+/* Parses the group reference that follows a '$' in a replacement: "name", "1" or "{name}". Returns its length in bytes,
+ * or 0 if it is malformed. */
 static size_t parse_group_reference(struct kap_str s, struct kap_str *name)
 {
     const bool brace = s.n > 0 && s.p[0] == '{';
@@ -276,7 +296,8 @@ static size_t parse_group_reference(struct kap_str s, struct kap_str *name)
     return i + brace;
 }
 
-/* The group that a name means, of several with that name the first that matched; SIZE_MAX: none. */
+/* Returns the number of the group that a name or number refers to, or SIZE_MAX if there is none. Of several groups with
+ * the same name it takes the first that matched. */
 static size_t find_group(const struct kap_regex *re, struct kap_str name, const PCRE2_SIZE *pairs, size_t npairs)
 {
     size_t index = 0;
@@ -293,6 +314,7 @@ static size_t find_group(const struct kap_regex *re, struct kap_str name, const 
     return SIZE_MAX;
 }
 
+/* Appends the replacement `with` for one match in `s`, with its $ references replaced by the texts of the groups. */
 static void expand_replacement(const struct kap_regex *re, struct kap_str s, struct kap_str with,
                                const PCRE2_SIZE *pairs, size_t npairs, struct kap_buf *out)
 {
@@ -330,7 +352,7 @@ enum kap_status kap_regex_replace(const struct kap_regex *re, struct kap_str tex
     if (!text.p)
         text = KAP_STR("");
     const struct kap_str s = repair_utf8(text, &copy, &offsets);
-    size_t copied = 0; /* of the text */
+    size_t copied = 0; /* Number of bytes of `text` that are already processed. */
     const size_t npairs = re->ngroups + 1;
     for (size_t pos = 0; pos <= s.n;) {
         bool found;
@@ -343,7 +365,7 @@ enum kap_status kap_regex_replace(const struct kap_regex *re, struct kap_str tex
             if (pairs[i] != PCRE2_UNSET)
                 pairs[i] = offsets[pairs[i]];
         kap_buf_addn(out, text.p + copied, pairs[0] - copied);
-        /* An empty match right behind another match is not replaced. */
+        /* As in Go, an empty match directly after another match is not replaced. */
         if (pairs[1] > copied || pairs[0] == 0)
             expand_replacement(re, text, with, pairs, npairs, out);
         copied = pairs[1];

@@ -1,8 +1,12 @@
-/* Regular expressions with Go's syntax and error texts. RE2 parses every pattern. PCRE2 with JIT matches those that both
- * libraries read alike (regex_scan.h), and RE2 the others. No pattern can hang: what takes PCRE2 too many steps is
- * matched by RE2 too, in linear time.
- * RE2 alone would be simpler, but with it a task that calls regexReplace takes up to three times the processor time.
- * Ownership: shared, counted. Threads: all (match data is per thread). */
+/* Regular expressions with the syntax and error texts of Go, as TICKscript needs them. Two libraries do the work. RE2
+ * parses every pattern. PCRE2 with JIT matches the patterns that both libraries interpret alike (regex_scan.h), and RE2
+ * matches the others. No pattern can hang the server: one that takes PCRE2 too many steps is passed to RE2, which needs
+ * only linear time.
+ *
+ * RE2 alone would be simpler, but a task that calls regexReplace() would take up to three times the processor time.
+ *
+ * Ownership: a regex is reference-counted. Threads: any number may use the same regex, as each has its own match
+ * data. */
 #ifndef KAP_LANG_LAMBDA_REGEX_H
 #define KAP_LANG_LAMBDA_REGEX_H
 
@@ -11,13 +15,16 @@
 
 struct kap_regex;
 
+/* Compiles a pattern into a regex with one reference. Fails if the pattern is invalid or too long. */
 enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err);
 struct kap_regex *kap_regex_ref(const struct kap_regex *re);
-void kap_regex_unref(const struct kap_regex *re);             /* NULL is fine */
-struct kap_str kap_regex_pattern(const struct kap_regex *re); /* as the user wrote it */
-/* Unanchored search, like Go's MatchString. */
+void kap_regex_unref(const struct kap_regex *re); /* Accepts NULL. */
+/* Returns the pattern as the user wrote it. It belongs to `re`. */
+struct kap_str kap_regex_pattern(const struct kap_regex *re);
+/* Stores in `ret` whether the regex matches anywhere in `s`, like Go's MatchString(). */
 enum kap_status kap_regex_match(const struct kap_regex *re, struct kap_str s, bool *ret, struct kap_error *err);
-/* Go's ReplaceAllString: $1, ${1}, $name, $$ expand. */
+/* Appends `s` to `out` with every match replaced by `with`, like Go's ReplaceAllString(). In `with`, $1, ${1} and $name
+ * stand for capture groups, and $$ for a dollar sign. */
 enum kap_status kap_regex_replace(const struct kap_regex *re, struct kap_str s, struct kap_str with,
                                   struct kap_buf *out, struct kap_error *err);
 

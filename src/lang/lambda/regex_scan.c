@@ -1,4 +1,9 @@
-/* The tokens of a regular expression, and the subset of patterns that PCRE2 may match in place of RE2. */
+/* Translates a regular expression from Go's syntax for the libraries RE2 and PCRE2 (regex_scan.h). Both translations
+ * use one tokeniser.
+ *
+ * The copy_*() functions are a recursive descent that writes the pattern for PCRE2. They return false for any construct
+ * that PCRE2 might interpret differently from RE2, so that the pattern is left to RE2. They store in `can_be_empty`
+ * whether the copied part can match the empty string. */
 #include "lang/lambda/regex_scan.h"
 #include "base/mem.h"
 #include "lang/lambda/linear.h"
@@ -6,13 +11,19 @@
 #include <unicode/uset.h>
 #include <unicode/ustring.h>
 
+/* Patterns whose groups are nested more deeply are left to RE2. */
 #define MAX_DEPTH 50
+/* The characters in the name of a Unicode class. */
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_"
 
+/* The state of one pass over a pattern. */
 struct scan {
+    /* The next byte to read, and the end of the pattern. */
     const char *p, *end;
+    /* The position is inside a character class [..]. */
     bool in_class;
-    bool folds_case; /* the flag i has occurred */
+    /* The flag i (ignore case) has occurred. */
+    bool folds_case;
     struct kap_buf *out;
 };
 
@@ -21,13 +32,15 @@ static bool is_one_of(char c, const char *set)
     return c && strchr(set, c);
 }
 
-/* The bytes up to the end of `closer`, or of the pattern. */
+/* Returns the number of bytes from the current position to the end of the next `closer`, or else to the end of the
+ * pattern. */
 static size_t measure_through(const struct scan *s, const char *closer)
 {
     const char *at = memmem(s->p, (size_t)(s->end - s->p), closer, strlen(closer));
     return (size_t)((at ? at + strlen(closer) : s->end) - s->p);
 }
 
+/* Returns the length of the escape sequence at the current position. It may extend beyond a truncated pattern. */
 static size_t measure_escape(const struct scan *s)
 {
     if (is_one_of(s->p[1], "pPx"))
@@ -35,7 +48,8 @@ static size_t measure_escape(const struct scan *s)
     return s->p[1] == 'Q' ? measure_through(s, "\\E") : 2;
 }
 
-/* Takes an escape, the opening of a class, a [:name:] in a class, or a character. */
+/* Consumes and returns one token: an escape, the opening of a class, a [:name:] within a class, or a single
+ * character. */
 static struct kap_str take_token(struct scan *s)
 {
     const char *p = s->p;
@@ -58,7 +72,8 @@ static struct kap_str take_token(struct scan *s)
     return kap_strn(p, n);
 }
 
-/* Writes the ranges of a Unicode class whose name ICU knows and RE2 does not, such as \p{greek}, \p{Grek} or \p{Cn}. */
+/* Appends the ranges of a Unicode class that the ICU library knows and RE2 does not, such as \p{greek}, \p{Grek} or
+ * \p{Cn}. Returns false and appends nothing for any other class. */
 static bool spell_out_class(struct kap_str token, bool in_class, struct kap_buf *out)
 {
     const bool has_braces = token.n > 4 && token.p[token.n - 1] == '}', has_caret = has_braces && token.p[3] == '^';
@@ -102,8 +117,8 @@ bool kap_regex_translate_for_re2(struct kap_str pattern, struct kap_buf *out)
     return true;
 }
 
-/* PCRE2's \s includes \v, and its \w ignores (?i), so both are spelled out. Each list ends with a range, after which a
- * hyphen is literal. */
+/* Copies the escape `t`. Classes such as \s and \w are written as lists, because PCRE2's \s includes \v and its \w
+ * ignores (?i). Each list ends with a range, so that a hyphen after it is literal. */
 static bool copy_escape(struct scan *s, struct kap_str t)
 {
     const char c = t.p[1];
@@ -121,6 +136,8 @@ static bool copy_escape(struct scan *s, struct kap_str t)
     return true;
 }
 
+/* Copies one token. Returns false for a repetition operator in an unexpected position, and for a [:name:] class that is
+ * malformed, negated, after a hyphen or case-insensitive. */
 static bool copy_token(struct scan *s)
 {
     const bool in_class = s->in_class;
@@ -133,7 +150,8 @@ static bool copy_token(struct scan *s)
     return in_class || !is_one_of(t.p[0], "*+?{");
 }
 
-/* The bytes of a repetition operator at p. 0: none, or a doubtful one such as {,2}, {01} or {0}. */
+/* Returns the length of the repetition operator at `p`. Returns 0 if there is none, or a doubtful one such as {,2},
+ * {01} or {0}. */
 static size_t measure_repeat(const char *p)
 {
     size_t n = 1;
@@ -150,7 +168,7 @@ static size_t measure_repeat(const char *p)
 
 static bool copy_alternatives(struct scan *s, int depth, bool *can_be_empty);
 
-/* Copies a group without its name; (?flags) counts as an empty group. */
+/* Copies a group without its name. A flag setting such as (?i) counts as an empty group. */
 static bool copy_group(struct scan *s, int depth, bool *can_be_empty)
 {
     kap_buf_addc(s->out, *s->p++);
@@ -177,13 +195,14 @@ static bool copy_term(struct scan *s, int depth, bool *can_be_empty)
     if (!is_compatible || n == 0)
         return is_compatible;
     if (*can_be_empty && s->p[0] != '?')
-        return false; /* The libraries leave a loop differently after an empty round. */
+        return false; /* The libraries leave a loop differently after an iteration that matched nothing. */
     *can_be_empty = s->p[0] == '{' ? s->p[1] == '0' : s->p[0] != '+';
     kap_buf_addn(s->out, s->p, n);
     s->p += n;
     return true;
 }
 
+/* Copies sequences of terms that are separated by |, up to a closing parenthesis or the end of the pattern. */
 static bool copy_alternatives(struct scan *s, int depth, bool *can_be_empty)
 {
     *can_be_empty = false;

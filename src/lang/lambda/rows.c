@@ -1,17 +1,24 @@
-/* Expressions over points in columns (base/data/rows.h): operator by operator where each has a form for columns, else point by point
- * with values from the columns. What fails for a point is left to kap_lambda_eval(), which says why. */
+/* Evaluates a lambda expression for many points at once, whose values are stored in columns (base/data/rows.h). If
+ * every node of the compiled code has a form for columns, each node computes a whole column of results. Otherwise the
+ * ordinary code runs point by point, with values from the columns. The evaluation stops at the first point for which it
+ * fails, and the caller passes that point to kap_lambda_eval() to get the error. The entry points are declared in
+ * lambda.h.
+ *
+ * A column has a cell for each of the `r->points->n` positions, of which `r->at` lists the `r->n` that are in use.
+ * Cheap operations compute all positions. */
 #include "lang/lambda/internal.h"
 
 #include "base/mem.h"
 
 #include <math.h>
 
+/* Expressions with more references to fields and tags are not evaluated here. */
 enum { REFS_MAX = 16 };
 #define COLUMN_BYTES (KAP_ROWS_MAX * sizeof(union kap_cell))
 
-/* --- what is known of the code --- */
+/* --- Analysis of the code --- */
 
-/* Integers cannot be divided by 0. */
+/* Returns true if an operator fails for some values: an integer division or remainder (by 0), or a regex match. */
 static bool rule_may_fail(const struct kap_operator_rule *rule)
 {
     if (rule->op == KAP_OP_MOD || rule->op == KAP_OP_MATCH || rule->op == KAP_OP_NOT_MATCH)
@@ -19,7 +26,9 @@ static bool rule_may_fail(const struct kap_operator_rule *rule)
     return rule->op == KAP_OP_DIV && rule->left != KAP_FLOAT && rule->right != KAP_FLOAT;
 }
 
-/* `sometimes`: it is only evaluated for some points. */
+/* Adds what the node `c` and its operands imply to `over_columns`, `may_fail` and the counts of `spec`.
+ * `is_conditional` says that an AND or OR skips the node for some points, in which case a stateful function must not
+ * run on a whole column. */
 static void analyse_code(const struct kap_code *c, bool is_conditional, struct kap_spec *spec)
 {
     spec->ncodes++;
@@ -36,8 +45,8 @@ static void analyse_code(const struct kap_code *c, bool is_conditional, struct k
         spec->may_fail |= rule_may_fail(c->rule);
     } else if (!c->left && !(fn && (fn->math || fn->math2 || fn->flags & KAP_FN_CHOICE))) {
         spec->nstateful++;
-        spec->over_columns &= fn && fn->step && !is_conditional &&
-                              spec->nstateful == 1; /* of several each moves it on */
+        /* Several stateful calls may share one state, so they must advance it in turn for each point. */
+        spec->over_columns &= fn && fn->step && !is_conditional && spec->nstateful == 1;
         spec->may_fail |= !fn || !(fn->flags & KAP_FN_NEVER_FAILS);
     }
     if (c->left)
@@ -57,29 +66,34 @@ void kap_spec_analyse(struct kap_spec *spec)
         analyse_code(spec->root, false, spec);
 }
 
-/* --- operator by operator --- */
+/* --- Evaluation column by column --- */
 
+/* The context of one evaluation over rows. */
 struct rows_run {
     const struct kap_lambda *l;
     const struct kap_rows *r;
+    /* The state for each point in use, or NULL. */
     struct kap_lambda_state *const *states;
-    uint32_t n; /* points before the first that it fails for */
+    /* Number of points before the first one for which the evaluation has failed so far. */
+    uint32_t n;
 };
 
 static const union kap_cell *eval_column(struct rows_run *x, const struct kap_code *c);
 
+/* Returns a new column with the value `v` in every cell, or NULL if there is no space. */
 static const union kap_cell *make_constant_column(const struct kap_rows *r, const struct kap_value *v)
 {
     union kap_cell *ret = kap_rows_column(r);
     union kap_cell one = { .i = v->type == KAP_BOOL ? v->b : v->i };
     if (v->type == KAP_STRING)
         one.s = &v->s;
-    for (uint32_t i = 0; ret && i < KAP_ROWS_MAX; i++) /* a number that is known costs less than the true one */
+    /* A loop with a constant count is faster than one over the actual number of points. */
+    for (uint32_t i = 0; ret && i < KAP_ROWS_MAX; i++)
         ret[i].i = one.i;
     return ret;
 }
 
-/* A tag, which all points have at the same place, or the time. */
+/* Returns a new column for a reference to the time or to a tag. All points have the tag at the same index. */
 static const union kap_cell *make_tag_or_time_column(const struct kap_rows *r, const struct kap_ref *ref)
 {
     const struct kap_row_points *p = r->points;
@@ -96,6 +110,7 @@ static const union kap_cell *make_tag_or_time_column(const struct kap_rows *r, c
     return ret;
 }
 
+/* Returns the column for a slot of the lambda, which is a constant, a field, a tag or the time. */
 static const union kap_cell *get_slot_column(const struct kap_lambda *l, const struct kap_rows *r, size_t slot)
 {
     if (slot >= l->nrefs)
@@ -104,6 +119,8 @@ static const union kap_cell *get_slot_column(const struct kap_lambda *l, const s
     return field >= 0 ? kap_rows_cells(r, (uint32_t)field) : make_tag_or_time_column(r, &l->refs[slot]);
 }
 
+/* Applies a function of one float to the column `a`. fabs() and sqrt() are called by name, so that they can be
+ * inlined. */
 static void apply_math(struct rows_run *x, double (*fn)(double), const union kap_cell *a, union kap_cell *ret)
 {
     if (fn == fabs) {
@@ -117,6 +134,8 @@ static void apply_math(struct rows_run *x, double (*fn)(double), const union kap
     }
 }
 
+/* Computes the column `ret` for a call of if(), a math function or a stateful function. Returns false if there is no
+ * space. */
 static bool eval_call_column(struct rows_run *x, const struct kap_code *c, union kap_cell *ret)
 {
     const union kap_cell *args[3] = { NULL };
@@ -129,7 +148,9 @@ static bool eval_call_column(struct rows_run *x, const struct kap_code *c, union
         return true;
     }
     if (x->r->n < x->r->points->n)
-        memset(ret, 0, COLUMN_BYTES); /* others compute with all places, where odd numbers would take them long */
+        /* Clear the unused positions. Other operators compute them too, and would be slow on stray values such as
+         * denormals. */
+        memset(ret, 0, COLUMN_BYTES);
     if (c->math) {
         apply_math(x, c->math, args[0], ret);
         return true;
@@ -145,6 +166,7 @@ static bool eval_call_column(struct rows_run *x, const struct kap_code *c, union
     return true;
 }
 
+/* Applies the unary minus or NOT to the column `a`. */
 static void apply_unary(const struct rows_run *x, const struct kap_code *c, const union kap_cell *a,
                         union kap_cell *ret)
 {
@@ -156,7 +178,8 @@ static void apply_unary(const struct rows_run *x, const struct kap_code *c, cons
     }
 }
 
-/* The column of what the code gives. There is room for all of them: kap_lambda_prepare_rows() has looked. */
+/* Returns the column of results of the node `c`, or NULL if there is no space. kap_lambda_prepare_rows() has checked
+ * that there is enough. */
 static const union kap_cell *eval_column(struct rows_run *x, const struct kap_code *c)
 {
     if (c->slot >= 0)
@@ -176,8 +199,9 @@ static const union kap_cell *eval_column(struct rows_run *x, const struct kap_co
     return ret;
 }
 
-/* --- point by point --- */
+/* --- Evaluation point by point --- */
 
+/* Runs the code for one point, and returns the result as a cell. */
 static union kap_cell eval_to_cell(const struct kap_spec *spec, struct kap_run *run)
 {
     const struct kap_value v = kap_code_value(spec->root, run);
@@ -188,6 +212,7 @@ static union kap_cell eval_to_cell(const struct kap_spec *spec, struct kap_run *
     return (union kap_cell){ .s = s };
 }
 
+/* Returns the column of results, for which it loads each point's values from the columns and runs the ordinary code. */
 static const union kap_cell *eval_point_by_point(struct rows_run *x, const struct kap_lambda_env *env)
 {
     static const struct kap_value no_text = { .type = KAP_STRING, .s = { "", 0 } }, zero = { .type = KAP_INT };
@@ -215,9 +240,10 @@ static const union kap_cell *eval_point_by_point(struct rows_run *x, const struc
     return ret;
 }
 
-/* --- for nodes --- */
+/* --- Entry points --- */
 
-/* What the references are, for kap_lambda_select_spec(). False: one is a field and a tag, or its values have several types. */
+/* Gives each reference the type that it has in `r`, for kap_lambda_select_spec(). Returns false if a name is both a
+ * field and a tag, or if a field has no column of a single type. */
 static bool set_ref_types(struct kap_lambda *l, const struct kap_rows *r)
 {
     for (size_t i = 0; i < l->nrefs; i++) {
@@ -252,7 +278,8 @@ bool kap_lambda_prepare_rows(struct kap_lambda *l, const struct kap_rows *r, str
     return true;
 }
 
-/* Only the result stays. */
+/* Frees the columns that were allocated beyond the offset `used`, except the result `v`. If that is among them, it is
+ * moved down to `used`. Returns its address. */
 static const union kap_cell *free_temporary_columns(struct kap_rows_memory *memory, size_t used,
                                                     const union kap_cell *v)
 {

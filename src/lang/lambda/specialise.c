@@ -1,11 +1,19 @@
-/* From the checked tree to typed code, for one combination of the types of its references. */
+/* The second step of compiling a lambda expression (internal.h). It turns the checked tree into typed code for one
+ * combination of the types of the referenced fields and tags. Each node of the code gets the function for its exact
+ * types, so that the evaluation needs no type checks. The suffixes _f, _i, _b, _s and _re name the result type: float;
+ * int, time or duration; bool; string; regex.
+ *
+ * As in Kapacitor 1.5.7, a type error within a comparison or logical operator is deferred: it becomes a node that
+ * raises the error when it is reached, so that an AND or OR can skip it. Other type errors propagate upwards, and at
+ * the root fail the whole expression. */
 #include "base/buf.h"
 #include "lang/lambda/internal.h"
 
+/* The code for a subtree, or its type error. */
 struct result {
-    int type; /* KAP_TYPE_NONE: `error` says why */
+    int type; /* The enum kap_type of the code's value, or KAP_TYPE_NONE if there is an error. */
     struct kap_code *code;
-    const char *error; /* complete, with the calls around it */
+    const char *error; /* The complete message, with the prefixes for the enclosing calls. NULL if there is no error. */
 };
 
 struct spec_ctx {
@@ -18,14 +26,15 @@ static struct result specialise(struct spec_ctx *x, const struct kap_lnode *n);
 void kap_run_fail(struct kap_run *r, const struct kap_lnode *n, enum kap_status status, const char *text)
 {
     if (r->status != KAP_OK)
-        return; /* the first one counts */
+        return; /* Only the first error is kept. */
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_lnode_add_error_prefix(&b, n);
     r->status = kap_fail(r->err, status, "%s%s", kap_buf_str(&b).p, text);
 }
 
-/* --- code that fails --- */
+/* --- Errors, and the creation of nodes --- */
 
+/* Fails the evaluation with the node's deferred error. The variants below add a placeholder result of each type. */
 static void raise_error(const struct kap_code *c, struct kap_run *r)
 {
     if (r->status == KAP_OK)
@@ -66,6 +75,7 @@ static struct kap_code *new_code(struct spec_ctx *x, const struct kap_lnode *n, 
     return c;
 }
 
+/* Returns a node of `type` that fails with `error` when it is evaluated. */
 static struct result make_raising_code(struct spec_ctx *x, const struct kap_lnode *n, enum kap_type type,
                                        const char *error)
 {
@@ -84,7 +94,8 @@ static struct result make_raising_code(struct spec_ctx *x, const struct kap_lnod
     return (struct result){ .type = (int)type, .code = c };
 }
 
-/* The text in `b` behind the calls around `n`, kept with the code; empties b. */
+/* Returns the message in `b`, prefixed for the calls that enclose `n` and copied to the arena of the code. Empties
+ * `b`. */
 static const char *store_error(struct spec_ctx *x, const struct kap_lnode *n, struct kap_buf *b)
 {
     KAP_AUTO_BUF struct kap_buf all = { 0 };
@@ -94,11 +105,13 @@ static const char *store_error(struct spec_ctx *x, const struct kap_lnode *n, st
     return kap_arena_str(x->spec->arena, kap_buf_str(&all)).p;
 }
 
+/* Returns the message in `b` as a type error that propagates to the parent of `n`. */
 static struct result make_type_error(struct spec_ctx *x, const struct kap_lnode *n, struct kap_buf *b)
 {
     return (struct result){ .type = KAP_TYPE_NONE, .error = store_error(x, n, b) };
 }
 
+/* Returns the node for a constant or a reference, whose value is read from its slot. */
 static struct result make_leaf(struct spec_ctx *x, const struct kap_lnode *n, enum kap_type type)
 {
     struct kap_code *c = new_code(x, n, type);
@@ -106,7 +119,7 @@ static struct result make_leaf(struct spec_ctx *x, const struct kap_lnode *n, en
     return (struct result){ .type = (int)type, .code = c };
 }
 
-/* --- unary --- */
+/* --- Unary operators --- */
 
 static double neg_f(const struct kap_code *c, struct kap_run *r)
 {
@@ -121,6 +134,7 @@ static bool not_b(const struct kap_code *c, struct kap_run *r)
     return !kap_code_b(c->left, r);
 }
 
+/* Appends the message of Kapacitor 1.5.7 for a value of the type `got` where `wanted` is needed. */
 static void explain_wrong_type(struct kap_buf *b, int got, const char *wanted)
 {
     kap_buf_addf(b, "TypeGuard: expression returned unexpected type %s, expected %s",
@@ -168,7 +182,7 @@ static struct result specialise_minus(struct spec_ctx *x, const struct kap_lnode
     case KAP_FLOAT: c->eval.f = neg_f; break;
     case KAP_INT:
     case KAP_DURATION: c->eval.i = neg_i; break;
-    case KAP_BOOL: /* the reference negates it */ c->eval.b = not_b; break;
+    case KAP_BOOL: /* Kapacitor 1.5.7 treats a minus before a boolean as NOT. */ c->eval.b = not_b; break;
     case KAP_MISSING:
         if (n->left->e->kind == KAP_EXPR_REFERENCE)
             kap_buf_addf(&b, "reference \"%.*s\" is missing value", KAP_STR_ARG(n->left->e->name));
@@ -182,9 +196,10 @@ static struct result specialise_minus(struct spec_ctx *x, const struct kap_lnode
     return (struct result){ .type = operand.type, .code = c };
 }
 
-/* --- binary --- */
+/* --- Binary operators --- */
 
-/* Why a comparison has no rule, looking at values: a missing side is named. */
+/* Appends why a comparison or logical operator does not accept these types. If an operand is missing, the message names
+ * it. */
 static void explain_mismatch(struct kap_buf *b, const struct kap_lnode *n, int left, int right)
 {
     const struct kap_lnode *missing = left == KAP_MISSING ? n->left : right == KAP_MISSING ? n->right : NULL;
@@ -197,6 +212,8 @@ static void explain_mismatch(struct kap_buf *b, const struct kap_lnode *n, int l
         kap_buf_addf(b, "%s value is missing", missing == n->left ? "left" : "right");
 }
 
+/* Selects the rule for a binary operator. A type error propagates from arithmetic, and is deferred by other
+ * operators. */
 static struct result specialise_binary(struct spec_ctx *x, const struct kap_lnode *n)
 {
     const bool math = kap_op_is_math(n->e->op);
@@ -223,7 +240,7 @@ static struct result specialise_binary(struct spec_ctx *x, const struct kap_lnod
     return (struct result){ .type = (int)rule->ret, .code = c };
 }
 
-/* --- calls --- */
+/* --- Function calls --- */
 
 static double call_f(const struct kap_code *c, struct kap_run *r)
 {
@@ -262,7 +279,7 @@ static double call_math2(const struct kap_code *c, struct kap_run *r)
     return c->math2(x, y);
 }
 
-/* Both sides are evaluated, as functions in them may keep state or fail. */
+/* Defines if() for one result type. Both branches are evaluated, because functions in them may keep state or fail. */
 #define CHOICE(name, type, get) \
     static type name(const struct kap_code *c, struct kap_run *r) \
     { \
@@ -276,7 +293,8 @@ CHOICE(choose_i, int64_t, kap_code_i)
 CHOICE(choose_b, bool, kap_code_b)
 CHOICE(choose_s, struct kap_str, kap_code_s)
 
-/* False: by the general way. */
+/* Selects the implementation of if() for the node's type. Returns false if there is none, so that the general call is
+ * needed. */
 static bool select_if_function(struct kap_code *c)
 {
     switch (c->type) {
@@ -292,6 +310,7 @@ static bool select_if_function(struct kap_code *c)
     return false;
 }
 
+/* Sets `eval` of a call node. if() and math functions have fast paths, and all others go through kap_code_call(). */
 static void select_call_function(struct kap_code *c)
 {
     const struct kap_lambda_fn *fn = c->node->fn;
@@ -313,7 +332,7 @@ static void select_call_function(struct kap_code *c)
     }
 }
 
-/* The references in scope, without the missing arguments named already. */
+/* Appends the names of the lambda's references, except those that are missing arguments of the call `n`. */
 static void add_names_in_scope(struct kap_buf *b, const struct kap_lambda *l, const struct kap_lnode *n,
                                const enum kap_type *types)
 {
@@ -329,6 +348,7 @@ static void add_names_in_scope(struct kap_buf *b, const struct kap_lambda *l, co
     }
 }
 
+/* Appends the message for a call with `nmissing` arguments whose field or tag does not exist. */
 static void explain_missing(struct kap_buf *b, const struct kap_lambda *l, const struct kap_lnode *n,
                             const enum kap_type *types, size_t nmissing)
 {
@@ -347,6 +367,7 @@ static void explain_missing(struct kap_buf *b, const struct kap_lambda *l, const
     kap_buf_addc(b, ']');
 }
 
+/* Appends the message for a call whose argument types match no signature. */
 static void explain_signature(struct kap_buf *b, const struct kap_lnode *n, const enum kap_type *types)
 {
     kap_buf_addf(b, "Cannot call function \"%s\" with args (", n->fn->name);
@@ -407,6 +428,7 @@ static struct result specialise_call(struct spec_ctx *x, const struct kap_lnode 
     return (struct result){ .type = type, .code = c };
 }
 
+/* Generates the code for the subtree `n`. */
 static struct result specialise(struct spec_ctx *x, const struct kap_lnode *n)
 {
     switch (n->e->kind) {
@@ -414,7 +436,7 @@ static struct result specialise(struct spec_ctx *x, const struct kap_lnode *n)
     case KAP_EXPR_REFERENCE: return make_leaf(x, n, (enum kap_type)x->spec->types[n->slot]);
     case KAP_EXPR_UNARY: return n->e->op == KAP_OP_NOT ? specialise_not(x, n) : specialise_minus(x, n);
     case KAP_EXPR_BINARY: return specialise_binary(x, n);
-    default: /* check.c lets nothing else through */ return specialise_call(x, n);
+    default: /* check.c accepts no other kind than a call here. */ return specialise_call(x, n);
     }
 }
 
@@ -444,7 +466,8 @@ struct kap_value kap_code_value(const struct kap_code *c, struct kap_run *r)
     case KAP_BOOL: v.b = c->eval.b(c, r); break;
     case KAP_STRING: v.s = c->eval.s(c, r); break;
     case KAP_REGEX: v.re = c->eval.re(c, r); break;
-    case KAP_MISSING: /* nothing to compute: functions with this argument check only the type */ break;
+    /* There is no value to compute. Functions that accept a missing argument check only its type. */
+    case KAP_MISSING: break;
     }
     return v;
 }

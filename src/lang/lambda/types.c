@@ -1,13 +1,17 @@
-/* What types an expression can have before any data are seen: each name may be any field type, each operator and function
- * narrows that. What is left without a type cannot work, whatever comes. */
+/* Infers which types a lambda expression can have before any data are seen, so that mistakes can be reported when it is
+ * defined (kap_lambda_types() in lambda.h). A reference to a field may have any field type, and each operator and
+ * function narrows the possibilities. An expression for which no type remains cannot work with any data. A set of types
+ * is an unsigned with the bits 1 << kap_type. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/lambda/internal.h"
 
 #define SET(type) (1u << (type))
+/* The types that a field or tag can have. */
 #define FIELD_TYPES (SET(KAP_FLOAT) | SET(KAP_INT) | SET(KAP_STRING) | SET(KAP_BOOL))
 #define ALL_TYPES (FIELD_TYPES | SET(KAP_TIME) | SET(KAP_DURATION) | SET(KAP_REGEX))
 
+/* The caller's additional functions, and its callback for errors. */
 struct inference {
     const struct kap_lambda_extra *extra;
     void (*found)(void *ctx, const struct kap_expr *at, const char *message, const char *hint);
@@ -16,6 +20,7 @@ struct inference {
 
 static unsigned infer_types(const struct inference *t, const struct kap_expr *e);
 
+/* Appends a set of types as text, such as "float or int". */
 static void format_type_set(struct kap_buf *b, unsigned set)
 {
     bool first = true;
@@ -27,7 +32,8 @@ static void format_type_set(struct kap_buf *b, unsigned set)
     }
 }
 
-/* After an error every type is possible, so that it is reported once and not again by the surrounding expressions. */
+/* Passes an error to the callback. Returns the set of all types, so that the enclosing expressions do not report the
+ * error again. */
 static unsigned report_error(const struct inference *t, const struct kap_expr *at, const struct kap_buf *message,
                              const char *hint)
 {
@@ -48,7 +54,8 @@ static unsigned infer_unary(const struct inference *t, const struct kap_expr *e)
     return report_error(t, e, &b, NULL);
 }
 
-/* Whether any operand type of the set is on that side of a rule for the operator. */
+/* Returns true if some rule for the operator accepts a type of `set` as its right operand or, if `right` is false, as
+ * its left one. */
 static bool is_valid_operand(enum kap_op op, unsigned set, bool right)
 {
     size_t n;
@@ -59,6 +66,7 @@ static bool is_valid_operand(enum kap_op op, unsigned set, bool right)
     return false;
 }
 
+/* Reports that a binary operator accepts no combination of these operand types. */
 static unsigned report_no_operator(const struct inference *t, const struct kap_expr *e, unsigned left, unsigned right)
 {
     const char *kind = kap_op_is_math(e->op) ? "math" : kap_op_is_logical(e->op) ? "logical" : "comparison";
@@ -89,6 +97,7 @@ static unsigned infer_binary(const struct inference *t, const struct kap_expr *e
     return ret ? ret : report_no_operator(t, e, left, right);
 }
 
+/* Reports an unknown function, and suggests the most similar name. */
 static unsigned report_unknown_function(const struct inference *t, const struct kap_expr *e)
 {
     const char *known[128], *hint = NULL;
@@ -108,6 +117,7 @@ static unsigned report_unknown_function(const struct inference *t, const struct 
     return report_error(t, e, &b, hint);
 }
 
+/* Reports that no signature of `fn` matches the possible types of the arguments. */
 static unsigned report_no_signature(const struct inference *t, const struct kap_expr *e, const struct kap_lambda_fn *fn,
                                     const unsigned *args)
 {
@@ -145,6 +155,7 @@ static unsigned infer_call(const struct inference *t, const struct kap_expr *e)
     return ret ? ret : report_no_signature(t, e, fn, args);
 }
 
+/* Returns the set of types that `e` can have, and reports the errors in it. */
 static unsigned infer_types(const struct inference *t, const struct kap_expr *e)
 {
     switch (e->kind) {

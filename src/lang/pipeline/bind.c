@@ -1,3 +1,6 @@
+/* Implements kap_bind_call() of bind.h: finds the node type, handler type or property that a script's method call
+ * names, and applies the call to the graph. If there is none, it explains the mistake and suggests a similar name.
+ * property.c stores the values. */
 #include "lang/pipeline/bind.h"
 
 #include "lang/pipeline/handler.h"
@@ -8,11 +11,14 @@
 #include <ctype.h>
 #include <stdio.h>
 
+/* Size of the caller's buffer for a hint. */
 #define HINT_BYTES 256
+/* Maximum number of method names that are considered for a hint. */
 #define HINT_NAMES 256
 
-/* ---- finding what a call means ---- */
+/* --- Looking up a method --- */
 
+/* Returns true if the chain method of type `t` may be called on the node `on`. */
 static bool is_callable_on(const struct kap_graph_node *on, const struct kap_node_type *t)
 {
     if (!t->name)
@@ -26,6 +32,7 @@ static bool is_callable_on(const struct kap_graph_node *on, const struct kap_nod
     return false;
 }
 
+/* Returns the node type that `|name()` creates below `on`, or NULL. */
 static const struct kap_node_type *find_chain_method(const struct kap_graph_node *on, struct kap_str name)
 {
     for (const struct kap_node_type *const *t = on->graph->registry->nodes; *t; t++) {
@@ -35,6 +42,7 @@ static const struct kap_node_type *find_chain_method(const struct kap_graph_node
     return NULL;
 }
 
+/* Returns the handler type that `.name()` adds to `on`, or NULL. */
 static const struct kap_handler_type *find_handler(const struct kap_graph_node *on, struct kap_str name)
 {
     if (!on->type->has_handlers || !on->graph->registry->handlers)
@@ -46,17 +54,20 @@ static const struct kap_handler_type *find_handler(const struct kap_graph_node *
     return NULL;
 }
 
+/* Returns the node type of the user-defined function `@name()`, or NULL. */
 static const struct kap_node_type *find_udf(const struct kap_graph_node *on, struct kap_str name)
 {
     const struct kap_registry *r = on->graph->registry;
     return r->udf ? r->udf(r->ctx, name) : NULL;
 }
 
+/* Returns the type of the target handler, or NULL if the target is the node itself. */
 static const struct kap_handler_type *current_handler(struct kap_bind_target on)
 {
     return on.handler >= 0 ? on.node->handlers[on.handler].type : NULL;
 }
 
+/* Returns true if `.name()` is valid on the target. Every node has the property quiet(). */
 static bool has_property(struct kap_bind_target on, struct kap_str name)
 {
     const struct kap_handler_type *h = current_handler(on);
@@ -64,6 +75,7 @@ static bool has_property(struct kap_bind_target on, struct kap_str name)
            kap_bind_find(on.node->type->props, name) || find_handler(on.node, name);
 }
 
+/* Appends the target's type as Kapacitor 1.5.7 names it in messages, such as "*pipeline.SlackHandler". */
 static void add_target_type_name(struct kap_buf *b, struct kap_bind_target on)
 {
     const struct kap_handler_type *h = current_handler(on);
@@ -77,8 +89,9 @@ static void add_target_type_name(struct kap_buf *b, struct kap_bind_target on)
     }
 }
 
-/* ---- messages ---- */
+/* --- Error messages --- */
 
+/* Prefixes the error with the call's position in the script, if that is known. Returns `st`. */
 static enum kap_status add_position(const struct kap_bind_call *call, enum kap_status st, struct kap_error *err)
 {
     if (call->line > 0)
@@ -86,7 +99,8 @@ static enum kap_status add_position(const struct kap_bind_call *call, enum kap_s
     return st;
 }
 
-/* A call that did not like its arguments. */
+/* Completes the error of a method that rejected its arguments, and returns `st`. If an argument is a field reference,
+ * the message is replaced, because double quotes in place of single ones are the likely mistake. */
 static enum kap_status fail_call(struct kap_bind_target on, const struct kap_bind_call *call, enum kap_status st,
                                  struct kap_error *err)
 {
@@ -104,6 +118,7 @@ static enum kap_status fail_call(struct kap_bind_target on, const struct kap_bin
     return add_position(call, st, err);
 }
 
+/* Fills `names` with the methods that may follow `op` on the target, and returns their number. */
 static size_t list_method_names(struct kap_bind_target on, enum kap_op op, const char **names)
 {
     size_t n = 0;
@@ -131,6 +146,8 @@ static size_t list_method_names(struct kap_bind_target on, enum kap_op op, const
     return n;
 }
 
+/* Writes a hint for an unknown method, normally the most similar valid name. Names for the call's own operator come
+ * first. */
 static void suggest_method(struct kap_bind_target on, const struct kap_bind_call *call, char *hint)
 {
     if (!hint)
@@ -156,13 +173,14 @@ static void suggest_method(struct kap_bind_target on, const struct kap_bind_call
         (void)snprintf(hint, HINT_BYTES, "%s is the end of a chain", on.node->name);
 }
 
+/* Fails a call of a method that does not exist. If the name exists with another operator, the message says so. */
 static enum kap_status fail_unknown_method(struct kap_bind_target on, const struct kap_bind_call *call, char *hint,
                                            struct kap_error *err)
 {
     const struct kap_str name = call->name;
     const struct kap_node_type *function = find_udf(on.node, name);
-    const bool udf = function &&
-                     !function->accepts_any_option; /* not where any name may be one: see kap_udf_get_generic_type() */
+    /* A registry that accepts any name as a UDF (kap_udf_get_generic_type()) does not show that this one exists. */
+    const bool udf = function && !function->accepts_any_option;
     const bool chain = find_chain_method(on.node, name), property = has_property(on, name);
     const char *kind = call->op == KAP_OP_PIPE  ? "chaining method"
                        : call->op == KAP_OP_DOT ? "property method"
@@ -190,9 +208,9 @@ static enum kap_status fail_unknown_method(struct kap_bind_target on, const stru
     return add_position(call, KAP_EINVAL, err);
 }
 
-/* ---- calling ---- */
+/* --- Applying a call --- */
 
-/* More arguments than "(field string, unit duration)" names. */
+/* Fails if there are more arguments than a signature such as "(field string, unit duration)" has parameters. */
 static enum kap_status check_max_args(const char *signature, size_t nargs, struct kap_error *err)
 {
     size_t max_args = strcmp(signature, "()") != 0;
@@ -203,7 +221,7 @@ static enum kap_status check_max_args(const char *signature, size_t nargs, struc
     return kap_fail(err, KAP_EINVAL, "too many arguments%s", max_args ? "" : ", it takes none");
 }
 
-/* Those of a UDF's options are values. */
+/* Copies arguments and their strings to `arena`. They must be plain values, as those of a UDF's options are. */
 static const struct kap_arg *copy_values(struct kap_arena *arena, const struct kap_arg *args, size_t nargs)
 {
     struct kap_arg *copy = KAP_ARENA_ARRAY(arena, struct kap_arg, nargs);
@@ -215,7 +233,9 @@ static const struct kap_arg *copy_values(struct kap_arena *arena, const struct k
     return copy;
 }
 
-/* Records arguments that only the call has, see struct kap_graph_call. Secrets are not recorded. */
+/* Appends the call to the node's `calls` if its arguments cannot be read back from the config struct. `p` is NULL for
+ * the method that created the node or handler. Secrets are not recorded. The options of a UDF are needed while the task
+ * runs, so they go to the graph's main arena; all other calls go to the temporary one. */
 static void record_call(struct kap_bind_target on, const struct kap_prop *p, const struct kap_bind_call *call)
 {
     if (p ? !kap_prop_is_call(p) || p->secret : call->nargs == 0)
@@ -230,6 +250,7 @@ static void record_call(struct kap_bind_target on, const struct kap_prop *p, con
     on.node->calls_end = &recorded->next;
 }
 
+/* Creates a node of `type` below the target, or all the nodes of a composite method. */
 static enum kap_status call_chain(struct kap_bind_target on, const struct kap_node_type *type,
                                   const struct kap_bind_call *call, struct kap_bind_target *ret, struct kap_error *err)
 {
@@ -255,6 +276,7 @@ static enum kap_status call_chain(struct kap_bind_target on, const struct kap_no
     return KAP_OK;
 }
 
+/* Sets the property `p` in `config`, which is the struct of the target node or handler. */
 static enum kap_status call_property(struct kap_bind_target on, void *config, const struct kap_prop *p,
                                      const struct kap_bind_call *call, struct kap_error *err)
 {
@@ -264,7 +286,7 @@ static enum kap_status call_property(struct kap_bind_target on, void *config, co
     if (st != KAP_OK)
         return add_position(call, st, err);
     st = kap_property_assign(config, on.node->graph->arena, p, call->args, call->nargs, err);
-    if (st != KAP_OK && p->kind == KAP_PROP_VALUES) /* an option of a UDF says it all */
+    if (st != KAP_OK && p->kind == KAP_PROP_VALUES) /* The message about a UDF's option is already complete. */
         return add_position(call, st, err);
     if (st != KAP_OK)
         return fail_call(on, call, st, err);
@@ -272,6 +294,7 @@ static enum kap_status call_property(struct kap_bind_target on, void *config, co
     return KAP_OK;
 }
 
+/* Adds a handler to the target node, and makes it the target of the next call. */
 static enum kap_status call_handler(struct kap_bind_target on, const struct kap_handler_type *type,
                                     const struct kap_bind_call *call, struct kap_bind_target *ret,
                                     struct kap_error *err)
@@ -287,6 +310,8 @@ static enum kap_status call_handler(struct kap_bind_target on, const struct kap_
     return KAP_OK;
 }
 
+/* Applies `.name(..)`. It tries the properties of the current handler, those of the node, the handler types, and
+ * quiet(), in this order. */
 static enum kap_status call_dot(struct kap_bind_target on, const struct kap_bind_call *call,
                                 struct kap_bind_target *ret, char *hint, struct kap_error *err)
 {

@@ -1,43 +1,51 @@
-/* Binding: a method call of a script against the descriptor tables. Sets properties of config structs, builds
- * nodes for chain methods, adds handlers to alert nodes. Every message is the reference implementation's
- * where it has a text of its own. Threads: one at a time for each graph. */
+/* Applies one method call of a TICKscript to the graph that is being built, by looking the method up in the descriptor
+ * tables (descriptor.h, handler.h). A call creates a node (|window()), sets a property (.period(10s)), adds a handler
+ * to an alert node (.slack()), or creates the node of a user-defined function (@name()). The evaluator in lang/tick is
+ * the main caller; readers of configuration and handler files use the functions for single properties. Error messages
+ * are those of Kapacitor 1.5.7 where it has one.
+ *
+ * Threads: one at a time for each graph. */
 #ifndef KAP_LANG_PIPELINE_BIND_H
 #define KAP_LANG_PIPELINE_BIND_H
 
 #include "lang/pipeline/graph.h"
 
-/* What a method is called on: a node, or the latest handler given to it (.slack().channel('#x')). */
+/* What a method is called on: a node, or the handler that was last added to it, as in .slack().channel('#x'). */
 struct kap_bind_target {
     struct kap_graph_node *node;
-    int handler; /* index into node->handlers; -1: the node itself, KAP_BIND_DATA: the same by another name */
+    int handler; /* Index into `node->handlers`, or -1 or KAP_BIND_DATA for the node itself. */
 };
 
-/* What methods of an alert node that are no plain properties give back, all() for one; messages name it. */
+/* Stands for an alert node after a method that is not a plain property, such as all(). It is still the node itself, but
+ * error messages name its type AlertNodeData, as in Kapacitor 1.5.7. */
 #define KAP_BIND_DATA (-2)
 
+/* One method call, with its arguments already evaluated. */
 struct kap_bind_call {
-    enum kap_op op; /* KAP_OP_PIPE, KAP_OP_DOT, KAP_OP_AT */
+    enum kap_op op; /* The operator before the name: KAP_OP_PIPE, KAP_OP_DOT or KAP_OP_AT. */
     struct kap_str name;
     const struct kap_arg *args;
     size_t nargs;
-    int line, character; /* for messages; line 0: leave the place out */
+    int line, character; /* Position in the script, for messages. With line 0 they name no position. */
 };
 
-/* Calls. *ret is the node that the next call of the script's chain applies to. `hint` (may be NULL, at least 256
- * bytes) gets a suggestion or "". */
+/* Applies `call` to `on`, and stores in `ret` the target of the next call of the chain. `hint` is NULL or a buffer of
+ * at least 256 bytes, which receives a suggestion such as "did you mean |from(..)?", or "". */
 enum kap_status kap_bind_call(struct kap_bind_target on, const struct kap_bind_call *call, struct kap_bind_target *ret,
                               char *hint, struct kap_error *err);
 
-/* The property of that name; only the case of the first letter is free. NULL: none. */
+/* Returns the property with this TICKscript name, ignoring the case of the first letter, or NULL if there is none. */
 const struct kap_prop *kap_bind_find(const struct kap_prop *props, struct kap_str name);
-/* What it takes, for people: "(value duration)". */
+/* Returns the parameter list of a property for documentation, such as "(value duration)". */
 const char *kap_prop_arguments(const struct kap_prop *prop);
-/* Sets one property. `shown` names the object in messages. */
+/* Checks `args` and stores them in the property `prop` of the struct `config`. Strings are copied to `arena`. `shown`
+ * is the object's type name for messages. */
 enum kap_status kap_bind_set(void *config, struct kap_arena *arena, const struct kap_prop *prop, const char *shown,
                              const struct kap_arg *args, size_t nargs, struct kap_error *err);
-/* True when names are the same but for the case of their first letter. */
+/* Returns true if the names are equal except for the case of their first letter. */
 bool kap_bind_name_is(struct kap_str name, const char *method);
-/* Is this the key of a file, in any case and with or without '-' and '_'? "toTemplates" and "to-templates" are one. */
+/* Returns true if a key from a file names `option`, ignoring case, '-' and '_'. So "toTemplates" matches
+ * "to-templates". */
 bool kap_bind_key_is(struct kap_str key, const char *option);
 
 #endif

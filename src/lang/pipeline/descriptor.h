@@ -1,8 +1,16 @@
-/* Descriptors: what a node, a handler or a config section offers, as data. One table drives the TICKscript binding,
- * validation and its messages, the formatter, DOT and JSON, the config section with environment overrides and redaction,
- * the handler-file options, and the generated reference pages.
- * Ownership: descriptors are constants. A config struct (config_size bytes, zeroed, then init()) lives in the arena of
- * the graph that holds it and is read-only after check(). Threads: read-only. */
+/* Descriptors are constant tables that describe a type of node (struct kap_node_type) and the settings of a node, an
+ * alert handler or a configuration section (struct kap_prop). Each setting, called a property, is a member of a plain C
+ * struct, the "config struct". The same tables drive the evaluation of TICKscript, validation and its messages, the
+ * formatter, DOT and JSON output, configuration sections with environment overrides and redaction, handler files, and
+ * the generated reference pages.
+ *
+ * In TICKscript a chain method creates a node below another one, and a property method configures it:
+ *   stream|window().period(10s)
+ *
+ * A UDF (user-defined function) is a node that an external program implements.
+ *
+ * Ownership: descriptors are constants. A node's config struct lives in the arena of its graph. It is zeroed, passed to
+ * init(), and read-only after check(). Threads: everything here is read-only. */
 #ifndef KAP_LANG_PIPELINE_DESCRIPTOR_H
 #define KAP_LANG_PIPELINE_DESCRIPTOR_H
 
@@ -14,74 +22,117 @@
 struct kap_graph;
 struct kap_graph_node;
 
-/* A value that a script hands to a method: literals, lambdas, nodes, stars, lists. */
+/* The kinds of argument that a script can pass to a method. */
 enum kap_arg_kind {
-    KAP_ARG_VALUE,  /* value: FLOAT INT STRING BOOL DURATION REGEX */
-    KAP_ARG_LAMBDA, /* lambda: resolved body */
-    KAP_ARG_NODE,   /* node */
+    /* A float, int, string, bool, duration or regex, in `value`. */
+    KAP_ARG_VALUE,
+    /* A lambda expression, in `lambda`. */
+    KAP_ARG_LAMBDA,
+    /* Another node of the graph, in `node`. */
+    KAP_ARG_NODE,
+    /* The wildcard *, as in groupBy(*). */
     KAP_ARG_STAR,
-    KAP_ARG_LIST,  /* list[nlist]; a list given to a variadic method is expanded before it arrives */
-    KAP_ARG_FIELD, /* a "reference" used as an argument (an error with a hint in most places) */
-    KAP_ARG_TIME,  /* time(every[, offset]) of groupBy: value is the interval (DURATION), offset_ns the offset */
+    /* A list, in `list`. A list that is the only argument of a method is replaced by its items before the method is
+     * called. */
+    KAP_ARG_LIST,
+    /* A field reference in double quotes. Most methods reject it, with a hint to use single quotes. */
+    KAP_ARG_FIELD,
+    /* The time(interval[, offset]) of groupBy(). The interval is in `value`, and the offset in `offset_ns`. */
+    KAP_ARG_TIME,
 };
+
+/* One evaluated argument of a method call. `kind` says which members are set. */
 struct kap_arg {
     enum kap_arg_kind kind;
     struct kap_value value;
+    /* The body of the lambda, with variables replaced by their values. */
     const struct kap_expr *lambda;
     struct kap_graph_node *node;
     const struct kap_arg *list;
     size_t nlist;
-    int64_t offset_ns;         /* KAP_ARG_TIME */
-    const struct kap_expr *at; /* where it stands in the script, for messages; may be NULL */
+    /* The offset of a KAP_ARG_TIME. */
+    int64_t offset_ns;
+    /* The argument's expression in the script, which gives messages a position. May be NULL. */
+    const struct kap_expr *at;
 };
 
-struct kap_strings { /* a list of strings in the graph's arena */
+struct kap_strings { /* A list of strings, allocated in the arena of the struct that contains it. */
     struct kap_str *v;
     size_t n;
 };
 
+/* The C type of a property's member, and the arguments that set it. */
 enum kap_prop_kind {
+    /* Terminates a table of properties. */
     KAP_PROP_END,
-    KAP_PROP_INT,         /* int64_t */
-    KAP_PROP_FLOAT,       /* double; an int literal is accepted where the reference does */
-    KAP_PROP_STRING,      /* struct kap_str */
-    KAP_PROP_BOOL,        /* bool, one argument */
-    KAP_PROP_FLAG,        /* bool, no argument: true */
-    KAP_PROP_DURATION,    /* int64_t ns */
-    KAP_PROP_LAMBDA,      /* const struct kap_expr * */
-    KAP_PROP_STRINGS,     /* struct kap_strings: variadic, replaces */
-    KAP_PROP_STRINGS_ADD, /* struct kap_strings: one or more, appended at each call */
-    KAP_PROP_CALL,        /* set(): anything else */
-    KAP_PROP_VALUES, /* values of `types`; no member, each call is kept (struct kap_graph_call): options of a UDF */
+    /* An int64_t. */
+    KAP_PROP_INT,
+    /* A double. An int literal is accepted only where Kapacitor 1.5.7 accepts it. */
+    KAP_PROP_FLOAT,
+    /* A struct kap_str. */
+    KAP_PROP_STRING,
+    /* A bool, set by one argument. */
+    KAP_PROP_BOOL,
+    /* A bool. The method takes no argument and sets it to true. */
+    KAP_PROP_FLAG,
+    /* An int64_t, in nanoseconds. */
+    KAP_PROP_DURATION,
+    /* A const struct kap_expr *. */
+    KAP_PROP_LAMBDA,
+    /* A struct kap_strings. Each call replaces the list by its arguments. */
+    KAP_PROP_STRINGS,
+    /* A struct kap_strings. Each call appends its arguments to the list. */
+    KAP_PROP_STRINGS_ADD,
+    /* Any other type. The property's set() function stores the arguments. */
+    KAP_PROP_CALL,
+    /* An option of a UDF, with arguments of `types`. It has no member; each call is recorded as a struct
+     * kap_graph_call. */
+    KAP_PROP_VALUES,
 };
 
+/* Describes one property: its names, and where and how its value is stored in the config struct. */
 struct kap_prop {
     enum kap_prop_kind kind;
-    bool secret;      /* redacted when shown */
-    bool sensitive;   /* may hold credentials: the API returns it, but the audit and the history hide it */
-    bool from_file;   /* of a configuration's table: its entries may stand in a file of their own, as secrets do */
-    bool is_template; /* its texts are templates, checked when the object is */
-    bool keeps_final_newline; /* a text of many lines: the line end after the last one is part of it */
-    const char *name;         /* TICKscript spelling: "stateChangesOnly" */
-    const char *option;       /* config / handler-file spelling: "state-changes-only"; NULL: not an option */
-    size_t offset;            /* of the member in the config struct */
-    const char *doc;          /* one sentence */
-    const char *sample; /* of a configuration's key: the sample sets it to this TOML; NULL: it shows the default */
-    /* Of a string or a list of strings: values that begin with this name files that the server reads
-     * (lang/pipeline/host.h). "": all values do. NULL: none does. */
+    /* The value is redacted wherever it is shown. */
+    bool secret;
+    /* The value may contain credentials. The API returns it, but the audit log and the history hide it. */
+    bool sensitive;
+    /* The property is a table in the configuration whose entries may be read from a separate file, as secrets may. */
+    bool from_file;
+    /* The strings are templates, which are checked together with the object and rendered by the handler itself. */
+    bool is_template;
+    /* The value is a multi-line text, so kap_prop_text() keeps its final newline. */
+    bool keeps_final_newline;
+    /* Name in TICKscript, such as "stateChangesOnly". NULL if scripts cannot set the property. */
+    const char *name;
+    /* Key in the configuration or a handler file, such as "state-changes-only". NULL if files cannot set the
+     * property. */
+    const char *option;
+    /* Offset of the member in the config struct. */
+    size_t offset;
+    /* One sentence of documentation. */
+    const char *doc;
+    /* The TOML value that the sample configuration gives this key. If NULL, the sample shows the default. */
+    const char *sample;
+    /* For a string or a list of strings: values with this prefix are paths of files that the server reads, which needs
+     * a permission (lang/pipeline/host.h). With "" every value is a path, and with NULL none is. */
     const char *path_prefix;
-    /* KAP_PROP_CALL: e.g. "(key string, value string)" for messages and docs; KAP_PROP_STRINGS_ADD: each call takes one */
+    /* For KAP_PROP_CALL, the parameter list for messages and documentation, such as "(key string, value string)". A
+     * KAP_PROP_STRINGS_ADD that has a signature takes exactly one string per call. */
     const char *signature;
-    const enum kap_type *types; /* KAP_PROP_VALUES: of the arguments */
+    /* For KAP_PROP_VALUES, the type of each argument. */
+    const enum kap_type *types;
     size_t ntypes;
-    /* KAP_PROP_CALL: `member` is what stands at `offset` of the object's config struct (0: the struct), memory comes from
-     * `arena`. From a table of a file it is called with (key, value) for each entry. */
+    /* For KAP_PROP_CALL, stores the arguments of one call. `member` points at `offset` in the config struct, so with
+     * offset 0 it is the whole struct. Memory comes from `arena`. For a table in a file it is called with (key, value)
+     * for each entry. */
     enum kap_status (*set)(void *member, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                            struct kap_error *err);
 };
 
-/* The text that is meant by one of a file, the environment or a request. Secrets that were written by `echo`, and blocks of
- * YAML and TOML, end with a line end that is no part of them. */
+/* Returns the value `s` from a file, the environment or a request without trailing newlines, unless the property keeps
+ * them. Secrets written by `echo`, and blocks of YAML and TOML, end with a newline that is not meant as part of the
+ * value. A shortened string is copied to `arena`. */
 static inline struct kap_str kap_prop_text(const struct kap_prop *p, struct kap_str s, struct kap_arena *arena)
 {
     struct kap_str trimmed = s;
@@ -91,75 +142,101 @@ static inline struct kap_str kap_prop_text(const struct kap_prop *p, struct kap_
     return trimmed.n < s.n ? kap_arena_str(arena, trimmed) : s;
 }
 
-/* It has no member of its own: its calls are what there is of it. */
+/* Returns true if the value cannot be read from a member of known type, so that only the recorded calls describe it. */
 static inline bool kap_prop_is_call(const struct kap_prop *p)
 {
     return p->kind == KAP_PROP_CALL || p->kind == KAP_PROP_VALUES;
 }
 
-/* Its values must be in no record. Of a table, such as headers, the keys may be. */
+/* Returns true if the values must not appear in the audit log or the history. The keys of a table, such as headers, may
+ * appear. */
 static inline bool kap_prop_is_hidden(const struct kap_prop *p)
 {
     return p->secret || p->sensitive;
 }
 
+/* Initializer for a property of kind KAP_PROP_`k` that is stored in `member` of the struct `type`. `tick` is its name
+ * in scripts, `opt` its key in files, and `text` its documentation. */
 #define KAP_PROP_AT(k, type, member, tick, opt, text) \
     { \
         .kind = KAP_PROP_##k, .name = (tick), .option = (opt), .offset = offsetof(type, member), .doc = (text) \
     }
 
-/* An option that names files of the server. */
+/* Initializer for a file option whose values are paths on the server. */
 #define KAP_PROP_PATH(k, type, member, opt, text) \
     { \
         .kind = KAP_PROP_##k, .option = (opt), .offset = offsetof(type, member), .doc = (text), .path_prefix = "" \
     }
 
+/* The kind of data that passes from a node to its children: single points (stream) or batches of points. */
 enum kap_edge {
     KAP_EDGE_NONE,
     KAP_EDGE_STREAM,
     KAP_EDGE_BATCH,
-    KAP_EDGE_ANY,  /* wants: either; provides: one of them, it is not known here which */
-    KAP_EDGE_SAME, /* provides: what its parent provides */
+    KAP_EDGE_ANY,  /* As `wants`: either kind is accepted. As `provides`: the descriptor does not determine the kind. */
+    KAP_EDGE_SAME, /* As `provides`: the same kind that the parent provides. */
 };
 
 struct kap_node_run; /* stream/runtime/node.h */
 
-/* Which nodes a chain method may be called on. The sources "stream" and "batch", and sinks (no_children), know few. */
+/* Which nodes a chain method may be called on. Only a few methods are allowed on the sources (the root nodes "stream"
+ * and "batch") and on sinks (types with `no_children`). */
 enum kap_below {
-    KAP_BELOW_CHAIN,  /* ordinary nodes, not sources and sinks */
-    KAP_BELOW_SOURCE, /* only the source that provides what this one wants (from, query) */
-    KAP_BELOW_ANY,    /* every node, sources and sinks too (stats, deadman) */
+    KAP_BELOW_CHAIN,  /* Any node except sources and sinks. */
+    KAP_BELOW_SOURCE, /* Only the source that provides the kind of data this type accepts (from, query). */
+    KAP_BELOW_ANY,    /* Every node, including sources and sinks (stats, deadman). */
 };
 
+/* Describes one type of node: how scripts create and configure it, and which code runs it. */
 struct kap_node_type {
-    const char *name;  /* TICKscript chain method: "httpOut"; NULL: not for scripts ("noop") */
-    const char *kind;  /* node IDs, statistics, DOT: "http_out"; the sources are "stream" and "batch" */
-    const char *shown; /* in messages: "HTTPOutNode"; NULL: name with a capital letter and "Node": "FromNode" */
+    /* Name of the chain method, such as "httpOut". NULL if scripts cannot create the node ("noop"). */
+    const char *name;
+    /* Name in node IDs, statistics and DOT, such as "http_out". The sources are "stream" and "batch". */
+    const char *kind;
+    /* Type name in messages, such as "HTTPOutNode". If NULL, it is `name` capitalised plus "Node", as in "FromNode". */
+    const char *shown;
+    /* Which nodes the chain method may be called on. */
     enum kap_below below;
-    bool repeatable;       /* KAP_BELOW_SOURCE: may be called on its own type as well (from) */
-    const char *doc;       /* one paragraph */
-    const char *signature; /* of the chain method: "(endpoint string)" */
+    /* With KAP_BELOW_SOURCE: the method may also be called on a node of its own type, as in from()|from(). */
+    bool repeatable;
+    /* One paragraph of documentation. */
+    const char *doc;
+    /* Parameter list of the chain method, such as "(endpoint string)". */
+    const char *signature;
+    /* The kind of data that the node accepts, and the kind that it emits. */
     enum kap_edge wants, provides;
+    /* Size of the config struct in bytes. */
     size_t config_size;
-    void (*init)(void *config); /* defaults; may be NULL */
-    /* The chain method's own arguments; NULL: takes none. `node` is already linked to the node it was called on;
-     * additional parents (join, union) are added with kap_graph_link(). */
+    /* Sets the defaults in a zeroed config struct. May be NULL. */
+    void (*init)(void *config);
+    /* Stores the arguments of the chain method; NULL if it takes none. `node` is already linked to the node that the
+     * method was called on. Further parents (join, union) are added with kap_graph_link(). */
     enum kap_status (*args)(void *config, struct kap_graph_node *node, struct kap_arena *arena,
                             const struct kap_arg *args, size_t nargs, struct kap_error *err);
-    const struct kap_prop *props; /* ends with KAP_PROP_END; NULL: none */
-    bool has_handlers;            /* alert: handler types are properties as well */
-    bool no_children;             /* influxDBOut, kapacitorLoopback */
-    bool accepts_any_option;      /* accepts any option: a UDF that only the server knows */
-    bool uses_host;               /* runs a program: who defines it needs the right to that */
-    bool survives_edits;          /* Its lineage has only its arguments, and neither properties nor parents. */
-    /* Composite methods (deadman): build nodes below `parent` and return the node that the script continues with. */
+    /* The properties, terminated by KAP_PROP_END. NULL if there are none. */
+    const struct kap_prop *props;
+    /* Alert handlers can be attached like properties, as in alert().slack(). */
+    bool has_handlers;
+    /* The node is a sink, such as influxDBOut or kapacitorLoopback. */
+    bool no_children;
+    /* Any property is accepted. This is for a UDF whose options only the server knows. */
+    bool accepts_any_option;
+    /* The node runs a program, so the user who defines it needs the permission for that. */
+    bool uses_host;
+    /* The node keeps its state when its properties or parents are edited: its lineage, the hash that matches saved
+     * states to nodes, covers only its type and arguments. */
+    bool survives_edits;
+    /* Set for a composite method such as deadman(), which stands for several nodes. Builds them below `parent`, and
+     * returns in `ret` the node that the script continues with. */
     enum kap_status (*expand)(struct kap_graph_node *parent, const struct kap_arg *args, size_t nargs,
                               struct kap_graph_node **ret, struct kap_error *err);
-    enum kap_status (*check)(const struct kap_graph_node *node, struct kap_error *err); /* at define; may be NULL */
-    /* What the definition accepts, as in the reference, although enabling the task will fail: becomes a warning;
-     * may be NULL. */
+    /* Validates the node when the task is defined. May be NULL. */
+    enum kap_status (*check)(const struct kap_graph_node *node, struct kap_error *err);
+    /* Reports a mistake that will make enabling the task fail. It is only a warning, because Kapacitor 1.5.7 accepts
+     * such a definition. May be NULL. */
     enum kap_status (*precheck)(const struct kap_graph_node *node, struct kap_error *err);
-    const struct kap_node_run *run; /* NULL: built away by expand() */
+    /* The functions that run the node. NULL for a composite method, which expand() replaces by other nodes. */
+    const struct kap_node_run *run;
 };
 
 #endif

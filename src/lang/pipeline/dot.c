@@ -1,9 +1,12 @@
+/* Writes a task's graph as Graphviz DOT, with or without statistics (dot.h). Nodes are listed with parents before their
+ * children. */
 #include "lang/pipeline/dot.h"
 
 #include "base/buf.h"
 #include "base/mem.h"
 
-/* It only starts the queries, no data passes along its edges. */
+/* Returns true for the root node of a batch task. It is omitted, because it only starts the queries and no data pass
+ * along its edges. */
 static bool is_batch_source(const struct kap_graph_node *n)
 {
     return n->nparents == 0 && strcmp(n->type->kind, "batch") == 0;
@@ -20,8 +23,10 @@ void kap_graph_dot(const struct kap_graph *g, struct kap_str name, struct kap_bu
     kap_buf_addc(out, '}');
 }
 
+/* The context of add_counter() while the counters of one node are written. */
 struct dot_counters {
     struct kap_buf *out;
+    /* Whether the counters form a label instead of attributes, and whether one has been written yet. */
     bool labels, has_written;
 };
 
@@ -35,7 +40,7 @@ static void add_counter(void *to, const char *name, const char *value)
     d->has_written = true;
 }
 
-/* The edges from `n` to `to`. */
+/* Appends each edge from `n` to `to`, with the number of points or batches that it has carried. */
 static void add_edges(const struct kap_graph_node *n, const struct kap_graph_node *to,
                       const struct kap_dot_stats *stats, bool labels, struct kap_buf *out)
 {
@@ -45,6 +50,7 @@ static void add_edges(const struct kap_graph_node *n, const struct kap_graph_nod
                          n->name, to->name, (long long)stats->edge(stats->ctx, n, c));
 }
 
+/* Appends the line of one node with its counters. */
 static void add_node(const struct kap_graph_node *n, const struct kap_dot_stats *stats, bool labels,
                      struct kap_buf *out)
 {
@@ -69,7 +75,9 @@ void kap_graph_dot_running(const struct kap_graph *g, struct kap_str name, const
         if (is_batch_source(sorted[i]))
             continue;
         add_node(sorted[i], stats, labels, out);
-        for (size_t k = 0; k < g->n; k++) /* in the order of the nodes, not of the script as in the graph at rest */
+        /* Edges follow the sorted order of the nodes here, whereas kap_graph_dot() lists them in the order of the
+         * script. */
+        for (size_t k = 0; k < g->n; k++)
             add_edges(sorted[i], sorted[k], stats, labels, out);
     }
     kap_buf_addc(out, '}');

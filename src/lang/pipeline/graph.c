@@ -1,3 +1,5 @@
+/* Builds, sorts, checks and frees the graph of a task's nodes, which graph.h explains. Nodes live in the graph's arena.
+ * The arrays of nodes, parents, children and handlers are on the heap, because they grow. */
 #include "lang/pipeline/graph.h"
 
 #include "lang/pipeline/handler.h"
@@ -7,8 +9,10 @@
 
 #include <ctype.h>
 
+/* Default size of a new graph's arena. */
 enum { DEFAULT_ARENA_BYTES = 1024 };
 
+/* An entry in a list of objects that are freed with the graph or with its draft arena. */
 struct kap_graph_owned {
     struct kap_graph_owned *next;
     void *p;
@@ -53,6 +57,7 @@ static void free_owned(struct kap_graph_owned **list)
     }
 }
 
+/* Frees the draft, which is the memory that a running task does not need. */
 static void free_draft(struct kap_graph *g)
 {
     free_owned(&g->owned_by_draft);
@@ -75,6 +80,7 @@ void kap_graph_unref(struct kap_graph *g)
     kap_free(g);
 }
 
+/* Adds `p` to a list of owned objects. */
 static void add_owned(struct kap_graph_owned **list, void *p, void (*free_fn)(void *p))
 {
     struct kap_graph_owned *o = KAP_NEW(struct kap_graph_owned);
@@ -92,6 +98,8 @@ void kap_graph_own_draft(struct kap_graph *g, void *p, void (*free_fn)(void *p))
     add_owned(&g->owned_by_draft, p, free_fn);
 }
 
+/* Unlinks the recorded calls that live in the draft arena. Only those that set options of a user-defined function
+ * remain. */
 static void drop_draft_calls(struct kap_graph_node *n)
 {
     struct kap_graph_call **at = &n->calls;
@@ -128,13 +136,15 @@ void kap_graph_add_type_name(struct kap_buf *b, const struct kap_node_type *type
     kap_buf_adds(b, "Node");
 }
 
+/* Gives the node the next free ID, and the name that goes with it. */
 static void assign_node_id(struct kap_graph_node *n)
 {
     n->id = n->graph->next_id++;
     n->name = kap_arena_printf(n->graph->arena, "%s%d", n->type->kind, n->id);
 }
 
-/* Arrays of the graph grow by doubling; their capacity follows from the count. */
+/* Appends `node` to an array. No capacity is stored: the array is doubled whenever its length is 0 or a power of
+ * two. */
 static void append_node(struct kap_graph_node ***list, size_t *n, struct kap_graph_node *node)
 {
     if ((*n & (*n - 1)) == 0)
@@ -147,6 +157,7 @@ static const char *edge_name(enum kap_edge e)
     return e == KAP_EDGE_STREAM ? "stream" : e == KAP_EDGE_BATCH ? "batch" : "noedge";
 }
 
+/* Fails if a node of `type` does not accept the kind of data (stream or batch) that `parent` emits. */
 static enum kap_status check_edge(const struct kap_graph_node *parent, const struct kap_node_type *type,
                                   struct kap_error *err)
 {
@@ -192,7 +203,7 @@ enum kap_status kap_graph_add(struct kap_graph *g, struct kap_graph_node *parent
 
 enum kap_status kap_graph_link(struct kap_graph_node *parent, struct kap_graph_node *child, struct kap_error *err)
 {
-    if (child->nchildren) /* graphs grow downwards, so there are no cycles */
+    if (child->nchildren) /* Only a node without children gets parents, which rules out cycles. */
         return kap_fail(err, KAP_ESTATE, "node %s has children, it cannot get another parent", child->name);
     append_node(&parent->children, &parent->nchildren, child);
     append_node(&child->parents, &child->nparents, parent);
@@ -214,13 +225,15 @@ struct kap_graph_handler *kap_graph_add_handler(struct kap_graph_node *node, con
     return h;
 }
 
-/* Depth-first, iterative: chains may be thousands of nodes long. Marks are kept beside the graph, which is
- * read-only. */
+/* One frame of the stack for a depth-first search. */
 struct visit_frame {
     const struct kap_graph_node *node;
     size_t next_child;
 };
 
+/* Appends the unseen nodes from `root` downwards to `out`, children before parents, and returns the new length of
+ * `out`. It is iterative, because a chain may have thousands of nodes. `seen` is a separate array, because the graph is
+ * read-only. */
 static size_t add_in_postorder(const struct kap_graph_node *root, bool *seen, struct visit_frame *stack,
                                const struct kap_graph_node **out, size_t nout)
 {
@@ -249,7 +262,7 @@ const struct kap_graph_node **kap_graph_sorted(const struct kap_graph *g)
     KAP_AUTO_FREE bool *seen = KAP_ARRAY(bool, g->n + 1);
     KAP_AUTO_FREE struct visit_frame *stack = KAP_ARRAY(struct visit_frame, g->n + 1);
     size_t n = 0;
-    for (size_t i = g->n; i-- > 0;) { /* last source first, then reversed as a whole */
+    for (size_t i = g->n; i-- > 0;) { /* Start with the last root, as the whole list is reversed below. */
         if (g->nodes[i]->nparents == 0)
             n = add_in_postorder(g->nodes[i], seen, stack, out, n);
     }

@@ -1,11 +1,16 @@
-/* Handlers: one file per kind in handlers/, each exporting one descriptor.
+/* The interface that each kind of alert handler (Slack, email, exec..) implements. A handler delivers alert events to
+ * an endpoint. Each kind is a file in alerts/handlers/ that exports one struct kap_handler_type. The dispatcher
+ * (alerts/notify) queues the events and calls the handler.
  *
- * A handler for HTTP is a pure function: build() makes a request from an event. The dispatcher does I/O, TLS,
- * answers, retries and limits. The few other handlers (log, exec, tcp, smtp, mqtt, kafka, snmp) implement send()
- * instead, which runs on a delivery thread and may block up to its timeout. Options come from TICKscript (props
- * name) or from a handler file or the API (props option). Configuration sections have their own table of
- * properties.
- * Ownership: descriptors are constants; option structs live in an arena of their creator and are read-only after
+ * A handler for an HTTP service implements build(), a pure function that makes a request from an event. The dispatcher
+ * does the I/O, TLS, retries and limits, and evaluates the response. The few other handlers (log, exec, tcp, smtp,
+ * mqtt, kafka, snmp) implement send() instead, which runs on a delivery thread and may block up to its timeout.
+ *
+ * A handler has two sets of settings. Its "options" belong to one handler. They come from TICKscript (an "inline"
+ * handler of an alert node), or from a handler file or the API (a topic handler). Its "config" is the section of the
+ * server's configuration that all handlers of the kind share.
+ *
+ * Ownership: descriptors are constants. An options struct lives in an arena of its creator and is read-only after
  * check(). */
 #ifndef KAP_LANG_PIPELINE_HANDLER_H
 #define KAP_LANG_PIPELINE_HANDLER_H
@@ -17,74 +22,108 @@
 struct json_t;    /* jansson */
 struct kap_event; /* alerts/state/event.h */
 
+/* The result of one attempt to deliver an event. */
 enum kap_verdict {
-    KAP_SENT,    /* the endpoint confirmed */
-    KAP_RETRY,   /* worth another attempt later */
-    KAP_GIVE_UP, /* will never work: dead letter */
-    KAP_UNSURE,  /* it may have arrived, but was not confirmed: a few more attempts, not many */
+    KAP_SENT,    /* The endpoint confirmed the delivery. */
+    KAP_RETRY,   /* The attempt failed, but a later one may succeed. */
+    KAP_GIVE_UP, /* No attempt can succeed, so the event is kept as a dead letter. */
+    KAP_UNSURE,  /* The event may have arrived, but was not confirmed. It is retried only a few times. */
 };
 
-/* What an answer means where its status alone does not say it. The first rule that fits counts. */
+/* Maps an HTTP response to a verdict, for cases in which the status alone is misleading. The first rule that matches
+ * applies. */
 struct kap_http_rule {
-    int status;         /* 429; 4 and 5: all that begin with it; 0: all */
-    const char *member; /* of the JSON answer, with dots between the levels: "result.success"; NULL: the whole text */
-    const char *value;  /* of that member, or what the text holds; NULL: whatever it is */
+    /* The status to match, such as 429. One digit matches its class (4 is 4xx), and 0 matches every status. */
+    int status;
+    /* Dotted path of a member of the JSON response, such as "result.success". If NULL, the body is searched as text. */
+    const char *member;
+    /* The value that `member` must have, or else a text that the body must contain. NULL matches anything. */
+    const char *value;
     enum kap_verdict verdict;
-    int pause_s; /* with KAP_RETRY: at least */
+    /* With KAP_RETRY, the minimum delay in seconds before the next attempt. */
+    int pause_s;
 };
 
-struct kap_http_out {   /* a request to be sent; strings live in the arena given to build() */
-    const char *method; /* default "POST" */
+/* An HTTP request that build() fills in. Its strings live in the arena passed to build(). */
+struct kap_http_out {
+    /* Defaults to "POST". */
+    const char *method;
     struct kap_str url, body;
-    const char **headers; /* "Name: value", NULL at the end; may be NULL */
+    /* Lines of the form "Name: value", terminated by NULL. May be NULL. */
+    const char **headers;
     const char *username, *password;
-    int64_t timeout_ns; /* 0: 30 s */
+    /* Time limit of the request; 0 means 30 seconds. */
+    int64_t timeout_ns;
+    /* The server's TLS certificate is not verified. */
     bool skip_verify;
     const char *ca_file, *cert_file, *key_file;
 };
 
-/* For the links in notifications: see alerts/notify/link.h. */
+/* What alerts/notify/link.h needs to put links to the web console into a notification. */
 struct kap_link_env {
-    struct kap_strings consoles; /* URLs of the web page at several members; none: notifications have no links */
-    unsigned down_mask;          /* bits of those whose member does not run */
-    struct kap_str handler;      /* the ID of the handler that sends */
-    bool is_summary;             /* the event stands for several */
-    bool is_incident;            /* and their problems are of one incident, which can be acknowledged */
-    struct kap_str title;        /* of a summary: the names of its incidents, or the number of its alerts */
-    /* Makes the token of links that answer the notification. False: it cannot be answered. NULL: none can. */
+    /* URLs of the web console on several members of the cluster. If it is empty, notifications have no links. */
+    struct kap_strings consoles;
+    /* Bit i is set if the member behind `consoles.v[i]` is down. */
+    unsigned down_mask;
+    /* ID of the handler that sends the notification. */
+    struct kap_str handler;
+    /* The event is a summary of several events. */
+    bool is_summary;
+    /* The alerts of the summary all belong to one incident, which can be acknowledged. */
+    bool is_incident;
+    /* Title of a summary: the names of its incidents, or the number of its alerts. */
+    struct kap_str title;
+    /* Writes to `ret` the token for action links, which acknowledge or silence the alert without a login. Returns false
+     * if this notification cannot have such links. NULL if no notification can. */
     bool (*token)(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret);
 };
 
 struct kap_topics;     /* alerts/state/topics.h */
 struct kap_rule_facts; /* alerts/notify/report.h */
 
-struct kap_handler_env { /* what a handler may use beside its options */
-    /* Its section's structs, an array of config_size elements; for build() and send() the one that is meant and enabled. */
+/* What the server provides to a handler in addition to its options. */
+struct kap_handler_env {
+    /* The config structs of the handler's section, `nconfigs` of `config_size` bytes each. For build() and send() it is
+     * only the one that the options select, which is enabled. */
     const void *config;
     size_t nconfigs;
     struct kap_str hostname, server_id, cluster_id;
-    bool is_follower;           /* another member decides about alerts, or none does at the moment */
-    struct kap_str api_url;     /* "http://localhost:9092/kapacitor/v1" */
-    struct kap_str console_url; /* of {{ .Link }} */
+    /* This member of the cluster does not decide about alerts: another one does, or none at the moment. */
+    bool is_follower;
+    /* Base URL of the API, such as "http://localhost:9092/kapacitor/v1". */
+    struct kap_str api_url;
+    /* URL of the web console, for {{ .Link }} in templates. */
+    struct kap_str console_url;
     struct kap_link_env links;
-    struct kap_topics *topics; /* that has the handler; NULL: it is being tested */
-    void *ctx;                 /* of the dispatcher, for publish, aggregate and links */
+    /* The alert topics that the handler is registered with. NULL while the handler is being tested. */
+    struct kap_topics *topics;
+    /* The dispatcher's context for publish(), find_rule_facts() and `links.token`. */
+    void *ctx;
+    /* Publishes an event to another topic. */
     void (*publish)(void *ctx, struct kap_str topic, struct kap_event *ev);
-    /* Reads the script of the event's task. Call it without a lock. NULL: there are no tasks. */
+    /* Reads from the script of the event's task what reports say about the alert rule. Call it without holding a lock.
+     * NULL if there are no tasks. */
     void (*find_rule_facts)(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret);
-    /* send() asks when it has reached the endpoint, right before the event leaves, and now and then while it waits to be taken. False:
-     * other members may deliver it, and it must not arrive from here: KAP_RETRY. NULL: it may always. */
+    /* Returns whether this member may still deliver the event. send() calls it once it is connected, right before it
+     * sends, and periodically while it waits for the endpoint. After false, send() must return KAP_RETRY without
+     * delivering, because another member may deliver the event and it would arrive twice. If NULL, sending is always
+     * allowed. */
     bool (*may_send)(void *attempt);
-    bool disabled;                  /* by the configuration: it does nothing */
-    const atomic_bool *is_stopping; /* the server does: who waits for long leaves off. NULL: it does not */
-    /* What was sent, for the history, if it is neither an HTTP request nor the event's JSON. NULL: there is no
-     * history. */
+    /* The configuration disables the handler, so it does nothing. */
+    bool disabled;
+    /* Becomes true when the server shuts down; long waits must then be abandoned. May be NULL. */
+    const atomic_bool *is_stopping;
+    /* Records for the alert history what was sent, if that is neither an HTTP request nor the event's JSON. NULL if
+     * there is no history. */
     void (*record_content)(void *attempt, struct kap_str text);
+    /* The current delivery attempt, to be passed to may_send() and record_content(). */
     void *attempt;
-    /* it counts for how long the endpoint was reached: who holds connections finds out whether they still work */
+    /* A handler that keeps a connection open must verify that it still works. This is set while members are
+     * unreachable, when the decision to send depends on how long the endpoint has been reachable. */
     bool must_verify_connection;
 };
 
+/* These three use the optional members of `env` above, and allow for their being NULL. */
 static inline bool kap_may_send(const struct kap_handler_env *env)
 {
     return !env->may_send || env->may_send(env->attempt);
@@ -101,118 +140,176 @@ static inline void kap_record_content(const struct kap_handler_env *env, struct 
         env->record_content(env->attempt, text);
 }
 
-/* An option of the service's test, as the stock server names it. */
+/* One option of the service test, the API call that sends a test notification. */
 struct kap_handler_test {
+    /* The option's name in the API of Kapacitor 1.5.7. */
     const char *name;
-    /* What it sets: ".id", ".message", ".details", ".level" or ".topic" of the event, else an option of the handler; NULL:
-     * the option of the same name; "": nothing, it is taken and not shown. */
+    /* What the option sets: ".id", ".message", ".details", ".level" or ".topic" of the test event, or else the handler
+     * option with this name. NULL means the handler option called `name`. With "" the option is accepted and
+     * ignored. */
     const char *sets;
-    const char
-        *value; /* the usual one, in JSON; NULL: what the configuration says under either name, else the option's */
+    /* The default, as JSON. If NULL, it is the configuration's value for `name` or `sets`, or else the default of the
+     * handler option. */
+    const char *value;
 };
 
-/* What a section cannot do without once it is enabled. */
+/* A key that must not be empty when the handler's configuration section is enabled. */
 struct kap_handler_need {
-    const char *option; /* a text or a list */
+    /* The key, whose value is a string or a list. */
+    const char *option;
+    /* The error message for an empty value. */
     const char *message;
 };
 
-/* What is sent of events that came while the endpoint did not accept any. */
+/* Which of the events that were queued while the endpoint accepted none are sent afterwards. */
 enum kap_deliver {
+    /* The default of the handler's kind applies. */
     KAP_DELIVER_BY_KIND,
-    KAP_DELIVER_ALL,    /* each event, in order: logs and programs */
-    KAP_DELIVER_NEWEST, /* the latest state of each alert: people */
-    KAP_DELIVER_INCIDENT, /* the same, but nothing of alerts that began and ended: services with an incident for each event ID */
+    /* Every event, in order. This suits logs and programs. */
+    KAP_DELIVER_ALL,
+    /* Only the latest state of each alert. This suits people. */
+    KAP_DELIVER_NEWEST,
+    /* Only the latest state, and nothing for an alert that both began and ended meanwhile. This suits services that
+     * keep an incident for each event ID. */
+    KAP_DELIVER_INCIDENT,
 };
 
-/* The kap_event.nth of a notification which says that the alert is acknowledged. A member of release 0.3.0 sends it as a repetition. */
+/* The value of kap_event.nth in a notification that the alert has been acknowledged. A member that runs release 0.3.0
+ * sends such an event as a repetition. */
 #define KAP_NTH_ACKNOWLEDGEMENT UINT32_MAX
 
+/* Describes one kind of handler. */
 struct kap_handler_type {
-    const char *kind;   /* handler-file kind and config section: "slack" */
-    const char *method; /* TICKscript method: "slack"; NULL: topic handler only */
+    /* Name of the kind in handler files and in the configuration, such as "slack". */
+    const char *kind;
+    /* Name of the TICKscript method, such as "slack". NULL if the kind exists only as a topic handler. */
+    const char *method;
     const char *doc;
-    const char *shown;     /* in messages: "OpsGenie2Handler"; NULL: method with a capital letter and "Handler" */
-    const char *signature; /* of the method */
+    /* Type name in messages, such as "OpsGenie2Handler". If NULL, it is `method` capitalised plus "Handler". */
+    const char *shown;
+    /* Parameter list of the method, for messages and documentation. */
+    const char *signature;
+    /* Size of the options struct in bytes. */
     size_t options_size;
+    /* Sets the defaults in a zeroed options struct. May be NULL. */
     void (*init)(void *options);
-    /* the method's own arguments; NULL: none */
+    /* Stores the arguments of the TICKscript method. NULL if it takes none. */
     enum kap_status (*args)(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                             struct kap_error *err);
-    /* The method's arguments from this one on may hold credentials, counted from 1. 0: none does. */
+    /* The method's arguments from this one on, counted from 1, may contain credentials. It is 0 if none does. */
     size_t first_sensitive_arg;
-    const struct kap_prop *props; /* TICKscript and file options */
-    /* "{{" in an option means nothing: those of programs and of handlers that stay inside. In all others each text option
-     * may be a template; it is rendered before build() or send(), or by the handler where its table says is_template. */
+    /* The options that TICKscript and handler files can set. */
+    const struct kap_prop *props;
+    /* The options are not templates, so "{{" has no special meaning. This is for handlers that run programs or stay
+     * inside the server. For all others each string option may be a template. It is rendered before build() or send(),
+     * or by the handler itself if the property has `is_template`. */
     bool has_literal_options;
-    /* File options that no table holds: maps, lists of objects. KAP_ENOTFOUND: none of that name. May be NULL. */
+    /* Sets a file option that `props` cannot describe, such as a map or a list of objects. Returns KAP_ENOTFOUND for an
+     * unknown key. May be NULL. */
     enum kap_status (*option)(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
                               struct kap_error *err);
-    const char
-        *options_shown; /* in messages about file options: "alert.LogHandlerConfig"; NULL: "KIND.HandlerConfig" */
-    const char *inline_error_prefix; /* in front of what check() says about an inline handler; NULL: nothing */
-    /* What is wrong with an inline handler already when its script is defined; check() comes as the task starts. */
+    /* Type name in messages about file options, such as "alert.LogHandlerConfig". If NULL, it is
+     * "KIND.HandlerConfig". */
+    const char *options_shown;
+    /* Prefix for the errors of check() about an inline handler. May be NULL. */
+    const char *inline_error_prefix;
+    /* Validates an inline handler as soon as its script is defined. check() is only called when the task starts. May be
+     * NULL. */
     enum kap_status (*check_script)(const void *options, struct kap_error *err);
+    /* Validates the options, and whether they fit the configuration. */
     enum kap_status (*check)(const void *options, const struct kap_handler_env *env, struct kap_error *err);
-    /* config section; NULL props: none */
+    /* Name of the configuration section. The next members describe its struct; `config_props` is NULL if there is no
+     * section. */
     const char *section;
     size_t config_size;
     void (*config_init)(void *config);
     const struct kap_prop *config_props;
-    const struct kap_handler_need *config_needs; /* ends with an empty one; NULL: nothing */
-    enum kap_status (*config_check)(const void *config, struct kap_error *err); /* of all else; may be NULL */
-    const struct kap_handler_test *tests; /* ends with an empty one; NULL: the service has no test */
-    enum kap_deliver deliver;             /* KAP_DELIVER_BY_KIND: all */
-    bool alert_per_level;  /* At its service each task and level of an event ID is an alert of its own. */
-    bool acknowledges;     /* It is sent events with KAP_NTH_ACKNOWLEDGEMENT. */
-    bool uses_host;        /* runs programs or writes files: who defines it needs the right to that */
-    bool url_gets_secrets; /* The option `url` gets the secrets of the section, unless options replace them. */
-    bool config_many;      /* [[section]] */
-    /* `global` alone already limits alerts to changes of the level, as in the stock server */
+    /* The required keys, terminated by an empty entry. May be NULL. */
+    const struct kap_handler_need *config_needs;
+    /* Validates what `config_needs` does not cover. May be NULL. */
+    enum kap_status (*config_check)(const void *config, struct kap_error *err);
+    /* The options of the service test, terminated by an empty entry. NULL if the service has no test. */
+    const struct kap_handler_test *tests;
+    /* The default for this kind. KAP_DELIVER_BY_KIND means KAP_DELIVER_ALL here. */
+    enum kap_deliver deliver;
+    /* The service keeps a separate alert for each task and level of an event ID. */
+    bool alert_per_level;
+    /* The handler also receives the events with KAP_NTH_ACKNOWLEDGEMENT. */
+    bool acknowledges;
+    /* The handler runs programs or writes files, so the user who defines it needs the permission for that. */
+    bool uses_host;
+    /* The secrets of the section are sent to the option `url`, unless other options replace them. */
+    bool url_gets_secrets;
+    /* The section may be repeated, as [[section]]. */
+    bool config_many;
+    /* In Kapacitor 1.5.7 the key `global` of this section implies `state-changes-only`. */
     bool global_is_changes_only;
-    bool requires_message;     /* a blank message is refused: it becomes "ID is LEVEL" */
-    bool sends_event;          /* send() does, as JSON, unless it says (kap_record_content) what else */
-    const char *config_name;   /* with it: the key that names one of them, "workspace" */
-    size_t config_name_offset; /* offset in the options of the struct kap_str that says which */
-    /* delivery */
+    /* The service rejects a blank message, which is therefore replaced by "ID is LEVEL". */
+    bool requires_message;
+    /* send() transmits the event as JSON, unless it reports other content with kap_record_content(). */
+    bool sends_event;
+    /* With `config_many`, the key that names each of the sections, such as "workspace". */
+    const char *config_name;
+    /* Offset in the options struct of the struct kap_str that selects a section by that name. */
+    size_t config_name_offset;
+    /* Makes the HTTP request for an event, with memory from `arena`. The members up to `pause_member` and amend() apply
+     * to such handlers. */
     enum kap_status (*build)(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                              struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err);
-    /* the largest body that the service accepts: larger requests are sent without the event's data; 0: not known */
+    /* The largest body that the service accepts, or 0 if that is unknown. A larger request is sent without the event's
+     * data. */
     size_t max_body_bytes;
-    /* Without a rule: a 2xx is sent; 408, 425, 429, 5xx and what has a Retry-After are tried again, all else is given up. */
-    const struct kap_http_rule *rules; /* end with an empty one; may be NULL */
-    /* members of a JSON answer that say what is wrong: "message,errors"; NULL: the service answers otherwise */
+    /* Rules for responses, terminated by an empty entry; may be NULL. If none matches, 2xx means KAP_SENT; 408, 425,
+     * 429, 5xx and any response with Retry-After mean KAP_RETRY; and everything else means KAP_GIVE_UP. */
+    const struct kap_http_rule *rules;
+    /* The members of a JSON response that describe an error, such as "message,errors". NULL if the service responds in
+     * another form. */
     const char *error_member;
-    const char *pause_member; /* of a JSON answer: seconds to wait, beside the header Retry-After; may be NULL */
-    /* An answer may say how the request would be taken: changes it, and it goes out again at once. May be NULL. */
+    /* The member of a JSON response with the seconds to wait, as an alternative to the header Retry-After. May be
+     * NULL. */
+    const char *pause_member;
+    /* Changes a rejected request if the response shows how it would be accepted. Returns true to have it sent again at
+     * once. May be NULL. */
     bool (*amend)(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena);
-    unsigned max_concurrency; /* concurrent requests that the service accepts; 0: not known */
-    const char *
-        discontinued_warning; /* "HipChat ended in 2019": a warning when the handler is defined; NULL: the service exists */
-    /* Why no event can arrive with these options, or with the configuration (options NULL): a warning at the start
-     * and in the task's warnings. NULL: no reason is known. The function may be NULL. */
+    /* Number of concurrent requests that the service accepts, or 0 if that is unknown. */
+    unsigned max_concurrency;
+    /* A warning for those who define the handler, such as "HipChat ended in 2019". NULL if the service still exists. */
+    const char *discontinued_warning;
+    /* Returns the reason why no event can be delivered with these options or, if `options` is NULL, with this
+     * configuration. Returns NULL if none is known. The reason is shown at startup and among the task's warnings. May
+     * be NULL. */
     const char *(*precheck)(const void *options, const void *config);
+    /* Delivers one event, for handlers without build(). `err` explains a verdict other than KAP_SENT. */
     enum kap_verdict (*send)(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                              struct kap_error *err);
-    /* In addition to send(): several events of different IDs, in this order. Returns a verdict for each; `err` is
-     * the text of the last one that is not KAP_SENT. For endpoints where this is much faster. May be NULL. */
+    /* An optional addition to send(), for endpoints where batches are much faster. Delivers several events with
+     * different IDs in the given order, and stores a verdict for each. `err` describes the last one that is not
+     * KAP_SENT. */
     void (*send_many)(const void *options, const struct kap_handler_env *env, struct kap_event *const *evs, size_t n,
                       enum kap_verdict *verdicts, struct kap_error *err);
-    /* Internal handlers (aggregate, publish) run on all members and keep a state there. Both functions run on
-     * the loop's thread and return when they want tick() (0: not), on the clock that now_ns is of. */
+    /* The handler (aggregate, publish) stays inside the server. It runs on all members and keeps a state on each. It
+     * implements collect() and tick(), which run on the control loop and return when tick() is next due, on the clock
+     * of `now_ns`, or 0 for never. */
     bool internal;
-    /* It notifies the people of a schedule (alerts/notify/escalation.h). Its options begin with the name: struct kap_str. */
+    /* The handler notifies the people of an on-call schedule (alerts/notify/escalation_steps.h). Its options struct
+     * begins with the schedule's name, a struct kap_str. */
     bool escalates;
-    bool passes_states; /* internal: also gets events that only change the state of a topic */
+    /* The internal handler also receives events that only change the state of a topic and notify nobody. */
+    bool passes_states;
+    /* Size in bytes of the state of an internal handler. */
     size_t state_size;
+    /* Passes an event to an internal handler. */
     int64_t (*collect)(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
                        int64_t now_ns);
     int64_t (*tick)(const void *options, void *state, const struct kap_handler_env *env, int64_t now_ns);
-    /* On followers: the leader has logged an event without a task, which its copy of the handler may have published. May be NULL. */
+    /* Called on followers when the leader has logged an event without a task, which the leader's copy of this handler
+     * may have published. May be NULL. */
     void (*on_published)(const void *options, void *state, const struct kap_event *ev, int64_t now_ns);
-    /* Lists the events in the state. collect() of these events and times makes an equal state. May be NULL. */
+    /* Calls `fn` for each event in the state. Passing these events and times to collect() rebuilds an equal state. May
+     * be NULL. */
     void (*each_collected)(const void *options, const void *state,
                            void (*fn)(void *ctx, const struct kap_event *ev, int64_t began_ns), void *ctx);
+    /* Frees what the state owns. May be NULL. */
     void (*state_close)(void *state);
 };
 

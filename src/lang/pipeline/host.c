@@ -1,3 +1,5 @@
+/* Implements the permission checks of host.h, which keep users from running programs, reading files or obtaining
+ * configured secrets through a task or handler. They read the settings of an object through its table of properties. */
 #include "lang/pipeline/host.h"
 
 #include "base/url.h"
@@ -19,6 +21,7 @@ enum kap_status kap_host_check(enum kap_host_right has, enum kap_host_right need
                     "%s runs programs or writes files of the server: this user lacks the permission exec_api", what);
 }
 
+/* Returns the trimmed value of the string property of `object` whose key is `option`, or "" if there is none. */
 static struct kap_str get_option(const struct kap_prop *props, const void *object, const char *option)
 {
     for (const struct kap_prop *p = props; p->kind != KAP_PROP_END; p++)
@@ -27,13 +30,16 @@ static struct kap_str get_option(const struct kap_prop *props, const void *objec
     return KAP_STR("");
 }
 
-/* Compares all that precedes the path, as a template in the login could end the host. */
+/* Returns true if two URLs are equal up to their paths. The login part is compared too, because a template in it could
+ * expand to text that ends the host name early. */
 static bool have_same_origin(struct kap_str a, struct kap_str b)
 {
     const size_t n = a.n - kap_url_split(a).rest.n;
     return n && n == b.n - kap_url_split(b).rest.n && strncasecmp(a.p, b.p, n) == 0;
 }
 
+/* Fails if the handler's `url` points to another server than the configured one, and a secret of the configuration
+ * would be sent there because the options do not replace it. */
 static enum kap_status check_secrets(const struct kap_handler_type *type, const void *options, const void *config,
                                      struct kap_error *err)
 {
@@ -45,7 +51,8 @@ static enum kap_status check_secrets(const struct kap_handler_type *type, const 
         if (!p->secret || get_option(type->config_props, config, p->option).n == 0)
             continue;
         const struct kap_str own = get_option(type->props, options, p->option);
-        if (own.n == 0 || memmem(own.p, own.n, "{{", 2)) /* An empty result of a template means the configured value. */
+        /* A template may expand to nothing, and then the configured secret is used. */
+        if (own.n == 0 || memmem(own.p, own.n, "{{", 2))
             return kap_fail(
                 err, KAP_EDENIED,
                 "the url would send the %s of [%s] to another server: this user lacks the permission config_api",
@@ -64,7 +71,7 @@ enum kap_status kap_host_check_handler(struct kap_host_access has, const struct 
     return kap_host_check(has.right, type->uses_host ? KAP_HOST_EXEC : KAP_HOST_NOTHING, type->kind, err);
 }
 
-/* The values of a string or a list of strings. Returns their number. */
+/* Points `ret` at the values of a property that is a string or a list of strings, and returns their number. */
 static size_t get_string_values(const struct kap_prop *p, const void *object, const struct kap_str **ret)
 {
     const void *member = (const char *)object + p->offset;
@@ -77,6 +84,7 @@ static size_t get_string_values(const struct kap_prop *p, const void *object, co
     return list->n;
 }
 
+/* Returns true if `value` is among the values of the property `p` in `object`, which may be NULL. */
 static bool has_value(const struct kap_prop *p, const void *object, struct kap_str value)
 {
     const struct kap_str *values = NULL;

@@ -1,3 +1,6 @@
+/* Writes a task's graph as JSON, and computes each node's lineage, a hash of its JSON and its parents' lineages
+ * (json.h). Plain properties are read from the config struct of the node or handler. All other arguments come from the
+ * method calls that bind.c has recorded in the node. */
 #include "lang/pipeline/json.h"
 
 #include "base/duration.h"
@@ -69,13 +72,15 @@ static void write_args(struct kap_json *j, const struct kap_arg *args, size_t na
     kap_json_array_end(j);
 }
 
-/* `handler`: its index; -1: the node itself, KAP_BIND_DATA: the same with what was said after a property that is no plain one. */
+/* Returns true if the call was made on `handler`, which is an index into the node's handlers or is negative for the
+ * node itself. KAP_BIND_DATA selects all calls on the node. With -1, those that follow a method such as all() of an
+ * alert node are left out. */
 static bool is_call_on(const struct kap_graph_call *c, int handler)
 {
     return c->handler == handler || (handler == KAP_BIND_DATA && c->handler < 0);
 }
 
-/* All calls of a property; nothing when there were none. */
+/* Writes the property `p` as a list with the arguments of each of its calls. Writes nothing if it was never called. */
 static void write_property_calls(struct kap_json *j, const struct kap_prop *p, const struct kap_graph_call *calls,
                                  int handler)
 {
@@ -94,6 +99,7 @@ static void write_property_calls(struct kap_json *j, const struct kap_prop *p, c
         kap_json_array_end(j);
 }
 
+/* Writes the name and value of a property that is a plain member of `config`. An unset lambda is left out. */
 static void write_plain_property(struct kap_json *j, const struct kap_prop *p, const void *config)
 {
     const void *m = (const char *)config + p->offset;
@@ -114,7 +120,7 @@ static void write_plain_property(struct kap_json *j, const struct kap_prop *p, c
     }
 }
 
-/* Of the method that made a node (handler -1) or one of its handlers. */
+/* Writes the "arguments" of the method that created the node (if `handler` is -1) or one of its handlers. */
 static void write_creation_args(struct kap_json *j, const struct kap_graph_node *n, int handler)
 {
     for (const struct kap_graph_call *c = n->calls; c; c = c->next) {
@@ -125,7 +131,7 @@ static void write_creation_args(struct kap_json *j, const struct kap_graph_node 
     }
 }
 
-/* `config` is the struct of the node or handler. */
+/* Writes the "properties" of a node or handler, without secrets. `config` is the struct that `props` describes. */
 static void write_properties(struct kap_json *j, const struct kap_graph_node *n, int handler,
                              const struct kap_prop *props, const void *config)
 {
@@ -206,7 +212,8 @@ void kap_graph_compute_lineages(struct kap_graph *g)
         kap_json_init(&j, &b, false);
         kap_json_object(&j);
         kap_json_member_cstr(&j, "type", n->type->kind);
-        if (n->nparents <= 1) /* else the arguments are nodes, by names that may change: the parents */
+        /* The arguments of a node with several parents are the names of those parents, which an edit may change. */
+        if (n->nparents <= 1)
             write_creation_args(&j, n, -1);
         if (!n->type->survives_edits)
             write_properties(&j, n, -1, n->type->props, n->config);

@@ -1,19 +1,22 @@
-/* The graph as JSON: what a script means, for tools. Threads: reads the graph only. */
+/* Writes the graph of a task as JSON, which shows tools what a script means. The same encoding is hashed to recognise
+ * unchanged nodes after a script is edited. Threads: kap_graph_json() only reads the graph, while
+ * kap_graph_compute_lineages() changes its nodes. */
 #ifndef KAP_LANG_PIPELINE_JSON_H
 #define KAP_LANG_PIPELINE_JSON_H
 
 #include "base/json.h"
 #include "lang/pipeline/graph.h"
 
-/* {"nodes":[{"id","type","name","arguments":[..],"properties":{..},"handlers":[..]}],"edges":[{"parent","child"}]}
- * "arguments" are those of the chain method. A property that may be called several times, or with more than a value, is
- * the list of its calls' arguments: nodes by name, durations as scripts write them, lambdas and regular expressions as text,
- * "*" for a star. Secrets are left out. Not of a graph that is settled. */
+/* Writes the graph, which must not have been passed to kap_graph_settle() yet, in this form:
+ *   {"nodes":[{"id","type","name","arguments":[..],"properties":{..},"handlers":[..]}],"edges":[{"parent","child"}]}
+ * "arguments" are those of the method that created the node. A property that can be called several times, or with more
+ * than one value, is a list with the arguments of each call. Nodes are written by name, durations as in scripts,
+ * lambdas and regular expressions as text, and a star as "*". Secrets are left out. */
 void kap_graph_json(const struct kap_graph *g, struct kap_json *j);
 
-/* The lineage of each node: a hash of the node and of all nodes that data pass on their way to it. Nodes of two
- * graphs with the same lineage produce the same output from the same data, so one can continue with the state of
- * the other. Handlers do not count. */
+/* Sets the `lineage` of each node, a hash of the node and all its ancestors. Nodes of two graphs with the same lineage
+ * produce the same output from the same data, so one can continue with the state of the other. Alert handlers do not
+ * affect the hash. */
 void kap_graph_compute_lineages(struct kap_graph *g);
 
 #endif

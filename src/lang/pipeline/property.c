@@ -1,4 +1,6 @@
-/* Properties of config structs: finding one by its name, and setting it to the arguments of a call. */
+/* Finds a property of a node, handler or configuration section by name, checks the arguments of a call, and stores them
+ * in the object's config struct. The functions are declared in bind.h and property.h, and descriptor.h explains the
+ * tables of properties. */
 #include "lang/pipeline/property.h"
 
 #include "base/buf.h"
@@ -8,7 +10,8 @@
 
 #include <ctype.h>
 
-/* toupper() would look up the locale for each of the many names that a search compares. */
+/* Converts an ASCII letter to upper case. toupper() would look up the locale for each of the many names that a search
+ * compares. */
 static int ascii_upper(char c)
 {
     return c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c;
@@ -45,8 +48,9 @@ const struct kap_prop *kap_bind_find(const struct kap_prop *props, struct kap_st
     return NULL;
 }
 
-/* ---- setting one ---- */
+/* --- Setting a property --- */
 
+/* Returns the kind of argument that a property expects, as a phrase for error messages. */
 static const char *describe_expected(enum kap_prop_kind kind)
 {
     switch (kind) {
@@ -59,6 +63,7 @@ static const char *describe_expected(enum kap_prop_kind kind)
     }
 }
 
+/* Appends a description of an argument for error messages, such as "int 5". */
 static void describe_arg(struct kap_buf *b, const struct kap_arg *a)
 {
     switch (a->kind) {
@@ -94,6 +99,7 @@ static enum kap_status fail_wrong_type(const struct kap_prop *p, const struct ka
                     describe_expected(p->kind));
 }
 
+/* Replaces a list of strings by the arguments, or appends them for KAP_PROP_STRINGS_ADD. */
 static enum kap_status set_strings(struct kap_strings *s, struct kap_arena *arena, const struct kap_prop *p,
                                    const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
@@ -112,6 +118,7 @@ static enum kap_status set_strings(struct kap_strings *s, struct kap_arena *aren
     return KAP_OK;
 }
 
+/* Checks the type of a property's only argument, and stores it in `member`. */
 static enum kap_status assign_one(void *member, struct kap_arena *arena, const struct kap_prop *p,
                                   const struct kap_arg *a, struct kap_error *err)
 {
@@ -155,7 +162,7 @@ enum kap_status kap_property_check_count(const struct kap_prop *p, const char *s
                     toupper((unsigned char)p->name[0]), p->name + 1, shown);
 }
 
-/* As the protocol of UDFs calls them. */
+/* Returns the name of a type in the protocol for user-defined functions (UDFs). */
 static const char *udf_type_name(enum kap_type t)
 {
     switch (t) {
@@ -168,6 +175,7 @@ static const char *udf_type_name(enum kap_type t)
     }
 }
 
+/* Checks the number and types of the arguments for an option of a UDF. */
 static enum kap_status check_udf_args(const struct kap_prop *p, const struct kap_arg *args, size_t nargs,
                                       struct kap_error *err)
 {

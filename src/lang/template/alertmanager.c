@@ -1,4 +1,6 @@
-/* Alertmanager's methods of labels and alerts, and its functions for lists and times. */
+/* Implements what the templates of Prometheus' Alertmanager add to Go's: the methods of label sets and alert lists,
+ * which alertmanager.h builds, and functions for lists and times. KAP_T_METHOD and KAP_T_FN (functions.h) define
+ * functions with the call context `c`, the arguments `a`, the result `ret` and, for methods, the receiver `self`. */
 #include "lang/template/alertmanager.h"
 
 #include "base/clock.h"
@@ -8,9 +10,9 @@
 
 #define STRINGS_TYPE "[]string"
 
-enum { NAME, VALUE }; /* the fields of a pair */
+enum { NAME, VALUE }; /* Indices of the fields in a pair, which is a struct with the name and value of one label. */
 
-/* Values are recognised by the addresses of these names. */
+/* Go's names of the types that have methods. A value's type is recognised by the address of its name. */
 static const char kv_type[] = "template.KV", pairs_type[] = "template.Pairs", alerts_type[] = "template.Alerts";
 
 struct kap_tvalue kap_t_kv(struct kap_arena *a, const struct kap_tpair *v, size_t n)
@@ -23,7 +25,7 @@ struct kap_tvalue kap_t_alerts(struct kap_arena *a, const struct kap_tvalue *ale
     return kap_t_list(a, alerts_type, alerts, n);
 }
 
-/* --- methods --- */
+/* --- Methods --- */
 
 static struct kap_tvalue make_pair(struct kap_arena *arena, struct kap_tpair label)
 {
@@ -35,7 +37,8 @@ static struct kap_tvalue make_pair(struct kap_arena *arena, struct kap_tpair lab
     return kap_t_struct(pair);
 }
 
-/* The label alertname comes first. Pairs are returned as they are. */
+/* Returns a map of labels as a list of pairs, with "alertname" first and the others sorted by name. A list of pairs is
+ * returned unchanged. */
 static struct kap_tvalue sort_pairs(struct kap_arena *arena, struct kap_tvalue labels)
 {
     if (labels.kind == KAP_T_LIST)
@@ -50,6 +53,7 @@ static struct kap_tvalue sort_pairs(struct kap_arena *arena, struct kap_tvalue l
     return kap_t_list(arena, pairs_type, v, labels.map->n);
 }
 
+/* Returns the names (`field` is NAME) or the values (VALUE) of the labels, in the order of sort_pairs(). */
 static struct kap_tvalue list_field(struct kap_arena *arena, struct kap_tvalue labels, size_t field)
 {
     const struct kap_tlist *pairs = sort_pairs(arena, labels).list;
@@ -77,6 +81,7 @@ KAP_T_METHOD(list_values)
     return true;
 }
 
+/* .Remove NAMES returns the labels whose names are not in the list NAMES. */
 KAP_T_METHOD(remove_labels)
 {
     if (!kap_t_require_type(c, a[0], STRINGS_TYPE))
@@ -102,7 +107,8 @@ static bool has_status(const struct kap_tstruct *alert, const char *status)
     return false;
 }
 
-/* Templates call .Firing inside of loops over the alerts, so the list is not copied if all alerts have the status. */
+/* Returns the alerts that have this status. The list is not copied if all of them have it, because templates call
+ * .Firing inside loops over the alerts. */
 static struct kap_tvalue select_alerts(struct kap_arena *arena, struct kap_tvalue alerts, const char *status)
 {
     KAP_AUTO_FREE struct kap_tvalue *v = KAP_ARRAY(struct kap_tvalue, alerts.list->n + 1);
@@ -147,8 +153,9 @@ const struct kap_tmethod *kap_tmethod_find_alertmanager(struct kap_tvalue of, st
     return NULL;
 }
 
-/* --- functions --- */
+/* --- Functions --- */
 
+/* `join SEPARATOR LIST` concatenates a list of strings. */
 static KAP_T_FN(fn_join)
 {
     if (!kap_t_require_type(c, a[1], STRINGS_TYPE))
@@ -162,17 +169,20 @@ static KAP_T_FN(fn_join)
     return kap_t_return_text(c, &b, ret);
 }
 
+/* `stringSlice S..` returns its arguments as a list of strings. */
 static KAP_T_FN(fn_string_slice)
 {
     *ret = kap_t_list(c->arena, STRINGS_TYPE, a, n);
     return true;
 }
 
+/* `date LAYOUT TIME` formats a time with a Go layout. */
 static KAP_T_FN(fn_date)
 {
     return kap_t_require_type(c, a[1], "time.Time") && kap_tmethod_find(a[1], KAP_STR("Format"))->call(c, a[1], a, ret);
 }
 
+/* `tz ZONE TIME` returns the same instant in another time zone. */
 static KAP_T_FN(fn_tz)
 {
     if (!kap_t_require_type(c, a[1], "time.Time"))
@@ -189,6 +199,7 @@ static KAP_T_FN(fn_now)
     return true;
 }
 
+/* `since TIME` returns the duration from the time until the present. */
 static KAP_T_FN(fn_since)
 {
     if (!kap_t_require_type(c, a[0], "time.Time"))
@@ -197,6 +208,7 @@ static KAP_T_FN(fn_since)
     return true;
 }
 
+/* `toJson VALUE` returns JSON as an ordinary string, which HTML templates escape like any other. */
 static KAP_T_FN(fn_to_json)
 {
     const bool ok = kap_fn_json_compact(c, a, n, ret);
@@ -204,6 +216,8 @@ static KAP_T_FN(fn_to_json)
     return ok;
 }
 
+/* The columns are: name, minimum and maximum number of arguments (-1 for any), implementation, required template flag,
+ * and number of leading arguments that must be strings. */
 const struct kap_tfn kap_t_alertmanager_functions[] = {
     { "date", 2, 2, fn_date, KAP_TEMPLATE_ALERTMANAGER, 1 },
     { "join", 2, 2, fn_join, KAP_TEMPLATE_ALERTMANAGER, 1 },

@@ -1,4 +1,5 @@
-/* How functions and methods end: with a failure or a text. */
+/* Helpers with which the functions and methods of templates report an error, return a string and check the type of an
+ * argument. functions.h declares and describes them. */
 #include "lang/template/functions.h"
 
 bool kap_t_fail(struct kap_tcall *c, const char *fmt, ...)

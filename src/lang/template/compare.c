@@ -1,6 +1,9 @@
-/* Logic and comparison in templates. */
+/* Implements the template functions and, or, not, eq, ne, lt, le, gt and ge, with Go's rules and error messages.
+ * KAP_T_FN (functions.h) defines a function with the call context `c`, the `n` arguments `a` and the result `ret`.
+ * Functions that take `c` return false after recording an error in it. */
 #include "lang/template/functions.h"
 
+/* Returns the first argument that is false, or else the last one. */
 KAP_T_FN(kap_fn_and)
 {
     size_t i = 0;
@@ -10,6 +13,7 @@ KAP_T_FN(kap_fn_and)
     return true;
 }
 
+/* Returns the first argument that is true, or else the last one. */
 KAP_T_FN(kap_fn_or)
 {
     size_t i = 0;
@@ -25,7 +29,8 @@ KAP_T_FN(kap_fn_not)
     return true;
 }
 
-/* An integer is compared with a float as a float, as in lambda expressions. Go refuses that. */
+/* Returns `v` as a float if it is an integer and `other` is a float, so that the two compare as they do in TICKscript's
+ * lambda expressions. Go refuses such a comparison, and so do the Prometheus and Alertmanager dialects. */
 static struct kap_tvalue widen_integer(const struct kap_tcall *c, struct kap_tvalue v, struct kap_tvalue other)
 {
     if (kap_t_basic(v) == KAP_T_BASIC_INT && other.kind == KAP_T_FLOAT && !(c->flags & KAP_T_DIALECTS))
@@ -33,6 +38,7 @@ static struct kap_tvalue widen_integer(const struct kap_tcall *c, struct kap_tva
     return v;
 }
 
+/* Fails unless both values have the same basic type: boolean, integer, float or string. */
 static bool check_comparable(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y)
 {
     if (kap_t_basic(x) == KAP_T_BASIC_NONE || kap_t_basic(y) == KAP_T_BASIC_NONE)
@@ -42,6 +48,7 @@ static bool check_comparable(struct kap_tcall *c, struct kap_tvalue x, struct ka
     return true;
 }
 
+/* Returns true if two values of the same basic type are equal. */
 static bool are_basics_equal(struct kap_tvalue x, struct kap_tvalue y)
 {
     switch (kap_t_basic(x)) {
@@ -56,7 +63,8 @@ static bool are_basics_equal(struct kap_tvalue x, struct kap_tvalue y)
 
 static bool test_equal(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret);
 
-/* Times and structs, as Go's == has them; a map cannot be compared. */
+/* Sets `*ret` to whether two times or structs are equal, as with Go's ==. Fails for maps and lists, which cannot be
+ * compared. */
 static bool test_compounds_equal(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
 {
     if (x.kind == KAP_T_MAP || x.kind == KAP_T_LIST || y.kind == KAP_T_MAP || y.kind == KAP_T_LIST)
@@ -76,7 +84,8 @@ static bool test_compounds_equal(struct kap_tcall *c, struct kap_tvalue x, struc
     return true;
 }
 
-/* False: the two cannot be compared. What is missing equals nothing else. */
+/* Sets `*ret` to whether two values of any kind are equal. A nil or missing value equals only another such value. Fails
+ * if the types cannot be compared. */
 static bool test_equal(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
 {
     *ret = kap_t_is_nil(x) && kap_t_is_nil(y);
@@ -92,6 +101,7 @@ static bool test_equal(struct kap_tcall *c, struct kap_tvalue x, struct kap_tval
     return true;
 }
 
+/* Tests whether the first argument equals any of the others. */
 KAP_T_FN(kap_fn_eq)
 {
     bool any = false;
@@ -114,6 +124,7 @@ KAP_T_FN(kap_fn_ne)
     return true;
 }
 
+/* Sets `*ret` to whether x < y. Fails unless both are integers, both floats or both strings. */
 static bool test_less(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
 {
     if (!check_comparable(c, x, y))
@@ -126,7 +137,8 @@ static bool test_less(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalu
     }
 }
 
-/* The smaller one of each pair comes first; le and ge of floats with NaN are Go's: less or equal. */
+/* Sets `*ret` to the boolean value of x < y, or of x <= y if `or_equal` is set. As in Go, gt and ge are the negations
+ * of le and lt, so both are true if an argument is NaN. */
 static bool test_order(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool or_equal,
                        struct kap_tvalue *ret)
 {
@@ -148,6 +160,7 @@ KAP_T_FN(kap_fn_le)
     return test_order(c, a[0], a[1], true, ret);
 }
 
+/* Inverts the boolean value `v` if the comparison that set it has succeeded. Returns `ok`. */
 static bool negate_result(bool ok, struct kap_tvalue *v)
 {
     if (ok)

@@ -1,3 +1,9 @@
+/* The state machine that follows the literal text of an HTML template and tracks the context (`struct kap_page`):
+ * whether a position is in text, a tag, an attribute, a script and so on. context.h explains its use. This file handles
+ * HTML itself; context_js.c and context_css.c handle scripts and styles.
+ *
+ * Each scan function reads the text `s` up to the next change of state, updates the context `c`, and returns the number
+ * of bytes consumed. */
 #include "lang/template/page.h"
 
 #include "base/mem.h"
@@ -7,6 +13,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+/* Indexed by `enum kap_page_element`. */
 static const char *const element_names[] = { "", "script", "style", "textarea", "title" };
 
 bool kap_page_equals(struct kap_page a, struct kap_page b)
@@ -15,9 +22,10 @@ bool kap_page_equals(struct kap_page a, struct kap_page b)
            a.element == b.element;
 }
 
-/* --- transitions: each takes literal text in a context, changes the context, returns the bytes consumed --- */
+/* --- Scanning --- */
 
-/* "a", "h1", "svg:a", "x-y" */
+/* Returns the end of the tag name at `i`, such as "h1", "svg:a" or "x-y", or `i` if there is none. Sets `*element` from
+ * the name. */
 static size_t read_tag_name(struct kap_str s, size_t i, enum kap_page_element *element)
 {
     const size_t start = i;
@@ -36,6 +44,7 @@ static size_t read_tag_name(struct kap_str s, size_t i, enum kap_page_element *e
     return i;
 }
 
+/* Scans ordinary text, up to and including the next "<!--" or tag name. */
 static size_t scan_text(struct kap_page *c, struct kap_str s)
 {
     for (size_t i = 0;;) {
@@ -57,7 +66,8 @@ static size_t scan_text(struct kap_page *c, struct kap_str s)
     }
 }
 
-/* End of the name of an attribute; a quote or '<' in it is a mistake that a browser would make something else of. */
+/* Returns the end of the attribute name at `i`. A quote or '<' in the name is an error, because a browser would misread
+ * it. */
 static size_t find_attr_name_end(struct kap_page *c, struct kap_str s, size_t i)
 {
     i = page_find_any(s, i, PAGE_SPACES "=>'\"<");
@@ -65,6 +75,7 @@ static size_t find_attr_name_end(struct kap_page *c, struct kap_str s, size_t i)
                                                      : i;
 }
 
+/* Scans the inside of a tag: either the closing '>' or the name of the next attribute. */
 static size_t scan_tag(struct kap_page *c, struct kap_str s)
 {
     static const enum kap_page_state content_states[] = { ST_TEXT, ST_JS, ST_CSS, ST_RCDATA, ST_RCDATA };
@@ -89,8 +100,10 @@ static size_t scan_tag(struct kap_page *c, struct kap_str s)
     return j;
 }
 
+/* The state at the start of an attribute's value, indexed by `enum kap_page_attr`. */
 static const enum kap_page_state value_states[] = { ST_ATTR, ST_JS, ST_CSS, ST_URL, ST_SRCSET, ST_ATTR };
 
+/* Scans the white space and the opening quote, if any, after an attribute's '='. */
 static size_t scan_before_value(struct kap_page *c, struct kap_str s)
 {
     const size_t i = page_skip_space(s, 0);
@@ -101,6 +114,7 @@ static size_t scan_before_value(struct kap_page *c, struct kap_str s)
     return i + (c->delim != DELIM_SPACE);
 }
 
+/* Scans the rest of an attribute's name or, after the name, an optional '='. */
 static size_t scan_attr_name(struct kap_page *c, struct kap_str s)
 {
     if (c->state == ST_ATTR_NAME) {
@@ -117,6 +131,7 @@ static size_t scan_attr_name(struct kap_page *c, struct kap_str s)
     return i + has_value;
 }
 
+/* Scans a JavaScript or CSS comment. The line break that ends a line comment is not consumed. */
 static size_t scan_code_comment(struct kap_page *c, struct kap_str s)
 {
     const bool block = c->state == ST_JS_BLOCK || c->state == ST_CSS_BLOCK;
@@ -140,6 +155,7 @@ static size_t scan_html_comment(struct kap_page *c, struct kap_str s)
     return i + 3;
 }
 
+/* Calls the scan function of the current state. */
 static size_t scan_in_state(struct kap_page *c, struct kap_str s)
 {
     switch (c->state) {
@@ -173,7 +189,8 @@ static size_t scan_in_state(struct kap_page *c, struct kap_str s)
     return s.n;
 }
 
-/* Position of "</script" and the like in s, s.n: none. */
+/* Returns the offset of the element's end tag, such as "</script", or `s.n` if there is none or the element is
+ * EL_NONE. */
 static size_t find_end_tag(enum kap_page_element element, struct kap_str s)
 {
     const char *name = element_names[element];
@@ -184,7 +201,8 @@ static size_t find_end_tag(enum kap_page_element element, struct kap_str s)
     return s.n;
 }
 
-/* `end`: where the script, style or the like ends that the text is in. */
+/* Scans text outside of attribute values. `end` is the offset of the end tag of the enclosing script, style, title or
+ * textarea, or `s.n`. */
 static size_t scan_outside_value(struct kap_page *c, struct kap_str s, size_t end)
 {
     if (c->element != EL_NONE && end == 0) {
@@ -194,6 +212,8 @@ static size_t scan_outside_value(struct kap_page *c, struct kap_str s, size_t en
     return scan_in_state(c, kap_strn(s.p, end));
 }
 
+/* Scans an attribute's value. If the value ends within `s`, the context returns to the tag. Otherwise its character
+ * references are decoded, and it is scanned as the URL, script or style that it contains. */
 static size_t scan_attr_value(struct kap_page *c, struct kap_str s)
 {
     static const char *const ends[] = { "", "\"", "'", PAGE_SPACES ">" };
@@ -217,8 +237,9 @@ static size_t scan_attr_value(struct kap_page *c, struct kap_str s)
     return s.n;
 }
 
-/* --- what is shown --- */
+/* --- Output of literal text --- */
 
+/* Appends text, and escapes each '<' before the offset `tag_start`, except that of "<!DOCTYPE". */
 static void put_text(struct kap_buf *b, struct kap_str s, size_t tag_start)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -235,7 +256,9 @@ static bool is_comment(struct kap_page c)
                                      c.state == ST_CSS_BLOCK || c.state == ST_CSS_LINE);
 }
 
-/* Comments in scripts and styles part words, and those with line breaks statements. */
+/* Appends the replacement of a comment. A block comment in a script or style becomes a space, because it separates
+ * words. In JavaScript it becomes a newline if it contains a line break, which can end a statement. Other comments
+ * leave nothing. */
 static void put_comment(struct kap_buf *b, enum kap_page_state state, struct kap_str s)
 {
     bool breaks = page_find_any(s, 0, "\n\r") < s.n;
@@ -245,21 +268,23 @@ static void put_comment(struct kap_buf *b, enum kap_page_state state, struct kap
         kap_buf_addc(b, state == ST_JS_BLOCK && breaks ? '\n' : ' ');
 }
 
-/* `before` and `after` are the contexts around a piece of text that was consumed at once. */
+/* Appends the output for a piece of text that one scan function consumed. `before` and `after` are the contexts around
+ * the piece. */
 static void put_piece(struct kap_buf *b, struct kap_page before, struct kap_page after, struct kap_str s)
 {
     if (is_comment(before)) {
         put_comment(b, before.state, s);
         return;
     }
-    if (is_comment(after)) /* what begins it is the end of the piece */
+    if (is_comment(after)) /* Drop the comment's opening marker, which ends the piece. */
         s.n -= after.state == ST_COMMENT ? 4 : 2;
     if (before.state != ST_TEXT && before.state != ST_RCDATA) {
         kap_buf_add(b, s);
         return;
     }
     size_t tag = s.n;
-    if (after.state != before.state && !is_comment(after)) { /* from here on it is a tag */
+    /* The last '<' of the piece starts a tag, and stays unescaped. */
+    if (after.state != before.state && !is_comment(after)) {
         while (tag > 0 && s.p[tag - 1] != '<')
             tag--;
         tag = tag ? tag - 1 : s.n;
@@ -270,7 +295,7 @@ static void put_piece(struct kap_buf *b, struct kap_page before, struct kap_page
 size_t kap_page_scan_text(struct kap_page *c, struct kap_str s, struct kap_buf *out)
 {
     enum kap_page_element element = c->element;
-    size_t end = 0; /* of the element; looked for once */
+    size_t end = 0; /* Offset of the current element's end tag, cached so that it is not searched for each piece. */
     for (size_t i = 0; i < s.n;) {
         const struct kap_page before = *c;
         const struct kap_str rest = kap_strn(s.p + i, s.n - i);
@@ -287,7 +312,7 @@ size_t kap_page_scan_text(struct kap_page *c, struct kap_str s, struct kap_buf *
     return s.n;
 }
 
-/* --- joining --- */
+/* --- Inserted values and branches --- */
 
 struct kap_page kap_page_enter_value(struct kap_page c)
 {
@@ -329,13 +354,13 @@ bool kap_page_join(struct kap_page *a, struct kap_page b)
     return kap_page_join(a, y);
 }
 
-/* --- attributes --- */
+/* --- Attributes --- */
 
 enum kap_page_attr kap_page_classify_attr(struct kap_str name)
 {
     static const struct {
         enum kap_page_attr kind;
-        const char *names; /* each between spaces */
+        const char *names; /* Attribute names, each with a space before and after it. */
     } known[] = {
         { ATTR_URL,
           " action archive background cite classid codebase data formaction href icon longdesc manifest poster "
@@ -364,7 +389,8 @@ enum kap_page_attr kap_page_classify_attr(struct kap_str name)
     }
     if (name.n >= 2 && strncasecmp(name.p, "on", 2) == 0)
         return ATTR_SCRIPT;
-    for (size_t i = 0; i + 3 <= name.n; i++) /* as pages use names like these */
+    /* By convention, an attribute with "src", "uri" or "url" in its name contains a URL. */
+    for (size_t i = 0; i + 3 <= name.n; i++)
         if (strncasecmp(name.p + i, "src", 3) == 0 || strncasecmp(name.p + i, "uri", 3) == 0 ||
             strncasecmp(name.p + i, "url", 3) == 0)
             return ATTR_URL;

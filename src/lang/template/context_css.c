@@ -1,10 +1,13 @@
-/* Styles in pages. */
+/* Scans the CSS in the literal text of an HTML template, to track whether a position is in a string, a url() or a
+ * comment. That context decides how an inserted value is escaped. page.h describes the scan functions, and context.h
+ * the states. */
 #include "lang/template/page.h"
 
 #include <ctype.h>
 #include <strings.h>
 
-/* "41 ", "3c", up to six digits and one space behind a backslash; bytes consumed. */
+/* Decodes the hexadecimal escape that follows a backslash, and appends its character. The escape has up to six digits
+ * and one optional white space, as in "41 " or "3c". Returns the number of bytes consumed. */
 static size_t decode_hex_escape(struct kap_buf *b, struct kap_str s)
 {
     uint32_t rune = 0;
@@ -44,6 +47,7 @@ static bool is_css_name_char(char c)
     return isalnum((unsigned char)c) || c == '-' || c == '_' || (c & 0x80);
 }
 
+/* Returns true if the last word of `s` is "url", in any case. */
 static bool ends_with_url(struct kap_str s)
 {
     s = page_trim_right(s);
@@ -72,6 +76,7 @@ size_t page_scan_css(struct kap_page *c, struct kap_str s)
     return s.n;
 }
 
+/* Decodes the CSS escapes in `s`, and records in the context which part of a URL the text has reached. */
 static void scan_css_url(struct kap_page *c, struct kap_str s)
 {
     KAP_AUTO_BUF struct kap_buf decoded = { 0 };
@@ -79,13 +84,13 @@ static void scan_css_url(struct kap_page *c, struct kap_str s)
     page_scan_url(c, kap_buf_str(&decoded));
 }
 
-/* All strings are taken for URLs. */
+/* Every CSS string is treated as a URL, because it may be used as one. */
 size_t page_scan_css_string(struct kap_page *c, struct kap_str s)
 {
     const char *special = c->state == ST_CSS_DQ || c->state == ST_CSS_URL_DQ   ? "\\\""
                           : c->state == ST_CSS_SQ || c->state == ST_CSS_URL_SQ ? "\\'"
                                                                                : "\\" PAGE_SPACES ")";
-    size_t i, done = 0; /* done: behind the last escape */
+    size_t i, done = 0; /* `done` is the offset after the last escape. */
     for (; (i = page_find_any(s, done, special)) < s.n && s.p[i] == '\\'; done = i + 2)
         if (i + 1 == s.n)
             return page_fail(c, "unfinished escape sequence in a string of CSS", i);

@@ -1,4 +1,6 @@
-/* JavaScript in pages. */
+/* Scans the JavaScript in the literal text of an HTML template, to track whether a position is in code, a string, a
+ * regular expression or a comment. That context decides how an inserted value is escaped. page.h describes the scan
+ * functions, and context.h the states. */
 #include "lang/template/page.h"
 
 #include "base/mem.h"
@@ -10,7 +12,8 @@ static bool is_js_name_char(char c)
     return isalnum((unsigned char)c) || c == '_' || c == '$';
 }
 
-/* Whether a '/' behind this code starts a regular expression or divides. */
+/* Returns whether a '/' after the code `s` would start a regular expression or a division, judging by the last token.
+ * Returns `before` if `s` is only white space. */
 static enum kap_page_js classify_next_slash(struct kap_str s, enum kap_page_js before)
 {
     static const char *const words[] = { "break", "case",       "continue", "delete", "do",  "else",   "finally",
@@ -24,7 +27,7 @@ static enum kap_page_js classify_next_slash(struct kap_str s, enum kap_page_js b
     if (s.n == 0)
         return before;
     const char last = s.p[s.n - 1];
-    if (last == '+' || last == '-') { /* x++ / 2 divides, x + /re/ does not */
+    if (last == '+' || last == '-') { /* "x++ / 2" is a division, but "x + /re/" has a regular expression. */
         size_t count = 0;
         while (count < s.n && s.p[s.n - 1 - count] == last)
             count++;

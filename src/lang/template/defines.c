@@ -1,7 +1,11 @@
-/* What a parsed template defines and calls. */
+/* Inspects a parsed template: searches its syntax tree, lists the named templates that it defines with {{define}}, and
+ * finds {{template}} calls of names that it does not define. template.h and internal.h describe the exported
+ * functions. */
 #include "base/mem.h"
 #include "lang/template/internal.h"
 
+/* Returns the first matching node in the subtree `n`, or NULL. It does not follow {{template}} calls, which can be
+ * recursive. */
 static const struct kap_tnode *search_node(const struct kap_template *t, const struct kap_tnode *n,
                                            kap_tnode_test *matches)
 {
@@ -24,7 +28,9 @@ const struct kap_tnode *kap_template_find_node(const struct kap_template *t, kap
     return found;
 }
 
-/* Alertmanager's texts have no names, so {{template "title"}} in the text "title" does not call that text. */
+/* Returns true if the node is a {{template}} call of an undefined name. The template's own name counts as undefined:
+ * Alertmanager's texts have no names, so {{template "title"}} in the text that we call "title" does not call that
+ * text. */
 static bool is_undefined_call(const struct kap_template *t, const struct kap_tnode *n)
 {
     if (n->kind != KAP_N_TEMPLATE)

@@ -1,14 +1,17 @@
-/* Character references of HTML (WHATWG, section 13.5), for the analysis of attribute values: <b
- * onclick="f(&quot;">. Only characters with a meaning in JavaScript, CSS and URLs are replaced by name, all of them
- * ASCII. The others stay as written; for the analysis they are the same as letters. */
+/* Decodes HTML character references (WHATWG, section 13.5), so that the escaping of HTML templates can analyse the
+ * script, style or URL in an attribute value such as onclick="f(&quot;x&quot;)". All numeric references are decoded.
+ * Named ones are decoded only for characters with a meaning in JavaScript, CSS or URLs, which are all ASCII. The others
+ * stay as written, because the analysis treats them like letters. */
 #include "base/mem.h"
 #include "lang/template/internal.h"
 #include <ctype.h>
 
 static const struct {
     char c;
-    bool bare; /* also without a semicolon */
+    /* The reference is also valid without its closing semicolon. */
+    bool bare;
     const char *name;
+    /* The named references that are decoded. */
 } named_references[] = {
     { '\t', false, "Tab" },
     { '\n', false, "NewLine" },
@@ -57,7 +60,8 @@ static const struct {
     { '|', false, "VerticalLine" },
 };
 
-/* "#34;" or "#x22;" behind an ampersand; bytes consumed, 0: none. */
+/* Decodes a numeric reference, "#34;" or "#x22;", where `s` is the text after the '&'. Appends the character, and
+ * returns the number of bytes consumed, or 0 if there is no such reference. */
 static size_t decode_numeric(struct kap_buf *b, struct kap_str s)
 {
     const bool hex = s.n > 1 && (s.p[1] | 0x20) == 'x';
@@ -78,6 +82,7 @@ static size_t decode_numeric(struct kap_buf *b, struct kap_str s)
     return i < s.n && s.p[i] == ';' ? i + 1 : i;
 }
 
+/* Like decode_numeric(), but for a named reference such as "quot;". */
 static size_t decode_named(struct kap_buf *b, struct kap_str s)
 {
     size_t n = 0;

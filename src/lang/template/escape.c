@@ -1,36 +1,56 @@
-/* Contextual escaping, after Go's html/template: follows the page through all branches, and gives each action the
- * escapers for the context it stands in. */
+/* Prepares an HTML template for safe rendering, like Go's html/template. It runs once after parsing, and walks all
+ * branches of the syntax tree while tracking the context (`struct kap_page`, context.h): whether a position is in text,
+ * an attribute, a URL, a script and so on. Each {{..}} action gets the escapers for its context, which exec.c applies
+ * to the action's value when rendering.
+ *
+ * The escape functions take the context before a node in `*c`, and leave the context after the node there. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/template/context.h"
 #include "lang/template/internal.h"
 
-#define MAX_VISITS 100000 /* looked at: the bodies of loops in each other more than once */
+/* Maximum number of node visits. Each loop body is visited twice, so nested loops take exponential time. */
+#define MAX_VISITS 100000
 
-struct escaped_body { /* of a template as it is used in one context */
+/* The body of a named template, escaped for calls in one context. */
+struct escaped_body {
+    /* The body as it was parsed. */
     const struct kap_tnode *defined;
-    struct kap_tnode *escaped; /* a copy, but for the outermost template */
+    /* The copy of `defined` that gets the escapers. The outermost template is not copied. */
+    struct kap_tnode *escaped;
+    /* The contexts before and after the body. */
     struct kap_page start, end;
-    bool is_in_progress,
-        is_recursive; /* being looked at; called by itself meanwhile: it is taken to end as it starts */
+    /* `is_in_progress` is set while the body is being escaped. `is_recursive` is set if it calls itself meanwhile; such
+     * a call is assumed to end in the context in which it starts. */
+    bool is_in_progress, is_recursive;
     struct escaped_body *next;
 };
 
-struct loop {                     /* around what is looked at */
-    struct kap_page exit_context; /* at {{break}} and {{continue}}; ST_DEAD: there was none */
+/* The innermost {{range}} around the current node. */
+struct loop {
+    /* The merged context at the loop's {{break}} and {{continue}} actions. Its state is ST_DEAD if there were none. */
+    struct kap_page exit_context;
+    /* Two of these actions are in incompatible contexts. */
     bool has_conflict;
 };
 
+/* The state of the walk over one template. */
 struct escaper {
     struct kap_template *t;
     struct kap_error *err;
+    /* The template bodies that have been escaped so far. */
     struct escaped_body *bodies;
+    /* The current loop, or NULL. */
     struct loop *loop;
+    /* Nesting depth of {{template}} calls. */
     int depth;
+    /* Number of node visits so far. */
     size_t visits;
-    bool is_second_pass; /* the second time through a loop: only the context counts */
+    /* A loop body is being visited for the second time. That only computes contexts, and does not change the tree. */
+    bool is_second_pass;
 };
 
+/* Reports an error at the byte offset `pos` of the source. Its text is `prefix` followed by `message`. */
 static enum kap_status fail(struct escaper *e, size_t pos, const char *message, const char *prefix)
 {
     e->t->error_pos = pos;
@@ -38,6 +58,7 @@ static enum kap_status fail(struct escaper *e, size_t pos, const char *message, 
                     message);
 }
 
+/* Advances the context over a literal text, and stores in the node what is to be output for it. */
 static enum kap_status escape_text(struct escaper *e, struct kap_page *c, struct kap_tnode *n)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -49,7 +70,7 @@ static enum kap_status escape_text(struct escaper *e, struct kap_page *c, struct
     return KAP_OK;
 }
 
-/* --- actions --- */
+/* --- Actions --- */
 
 static void add_escaper(struct kap_tnode *n, enum kap_tescaper how)
 {
@@ -60,12 +81,14 @@ static void add_escaper(struct kap_tnode *n, enum kap_tescaper how)
         }
 }
 
+/* Returns true if the context is a URL, or a CSS string, which may be used as one. */
 static bool is_in_url(struct kap_page c)
 {
     return c.state == ST_URL || c.state == ST_CSS_DQ || c.state == ST_CSS_SQ || c.state == ST_CSS_URL_DQ ||
            c.state == ST_CSS_URL_SQ || c.state == ST_CSS_URL;
 }
 
+/* Adds the escapers for the current part of a URL. A value at its start is first checked for an unsafe scheme. */
 static void add_url_escapers(struct kap_page c, struct kap_tnode *n)
 {
     if (c.url == URL_NONE)
@@ -78,6 +101,7 @@ static void add_url_escapers(struct kap_page c, struct kap_tnode *n)
         add_escaper(n, KAP_ESC_URL_NORMALIZE);
 }
 
+/* Adds the escapers for the context's state. The caller adds the one for an enclosing attribute value. */
 static void add_state_escapers(struct kap_page c, struct kap_tnode *n)
 {
     switch (c.state) {
@@ -110,7 +134,8 @@ static void add_state_escapers(struct kap_page c, struct kap_tnode *n)
     }
 }
 
-/* The function at the end of the pipe if it is html or urlquery, which stand for escapers of their own. */
+/* Returns "html" or "urlquery" if the command calls one of these functions, with which a template escapes a value
+ * itself. Otherwise returns NULL. */
 static const char *find_own_escaper(const struct kap_tnode *cmd)
 {
     const struct kap_tnode *fn = cmd->items[0];
@@ -119,7 +144,8 @@ static const char *find_own_escaper(const struct kap_tnode *cmd)
     return strcmp(fn->fn->name, "html") == 0 || strcmp(fn->fn->name, "urlquery") == 0 ? fn->fn->name : NULL;
 }
 
-/* {{ .X | html }} is not escaped twice: the function takes the place of the escaper that does the same. */
+/* Prevents double escaping in an action such as {{ .X | html }}. If one of the action's escapers does the same as the
+ * final html or urlquery, the function is removed from the pipeline and replaces that escaper. */
 static void merge_own_escaper(struct kap_tnode *n)
 {
     struct kap_tnode *pipe = n->pipe, *last = pipe->items[pipe->nitems - 1];
@@ -138,12 +164,14 @@ static void merge_own_escaper(struct kap_tnode *n)
     }
     if (!merged)
         return;
-    if (pipe->nitems == 1) /* {{ html .X }} */
+    if (pipe->nitems == 1) /* The only command cannot be removed, so {{ html .X }} becomes {{ print .X }}. */
         last->items[0]->fn = kap_tfn_find(KAP_STR("print"), 0);
     else
         pipe->nitems--;
 }
 
+/* Gives an action the escapers for its context, or fails if no value can be inserted there safely. An action that sets
+ * a variable prints nothing and needs none. */
 static enum kap_status escape_action(struct escaper *e, struct kap_page *c, struct kap_tnode *n)
 {
     if (n->pipe->ndecl > 0)
@@ -170,11 +198,12 @@ static enum kap_status escape_action(struct escaper *e, struct kap_page *c, stru
     return KAP_OK;
 }
 
-/* --- control --- */
+/* --- Branches, loops and template calls --- */
 
 static enum kap_status escape_node(struct escaper *e, struct kap_page *c, struct kap_tnode *n);
 
-/* The body once and, as far as the context goes, once more from where it ends. */
+/* Escapes the body of a {{range}}. It then visits the body again, starting from the context in which the first pass
+ * ended, to check that a further iteration ends in a compatible context. */
 static enum kap_status escape_loop(struct escaper *e, struct kap_page *c, const struct kap_tnode *n)
 {
     struct loop *outer = e->loop, *loop = KAP_ARENA_NEW(e->t->arena, struct loop);
@@ -190,13 +219,14 @@ static enum kap_status escape_loop(struct escaper *e, struct kap_page *c, const 
     e->is_second_pass = true;
     KAP_TRY(escape_node(e, &second, n->body));
     e->is_second_pass = was_second_pass;
-    e->bodies = saved_bodies; /* what the second time brought has no escapers */
+    e->bodies = saved_bodies; /* Forget the bodies that the second pass added, because they have no escapers. */
     if (loop->has_conflict || !kap_page_join(c, second) || !kap_page_join(c, loop->exit_context))
         return fail(e, n->pos, "on range loop re-entry: the loop body ends in another context than it starts in", "");
     e->loop = outer;
     return KAP_OK;
 }
 
+/* Escapes {{if}}, {{with}} or {{range}}. The main and {{else}} branches must end in compatible contexts. */
 static enum kap_status escape_branches(struct escaper *e, struct kap_page *c, struct kap_tnode *n)
 {
     struct kap_page body = *c, otherwise = *c;
@@ -215,6 +245,7 @@ static enum kap_status escape_branches(struct escaper *e, struct kap_page *c, st
     return KAP_OK;
 }
 
+/* Records the context at a {{break}} or {{continue}} in the loop, and marks what follows as unreachable. */
 static enum kap_status escape_loop_exit(struct escaper *e, struct kap_page *c)
 {
     if (!kap_page_join(&e->loop->exit_context, *c))
@@ -223,6 +254,7 @@ static enum kap_status escape_loop_exit(struct escaper *e, struct kap_page *c)
     return KAP_OK;
 }
 
+/* Returns a deep copy of a subtree, without the bodies of called templates. */
 static struct kap_tnode *copy_node(struct kap_arena *a, const struct kap_tnode *n)
 {
     if (!n)
@@ -238,6 +270,8 @@ static struct kap_tnode *copy_node(struct kap_arena *a, const struct kap_tnode *
     return copy;
 }
 
+/* Escapes the template body `defined` for a call in the context `start`. Adds the result to `e->bodies`, and returns it
+ * in `*ret`. */
 static enum kap_status escape_body(struct escaper *e, struct kap_tnode *defined, const struct kap_tnode *call,
                                    struct kap_page start, struct escaped_body **ret)
 {
@@ -261,7 +295,8 @@ static enum kap_status escape_body(struct escaper *e, struct kap_tnode *defined,
     return KAP_OK;
 }
 
-/* A template has escapers of its own for each context that it is used in. */
+/* Escapes a {{template}} call. The called template gets a separately escaped copy for each context in which it is
+ * called. */
 static enum kap_status escape_call(struct escaper *e, struct kap_page *c, struct kap_tnode *n)
 {
     struct kap_tnode *defined = kap_template_find_body(e->t, n->text);

@@ -1,4 +1,7 @@
-/* The escapers of Go's html/template: one for each context that a value can stand in. */
+/* The escapers of Go's html/template. Each appends a value in a form that is safe in one context of an HTML page, such
+ * as text, an attribute, a URL, JavaScript or CSS. escape.c chooses the escapers of each action, and exec.c applies
+ * them through kap_tescape(). The escape functions encode special characters, while the filter functions replace an
+ * unsafe value as a whole. */
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -8,13 +11,14 @@
 #include <ctype.h>
 #include <math.h>
 
-#define FAILSAFE "ZgotmplZ" /* shown in place of a value that is not safe there */
+#define FAILSAFE "ZgotmplZ" /* Go's replacement for a value that is unsafe in its context. */
 
 static bool is_alnum(unsigned char c)
 {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
+/* Escapes HTML's special characters. The table maps a byte to the index of its replacement; NUL becomes U+FFFD. */
 static void escape_html(struct kap_buf *b, struct kap_str s)
 {
     static const struct kap_escapes entities = {
@@ -31,7 +35,8 @@ static void escape_html(struct kap_buf *b, struct kap_str s)
     kap_escape(b, s, &entities);
 }
 
-/* An empty value would turn the next attribute into the value of this one. */
+/* Escapes an attribute value without quotes, which white space would end. An empty value is replaced, because a browser
+ * would take the next attribute as the value of this one. */
 static void escape_unquoted(struct kap_buf *b, struct kap_str s)
 {
     if (s.n == 0)
@@ -52,7 +57,8 @@ static void escape_unquoted(struct kap_buf *b, struct kap_str s)
     }
 }
 
-/* Names that give their value a meaning cannot come from data. */
+/* Appends an attribute name in lower case. Only alphanumeric names of plain-text attributes pass, so that data cannot
+ * create an attribute such as onclick or href. */
 static void filter_attr_name(struct kap_buf *b, struct kap_str s)
 {
     bool is_safe = s.n > 0 && kap_page_classify_attr(s) == ATTR_PLAIN;
@@ -64,7 +70,9 @@ static void filter_attr_name(struct kap_buf *b, struct kap_str s)
         kap_buf_addc(b, (char)tolower((unsigned char)s.p[i]));
 }
 
-/* A JavaScript value: JSON, with spaces around what would join its neighbours. */
+/* Appends a value as a JavaScript expression, which is its JSON. Numbers and keywords get spaces around them, so that
+ * they do not merge with adjacent tokens. `text` is the printed value, which is used for durations, months and
+ * weekdays. */
 static void escape_js_value(struct kap_buf *b, struct kap_tvalue v, struct kap_str text)
 {
     if (v.kind == KAP_T_JS) {
@@ -90,6 +98,7 @@ static void escape_js_value(struct kap_buf *b, struct kap_tvalue v, struct kap_s
         kap_buf_addc(b, ' ');
 }
 
+/* Returns the escape sequence for a byte in a JavaScript string, or NULL if it has no fixed one. */
 static const char *find_js_escape(unsigned char c)
 {
     switch (c) {
@@ -110,7 +119,8 @@ static const char *find_js_escape(unsigned char c)
     }
 }
 
-/* U+2028 and U+2029 end lines in old JavaScript. */
+/* Escapes U+2028 or U+2029 at index `*i`, because they end a line in older JavaScript. Returns false if neither is
+ * there, and otherwise moves `*i` to the character's last byte. */
 static bool escape_line_separator(struct kap_buf *b, struct kap_str s, size_t *i)
 {
     if (s.n - *i < 3 || memcmp(s.p + *i, "\xe2\x80", 2) != 0 || ((unsigned char)s.p[*i + 2] & 0xfe) != 0xa8)
@@ -120,6 +130,7 @@ static bool escape_line_separator(struct kap_buf *b, struct kap_str s, size_t *i
     return true;
 }
 
+/* Escapes text for a JavaScript string. The characters in `also_escaped` get a backslash too. */
 static void escape_js_string(struct kap_buf *b, struct kap_str s, const char *also_escaped)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -140,10 +151,12 @@ static void escape_js_string(struct kap_buf *b, struct kap_str s, const char *al
 static void escape_js_regex(struct kap_buf *b, struct kap_str s)
 {
     if (s.n == 0)
-        kap_buf_adds(b, "(?:)"); /* "//" would be a comment */
+        kap_buf_adds(b, "(?:)"); /* An empty regular expression, "//", would start a comment. */
     escape_js_string(b, s, "$()*-.?[]^{|}");
 }
 
+/* Escapes text for a CSS string. A space ends a hexadecimal escape where the next character could be read as part of
+ * it. */
 static void escape_css(struct kap_buf *b, struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -161,7 +174,8 @@ static void escape_css(struct kap_buf *b, struct kap_str s)
     }
 }
 
-/* Numbers, names, colours; nothing that can hold code or end the declaration. */
+/* Appends the value of a CSS property if it is harmless, like a number, a name or a colour. Replaces anything that
+ * could contain code or end the declaration. */
 static void filter_css_value(struct kap_buf *b, struct kap_str value)
 {
     KAP_AUTO_BUF struct kap_buf decoded = { .max = KAP_T_MAX_OUTPUT }, letters = { .max = KAP_T_MAX_OUTPUT };
@@ -182,12 +196,15 @@ static void filter_css_value(struct kap_buf *b, struct kap_str value)
         kap_buf_add(b, s);
 }
 
+/* Percent-encodes text for a URL. With `normalize`, the text is itself a URL, so its delimiters and existing escapes
+ * are kept. */
 static void escape_url(struct kap_buf *b, struct kap_str s, bool normalize)
 {
     kap_percent_encode(b, s, normalize ? KAP_URL_UNRESERVED "!#$&*+,/:;=?@[]" : KAP_URL_UNRESERVED,
                        KAP_PERCENT_LOWER_CASE | (normalize ? KAP_PERCENT_KEEP_ESCAPES : 0));
 }
 
+/* Returns true if the URL is relative, or has the scheme http, https or mailto. */
 static bool is_safe_url(struct kap_str s)
 {
     static const char *const schemes[] = { "http", "https", "mailto" };
@@ -211,7 +228,7 @@ static bool is_space(char c)
     return c && strchr(" \t\n\f\r", c);
 }
 
-/* One image of a srcset: an URL and what it is for, " 2x". */
+/* Escapes one entry of a srcset attribute: a URL and an optional size such as " 2x". An unsafe entry is replaced. */
 static void escape_srcset_entry(struct kap_buf *b, struct kap_str s)
 {
     size_t start = 0;
@@ -241,7 +258,8 @@ static void escape_srcset(struct kap_buf *b, struct kap_str s)
     escape_srcset_entry(b, s);
 }
 
-/* HTML where tags have no meaning. Its entities stay; in an attribute its tags are left out. */
+/* Escapes trusted HTML for a context in which tags have no meaning, but keeps its character references. With
+ * `strips_tags`, which is for attributes, the tags are removed. */
 static void normalize_html(struct kap_buf *b, struct kap_str s, bool strips_tags)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -257,7 +275,8 @@ static void normalize_html(struct kap_buf *b, struct kap_str s, bool strips_tags
     }
 }
 
-/* Returns false if the template has not declared the value safe for this context. */
+/* Appends a string that the template has marked with safeHtml or safeUrl, with less escaping than usual. Returns false,
+ * and appends nothing, if the string has no such mark or the mark does not apply to this escaper. */
 static bool add_safe_content(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v)
 {
     const bool is_html = v.content == KAP_T_SAFE_HTML, is_url = v.content == KAP_T_SAFE_URL;
@@ -278,7 +297,7 @@ void kap_tescape(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v)
         return;
     KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
     const bool is_own_escaper = how == KAP_ESC_OWN_HTML || how == KAP_ESC_OWN_URLQUERY;
-    const bool nil = kap_t_is_nil(v); /* shows nothing in HTML */
+    const bool nil = kap_t_is_nil(v); /* Nil prints as empty text, except through the functions html and urlquery. */
     const bool is_text = v.kind == KAP_T_STRING || v.kind == KAP_T_JS;
     if (nil && is_own_escaper)
         kap_buf_adds(&text, "<no value>");

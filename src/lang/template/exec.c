@@ -1,4 +1,9 @@
-/* Runs a parsed template (package text/template's exec.go is the model of the semantics and of the messages). */
+/* Renders a parsed template by walking its syntax tree, which internal.h describes. The semantics and error messages
+ * follow exec.go of Go's text/template. The walk functions execute statements and append to the output, and the eval
+ * functions compute values.
+ *
+ * `dot` is the current data value, written "." in templates. `piped` is the result of the previous command in a
+ * pipeline, which becomes the last argument of the next command. It is NULL for the first command. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/template/internal.h"
@@ -8,26 +13,37 @@ struct variable {
     struct kap_tvalue v;
 };
 
+/* The state of one rendering. */
 struct state {
     const struct kap_template *t;
-    const char *name; /* of the template that runs */
+    /* Name of the template being executed, which changes in a {{template}} call. */
+    const char *name;
+    /* Data for Prometheus' functions, or NULL. */
     const struct kap_rule_data *rule;
+    /* Memory for intermediate values. */
     struct kap_arena *arena;
     struct kap_buf *out;
+    /* Length of `out` before the rendering began. */
     size_t out_start;
     struct kap_error *err;
+    /* Stack of the variables in scope, with the innermost last. */
     struct variable *vars;
     size_t nvars, vars_cap;
+    /* Number of nodes evaluated so far. */
     unsigned steps;
+    /* Nesting depth of {{template}} calls. */
     int depth;
-    enum { NO_JUMP, BREAK, CONTINUE } jump; /* the rest of the body of a range */
+    /* Set by {{break}} or {{continue}}, to skip the rest of the body of a {{range}}. */
+    enum { NO_JUMP, BREAK, CONTINUE } jump;
 };
 
 static enum kap_status eval_pipe(struct state *s, struct kap_tvalue dot, const struct kap_tnode *pipe,
                                  struct kap_tvalue *ret);
 static enum kap_status walk(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n);
 
-/* "template: id:1:3: executing "id" at <.Nope>: ..": line, and bytes before the node in its line. */
+/* Reports an error at the node `n` in Go's format, which names the line and the number of bytes before the node in that
+ * line:
+ *    template: id:1:3: executing "id" at <.Nope>: MESSAGE */
 static enum kap_status fail(struct state *s, const struct kap_tnode *n, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 static enum kap_status fail(struct state *s, const struct kap_tnode *n, const char *fmt, ...)
@@ -43,6 +59,7 @@ static enum kap_status fail(struct state *s, const struct kap_tnode *n, const ch
                     kap_buf_str(&message).p);
 }
 
+/* Counts one step, and fails with KAP_ELIMIT if there are too many steps or too much output. */
 static enum kap_status count_step(struct state *s, const struct kap_tnode *n)
 {
     if (++s->steps > KAP_T_MAX_STEPS || s->out->n - s->out_start > KAP_T_MAX_OUTPUT || s->out->failed)
@@ -51,7 +68,7 @@ static enum kap_status count_step(struct state *s, const struct kap_tnode *n)
     return KAP_OK;
 }
 
-/* --- fields, methods, calls --- */
+/* --- Fields, methods and function calls --- */
 
 static const struct kap_tvalue *find_pair(const struct kap_tpair *v, size_t n, struct kap_str name)
 {
@@ -61,7 +78,7 @@ static const struct kap_tvalue *find_pair(const struct kap_tpair *v, size_t n, s
     return NULL;
 }
 
-/* Arguments of a call after the first operand of a command, plus what the pipeline hands on. */
+/* The evaluated arguments of a command: its operands after the first, followed by the piped value if there is one. */
 struct args {
     struct kap_tvalue v[KAP_T_MAX_ARGS + 1];
     size_t n;
@@ -79,6 +96,8 @@ static enum kap_status call_method(struct state *s, const struct kap_tnode *n, s
     return KAP_OK;
 }
 
+/* Evaluates .NAME on `receiver`: calls its method of that name, or reads a struct field or map entry. A missing map
+ * entry has no value, except that a missing label is "" in the Prometheus and Alertmanager dialects. */
 static enum kap_status eval_field(struct state *s, const struct kap_tnode *n, struct kap_tvalue receiver,
                                   struct kap_str name, const struct args *args, struct kap_tvalue *ret)
 {
@@ -109,7 +128,7 @@ static enum kap_status eval_field(struct state *s, const struct kap_tnode *n, st
     return KAP_OK;
 }
 
-/* All names of the path; the arguments are for the last one. */
+/* Evaluates a chain of names such as .A.B.C, starting from `receiver`. Only the last name gets the arguments. */
 static enum kap_status eval_path(struct state *s, const struct kap_tnode *n, struct kap_tvalue receiver,
                                  const struct args *args, struct kap_tvalue *ret)
 {
@@ -128,6 +147,7 @@ static struct kap_tvalue *find_var(struct state *s, struct kap_str name)
     return NULL;
 }
 
+/* Fails unless the first `count` arguments of the command are strings. The error points at the offending operand. */
 static enum kap_status check_string_args(struct state *s, const struct kap_tnode *cmd, const struct args *args,
                                          size_t count)
 {
@@ -160,9 +180,9 @@ static enum kap_status call_function(struct state *s, const struct kap_tnode *fn
     return KAP_OK;
 }
 
-/* --- operands and pipelines --- */
+/* --- Operands and pipelines --- */
 
-/* One operand; `args` are for functions, fields and methods. */
+/* Evaluates the operand `n` of the command `cmd`. Only a function or method accepts `args`. */
 static enum kap_status eval_operand(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n,
                                     const struct kap_tnode *cmd, const struct args *args, struct kap_tvalue *ret)
 {
@@ -175,7 +195,8 @@ static enum kap_status eval_operand(struct state *s, struct kap_tvalue dot, cons
             KAP_TRY(eval_pipe(s, dot, n->pipe, &v));
         else
             KAP_TRY(eval_operand(s, dot, n->pipe, cmd, &(struct args){ .n = 0 }, &v));
-        if (v.kind == KAP_T_NIL) /* (index .Fields "missing").x */
+        /* A field of nil, as in (index .Fields "missing").x, has no value and is not an error. */
+        if (v.kind == KAP_T_NIL)
             v.kind = KAP_T_NONE;
         return eval_path(s, n, v, args, ret);
     case KAP_N_FUNCTION: return call_function(s, n, cmd, args, ret);
@@ -199,8 +220,8 @@ static enum kap_status eval_operand(struct state *s, struct kap_tvalue dot, cons
     }
 }
 
-/* and, or: what decides ends the evaluation, so that "and (index .Fields "v") (gt ..)" guards what follows. What the
- * pipeline hands on is the last argument. */
+/* Evaluates a call of `and` or `or`, and stops at the first argument that decides the result. This lets one argument
+ * guard the next, as in `and (index .Fields "v") (gt ..)`. */
 static enum kap_status eval_and_or(struct state *s, struct kap_tvalue dot, const struct kap_tnode *cmd,
                                    const struct kap_tvalue *piped, struct kap_tvalue *ret)
 {
@@ -217,6 +238,7 @@ static enum kap_status eval_and_or(struct state *s, struct kap_tvalue dot, const
     return KAP_OK;
 }
 
+/* Returns true if the command calls `and` or `or` with at least one argument. */
 static bool is_and_or(const struct kap_tnode *cmd, const struct kap_tvalue *piped)
 {
     const struct kap_tnode *first = cmd->items[0];
@@ -230,7 +252,7 @@ static enum kap_status eval_command(struct state *s, struct kap_tvalue dot, cons
 {
     static const struct args none;
     const struct kap_tnode *first = cmd->items[0];
-    struct args args; /* is large: no more of it is written than there are */
+    struct args args; /* The array is large, so only its used part is initialised. */
     args.n = 0;
     if (first->kind == KAP_N_NIL)
         return fail(s, first, "nil is not a command");
@@ -249,6 +271,8 @@ static void push_var(struct state *s, struct kap_str name, struct kap_tvalue v)
     s->vars[s->nvars++] = (struct variable){ .name = name, .v = v };
 }
 
+/* Evaluates the commands of a pipeline in order, and stores the last result in `*ret` and in the variables that the
+ * pipeline sets. */
 static enum kap_status eval_pipe(struct state *s, struct kap_tvalue dot, const struct kap_tnode *pipe,
                                  struct kap_tvalue *ret)
 {
@@ -270,8 +294,9 @@ static enum kap_status eval_pipe(struct state *s, struct kap_tvalue dot, const s
     return KAP_OK;
 }
 
-/* --- statements --- */
+/* --- Statements --- */
 
+/* Appends the result of an action to the output, after passing it through the action's HTML escapers if it has any. */
 static void print_value(struct state *s, const struct kap_tnode *action, struct kap_tvalue v)
 {
     if (action->escapers[0] == KAP_ESC_NONE) {
@@ -290,6 +315,7 @@ static void print_value(struct state *s, const struct kap_tnode *action, struct 
     kap_tescape(s->out, (enum kap_tescaper)action->escapers[i], v);
 }
 
+/* Executes the body of a {{range}} for one element `v`, which becomes the dot. `key` is its index or map key. */
 static enum kap_status walk_range_item(struct state *s, const struct kap_tnode *n, struct kap_tvalue key,
                                        struct kap_tvalue v)
 {
@@ -330,6 +356,7 @@ static enum kap_status walk_range(struct state *s, struct kap_tvalue dot, const 
     return count == 0 && n->otherwise ? walk(s, dot, n->otherwise) : KAP_OK;
 }
 
+/* Executes {{if}} or {{with}}. The latter also makes the tested value the dot of its body. */
 static enum kap_status walk_if(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n)
 {
     const size_t outer_nvars = s->nvars;
@@ -343,6 +370,7 @@ static enum kap_status walk_if(struct state *s, struct kap_tvalue dot, const str
     return KAP_OK;
 }
 
+/* Executes a {{template}} call. */
 static enum kap_status walk_template(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n)
 {
     const struct kap_tnode *body = n->body ? n->body : kap_template_find_body(s->t, n->text);
@@ -353,7 +381,7 @@ static enum kap_status walk_template(struct state *s, struct kap_tvalue dot, con
     struct kap_tvalue v = { .kind = KAP_T_NONE };
     if (n->pipe)
         KAP_TRY(eval_pipe(s, dot, n->pipe, &v));
-    /* Its variables are its own: names are hidden by starting a new list. */
+    /* The called template must not see the caller's variables, so it gets a new stack. */
     struct state inner = *s;
     inner.name = kap_arena_str(s->arena, n->text).p;
     inner.vars = NULL;
@@ -414,7 +442,8 @@ enum kap_status kap_template_run(const struct kap_template *t, struct kap_tvalue
     return status;
 }
 
-/* The only field that an action shows, as text; NULL: it does something else. */
+/* Returns the string that an action of the simple form {{ .Name }} prints. Returns NULL if the action does anything
+ * else, or the name is not a string among `fields`. */
 static const struct kap_str *find_printed_field(const struct kap_tnode *action, const struct kap_tpair *fields,
                                                 size_t n)
 {

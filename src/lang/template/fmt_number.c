@@ -1,3 +1,6 @@
+/* Formats integers and floats for the template function printf, with the same output as Go's package fmt. fmt.h
+ * describes the exported functions and `struct fmt_spec`, which is one parsed conversion such as "%08.3f". The verb is
+ * the conversion's final letter. */
 #include "lang/template/fmt.h"
 
 #include "base/mem.h"
@@ -7,15 +10,17 @@
 #include <math.h>
 #include <stdio.h>
 
-/* --- integers --- */
+/* --- Integers --- */
 
+/* Appends an integer with the magnitude `u` in the given base, with its sign, base prefix, leading zeros and
+ * padding. */
 static void add_integer(struct kap_buf *b, const struct fmt_spec *sp, uint64_t u, bool negative, unsigned base)
 {
     const char verb = sp->verb[0];
     const char *set = verb == 'X' ? "0123456789ABCDEF" : "0123456789abcdef";
     const bool sign = negative || sp->plus || sp->space;
     size_t min_digits = sp->has_prec ? (size_t)sp->prec : sp->zero && sp->has_width ? (size_t)sp->width - sign : 0;
-    if (sp->has_prec && sp->prec == 0 && u == 0) { /* nothing but the width */
+    if (sp->has_prec && sp->prec == 0 && u == 0) { /* Zero with a precision of 0 has no digits, only padding. */
         fmt_pad_with_spaces(b, sp, KAP_STR(""));
         return;
     }
@@ -39,6 +44,8 @@ static void add_integer(struct kap_buf *b, const struct fmt_spec *sp, uint64_t u
     fmt_pad_with_spaces(b, sp, kap_buf_str(&text));
 }
 
+/* Appends the character with the code point `i`, bare for %c and in single quotes for %q. An invalid one becomes
+ * U+FFFD. */
 static void add_character(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
 {
     const uint32_t rune = i < 0 || i > 0x10ffff || (i >= 0xd800 && i <= 0xdfff) ? 0xfffd : (uint32_t)i;
@@ -54,7 +61,7 @@ static void add_character(struct kap_buf *b, const struct fmt_spec *sp, int64_t 
     fmt_pad(b, sp, kap_buf_str(&text));
 }
 
-/* "U+0041", and with a sharp 'A' behind it. */
+/* Appends a code point for %U, as in "U+0041". With the flag '#', a printable character follows it: "U+0041 'A'". */
 static void add_code_point(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
 {
     KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
@@ -86,22 +93,23 @@ bool fmt_integer(struct kap_buf *b, const struct fmt_spec *sp, int64_t i)
     }
 }
 
-/* --- floats --- */
+/* --- Floats --- */
 
-/* "0x1.4p+01": always 1 in front of the point, but for zero. */
+/* Appends a float in hexadecimal for %x or %X, as in "0x1.4p+01". The digit before the point is 1 unless the number is
+ * zero. A negative `prec` prints as many digits as are needed. */
 static void add_hex_float(struct kap_buf *b, char verb, double f, int prec)
 {
-    enum { BITS = 52, DIGITS = BITS / 4 }; /* of the fraction */
+    enum { BITS = 52, DIGITS = BITS / 4 }; /* Size of a double's fraction, in bits and in hexadecimal digits. */
     int exponent;
     uint64_t mantissa = (uint64_t)ldexp(frexp(fabs(f), &exponent), BITS + 1);
-    if (prec >= 0 && prec < DIGITS) { /* half to even */
+    if (prec >= 0 && prec < DIGITS) { /* Round to `prec` digits, with ties to even. */
         const int cut = BITS - 4 * prec;
         const uint64_t rest = mantissa & ((UINT64_C(1) << cut) - 1), half = UINT64_C(1) << (cut - 1);
         mantissa >>= cut;
         mantissa += rest > half || (rest == half && mantissa & 1);
         mantissa <<= cut;
     }
-    if (mantissa >> (BITS + 1)) { /* rounded up to 2 */
+    if (mantissa >> (BITS + 1)) { /* Rounding has made the mantissa 2, so normalise it. */
         mantissa >>= 1;
         exponent++;
     }
@@ -119,7 +127,7 @@ static void add_hex_float(struct kap_buf *b, char verb, double f, int prec)
         b->p[i] = (char)toupper((unsigned char)b->p[i]);
 }
 
-/* "6473924464345088p-49": the bits as they are. */
+/* Appends a float for %b: its exact mantissa in decimal and its binary exponent, as in "6473924464345088p-49". */
 static void add_binary_float(struct kap_buf *b, double f)
 {
     uint64_t bits;
@@ -131,7 +139,8 @@ static void add_binary_float(struct kap_buf *b, double f)
                  KAP_MAX(exponent, 1) - 1023 - 52);
 }
 
-/* A sharp keeps the point, and with %g the zeros at the end. */
+/* Applies the flag '#' to the float that ends the buffer, and whose digits begin at the offset `from`. The number gets
+ * a decimal point if it has none. For %g, %G and %x it also gets trailing zeros up to the precision. */
 static void apply_sharp_flag(struct kap_buf *b, size_t from, char verb, int prec)
 {
     int missing_digits = strchr("gGx", verb) ? (prec < 0 ? 6 : prec) : 0;
@@ -181,7 +190,7 @@ bool fmt_float(struct kap_buf *b, const struct fmt_spec *sp, double f)
         fmt_pad(b, sp, s);
         return true;
     }
-    kap_buf_addc(b, s.p[0]); /* the zeros come behind the sign */
+    kap_buf_addc(b, s.p[0]); /* Padding zeros go between the sign and the digits. */
     fmt_repeat(b, '0', (size_t)sp->width - s.n);
     kap_buf_addn(b, s.p + 1, s.n - 1);
     return true;

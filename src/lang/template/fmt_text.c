@@ -1,3 +1,6 @@
+/* Quotes, pads and formats strings for the template function printf, with the same output as Go's package fmt. fmt.h
+ * describes the exported functions and `struct fmt_spec`, which is one parsed conversion such as "%-8q". A rune is a
+ * Unicode code point. */
 #include "lang/template/fmt.h"
 
 #include "base/mem.h"
@@ -5,9 +8,10 @@
 
 #include <pthread.h>
 
-/* --- quoted, as in Go's source --- */
+/* --- Quoting as in Go source --- */
 
 static pthread_once_t printable_once = PTHREAD_ONCE_INIT;
+/* Matches one letter, mark, number, punctuation character or symbol. Compiled on first use. */
 static struct kap_regex *printable_regex;
 
 static void compile_printable(void)
@@ -19,7 +23,7 @@ bool kap_t_is_printable(uint32_t rune)
 {
     if (rune < 0x80)
         return rune >= ' ' && rune < 0x7f;
-    if (rune >= 0xd800 && rune < 0xe000) /* half a character of UTF-16 */
+    if (rune >= 0xd800 && rune < 0xe000) /* UTF-16 surrogates are not characters. */
         return false;
     char utf8[4];
     bool matches = false;
@@ -46,6 +50,7 @@ void fmt_add_rune(struct kap_buf *b, uint32_t rune, char quote, bool ascii)
         kap_buf_addf(b, rune < 0x10000 ? "\\u%04x" : "\\U%08x", rune);
 }
 
+/* Appends `s` as a Go string literal in double quotes. If `ascii` is set, all non-ASCII characters are escaped. */
 static void quote_text(struct kap_buf *b, struct kap_str s, bool ascii)
 {
     kap_buf_addc(b, '"');
@@ -65,7 +70,7 @@ void kap_t_quote(struct kap_buf *b, struct kap_str s)
     quote_text(b, s, false);
 }
 
-/* Whether `..` can hold it. */
+/* Returns true if `s` can be written as a Go raw string, between backquotes. */
 static bool can_backquote(struct kap_str s)
 {
     for (size_t i = 0, n; i < s.n; i += n) {
@@ -77,9 +82,10 @@ static bool can_backquote(struct kap_str s)
     return true;
 }
 
-/* --- in its width --- */
+/* --- Padding --- */
 
-/* Where the first `max` characters end; *count: how many there are. */
+/* Returns the byte offset after the first `max` characters of `s`, or `s.n` if it has fewer. Sets `*count` to the
+ * number of characters skipped. */
 static size_t skip_runes(struct kap_str s, size_t max, size_t *count)
 {
     size_t i = 0;
@@ -97,6 +103,7 @@ void fmt_repeat(struct kap_buf *b, char c, size_t n)
         kap_buf_addc(b, c);
 }
 
+/* Appends the text, padded to the width with `left_pad` on its left or, for the flag '-', with spaces on its right. */
 static void pad_with(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str text, char left_pad)
 {
     size_t runes;
@@ -119,8 +126,9 @@ void fmt_pad(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str text)
     pad_with(b, sp, text, sp->zero ? '0' : ' ');
 }
 
-/* --- strings --- */
+/* --- Strings --- */
 
+/* Appends the bytes of `s` in hexadecimal, for %x and %X. The flag ' ' separates the bytes, and '#' adds "0x". */
 static void add_hex_string(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str s)
 {
     const char *prefix = !sp->sharp ? "" : sp->verb[0] == 'x' ? "0x" : "0X";
@@ -136,6 +144,7 @@ static void add_hex_string(struct kap_buf *b, const struct fmt_spec *sp, struct 
     fmt_pad(b, sp, kap_buf_str(&text));
 }
 
+/* Appends `s` quoted, for %q and %#v. The flag '#' prefers backquotes, and '+' escapes non-ASCII characters. */
 static void add_quoted_string(struct kap_buf *b, const struct fmt_spec *sp, struct kap_str s)
 {
     KAP_AUTO_BUF struct kap_buf quoted = { .max = KAP_T_MAX_OUTPUT };

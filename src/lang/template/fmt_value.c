@@ -1,4 +1,7 @@
-/* Values of any kind: what a verb shows of each, and "%!d(string=x)" where it has no meaning. */
+/* Formats a template value of any kind for one printf conversion (`struct fmt_spec`, fmt.h), with the same output as
+ * Go's package fmt. Numbers and strings are passed on to fmt_number.c and fmt_text.c; times, maps, lists and structs
+ * are handled here. If the verb (the conversion's final letter) does not apply to the value, the output is Go's error
+ * text, such as "%!d(string=x)". `depth` counts the enclosing maps, lists and structs. */
 #include "lang/template/fmt.h"
 
 #include "base/duration.h"
@@ -6,6 +9,8 @@
 
 static void print_value(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth);
 
+/* Returns the conversion with which a value is printed inside an error text: %v with the flags, width and precision of
+ * `sp`. */
 static struct fmt_spec make_error_spec(const struct fmt_spec *sp)
 {
     struct fmt_spec v = *sp;
@@ -15,7 +20,7 @@ static struct fmt_spec make_error_spec(const struct fmt_spec *sp)
     return v;
 }
 
-/* "%!s(float64=11)": the value as with %v, and with the flags, width and precision that were given. */
+/* Appends Go's error text for a verb that does not apply to the value, such as "%!s(float64=11)". */
 static void print_bad_verb(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
     const struct fmt_spec as_v = make_error_spec(sp);
@@ -29,8 +34,9 @@ static void print_bad_verb(struct kap_buf *b, const struct fmt_spec *sp, struct 
     kap_buf_addc(b, ')');
 }
 
-/* --- times and the like: %v %s %q %x see the text of their String method, others what they are made of --- */
+/* --- Times, durations, months and weekdays --- */
 
+/* Appends what the String method of a time, duration, month or weekday returns in Go. */
 static void add_string_form(struct kap_buf *b, struct kap_tvalue v)
 {
     switch (v.kind) {
@@ -40,11 +46,12 @@ static void add_string_form(struct kap_buf *b, struct kap_tvalue v)
         kap_time_format(b, kap_civil_ns(&(struct kap_civil){ .year = 1970, .month = (int)v.i, .day = 1 }),
                         KAP_STR("January"));
         return;
-    default: kap_time_format(b, (v.i + 3) * 24 * KAP_HOUR, KAP_STR("Monday")); /* 1970-01-04 was a Sunday */
+    /* Weekday 0 is Sunday, and 1970-01-04 was one. */
+    default: kap_time_format(b, (v.i + 3) * 24 * KAP_HOUR, KAP_STR("Monday"));
     }
 }
 
-/* A member of Go's time.Time. */
+/* Prints one internal field of Go's time.Time, which has the Go type `type`. A pointer field is always nil. */
 static void print_time_field(struct kap_buf *b, const struct fmt_spec *sp, const char *type, int64_t value)
 {
     const struct fmt_spec as_v = make_error_spec(sp);
@@ -60,6 +67,7 @@ static void print_time_field(struct kap_buf *b, const struct fmt_spec *sp, const
     kap_buf_addc(b, ')');
 }
 
+/* Prints a time as Go prints the struct time.Time: {nanoseconds, seconds since the year 1, location}. */
 static void print_time_fields(struct kap_buf *b, const struct fmt_spec *sp, int64_t time_ns)
 {
     const int64_t ns = kap_t_split_time(kap_t_time(time_ns)).nsec;
@@ -75,6 +83,7 @@ static void print_time_fields(struct kap_buf *b, const struct fmt_spec *sp, int6
     kap_buf_addc(b, '}');
 }
 
+/* Prints a time in Go syntax, as a call of time.Date(), for %#v. */
 static void print_time_syntax(struct kap_buf *b, const struct fmt_spec *sp, int64_t time_ns)
 {
     const struct kap_civil c = kap_t_split_time(kap_t_time(time_ns));
@@ -85,6 +94,8 @@ static void print_time_syntax(struct kap_buf *b, const struct fmt_spec *sp, int6
     fmt_pad(b, sp, kap_buf_str(&text));
 }
 
+/* Prints a time, duration, month or weekday. The verbs %v, %s, %q and %x format its usual text, and the others format
+ * the numbers that it consists of. Returns false if the verb does not apply. */
 static bool print_stringer(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
     if (!sp->is_in_error_text && !sp->is_go_syntax && fmt_verb_is(sp, "vsqxX")) {
@@ -101,8 +112,9 @@ static bool print_stringer(struct kap_buf *b, const struct fmt_spec *sp, struct 
     return true;
 }
 
-/* --- compound values: the verb applies to each element --- */
+/* --- Maps, lists and structs: the verb applies to each element --- */
 
+/* Prints the entries of a map (`is_map`) or the fields of a struct, without the surrounding brackets. */
 static void print_pairs(struct kap_buf *b, const struct fmt_spec *sp, const struct kap_tpair *v, size_t n, bool is_map,
                         int depth)
 {
@@ -119,6 +131,7 @@ static void print_pairs(struct kap_buf *b, const struct fmt_spec *sp, const stru
     }
 }
 
+/* Prints a struct in braces. An embedded struct is printed as its first field. */
 static void print_struct(struct kap_buf *b, const struct fmt_spec *sp, const struct kap_tstruct *st, int depth)
 {
     const struct kap_tstruct *base = st->base;
@@ -159,7 +172,7 @@ static void print_compound(struct kap_buf *b, const struct fmt_spec *sp, struct 
     }
 }
 
-/* --- any value --- */
+/* --- Any value --- */
 
 static void print_nil(struct kap_buf *b, const struct fmt_spec *sp, int depth)
 {
@@ -171,6 +184,7 @@ static void print_nil(struct kap_buf *b, const struct fmt_spec *sp, int depth)
         print_bad_verb(b, sp, (struct kap_tvalue){ .kind = KAP_T_NIL });
 }
 
+/* Prints the name of the value's Go type, for %T. */
 static void print_type(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
     const struct fmt_spec as_text = { .verb = "s",
@@ -183,7 +197,9 @@ static void print_type(struct kap_buf *b, const struct fmt_spec *sp, struct kap_
     (void)fmt_string(b, &as_text, kap_str(kap_t_type_name(v)));
 }
 
-/* Unlike in Go, a number is converted to the type of the verb. %d cuts off the fraction, as int() of lambda expressions does. */
+/* Prints an integer or a float, and returns false if the verb does not apply. Unlike in Go, the number is converted to
+ * the type that the verb expects, unless `sp->is_strict` is set. %d truncates a float, as int() does in TICKscript's
+ * lambda expressions. */
 static bool print_number(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
 {
     if (v.kind != KAP_T_FLOAT)
@@ -193,7 +209,7 @@ static bool print_number(struct kap_buf *b, const struct fmt_spec *sp, struct ka
     return fmt_float(b, sp, v.f);
 }
 
-/* False: the verb has no meaning for it. */
+/* Prints a value according to its kind. Returns false if the verb does not apply to it. */
 static bool print_by_kind(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
 {
     switch (v.kind) {
@@ -228,7 +244,8 @@ static void print_value(struct kap_buf *b, const struct fmt_spec *sp, struct kap
         print_nil(b, sp, depth);
     else if (sp->verb[0] == 'T')
         print_type(b, sp, v);
-    else if (sp->verb[0] == 'p' || !print_by_kind(b, sp, v, depth)) /* no value has an address */
+    /* %p never applies, because template values have no address. */
+    else if (sp->verb[0] == 'p' || !print_by_kind(b, sp, v, depth))
         print_bad_verb(b, sp, v);
 }
 

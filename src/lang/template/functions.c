@@ -1,8 +1,11 @@
-/* The table of functions, and those that look into values. */
+/* Looks up template functions by name, and implements Go's built-in functions len, index, slice and call. KAP_T_FN
+ * (functions.h) defines a function with the call context `c`, the `n` arguments `a` and the result `ret`. Functions
+ * that take `c` return false after recording an error in it. */
 #include "lang/template/functions.h"
 
 #include "base/mem.h"
 
+/* `len X` returns the number of bytes of a string, or of elements of a map or list. */
 static KAP_T_FN(fn_len)
 {
     int64_t len;
@@ -19,6 +22,7 @@ static KAP_T_FN(fn_len)
     return true;
 }
 
+/* Converts `key` to an index below `n`. Fails if it is not an integer or is out of range. */
 static bool read_index(struct kap_tcall *c, struct kap_tvalue key, size_t n, size_t *ret)
 {
     if (kap_t_basic(key) != KAP_T_BASIC_INT)
@@ -29,6 +33,7 @@ static bool read_index(struct kap_tcall *c, struct kap_tvalue key, size_t n, siz
     return true;
 }
 
+/* Sets `*ret` to the map's value for `key`. A missing key gives "" in a map of strings, and nil in other maps. */
 static bool look_up_key(struct kap_tcall *c, const struct kap_tmap *m, struct kap_tvalue key, struct kap_tvalue *ret)
 {
     if (key.kind != KAP_T_STRING)
@@ -40,6 +45,7 @@ static bool look_up_key(struct kap_tcall *c, const struct kap_tmap *m, struct ka
     return true;
 }
 
+/* `index X 1 "a"` returns X[1]["a"]. Indexing a string gives one byte as an integer. */
 static KAP_T_FN(fn_index)
 {
     struct kap_tvalue v = a[0];
@@ -68,6 +74,7 @@ static KAP_T_FN(fn_index)
     return true;
 }
 
+/* Converts `v` to a bound of a slice, from 0 to `len` inclusive. Fails if it is not an integer or is out of range. */
 static bool read_slice_bound(struct kap_tcall *c, struct kap_tvalue v, size_t len, int64_t *ret)
 {
     if (kap_t_is_nil(v))
@@ -80,7 +87,8 @@ static bool read_slice_bound(struct kap_tcall *c, struct kap_tvalue v, size_t le
     return true;
 }
 
-/* slice "abcdef" 1 3 */
+/* `slice X 1 3` returns X[1:3] of a string or list. The bounds are optional, and a list accepts Go's third bound
+ * too. */
 static KAP_T_FN(fn_slice)
 {
     const bool is_list = a[0].kind == KAP_T_LIST;
@@ -109,13 +117,15 @@ static KAP_T_FN(fn_slice)
     return true;
 }
 
-/* No data hold a function. */
+/* `call F ..` always fails, because no template value is a function. */
 static KAP_T_FN(fn_call)
 {
     return kap_t_is_nil(a[0]) ? kap_t_fail(c, "call of nil")
                               : kap_t_fail(c, "non-function %s of type %s", "value", kap_t_type_name(a[0]));
 }
 
+/* The columns are: name, minimum and maximum number of arguments (-1 for any), implementation, and required template
+ * flag. */
 static const struct kap_tfn functions[] = {
     { "and", 1, -1, kap_fn_and, 0 },
     { "call", 1, -1, fn_call, 0 },

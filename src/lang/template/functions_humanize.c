@@ -1,4 +1,7 @@
-/* Prometheus' functions that show a number with a unit, or convert it to a time or a duration. */
+/* Implements Prometheus' template functions that print a number with a unit, such as humanize, or convert it to a time
+ * or duration. KAP_T_FN (functions.h) defines a function with the call context `c`, the arguments `a` and the result
+ * `ret`. Functions that take `c` return false after recording an error in it. The `return_` helpers store the template
+ * function's result in `*ret`. */
 #include "lang/template/functions.h"
 
 #include "base/mem.h"
@@ -7,8 +10,10 @@
 
 #include <math.h>
 
+/* Number of SI prefixes in each direction, including the empty one. */
 enum { PREFIXES = 9 };
 
+/* Converts a number, a numeric string or a duration (in seconds) to a float. */
 static bool read_number(struct kap_tcall *c, struct kap_tvalue v, double *ret)
 {
     *ret = 0;
@@ -27,7 +32,7 @@ static bool read_number(struct kap_tcall *c, struct kap_tvalue v, double *ret)
     return kap_t_fail(c, "strconv.ParseFloat: parsing %s: invalid syntax", quoted.p);
 }
 
-/* With four significant digits. */
+/* Returns `f` as text with four significant digits, followed by the prefix and the unit. */
 static bool return_rounded(struct kap_tcall *c, double f, const char *prefix, const char *unit, struct kap_tvalue *ret)
 {
     struct kap_buf b = { 0 };
@@ -36,6 +41,7 @@ static bool return_rounded(struct kap_tcall *c, double f, const char *prefix, co
     return kap_t_return_text(c, &b, ret);
 }
 
+/* Returns `f` as text with the unit, scaled to an SI prefix such as "m" or "u" if its magnitude is below 1. */
 static bool return_scaled_small(struct kap_tcall *c, double f, const char *unit, struct kap_tvalue *ret)
 {
     static const char *const prefixes[PREFIXES] = { "", "m", "u", "n", "p", "f", "a", "z", "y" };
@@ -45,6 +51,7 @@ static bool return_scaled_small(struct kap_tcall *c, double f, const char *unit,
     return return_rounded(c, f, prefixes[i], unit, ret);
 }
 
+/* Returns `f` as text, scaled to a prefix such as "k" or "M", or "ki" or "Mi" if `base` is 1024. */
 static bool return_scaled_large(struct kap_tcall *c, double f, int base, struct kap_tvalue *ret)
 {
     static const char *const prefixes[PREFIXES] = { "", "k", "M", "G", "T", "P", "E", "Z", "Y" };
@@ -54,6 +61,7 @@ static bool return_scaled_large(struct kap_tcall *c, double f, int base, struct 
     return return_rounded(c, f, prefixes[i], i > 0 && base == 1024 ? "i" : "", ret);
 }
 
+/* `humanize 1234567` returns "1.235M". */
 static KAP_T_FN(fn_humanize)
 {
     double f;
@@ -67,18 +75,20 @@ static KAP_T_FN(fn_humanize_1024)
     return read_number(c, a[0], &f) && return_scaled_large(c, f, 1024, ret);
 }
 
+/* `humanizePercentage 0.25` returns "25%". */
 static KAP_T_FN(fn_humanize_percentage)
 {
     double f;
     return read_number(c, a[0], &f) && return_rounded(c, f * 100, "", "%", ret);
 }
 
-/* Out of range, the result is that of Go on amd64. */
+/* Converts a float to an integer. If it is out of range or NaN, the result is INT64_MIN, as in Go on amd64. */
 static int64_t truncate_float(double f)
 {
     return fabs(f) < 0x1p63 ? (int64_t)f : INT64_MIN;
 }
 
+/* `humanizeDuration SECONDS` returns a text such as "1d 2h 3m 4s" or "250ms". */
 static KAP_T_FN(fn_humanize_duration)
 {
     double f;
@@ -99,7 +109,8 @@ static KAP_T_FN(fn_humanize_duration)
     return kap_t_return_text(c, &b, ret);
 }
 
-/* Prometheus' times are whole milliseconds. */
+/* Returns a Unix time in seconds as a time value, truncated to milliseconds as in Prometheus. Fails if it is out of
+ * range. */
 static bool return_time(struct kap_tcall *c, double seconds, struct kap_tvalue *ret)
 {
     const int64_t ns = truncate_float(seconds * 1e9);
@@ -113,6 +124,7 @@ static bool return_time(struct kap_tcall *c, double seconds, struct kap_tvalue *
     return kap_t_fail(c, "%s cannot be represented as a nanoseconds timestamp since it overflows int64", number.p);
 }
 
+/* `humanizeTimestamp SECONDS` returns a Unix time as text in UTC. */
 static KAP_T_FN(fn_humanize_timestamp)
 {
     double f;
@@ -136,6 +148,7 @@ static KAP_T_FN(fn_to_duration)
     return ok;
 }
 
+/* `parseDuration "1h30m"` returns the number of seconds. */
 static KAP_T_FN(fn_parse_duration)
 {
     const bool is_negative = kap_str_has_prefix(a[0].s, KAP_STR("-"));
@@ -147,6 +160,8 @@ static KAP_T_FN(fn_parse_duration)
     return true;
 }
 
+/* The columns are: name, minimum and maximum number of arguments, implementation, template flags that enable the
+ * function, and number of leading arguments that must be strings. */
 const struct kap_tfn kap_t_humanize_functions[] = {
     { "humanize", 1, 1, fn_humanize, KAP_TEMPLATE_PROMETHEUS },
     { "humanize1024", 1, 1, fn_humanize_1024, KAP_TEMPLATE_PROMETHEUS },

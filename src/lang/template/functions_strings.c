@@ -1,4 +1,6 @@
-/* Prometheus' and Alertmanager's functions for strings. */
+/* Implements the string functions of Prometheus' and Alertmanager's templates. KAP_T_FN (functions.h) defines a
+ * function with the call context `c`, the arguments `a` and the result `ret`; it returns false after recording an error
+ * in `c`. A rune is a Unicode code point, and the `u_` functions are those of the ICU library. */
 #include "lang/template/functions.h"
 
 #include "base/percent.h"
@@ -7,7 +9,7 @@
 #include <arpa/inet.h>
 #include <unicode/uchar.h>
 
-/* An invalid byte is U+FFFD. */
+/* Decodes the UTF-8 character at the offset `*at`, and advances the offset. An invalid byte is read as U+FFFD. */
 static UChar32 read_rune(struct kap_str s, size_t *at)
 {
     uint32_t rune;
@@ -22,6 +24,7 @@ static void add_rune(struct kap_buf *b, UChar32 rune)
     kap_buf_addn(b, bytes, kap_utf8_encode((uint32_t)rune, bytes));
 }
 
+/* Sets `*ret` to `s` with `change` applied to each character. */
 static bool map_runes(struct kap_tcall *c, struct kap_str s, UChar32 (*change)(UChar32), struct kap_tvalue *ret)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
@@ -40,7 +43,7 @@ static KAP_T_FN(fn_to_lower)
     return map_runes(c, a[0].s, u_tolower, ret);
 }
 
-/* Go's strings.Title: the other letters of a word stay. */
+/* Prometheus' `title` capitalises the first letter of each word and keeps the others, like Go's strings.Title. */
 static KAP_T_FN(fn_title_initials)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
@@ -53,7 +56,8 @@ static KAP_T_FN(fn_title_initials)
     return kap_t_return_text(c, &b, ret);
 }
 
-/* Go's cases.Title: the other letters become small, and a single '.', ':' or apostrophe does not end a word. */
+/* Alertmanager's `title` capitalises the first letter of each word and lowers the others, like Go's cases.Title. A
+ * single '.', ':' or apostrophe, called a joiner here, does not end a word. */
 static KAP_T_FN(fn_title_words)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
@@ -87,6 +91,7 @@ static KAP_T_FN(fn_trim_space)
     return true;
 }
 
+/* `match PATTERN TEXT` tests whether a regular expression matches the text. */
 static KAP_T_FN(fn_match)
 {
     struct kap_regex *re = NULL;
@@ -98,6 +103,7 @@ static KAP_T_FN(fn_match)
     return ok;
 }
 
+/* `reReplaceAll PATTERN REPLACEMENT TEXT` replaces each match of a regular expression. */
 static KAP_T_FN(fn_replace_all)
 {
     KAP_AUTO_BUF struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
@@ -110,6 +116,7 @@ static KAP_T_FN(fn_replace_all)
     return ok && kap_t_return_text(c, &b, ret);
 }
 
+/* `safeHtml` and `safeUrl` mark a string as trusted, so that an HTML template inserts it as markup or as a URL. */
 static KAP_T_FN(fn_safe_html)
 {
     *ret = (struct kap_tvalue){ .kind = KAP_T_STRING, .content = KAP_T_SAFE_HTML, .s = a[0].s };
@@ -128,7 +135,8 @@ static KAP_T_FN(fn_url_unescape)
     return true;
 }
 
-/* Returns the host as Go's net.SplitHostPort does, for which any text is a port; if that fails, the whole text. */
+/* Splits "host:port" like Go's net.SplitHostPort, which accepts any text as the port, and returns the host. If `s` does
+ * not have that form, returns all of it and an empty port. */
 static struct kap_str split_host(struct kap_str s, struct kap_str *ret_port)
 {
     *ret_port = KAP_STR("");
@@ -152,6 +160,7 @@ static KAP_T_FN(fn_strip_port)
     return true;
 }
 
+/* `stripDomain "db1.example.com:9100"` returns "db1:9100". An IP address is returned unchanged. */
 static KAP_T_FN(fn_strip_domain)
 {
     struct kap_str port;
@@ -164,6 +173,8 @@ static KAP_T_FN(fn_strip_domain)
     return true;
 }
 
+/* The columns are: name, minimum and maximum number of arguments, implementation, template flags that enable the
+ * function, and number of leading arguments that must be strings. */
 const struct kap_tfn kap_t_string_functions[] = {
     { "match", 2, 2, fn_match, KAP_T_DIALECTS, 2 },
     { "reReplaceAll", 3, 3, fn_replace_all, KAP_T_DIALECTS, 3 },

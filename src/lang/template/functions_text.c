@@ -1,4 +1,6 @@
-/* The functions of templates that make texts. */
+/* Implements the template functions that format or escape text: Go's print, println, printf, html, js and urlquery, and
+ * Kapacitor's json and jsonCompact. KAP_T_FN (functions.h) defines a function with the call context `c`, the `n`
+ * arguments `a` and the result `ret`; it returns false after recording an error in `c`. */
 #include "lang/template/functions.h"
 
 #include "base/escape.h"
@@ -35,7 +37,8 @@ KAP_T_FN(kap_fn_printf)
     return kap_t_return_text(c, &b, ret);
 }
 
-/* What html, js and urlquery work on: a string as it is, else as print shows it. */
+/* Returns the text that html, js and urlquery escape: a single string argument unchanged, and otherwise the arguments
+ * as print formats them. */
 static struct kap_str join_args(struct kap_tcall *c, const struct kap_tvalue *a, size_t n)
 {
     if (n == 1 && a[0].kind == KAP_T_STRING)
@@ -70,6 +73,7 @@ KAP_T_FN(kap_fn_html)
     return kap_t_return_text(c, &b, ret);
 }
 
+/* Escapes the arguments for use inside a JavaScript string. */
 KAP_T_FN(kap_fn_js)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
@@ -97,11 +101,13 @@ KAP_T_FN(kap_fn_urlquery)
     return kap_t_return_text(c, &b, ret);
 }
 
+/* Sets `*ret` to the JSON of `v` followed by `suffix`. The result has the kind KAP_T_JS, so it is not quoted again
+ * inside an HTML script. */
 static bool return_json(struct kap_tcall *c, struct kap_tvalue v, const char *suffix, struct kap_tvalue *ret)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
-    kap_buf_reserve(&b, 1000); /* as much as the data of an event take */
-    (void)kap_t_json(v, &b);   /* a NaN is null: it costs no text */
+    kap_buf_reserve(&b, 1000); /* This is the typical size of an event's data. */
+    (void)kap_t_json(v, &b);   /* A NaN is written as null, so that the rest of the text is not lost. */
     kap_buf_adds(&b, suffix);
     if (!kap_t_return_text(c, &b, ret))
         return false;

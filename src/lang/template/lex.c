@@ -1,3 +1,6 @@
+/* Implements the lexer of Go's text/template language, which lex.h describes, with Go's error messages. It alternates
+ * between literal text and actions ("{{ .. }}"). Each lex function returns one token and moves `lx->at` past it;
+ * `start` is the offset of the token's first byte. */
 #include "lang/template/lex.h"
 
 #include "base/buf.h"
@@ -11,11 +14,13 @@ static bool is_space(char c)
     return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
+/* Returns true if the unread input starts with `text`. */
 static bool is_at(const struct lexer *lx, const char *text)
 {
     return kap_str_has_prefix(kap_strn(lx->text.p + lx->at, lx->text.n - lx->at), kap_str(text));
 }
 
+/* Returns a token for the source from `start` to the current position. */
 static struct token make_token(struct lexer *lx, enum token_kind kind, size_t start)
 {
     return (struct token){ .kind = kind, .pos = start, .text = kap_strn(lx->text.p + start, lx->at - start) };
@@ -23,12 +28,13 @@ static struct token make_token(struct lexer *lx, enum token_kind kind, size_t st
 
 static struct token lex_error(struct lexer *lx, size_t pos, const char *message)
 {
-    lx->at = lx->text.n; /* nothing follows an error */
+    lx->at = lx->text.n; /* No tokens follow an error. */
     lx->in_action = false;
     return (struct token){ .kind = TK_ERROR, .pos = pos, .text = kap_str(message) };
 }
 
-/* With the character at the lexer's position: "bad character U+0022 '"'". */
+/* Returns an error token whose message ends with the character at the current position, as in: bad character U+0022
+ * '"'. */
 static struct token lex_bad_character(struct lexer *lx, size_t pos, const char *message)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -39,12 +45,13 @@ static struct token lex_bad_character(struct lexer *lx, size_t pos, const char *
     return lex_error(lx, pos, lx->error_text);
 }
 
-/* "{{-" with a space trims the text before it. */
+/* Returns true at "{{-" followed by white space, which trims the white space before the action. */
 static bool is_at_trim_marker(const struct lexer *lx)
 {
     return is_at(lx, "{{-") && lx->at + 3 < lx->text.n && is_space(lx->text.p[lx->at + 3]);
 }
 
+/* Skips the white space after an action that ended with " -}}". */
 static void skip_trimmed(struct lexer *lx)
 {
     if (!lx->trim_next)
@@ -54,6 +61,8 @@ static void skip_trimmed(struct lexer *lx)
     lx->trim_next = false;
 }
 
+/* Reads literal text up to the next "{{". If there is none after trimming, returns TK_EOF, or an empty TK_LEFT which
+ * tells the caller that an action comes next. */
 static struct token lex_text(struct lexer *lx)
 {
     skip_trimmed(lx);
@@ -73,7 +82,8 @@ static struct token lex_text(struct lexer *lx)
     return (struct token){ .kind = TK_LEFT };
 }
 
-/* At "{{": true when it was a comment, which is skipped; *bad: it does not end. */
+/* Skips the comment action that begins at the current "{{". Returns false if the action is not a comment. If the
+ * comment is malformed, returns true and sets `*error`. */
 static bool skip_comment(struct lexer *lx, const char **error)
 {
     size_t p = lx->at + (is_at_trim_marker(lx) ? 4 : 2);
@@ -102,6 +112,7 @@ static bool skip_comment(struct lexer *lx, const char **error)
     return true;
 }
 
+/* Reads the "{{" that opens an action. If the action is a comment, skips all of it and returns an empty TK_TEXT. */
 static struct token lex_left(struct lexer *lx)
 {
     const char *error = NULL;
@@ -114,6 +125,7 @@ static struct token lex_left(struct lexer *lx)
     return make_token(lx, TK_LEFT, start);
 }
 
+/* Reads a string or character constant whose opening quote has been consumed. */
 static struct token lex_quoted(struct lexer *lx, size_t start, char quote)
 {
     const enum token_kind kind = quote == '\'' ? TK_CHARACTER : TK_STRING;
@@ -134,6 +146,7 @@ static struct token lex_quoted(struct lexer *lx, size_t start, char quote)
                                     : "unterminated character constant");
 }
 
+/* Returns true if the next character may follow an identifier, field or variable. */
 static bool is_at_word_end(const struct lexer *lx)
 {
     if (lx->at >= lx->text.n || is_space(lx->text.p[lx->at]) || strchr(".,|:()", lx->text.p[lx->at]))
@@ -157,6 +170,8 @@ static void skip_word(struct lexer *lx)
         lx->at++;
 }
 
+/* Reads the rest of a field, variable or identifier. An identifier (TK_WORD) may turn out to be a keyword, a boolean or
+ * nil. */
 static struct token lex_word(struct lexer *lx, size_t start, enum token_kind kind)
 {
     skip_word(lx);
@@ -174,6 +189,7 @@ static struct token lex_word(struct lexer *lx, size_t start, enum token_kind kin
     return tok;
 }
 
+/* Consumes the next byte if it is in `set`, and returns whether it was. */
 static bool accept(struct lexer *lx, const char *set)
 {
     const bool found = lx->at < lx->text.n && lx->text.p[lx->at] && strchr(set, lx->text.p[lx->at]);
@@ -181,7 +197,7 @@ static bool accept(struct lexer *lx, const char *set)
     return found;
 }
 
-/* False: letters follow. */
+/* Consumes a number in Go's syntax. Returns false if a letter or another identifier character follows it directly. */
 static bool scan_number(struct lexer *lx)
 {
     const char *digits = "0123456789_", *exponent = "eE";
@@ -211,7 +227,8 @@ static bool scan_number(struct lexer *lx)
     return !letter;
 }
 
-/* Go has complex numbers as well, "1+2i", which nothing here can use. */
+/* Reads a number. Go's complex numbers, such as "1+2i", are accepted as one token too, although the parser then rejects
+ * them. */
 static struct token lex_number(struct lexer *lx, size_t start)
 {
     lx->at = start;
@@ -226,6 +243,7 @@ static struct token lex_number(struct lexer *lx, size_t start)
     return lex_error(lx, start, lx->error_text);
 }
 
+/* Ends the action at its closing delimiter, which has `n` bytes: "}}", or "-}}" to trim the following text. */
 static struct token lex_right(struct lexer *lx, size_t start, size_t n)
 {
     lx->at = start + n;
@@ -236,6 +254,7 @@ static struct token lex_right(struct lexer *lx, size_t start, size_t n)
     return make_token(lx, TK_RIGHT, start);
 }
 
+/* Reads white space in an action, or the "-}}" that follows it. */
 static struct token lex_space(struct lexer *lx)
 {
     const size_t start = lx->at;
@@ -246,6 +265,7 @@ static struct token lex_space(struct lexer *lx)
     return make_token(lx, TK_SPACE, start);
 }
 
+/* Reads the operator or punctuation that begins with `c`, which has been consumed. */
 static struct token lex_symbol(struct lexer *lx, size_t start, char c)
 {
     switch (c) {
@@ -266,6 +286,7 @@ static struct token lex_symbol(struct lexer *lx, size_t start, char c)
     }
 }
 
+/* Reads the next token inside an action. */
 static struct token lex_action(struct lexer *lx)
 {
     const size_t start = lx->at;
@@ -300,7 +321,7 @@ struct token kap_template_next_token(struct lexer *lx)
             const struct token left = lex_left(lx);
             if (left.kind != TK_TEXT)
                 return left;
-            continue; /* a comment */
+            continue; /* A comment was skipped. */
         }
         const struct token text = lex_text(lx);
         if (text.kind != TK_LEFT)

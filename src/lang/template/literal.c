@@ -1,10 +1,13 @@
-/* Constants as Go writes them. */
+/* Converts the literals of a template to values: strings, characters, numbers and booleans in Go's syntax. parser.h
+ * describes the entry point kap_template_convert_literal(). The functions that convert a token return an error message,
+ * or NULL on success. */
 #include "lang/template/parser.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-/* One escape of a Go string after the backslash; *i moves behind it. */
+/* Decodes the escape sequence at the offset `*i`, which is just after its backslash. Appends the result and advances
+ * `*i`. Returns false if the sequence is invalid. */
 static bool decode_escape(struct kap_str s, size_t *i, struct kap_buf *b)
 {
     static const char from[] = "abfnrtv\\'\"", to[] = "\a\b\f\n\r\t\v\\'\"";
@@ -40,6 +43,8 @@ static bool decode_escape(struct kap_str s, size_t *i, struct kap_buf *b)
     return true;
 }
 
+/* Appends the content of a quoted literal, with its escapes decoded unless it is in backquotes. Returns false for an
+ * invalid escape. */
 static bool unquote(struct kap_str s, struct kap_buf *b)
 {
     const struct kap_str inner = kap_strn(s.p + 1, s.n - 2);
@@ -59,6 +64,8 @@ static bool unquote(struct kap_str s, struct kap_buf *b)
     return true;
 }
 
+/* Parses an integer with an optional sign, base prefix (0x, 0o, 0b or 0) and underscores. Returns false if `s` is not
+ * one or overflows. */
 static bool parse_integer(struct kap_str s, int64_t *ret)
 {
     char text[72];
@@ -69,7 +76,7 @@ static bool parse_integer(struct kap_str s, int64_t *ret)
         if (s.p[i] != '_')
             text[n++] = s.p[i];
         else if (i == 0 || !is_identifier_char(s.p[i - 1]) || i + 1 == s.n || kap_hex_digit(s.p[i + 1]) < 0)
-            return false; /* only between digits */
+            return false; /* An underscore must separate digits. */
     }
     text[n] = 0;
     const char *digits = text + (text[0] == '-' || text[0] == '+');
@@ -89,6 +96,7 @@ static bool parse_integer(struct kap_str s, int64_t *ret)
     return true;
 }
 
+/* Converts a character constant such as 'x' to its code point, which is an integer. */
 static const char *convert_character(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -110,6 +118,7 @@ static const char *convert_string(struct token tok, struct kap_arena *arena, str
     return NULL;
 }
 
+/* Converts a number to an integer or, if it has a fraction or an exponent, to a float. */
 static const char *convert_number(struct token tok, struct kap_arena *arena, struct kap_tvalue *ret)
 {
     struct kap_tvalue v = { .kind = KAP_T_INT };

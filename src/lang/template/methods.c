@@ -1,16 +1,22 @@
-/* The methods of times and durations. */
+/* Implements the methods of Go's time.Time and time.Duration that templates can call, such as {{ .Time.Format "15:04"
+ * }}, and looks methods up by name. KAP_T_METHOD (functions.h) defines a function with the call context `c`, the
+ * receiver `self`, the arguments `a` and the result `ret`; it returns false after recording an error in `c`. `self.i`
+ * is the time or duration in nanoseconds. */
 #include "lang/template/functions.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 #include "lang/template/times.h"
 
+/* Defines a method without arguments that returns the integer expression `value` as a value of the given kind. */
 #define INT_METHOD(name, kind_, value) \
     KAP_T_METHOD(name) \
     { \
         *ret = (struct kap_tvalue){ .kind = (kind_), .i = (value) }; \
         return true; \
     }
+
+/* Defines a method without arguments that returns the expression `value` as a float. */
 #define FLOAT_METHOD(name, value) \
     KAP_T_METHOD(name) \
     { \
@@ -80,7 +86,8 @@ KAP_T_METHOD(time_location)
     return true;
 }
 
-/* Years, months and days; what is too many for one goes into the next. */
+/* .AddDate YEARS MONTHS DAYS adds to the date in the time's zone. Excess months carry into the year, and excess days
+ * into the month. */
 KAP_T_METHOD(time_add_date)
 {
     struct kap_civil at = kap_t_split_time(self);
@@ -107,7 +114,8 @@ KAP_T_METHOD(time_go_string)
     return kap_t_return_text(c, &b, ret);
 }
 
-/* Go takes a constant such as 28800e9 for a duration. */
+/* Reads an argument as a duration in nanoseconds. Besides integers it accepts whole floats, because Go takes a constant
+ * such as 28800e9 as a duration. */
 static bool read_duration(struct kap_tcall *c, struct kap_tvalue v, int64_t *ret)
 {
     const bool is_whole = v.kind == KAP_T_FLOAT && v.f > -9e18 && v.f < 9e18 && (double)(int64_t)v.f == v.f;
@@ -155,6 +163,8 @@ KAP_T_METHOD(time_equal)
     return require_time(c, a[0]);
 }
 
+/* Sets `*ret` to the time or duration `self`, truncated to a multiple of `unit`, or rounded to the nearest one if
+ * `is_rounding` is set. The result is `self` if the unit is not positive, or if `self` is Go's zero time. */
 static bool truncate_or_round(struct kap_tcall *c, struct kap_tvalue self, struct kap_tvalue unit, bool is_rounding,
                               struct kap_tvalue *ret)
 {
@@ -181,6 +191,7 @@ KAP_T_METHOD(value_round)
     return truncate_or_round(c, self, a[0], true, ret);
 }
 
+/* The columns are: kind of the receiver, number of arguments, name and implementation. */
 static const struct kap_tmethod methods[] = {
     { KAP_T_TIME, 0, "Unix", time_unix },
     { KAP_T_TIME, 0, "UnixMilli", time_unix_milli },
@@ -229,7 +240,7 @@ const struct kap_tmethod *kap_tmethod_find(struct kap_tvalue of, struct kap_str 
     if (of.kind == KAP_T_MAP || of.kind == KAP_T_LIST)
         return kap_tmethod_find_alertmanager(of, name);
     if (of.kind == KAP_T_STRUCT)
-        return NULL; /* as most are that are asked for a field */
+        return NULL; /* Structs have no methods. They are the most common case, so skip the search. */
     for (size_t i = 0; i < KAP_COUNT(methods); i++)
         if (methods[i].receiver_kind == of.kind && kap_str_is(name, methods[i].name))
             return &methods[i];

@@ -1,12 +1,16 @@
+/* Prints a node of a template's syntax tree (internal.h) as source text, in the form that Go uses. Error messages quote
+ * it, as in: executing "id" at <.Tags.host>. */
 #include "base/buf.h"
 #include "lang/template/internal.h"
 
+/* Appends the node's field names, as in ".Tags.host". */
 static void print_path(struct kap_buf *b, const struct kap_tnode *n)
 {
     for (size_t i = 0; i < n->npath; i++)
         kap_buf_addf(b, ".%.*s", KAP_STR_ARG(n->path[i]));
 }
 
+/* Appends the commands of a pipeline or the operands of a command. An operand that is a pipeline gets parentheses. */
 static void print_items(struct kap_buf *b, const struct kap_tnode *n, const char *separator)
 {
     for (size_t i = 0; i < n->nitems; i++) {

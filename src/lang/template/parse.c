@@ -1,11 +1,15 @@
-/* The actions of Go's text/template language (package text/template/parse). */
+/* The top level of the recursive-descent parser for Go's text/template language: literal text, {{if}}, {{with}},
+ * {{range}}, {{template}}, {{block}} and {{define}}. It follows Go's package text/template/parse, including the error
+ * messages. pipeline.c parses the expressions inside actions, and parser.h has the parser's state. A parameter
+ * `context` names the current construct for error messages. */
 #include "lang/template/parser.h"
 
 #include "base/mem.h"
 
 static enum kap_status parse_text_or_action(struct template_parser *ps, struct kap_tnode **ret);
 
-/* Nodes up to {{end}} or {{else}}, which is *stop. */
+/* Parses texts and actions into `*list` up to the next {{end}} or {{else}}, which is consumed and returned in
+ * `*stop`. */
 static enum kap_status parse_list(struct template_parser *ps, struct kap_tnode **list, struct kap_tnode **stop)
 {
     *list = tp_new_node(ps, KAP_N_LIST, tp_peek_nonspace(ps).pos);
@@ -21,6 +25,8 @@ static enum kap_status parse_list(struct template_parser *ps, struct kap_tnode *
     return tp_fail(ps, "unexpected EOF");
 }
 
+/* Parses {{if}}, {{with}} or {{range}}, from after its keyword (`context`) through its {{end}}. Variables declared in
+ * it go out of scope there. */
 static enum kap_status parse_control(struct template_parser *ps, enum kap_tnode_kind kind, const char *context,
                                      size_t pos, struct kap_tnode **ret)
 {
@@ -34,7 +40,8 @@ static enum kap_status parse_control(struct template_parser *ps, enum kap_tnode_
     KAP_TRY(parse_list(ps, &n->body, &stop));
     ps->loops -= kind == KAP_N_RANGE;
     if (stop->kind == KAP_N_ELSE && stop->pipe == NULL && kap_str_is(stop->text, context)) {
-        /* {{else if}} or {{else with}}: an action of its own that shares the {{end}} */
+        /* {{else if}} or {{else with}} becomes a nested action in the else branch, which consumes the common
+         * {{end}}. */
         struct kap_tnode *inner = NULL;
         n->otherwise = tp_new_node(ps, KAP_N_LIST, stop->pos);
         KAP_TRY(parse_control(ps, kind, context, stop->pos, &inner));
@@ -50,12 +57,15 @@ static enum kap_status parse_control(struct template_parser *ps, enum kap_tnode_
     return KAP_OK;
 }
 
+/* Consumes the "}}" that must come next. */
 static enum kap_status expect_right(struct template_parser *ps, const char *context)
 {
     const struct token tok = tp_next_nonspace(ps);
     return tok.kind == TK_RIGHT ? KAP_OK : tp_unexpected(ps, tok, context);
 }
 
+/* Parses the rest of {{else}}. For {{else if ..}} and {{else with ..}} it stops after the second keyword, and stores
+ * that in the node's `text`. */
 static enum kap_status parse_else(struct template_parser *ps, size_t pos, struct kap_tnode **ret)
 {
     struct kap_tnode *n = tp_new_node(ps, KAP_N_ELSE, pos);
@@ -68,6 +78,7 @@ static enum kap_status parse_else(struct template_parser *ps, size_t pos, struct
     return expect_right(ps, "else");
 }
 
+/* Parses the quoted name in {{template}}, {{block}} or {{define}}. */
 static enum kap_status parse_template_name(struct template_parser *ps, const char *context, struct kap_str *ret)
 {
     const struct token tok = tp_next_nonspace(ps);
@@ -99,7 +110,8 @@ static bool is_blank(const struct kap_tnode *body)
     return true;
 }
 
-/* Of two definitions one must be blank, which the other replaces. */
+/* Registers the definition `d` under `name`. If the name is already defined, one of the two bodies must be blank, and
+ * the other one is kept. */
 static enum kap_status add_definition(struct template_parser *ps, struct kap_str name, struct kap_tdefine *d)
 {
     d->name = name;
@@ -119,7 +131,8 @@ static enum kap_status add_definition(struct template_parser *ps, struct kap_str
     return KAP_OK;
 }
 
-/* The body of {{define}} or {{block}}, with variables of its own. */
+/* Parses the body of {{define}} or {{block}} through its {{end}}, and registers it. The body cannot see the variables
+ * around it. */
 static enum kap_status parse_definition(struct template_parser *ps, struct kap_str name, const char *context)
 {
     struct kap_str saved[KAP_COUNT(ps->vars)];
@@ -143,6 +156,7 @@ static enum kap_status parse_definition(struct template_parser *ps, struct kap_s
     return KAP_OK;
 }
 
+/* Parses the rest of {{block "name" pipeline}}, which defines a template and calls it in the same place. */
 static enum kap_status parse_block(struct template_parser *ps, struct kap_tnode **ret)
 {
     struct kap_tnode *n = tp_new_node(ps, KAP_N_TEMPLATE, tp_peek_nonspace(ps).pos);
@@ -153,6 +167,7 @@ static enum kap_status parse_block(struct template_parser *ps, struct kap_tnode 
     return KAP_OK;
 }
 
+/* Parses the rest of an action that begins with the keyword `tok`. */
 static enum kap_status parse_keyword_action(struct template_parser *ps, struct token tok, struct kap_tnode **ret)
 {
     const struct kap_str word = tok.text;
@@ -177,10 +192,12 @@ static enum kap_status parse_keyword_action(struct template_parser *ps, struct t
     return expect_right(ps, "end");
 }
 
+/* Parses an action whose "{{" has been consumed. */
 static enum kap_status parse_action(struct template_parser *ps, struct kap_tnode **ret)
 {
     const struct token first = tp_next_nonspace(ps);
-    if (first.kind == TK_KEYWORD && !kap_str_is(first.text, "define")) /* that is at the top alone */
+    /* {{define}} is valid only at the top level, where try_parse_define() handles it. */
+    if (first.kind == TK_KEYWORD && !kap_str_is(first.text, "define"))
         return parse_keyword_action(ps, first, ret);
     tp_push_back(ps, first);
     *ret = tp_new_node(ps, KAP_N_ACTION, first.pos);
@@ -204,7 +221,8 @@ static enum kap_status parse_text_or_action(struct template_parser *ps, struct k
     return KAP_OK;
 }
 
-/* {{define "name"}} after the "{{"; false: something else, given back. */
+/* Parses a {{define "name"}} whose "{{", the token `left`, has been consumed. If the action is something else, sets
+ * `*found` to false and pushes the tokens back. */
 static enum kap_status try_parse_define(struct template_parser *ps, struct token left, bool *found)
 {
     const struct token tok = tp_next_nonspace(ps);

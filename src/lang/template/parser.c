@@ -1,9 +1,12 @@
+/* Helpers of the template parser, which parser.h describes: reading tokens with push-back, reporting errors with Go's
+ * messages, and allocating the nodes of the syntax tree. */
 #include "lang/template/parser.h"
-/* The definitions are below; the hints for the analyser are for their callers. */
+/* parser.h wraps these functions in macros for the static analyser. The macros must not apply to the definitions
+ * below. */
 #undef tp_fail
 #undef tp_unexpected
 
-/* --- tokens --- */
+/* --- Tokens --- */
 
 struct token tp_next(struct template_parser *ps)
 {
@@ -43,7 +46,7 @@ struct token tp_peek_nonspace(struct template_parser *ps)
     return tok;
 }
 
-/* --- messages --- */
+/* --- Error messages --- */
 
 size_t kap_template_line(const struct kap_template *t, size_t pos)
 {
@@ -74,6 +77,7 @@ enum kap_status tp_fail(struct template_parser *ps, const char *fmt, ...)
     return KAP_EINVAL;
 }
 
+/* Reports the message of a TK_ERROR token. If the action began on an earlier line, the message names that line too. */
 static enum kap_status report_lexer_error(struct template_parser *ps, struct token tok)
 {
     const size_t line = ps->action_pos == TP_NO_ACTION ? 0 : kap_template_line(ps->t, ps->action_pos);
@@ -97,7 +101,7 @@ enum kap_status tp_unexpected(struct template_parser *ps, struct token tok, cons
     return tp_fail(ps, "unexpected %s in %s", kap_buf_str(&quoted).p, context);
 }
 
-/* --- nodes --- */
+/* --- Nodes --- */
 
 struct kap_tnode *tp_new_node(struct template_parser *ps, enum kap_tnode_kind kind, size_t pos)
 {

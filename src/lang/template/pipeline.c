@@ -1,8 +1,14 @@
-/* What stands in an action: operands, commands of operands, and pipelines of commands. */
+/* Parses the expression inside a template action ("{{ .. }}") by recursive descent, with Go's error messages. parser.h
+ * has the parser's state. The grammar is:
+ *    pipeline = [declarations] command { "|" command }
+ *    command  = operand { space operand }
+ *    operand  = term { .Field }
+ *    term     = literal | function | . | nil | .Field | $variable | "(" pipeline ")" */
 #include "lang/template/parser.h"
 
 #include "base/mem.h"
 
+/* Appends the name of a ".Field" token, without its dot, to the node's path. */
 static void add_path(struct template_parser *ps, struct kap_tnode *n, struct kap_str field)
 {
     n->path = KAP_ARENA_GROW(ps->t->arena, n->path, n->npath);
@@ -43,7 +49,7 @@ static enum kap_status parse_parenthesized(struct template_parser *ps, struct ka
     return KAP_OK;
 }
 
-/* *ret NULL: no operand here. */
+/* Parses a term. If the next token does not begin one, leaves it unread and sets `*ret` to NULL. */
 static enum kap_status parse_term(struct template_parser *ps, struct kap_tnode **ret)
 {
     const struct token tok = tp_next_nonspace(ps);
@@ -75,6 +81,7 @@ static enum kap_status parse_term(struct template_parser *ps, struct kap_tnode *
     }
 }
 
+/* Parses a term and the fields that follow it, as in $x.Tags.host. Sets `*ret` to NULL if there is no term. */
 static enum kap_status parse_operand(struct template_parser *ps, struct kap_tnode **ret)
 {
     KAP_TRY(parse_term(ps, ret));
@@ -92,12 +99,13 @@ static enum kap_status parse_operand(struct template_parser *ps, struct kap_tnod
         *ret = tp_new_node(ps, KAP_N_CHAIN, n->pos);
         (*ret)->pipe = n;
     }
-    (*ret)->pos = tp_peek(ps).pos; /* where Go's messages place it */
+    (*ret)->pos = tp_peek(ps).pos; /* Go's error messages use the position of the first field after the term. */
     while (tp_peek(ps).kind == TK_FIELD)
         add_path(ps, *ret, tp_next(ps).text);
     return KAP_OK;
 }
 
+/* Parses the operands of one command. A following '|' is consumed, but "}}" and ')' are not. */
 static enum kap_status parse_command(struct template_parser *ps, struct kap_tnode **ret)
 {
     struct kap_tnode *cmd = tp_new_node(ps, KAP_N_COMMAND, tp_peek_nonspace(ps).pos);
@@ -122,7 +130,8 @@ static enum kap_status parse_command(struct template_parser *ps, struct kap_tnod
     return KAP_OK;
 }
 
-/* "$x :=", "$x =", and "$k, $v :=" in a range. */
+/* Parses the optional "$x :=" or "$x =" at the start of a pipeline, or "$k, $v :=" in a range. As in Go, an assignment
+ * to an undeclared variable is not a parse error; it is only recorded as the template's `possible_error`. */
 static enum kap_status parse_declarations(struct template_parser *ps, const char *context, struct kap_tnode *pipe)
 {
     while (tp_peek_nonspace(ps).kind == TK_VARIABLE) {
@@ -157,6 +166,7 @@ static enum kap_status parse_declarations(struct template_parser *ps, const char
     return KAP_OK;
 }
 
+/* Fails if the pipeline is empty, or if it pipes a value into a constant, the dot or nil. */
 static enum kap_status check_pipeline(struct template_parser *ps, const struct kap_tnode *pipe, const char *context)
 {
     if (pipe->nitems == 0)

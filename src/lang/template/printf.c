@@ -1,21 +1,32 @@
-/* Printf's formats: flags, widths and arguments of each verb. */
+/* Implements Go's fmt.Sprintf and fmt.Sprint for template values (kap_t_printf() and kap_t_print() in template.h). This
+ * file parses the format string: the flags, width, precision, argument index and verb (final letter) of each
+ * conversion. fmt_value() then formats the argument. As in Go, a faulty format does not fail, but puts a text such as
+ * "%!d(MISSING)" into the output. */
 #include "lang/template/fmt.h"
 
 #include <ctype.h>
 
+/* The conversion %v, which is the default format. */
 static const struct fmt_spec default_spec = { .verb = "v", .verb_n = 1 };
 
+/* The state of one printf call. */
 struct printer {
+    /* Integers and floats are not converted to suit the verb. */
     bool is_strict;
     struct kap_buf *out;
     struct kap_str format;
-    size_t i; /* in the format */
+    /* Offset of the next unread byte in `format`. */
+    size_t i;
     const struct kap_tvalue *args;
+    /* Number of arguments, and the index of the next one to use. */
     size_t nargs, next_arg;
+    /* `has_arg_index` is set once the format has used an index such as "[2]"; unused arguments are then not reported.
+     * `is_index_valid` is cleared if the current conversion has a faulty index. */
     bool has_arg_index, is_index_valid;
 };
 
-/* False: none, or one that is too large. */
+/* Reads a decimal number from the format. Returns false if there is none or it is too large. The latter also skips the
+ * rest of the format. */
 static bool read_number(struct printer *p, int *ret)
 {
     const size_t start = p->i;
@@ -29,7 +40,8 @@ static bool read_number(struct printer *p, int *ret)
     return p->i > start && n <= FMT_WIDTH_MAX;
 }
 
-/* "[3]": the next argument by its number, from 1; false: there is none. */
+/* Reads an optional index such as "[3]", which selects the next argument, counting from 1. Returns true if there is a
+ * well-formed one, even if it is out of range. */
 static bool read_index(struct printer *p)
 {
     if (p->i >= p->format.n || p->format.p[p->i] != '[')
@@ -64,7 +76,8 @@ static void read_flags(struct printer *p, struct fmt_spec *sp)
     }
 }
 
-/* The argument for a "*"; `least`: how small it may be. */
+/* Consumes a '*', and takes the width or precision from the next argument. If that is not an integer from `min` to
+ * FMT_WIDTH_MAX, appends `error_text` and returns false. */
 static bool read_star_argument(struct printer *p, int *ret, int min, const char *error_text)
 {
     p->i++;
@@ -81,7 +94,8 @@ static bool is_at(const struct printer *p, char c)
     return p->i < p->format.n && p->format.p[p->i] == c;
 }
 
-/* "[3]*.[2]*[1]f": an index is for the star behind it, or else for the verb; a number behind one is a mistake. */
+/* Reads the width, the precision and the argument indices, as in "[3]*.[2]*[1]f". An index applies to the '*' that
+ * follows it, or else to the verb. An index followed by a literal width or by the '.' is invalid. */
 static void read_width_and_precision(struct printer *p, struct fmt_spec *sp)
 {
     bool indexed = read_index(p);
@@ -113,6 +127,7 @@ static void read_width_and_precision(struct printer *p, struct fmt_spec *sp)
         read_index(p);
 }
 
+/* Parses the conversion that follows a '%', and appends its output. */
 static void print_conversion(struct printer *p)
 {
     struct fmt_spec sp = { .is_strict = p->is_strict };

@@ -1,3 +1,6 @@
+/* Implements the templates of Prometheus alerting rules (prometheus.h), and Prometheus' template functions for queries
+ * and links. KAP_T_FN (functions.h) defines a function with the call context `c`, the `n` arguments `a` and the result
+ * `ret`; it returns false after recording an error in `c`. */
 #include "lang/template/prometheus.h"
 
 #include "base/duration.h"
@@ -8,11 +11,14 @@
 
 #include <math.h>
 
+/* Go's type names for the result of a query and for one of its samples. */
 #define RESULT_TYPE "template.queryResult"
 #define SAMPLE_TYPE "*template.sample"
 
-/* --- queries: a template runs in a worker, which cannot wait for a store, so each result is empty --- */
+/* --- Query functions, which are stubs --- */
 
+/* `query EXPRESSION` always returns an empty result, because templates are rendered on a worker thread, which must not
+ * wait for a database. */
 static KAP_T_FN(fn_query)
 {
     *ret = kap_t_list(c->arena, RESULT_TYPE, NULL, 0);
@@ -25,7 +31,8 @@ static KAP_T_FN(fn_sort_by_label)
     return kap_t_require_type(c, a[1], RESULT_TYPE);
 }
 
-/* Prometheus fails for an empty result. A sample without labels and value keeps the rest of the text. */
+/* `first RESULT` returns a sample without labels and with the value NaN. Prometheus fails for an empty result, but that
+ * would lose the rest of the text. */
 static KAP_T_FN(fn_first)
 {
     struct kap_tpair *fields = KAP_ARENA_ARRAY(c->arena, struct kap_tpair, 2);
@@ -37,6 +44,7 @@ static KAP_T_FN(fn_first)
     return kap_t_require_type(c, a[0], RESULT_TYPE);
 }
 
+/* `label NAME SAMPLE` and `strvalue SAMPLE` return "", because the only sample has no labels. */
 static KAP_T_FN(fn_label)
 {
     *ret = kap_t_str(KAP_STR(""));
@@ -49,8 +57,9 @@ static KAP_T_FN(fn_value)
     return kap_t_require_type(c, a[0], SAMPLE_TYPE);
 }
 
-/* --- other functions --- */
+/* --- Other functions --- */
 
+/* `args A B ..` returns a map with the keys arg0, arg1 and so on, for passing several values to a template. */
 static KAP_T_FN(fn_args)
 {
     struct kap_tpair *pairs = KAP_ARENA_ARRAY(c->arena, struct kap_tpair, n);
@@ -60,6 +69,8 @@ static KAP_T_FN(fn_args)
     return true;
 }
 
+/* Sets `*ret` to the relative URL of an expression in Prometheus' web interface. `tab` is 0 for the graph and 1 for the
+ * table. */
 static bool return_link(struct kap_tcall *c, struct kap_str expression, int tab, struct kap_tvalue *ret)
 {
     struct kap_buf b = { .max = KAP_T_MAX_OUTPUT };
@@ -90,12 +101,14 @@ static KAP_T_FN(fn_external_url)
     return true;
 }
 
+/* `pathPrefix` returns the path of the external URL. */
 static KAP_T_FN(fn_path_prefix)
 {
     *ret = kap_t_str(kap_percent_decode(c->arena, kap_url_split(get_external_url(c->rule)).path, 0));
     return true;
 }
 
+/* `now` returns the time of the rule's evaluation in Unix seconds. */
 static KAP_T_FN(fn_now)
 {
     const int64_t ms = c->rule ? c->rule->time_ns / KAP_MS : 0;
@@ -103,6 +116,8 @@ static KAP_T_FN(fn_now)
     return true;
 }
 
+/* The columns are: name, minimum and maximum number of arguments (-1 for any), implementation, required template flag,
+ * and number of leading arguments that must be strings. */
 const struct kap_tfn kap_t_prometheus_functions[] = {
     { "args", 0, -1, fn_args, KAP_TEMPLATE_PROMETHEUS },
     { "externalURL", 0, 0, fn_external_url, KAP_TEMPLATE_PROMETHEUS },
@@ -119,9 +134,10 @@ const struct kap_tfn kap_t_prometheus_functions[] = {
     { 0 },
 };
 
-/* --- templates --- */
+/* --- Templates --- */
 
-/* The variables are declared before the text, as in Prometheus, so that errors name the same columns. */
+/* Prepends the declarations of $labels and the other variables to the text, exactly as Prometheus does, so that errors
+ * name the same columns. */
 enum kap_status kap_rule_template_new(struct kap_str alert, struct kap_str text, struct kap_template **ret,
                                       struct kap_error *err)
 {

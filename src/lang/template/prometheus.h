@@ -1,24 +1,32 @@
-/* The templates in labels and annotations of Prometheus' alerting rules, with $labels, $value, $externalLabels and $externalURL.
- * Ownership and threads: as in template.h. */
+/* Templates in the labels and annotations of Prometheus alerting rules, such as "{{ $labels.instance }} is down". They
+ * are Go templates (template.h) with Prometheus' functions and the variables $labels, $value, $externalLabels and
+ * $externalURL. The node that evaluates a rule expands them for its alerts. A template is read-only after parsing, so
+ * several threads may expand it at once. */
 #ifndef KAP_LANG_TEMPLATE_PROMETHEUS_H
 #define KAP_LANG_TEMPLATE_PROMETHEUS_H
 
 #include "lang/template/template.h"
 
+/* The data of one alert that a rule's template can use. All of it is borrowed. */
 struct kap_rule_data {
-    struct kap_tvalue labels, external_labels; /* from kap_t_tags() or kap_t_string_map() */
+    /* The maps for $labels and $externalLabels, made by kap_t_tags() or kap_t_string_map(). */
+    struct kap_tvalue labels, external_labels;
     struct kap_str external_url;
+    /* The value of the alert's sample, for $value. */
     double value;
-    int64_t time_ns; /* of the evaluation, for the function now */
+    /* Time of the rule's evaluation, which the template function `now` returns. */
+    int64_t time_ns;
 };
 
-/* `alert` is the name of the rule, for messages. kap_template_free() frees the result. */
+/* Parses a label or annotation. `alert` is the rule's name, for error messages. Release the result with
+ * kap_template_free(). */
 enum kap_status kap_rule_template_new(struct kap_str alert, struct kap_str text, struct kap_template **ret,
                                       struct kap_error *err);
-/* Appends the result to `out`. On failure it appends "<error expanding template: ..>" instead, as Prometheus does, and returns false. */
+/* Renders the template and appends the result to `out`. Intermediate strings are allocated in `scratch`. On failure it
+ * appends "<error expanding template: ..>" instead, as Prometheus does, and returns false. */
 bool kap_rule_template_expand(const struct kap_template *t, const struct kap_rule_data *data, struct kap_arena *scratch,
                               struct kap_buf *out);
-/* Does it call the function query, whose result is always empty here? */
+/* Returns true if the template calls the function `query`, which in this server always returns an empty result. */
 bool kap_rule_template_has_query(const struct kap_template *t);
 
 #endif

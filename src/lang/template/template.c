@@ -1,10 +1,14 @@
+/* Creates, checks and frees templates; template.h describes the interface. Parsed templates are reference-counted and
+ * kept in a global cache, because the many tasks of an installation have few different template texts. */
 #include "lang/template/template.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "lang/template/internal.h"
 #include "base/lock.h"
 
-/* *ret is set on failure as well, unless the text is too long: it knows the place then. */
+/* Parses a template, and prepares its escaping if it is HTML. Errors that would only occur in rendering are recorded in
+ * the template and do not fail the call. Unless the text is too long, `*ret` is set on failure too, so that the caller
+ * can read `error_pos`, and must then be freed. */
 static enum kap_status compile(const char *name, struct kap_str text, unsigned flags, struct kap_template **ret,
                                struct kap_error *err)
 {
@@ -32,11 +36,13 @@ static enum kap_status compile(const char *name, struct kap_str text, unsigned f
     return KAP_OK;
 }
 
-/* --- shared ones: the tasks of an installation have few different texts --- */
+/* --- The cache of shared templates --- */
 
+/* Guards `templates` and the reference count of each template. */
 static kap_mutex lock = KAP_MUTEX("template");
-static struct kap_map *templates; /* by make_key(); NULL: there are none */
+static struct kap_map *templates; /* The templates in use, by the key from make_key(). NULL while there are none. */
 
+/* Builds a template's cache key in `b` from its flags, name and text, and returns it. */
 static struct kap_str make_key(struct kap_buf *b, const char *name, struct kap_str text, unsigned flags)
 {
     kap_buf_addf(b, "%u %s", flags, name);
@@ -122,7 +128,7 @@ bool kap_template_is_constant(const struct kap_template *t, struct kap_str *ret)
     return true;
 }
 
-/* The last definition of a name counts; a block's body is one. */
+/* The list of definitions has one entry for each name, and includes the bodies of {{block}} actions. */
 struct kap_tnode *kap_template_find_body(const struct kap_template *t, struct kap_str name)
 {
     for (const struct kap_tdefine *d = t->defines; d; d = d->next)

@@ -1,3 +1,5 @@
+/* Implements calendar arithmetic for the time values of templates. times.h describes the functions, and how Go's zero
+ * time in the year 1 is represented by values near INT64_MIN. */
 #include "lang/template/times.h"
 
 #include "base/duration.h"
@@ -10,13 +12,15 @@ bool kap_t_is_in_year_one(int64_t time_ns)
     return time_ns < KAP_T_ZERO_TIME + 24 * KAP_HOUR;
 }
 
-/* Returns NULL, which is UTC, if the zone's file has gone since the function tz checked it. */
+/* Loads a time zone, which the caller frees. Returns NULL, which means UTC, if the zone's file has disappeared since
+ * the template function `tz` checked it. */
 static struct kap_tz *load_zone(const char *name)
 {
     struct kap_tz *tz = NULL;
     return kap_tz_new(kap_str(name), &tz, NULL) == KAP_OK ? tz : NULL;
 }
 
+/* Returns the offset from UTC and the abbreviation that the value's zone has at that time. */
 static struct kap_local_zone find_zone(struct kap_tvalue time)
 {
     struct kap_local_zone zone = { 0, "UTC" };
@@ -31,11 +35,13 @@ static struct kap_local_zone find_zone(struct kap_tvalue time)
     return zone;
 }
 
+/* Returns the date and time of day in a zone that is `ahead_s` seconds ahead of UTC. */
 static struct kap_civil split_in_zone(int64_t time_ns, int ahead_s)
 {
     if (!kap_t_is_in_year_one(time_ns))
         return kap_civil((int64_t)((uint64_t)time_ns + (uint64_t)(ahead_s * KAP_S)));
-    const int64_t year_2001_s = 978307200; /* the calendar repeats after 400 years */
+    /* The year 1 is out of range, so compute in 2001. The calendar repeats every 400 years. */
+    const int64_t year_2001_s = 978307200;
     struct kap_civil c = kap_civil(time_ns - KAP_T_ZERO_TIME + (year_2001_s + ahead_s) * KAP_S);
     c.year -= 2000;
     return c;
@@ -52,6 +58,7 @@ void kap_t_format_time(struct kap_buf *b, struct kap_tvalue time, struct kap_str
     kap_civil_format(b, split_in_zone(time.i, zone.ahead_s), layout, &zone);
 }
 
+/* Returns the true number of nanoseconds since 1970, which for a time in the year 1 needs more than 64 bits. */
 static __int128 widen_time(int64_t time_ns)
 {
     return kap_t_is_in_year_one(time_ns) ? (__int128)KAP_T_ZERO_TIME_S * KAP_S + (time_ns - KAP_T_ZERO_TIME) : time_ns;

@@ -1,3 +1,5 @@
+/* Builds the values that templates work on (`struct kap_tvalue`), reports their Go types and truth, and writes them as
+ * JSON the way Go's encoding/json does. template.h and internal.h describe the exported functions. */
 #include "base/buf.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -22,6 +24,7 @@ struct kap_tvalue kap_t_value(struct kap_value v)
     return (struct kap_tvalue){ .kind = KAP_T_NIL };
 }
 
+/* Returns a map that uses the array `v` without copying it. The keys must be sorted and unique. */
 static struct kap_tvalue wrap_sorted_pairs(struct kap_arena *a, const char *type, bool has_string_values,
                                            const struct kap_tpair *v, size_t n)
 {
@@ -39,6 +42,7 @@ struct kap_tvalue kap_t_tags(struct kap_arena *a, const struct kap_tags *t)
     return wrap_sorted_pairs(a, "map[string]string", true, v, n);
 }
 
+/* A pair with its original index, which keeps equal keys in their order during sorting. */
 struct indexed_pair {
     struct kap_tpair pair;
     size_t index;
@@ -224,6 +228,7 @@ static void write_json_object(struct kap_json *j, const struct kap_tpair *v, siz
     kap_json_object_end(j);
 }
 
+/* Returns true if Go's tag option "omitempty" omits the value. */
 static bool is_empty(struct kap_tvalue v)
 {
     switch (v.kind) {
@@ -233,6 +238,8 @@ static bool is_empty(struct kap_tvalue v)
     }
 }
 
+/* Writes a struct as an object. If it has Go JSON tags, they rename its fields, and omit those tagged "-" and empty
+ * ones tagged ",omitempty". */
 static void write_json_struct(struct kap_json *j, const struct kap_tstruct *st)
 {
     if (!st->json) {

@@ -1,4 +1,6 @@
-/* Statements, and the graph that they make. */
+/* Implements kap_tick_eval() of tick.h, which builds a task's graph from a parsed TICKscript. It defines the root node
+ * `stream` or `batch`, executes the statements in order, and checks the result. The caller may supply values for the
+ * script's variables, as a task does for its template. Expressions are evaluated in eval_expr.c. */
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -8,6 +10,7 @@
 
 #include <stdio.h>
 
+/* The default templates of a deadman, the alert for data that stop arriving. */
 #define DEADMAN_ID "{{ .Group }}:NODE_NAME for task '{{ .TaskName }}'"
 #define DEADMAN_MESSAGE \
     "{{ .ID }} is {{ if eq .Level \"OK\" }}alive{{ else }}dead{{ end }}: " \
@@ -19,6 +22,7 @@ const struct kap_deadman kap_deadman_default = {
     .message = { DEADMAN_MESSAGE, sizeof DEADMAN_MESSAGE - 1 },
 };
 
+/* Adds a name with a copy of `v` to the scope. */
 static void define_name(struct eval *x, struct kap_str name, const struct value *v)
 {
     struct value *copy = KAP_ARENA_NEW(x->draft, struct value);
@@ -26,6 +30,7 @@ static void define_name(struct eval *x, struct kap_str name, const struct value 
     (void)kap_map_put(x->scope, name, copy);
 }
 
+/* Joins the lines of the comment above a variable, which serve as its description. */
 static struct kap_str make_description(struct eval *x, const struct kap_comment *c)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -37,6 +42,7 @@ static struct kap_str make_description(struct eval *x, const struct kap_comment 
     return kap_arena_str(x->draft, kap_buf_str(&text));
 }
 
+/* Converts a supplied variable to a value. Fails unless it `matches` the declared type, whose name is `expected`. */
 static enum kap_status convert_supplied_var(struct eval *x, const struct kap_tick_var *supplied, const char *expected,
                                             bool matches, struct value *ret)
 {
@@ -51,11 +57,13 @@ static enum kap_status convert_supplied_var(struct eval *x, const struct kap_tic
     return KAP_OK;
 }
 
+/* Returns the value that the caller supplied for a variable, or NULL. */
 static const struct kap_tick_var *find_supplied_var(const struct eval *x, struct kap_str name)
 {
     return x->opt->vars ? kap_tick_vars_find(x->opt->vars, name) : NULL;
 }
 
+/* Executes `var name = expr`. The expression is the default, which a supplied value of the same type overrides. */
 static enum kap_status eval_var(struct eval *x, const struct kap_tick_stmt *s)
 {
     struct value v;
@@ -76,6 +84,7 @@ static enum kap_status eval_var(struct eval *x, const struct kap_tick_stmt *s)
     return KAP_OK;
 }
 
+/* Executes `var name type`. A value must be supplied, unless the script is evaluated as a template. */
 static enum kap_status eval_typed_var(struct eval *x, const struct kap_tick_stmt *s)
 {
     enum kap_var_type type;
@@ -107,7 +116,8 @@ static enum kap_status eval_stmt(struct eval *x, const struct kap_tick_stmt *s)
     return KAP_OK;
 }
 
-/* Regexes and lambdas among the given values are checked first, those of unknown names too. */
+/* Checks that the regexes and lambdas among the supplied values can be parsed, even those that the script does not
+ * use. */
 static enum kap_status check_supplied_vars(struct eval *x)
 {
     for (size_t i = 0; x->opt->vars && i < x->opt->vars->n; i++) {
@@ -122,13 +132,14 @@ static enum kap_status check_supplied_vars(struct eval *x)
     return KAP_OK;
 }
 
-/* Given values that no var of the script takes: a misspelt one leaves the default in force. */
+/* Warns about supplied values for which the script has no variable. A misspelt name would silently leave the default in
+ * force. */
 static void warn_about_unknown_vars(struct eval *x)
 {
     const struct kap_tick_vars *supplied = x->opt->vars, *declared = x->vars;
     KAP_AUTO_FREE const char **names = KAP_ARRAY(const char *, declared->n + 1);
     for (size_t i = 0; i < declared->n; i++)
-        names[i] = declared->v[i].name.p; /* terminated, as all of the arena's */
+        names[i] = declared->v[i].name.p; /* Strings in an arena are NUL-terminated. */
     for (size_t i = 0; supplied && x->opt->warn && i < supplied->n; i++) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         if (kap_map_get(x->scope, supplied->v[i].name))
@@ -141,8 +152,9 @@ static void warn_about_unknown_vars(struct eval *x)
     }
 }
 
-/* ---- the whole ---- */
+/* --- The whole script --- */
 
+/* Creates the root node, and defines it under the name `stream` or `batch`. */
 static enum kap_status add_source(struct eval *x, struct kap_graph_node **ret)
 {
     const char *name = x->graph->type == KAP_TASK_BATCH ? "batch" : "stream";
@@ -155,7 +167,7 @@ static enum kap_status add_source(struct eval *x, struct kap_graph_node **ret)
     return KAP_OK;
 }
 
-/* [deadman] global: one at the source of every task. */
+/* Adds a deadman alert to the root node, as the setting `global` of [deadman] demands for every task. */
 static enum kap_status add_global_deadman(struct eval *x, struct kap_graph_node *source)
 {
     const struct kap_arg args[] = {
@@ -191,7 +203,7 @@ static enum kap_status eval_script(struct eval *x, const struct kap_tick_script 
     return kap_precheck_nodes(x);
 }
 
-/* The name that a chain starts from. */
+/* Returns the identifier that the statement's chain starts from, or NULL if it is not such a chain. */
 static const struct kap_expr *find_chain_root(const struct kap_tick_stmt *stmt)
 {
     const struct kap_expr *e = stmt->expr;
@@ -200,7 +212,8 @@ static const struct kap_expr *find_chain_root(const struct kap_tick_stmt *stmt)
     return e && e != stmt->expr && e->kind == KAP_EXPR_IDENTIFIER ? e : NULL;
 }
 
-/* "Stream|from()", or both in one script. */
+/* Writes the hint for a script whose task type is unclear: it misspells the root ("Stream|from()"), uses both roots, or
+ * has none. */
 static void set_task_type_hint(const struct kap_tick_script *s, struct kap_tick_hint *hint)
 {
     static const char *const sources[] = { "stream", "batch" };
@@ -239,7 +252,8 @@ enum kap_status kap_tick_eval(struct kap_tick_script *s, const struct kap_tick_o
         return kap_fail(err, KAP_EINVAL, "invalid task type: invalid");
     }
     struct eval x = { .opt = opt,
-                      .graph = kap_graph_new_for(type, kap_arena_bytes(s->arena) / 2), /* of the tree, mostly */
+                      /* The graph consists mostly of copies of parts of the syntax tree. */
+                      .graph = kap_graph_new_for(type, kap_arena_bytes(s->arena) / 2),
                       .scope = kap_map_new(),
                       .vars = &found,
                       .hint = hint ? hint : &own_hint,

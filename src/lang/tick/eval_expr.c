@@ -1,4 +1,7 @@
-/* Expressions of a script: names, operators, calls and chains of them. */
+/* Evaluates the expressions of a TICKscript while its graph is built: names, operators, lists, function calls, and
+ * chains of method calls such as stream|from().measurement('cpu'). One method call with its operator is a "link" of the
+ * chain, and is applied to the graph by kap_bind_call(). eval.h declares the entry points. Error texts follow Kapacitor
+ * 1.5.7. */
 #include "lang/tick/eval.h"
 
 #include "base/buf.h"
@@ -10,7 +13,7 @@
 
 #include <stdio.h>
 
-/* ---- names ---- */
+/* --- Names --- */
 
 static int compare_names(const void *a, const void *b)
 {
@@ -18,9 +21,10 @@ static int compare_names(const void *a, const void *b)
     return kap_str_cmp(*x, *y);
 }
 
+/* Fails for an undefined name. The message lists the names in scope, and the hint suggests the most similar one. */
 static enum kap_status fail_undefined_name(struct eval *x, struct kap_str name, const struct kap_expr *at)
 {
-    const size_t n = kap_map_len(x->scope) + 1; /* and the function time() */
+    const size_t n = kap_map_len(x->scope) + 1; /* One more for the function time(). */
     KAP_AUTO_FREE struct kap_str *names = KAP_ARRAY(struct kap_str, n);
     KAP_AUTO_FREE const char **terminated = KAP_ARRAY(const char *, n);
     size_t i = 0, found = 0;
@@ -50,16 +54,16 @@ enum kap_status kap_eval_look_up(struct eval *x, struct kap_str name, const stru
     return KAP_OK;
 }
 
-/* Evaluates to something that is not a bare name. */
+/* Evaluates an expression, and looks the result up if it is a bare name. */
 static enum kap_status eval_value(struct eval *x, const struct kap_expr *e, struct value *ret)
 {
     KAP_TRY(kap_eval_expr(x, e, ret));
     return ret->is_name ? kap_eval_look_up(x, ret->name, e, ret) : KAP_OK;
 }
 
-/* ---- operators ---- */
+/* --- Operators and lists --- */
 
-/* As Go prints the value of an interface. */
+/* Appends a value for an error message, as Go's %v prints it. */
 static void format_go_value(struct kap_buf *b, const struct kap_arg *a)
 {
     if (a->kind != KAP_ARG_VALUE) {
@@ -106,7 +110,7 @@ static enum kap_status eval_unary(struct eval *x, const struct kap_expr *e, stru
 static enum kap_status eval_list(struct eval *x, const struct kap_expr *e, struct value *ret)
 {
     struct kap_arg *list = KAP_ARENA_ARRAY(x->draft, struct kap_arg, e->nargs);
-    size_t nodes = 0; /* lists of lists of vars grow by doubling */
+    size_t nodes = 0; /* The total size is limited, as lists made of other lists can double with each variable. */
     for (size_t i = 0; i < e->nargs; i++) {
         struct value v = { 0 };
         KAP_TRY(eval_value(x, e->args[i], &v));
@@ -122,7 +126,7 @@ static enum kap_status eval_list(struct eval *x, const struct kap_expr *e, struc
     return KAP_OK;
 }
 
-/* ---- calls ---- */
+/* --- Calls and chains --- */
 
 static enum kap_status eval_args(struct eval *x, const struct kap_expr *call, const struct kap_arg **ret, size_t *n);
 
@@ -133,7 +137,6 @@ static enum kap_status fail_unknown_function(struct eval *x, const struct kap_ex
                     KAP_STR_ARG(e->name));
 }
 
-/* Functions of lambdas are for expressions: by themselves they are no argument. */
 enum kap_status kap_eval_arg(struct eval *x, const struct kap_expr *e, struct value *ret)
 {
     const struct kap_arg *args;
@@ -144,7 +147,7 @@ enum kap_status kap_eval_arg(struct eval *x, const struct kap_expr *e, struct va
     return fail_unknown_function(x, e);
 }
 
-/* One list as the only argument stands for its items. */
+/* Evaluates the arguments of a call into the draft arena. A list that is the only argument is replaced by its items. */
 static enum kap_status eval_args(struct eval *x, const struct kap_expr *call, const struct kap_arg **ret, size_t *n)
 {
     struct kap_arg *args = KAP_ARENA_ARRAY(x->draft, struct kap_arg, call->nargs);
@@ -159,6 +162,7 @@ static enum kap_status eval_args(struct eval *x, const struct kap_expr *call, co
     return KAP_OK;
 }
 
+/* Evaluates time(interval) or time(interval, offset), an argument of groupBy(). */
 static enum kap_status eval_time(struct eval *x, const struct kap_expr *e, struct value *ret)
 {
     const struct kap_arg *args;
@@ -179,6 +183,7 @@ static enum kap_status eval_time(struct eval *x, const struct kap_expr *e, struc
     return KAP_OK;
 }
 
+/* Evaluates a call that is not a method: time(), or a function of lambda expressions with constant arguments. */
 static enum kap_status eval_function(struct eval *x, const struct kap_expr *e, struct value *ret)
 {
     if (kap_str_is(e->name, "time"))
@@ -195,7 +200,7 @@ static enum kap_status eval_function(struct eval *x, const struct kap_expr *e, s
     return st;
 }
 
-/* node.property without parentheses: its value. */
+/* Evaluates `node.property` without parentheses, which yields the property's current value. */
 static enum kap_status read_property(struct eval *x, const struct kap_expr *link, const struct value *on,
                                      struct value *ret)
 {
@@ -220,6 +225,7 @@ static enum kap_status read_property(struct eval *x, const struct kap_expr *link
                     shown.p, KAP_STR_ARG(link->right->name));
 }
 
+/* Applies one link of a chain to the node in `v`, and replaces `v` by the result. */
 static enum kap_status eval_link(struct eval *x, const struct kap_expr *link, struct value *v)
 {
     const struct kap_expr *right = link->right;
@@ -254,7 +260,8 @@ static enum kap_status eval_link(struct eval *x, const struct kap_expr *link, st
     return KAP_OK;
 }
 
-/* f(..) with something behind it: no function gives a node, so the link will say what is wrong, whatever f is. */
+/* Evaluates a chain's start that is a call, as in f(..)|g(). No function returns a node, so this only evaluates the
+ * arguments and yields a placeholder, for which eval_link() then reports the error. */
 static enum kap_status eval_call_at_chain_start(struct eval *x, const struct kap_expr *call, struct value *ret)
 {
     const struct kap_arg *args;
@@ -283,7 +290,7 @@ enum kap_status kap_eval_expr(struct eval *x, const struct kap_expr *e, struct v
     case KAP_EXPR_LITERAL:
         kap_eval_own_regex(x, e->value);
         *ret = wrap_value(e->value, e);
-        if (e->value.type == KAP_STRING) /* the draft may outlive the script */
+        if (e->value.type == KAP_STRING) /* Copy the string, as the draft arena may outlive the parsed script. */
             ret->arg.value.s = kap_arena_str(x->draft, e->value.s);
         return KAP_OK;
     case KAP_EXPR_STAR: *ret = (struct value){ .arg = { .kind = KAP_ARG_STAR, .at = e }, .handler = -1 }; return KAP_OK;

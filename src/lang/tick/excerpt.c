@@ -1,3 +1,6 @@
+/* Shows users where a TICKscript error is. Given the script and the error message, kap_tick_error_excerpt() prints the
+ * line with a caret, and kap_tick_find_mistake() returns the range for an editor (both in tick.h). They also propose
+ * corrections for syntax from other languages, such as && for AND. A parameter `at` is a byte offset in the line. */
 #include "base/buf.h"
 #include "lang/lambda/regex.h"
 #include "lang/tick/lex.h"
@@ -5,9 +8,9 @@
 
 #include <stdio.h>
 
-#define EXCERPT_BYTES 160 /* of a long line */
+#define EXCERPT_BYTES 160 /* Maximum number of bytes shown of a long line. */
 
-/* The number after `word`, which must come at *p; moves *p behind it. */
+/* If `*p` starts with `word` and a number, stores the number in `ret`, advances `*p` past it, and returns true. */
 static bool parse_number_after(const char **p, const char *word, int *ret)
 {
     const size_t n = strlen(word);
@@ -24,6 +27,7 @@ static bool parse_number_after(const char **p, const char *word, int *ret)
     return true;
 }
 
+/* Extracts the first "line N char M" from a message. Returns false if there is none, or if a number is 0. */
 static bool find_position(const char *message, int *line, int *character)
 {
     for (const char *p = message; (p = strstr(p, "line ")) != NULL; p++) {
@@ -40,7 +44,8 @@ static bool find_position(const char *message, int *line, int *character)
     return false;
 }
 
-/* The reference's message about an invalid regular expression has no place. The parser stops at the first such one. */
+/* If the message is about an invalid regex, finds its position, which the text of Kapacitor 1.5.7 does not include. It
+ * is the first regex of the script that does not compile, because the parser stops there. */
 static bool find_invalid_regex(struct kap_str script, const char *message, int *line, int *character)
 {
     if (!strstr(message, "parser: error parsing regexp"))
@@ -61,6 +66,7 @@ static bool find_invalid_regex(struct kap_str script, const char *message, int *
     return false;
 }
 
+/* Stores the line with this number, counted from 1, in `ret`. Returns false if the script is shorter. */
 static bool find_line(struct kap_str script, int line, struct kap_str *ret)
 {
     while (--line > 0) {
@@ -80,7 +86,7 @@ static bool is_word_char(char c)
     return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '_';
 }
 
-/* What other languages write there, and what this one does. */
+/* Spellings from other languages, and their equivalents in TICKscript. */
 static const struct spelling {
     const char *foreign, *tickscript;
 } spellings[] = {
@@ -88,6 +94,7 @@ static const struct spelling {
     { "=", "==" },   { "#", "//" },  { "true", "TRUE" }, { "false", "FALSE" },
 };
 
+/* Returns the entry of `spellings` whose foreign spelling starts at `at`, or NULL. */
 static const struct spelling *find_foreign_spelling(struct kap_str line, size_t at)
 {
     for (size_t i = 0; i < sizeof spellings / sizeof *spellings; i++) {
@@ -100,12 +107,14 @@ static const struct spelling *find_foreign_spelling(struct kap_str line, size_t 
     return NULL;
 }
 
+/* Returns true if `at` is the second character of "<>", SQL's operator for "not equal". */
 static bool is_sql_not_equal(struct kap_str line, size_t at)
 {
     return at > 0 && at < line.n && line.p[at] == '>' && line.p[at - 1] == '<';
 }
 
-/* The form that other languages have there, where this one has another; NULL: none. */
+/* Returns advice if the text at `at` is syntax of another language, and NULL otherwise. The advice is either a whole
+ * phrase or, if it has no space, only the correct spelling. */
 static const char *advise_on_foreign_syntax(struct kap_str line, size_t at)
 {
     const bool follows_digit = at > 0 && at < line.n && line.p[at - 1] >= '0' && line.p[at - 1] <= '9';
@@ -117,7 +126,8 @@ static const char *advise_on_foreign_syntax(struct kap_str line, size_t at)
     return spelling ? spelling->tickscript : NULL;
 }
 
-/* The word, text or sign that begins there. */
+/* Returns the length of the word, quoted string or symbol that starts at `at`. A method name includes its leading
+ * operator. */
 static size_t measure_token(struct kap_str line, size_t at)
 {
     const char c = at < line.n ? line.p[at] : ' ';
@@ -130,7 +140,8 @@ static size_t measure_token(struct kap_str line, size_t at)
     return to > at ? to - at : 1;
 }
 
-/* The word that a hint such as "did you mean |from(..)?" proposes. */
+/* Returns the replacement that a hint proposes, such as "|from" for "did you mean |from(..)?", or "" if there is
+ * none. */
 static struct kap_str extract_suggestion(const char *hint)
 {
     static const char before[] = "did you mean ";
@@ -158,7 +169,7 @@ void kap_tick_find_mistake(struct kap_str script, const char *message, const str
     const struct spelling *spelling = strstr(message, "parser: unexpected ") ? find_foreign_spelling(line, at) : NULL;
     ret->length = measure_token(line, at);
     if (correction.n && !is_word_char(correction.p[0]) && at > 0 && is_word_char(line.p[at])) {
-        at--; /* the sign in front of the name is a part of it */
+        at--; /* The correction begins with an operator, so the range must include the one before the name. */
         ret->length++;
     } else if (spelling) {
         correction = kap_str(spelling->tickscript);
@@ -185,13 +196,13 @@ bool kap_tick_error_excerpt(struct kap_buf *out, struct kap_str script, const ch
     const size_t at = (size_t)character - 1;
     if (at > EXCERPT_BYTES / 2)
         from = at - EXCERPT_BYTES / 2;
-    while (from > 0 && ((unsigned char)text.p[from] & 0xC0) == 0x80) /* not within a character */
+    while (from > 0 && ((unsigned char)text.p[from] & 0xC0) == 0x80) /* Do not start inside a UTF-8 character. */
         from--;
     const struct kap_str shown = kap_utf8_cut(kap_strn(text.p + from, text.n - from), EXCERPT_BYTES);
     kap_buf_addf(out, "%5d | %.*s\n      | ", line, KAP_STR_ARG(shown));
     for (size_t i = from; i < at; i++) {
         const unsigned char c = (unsigned char)text.p[i];
-        if ((c & 0xC0) != 0x80) /* one column for each character; tabs stay tabs */
+        if ((c & 0xC0) != 0x80) /* Pad with one column for each character, and keep tabs. */
             kap_buf_addc(out, c == '\t' ? '\t' : ' ');
     }
     kap_buf_adds(out, "^\n");

@@ -1,12 +1,19 @@
+/* Parses the expressions of TICKscript by recursive descent (parser.h). A function that fails records the error in the
+ * parser and returns NULL or false. The grammar is roughly:
+ *   expression = "lambda:" operation | list | chain | operation
+ *   chain      = (identifier | call) { ("|" | "." | "@") (call | identifier) }
+ *   operation  = primary { operator primary }
+ *   primary    = literal | reference | identifier | call | "(" operation ")" | ("!" | "-") primary */
 #include "lang/tick/parser.h"
 
 #include "base/mem.h"
 
 static struct kap_expr *parse_primary(struct tick_parser *p);
 
-/* ---- calls, lists ---- */
+/* --- Calls and lists --- */
 
-/* Items up to the closing token, parted by commas; one at the end is fine. */
+/* Parses comma-separated items with `item` into the arguments of `into`, up to and including the token `close`. A
+ * trailing comma is allowed. */
 static bool parse_items(struct tick_parser *p, enum kap_token_type close,
                         struct kap_expr *(*item)(struct tick_parser *p), struct kap_expr *into)
 {
@@ -24,6 +31,7 @@ static bool parse_items(struct tick_parser *p, enum kap_token_type close,
     return tick_expect(p, close);
 }
 
+/* Parses name(..), using `argument` to parse each argument. */
 static struct kap_expr *parse_call(struct tick_parser *p, struct kap_expr *(*argument)(struct tick_parser *p))
 {
     struct kap_expr *e = tick_parse_identifier(p);
@@ -59,13 +67,14 @@ static struct kap_expr *parse_list(struct tick_parser *p)
     return e;
 }
 
-/* ---- operators ---- */
+/* --- Operators --- */
 
 static bool is_operator(const struct kap_tick_token *t)
 {
     return t->type == KAP_TOKEN_OPERATOR;
 }
 
+/* Returns the precedence of a binary operator. A higher number binds more tightly. */
 static int get_precedence(enum kap_op op)
 {
     switch (op) {
@@ -85,6 +94,7 @@ static int get_precedence(enum kap_op op)
     }
 }
 
+/* Builds the node for `left op right`. Returns NULL if the tree becomes too deep. */
 static struct kap_expr *make_binary(struct tick_parser *p, const struct kap_tick_token *op, struct kap_expr *left,
                                     struct kap_expr *right, const struct kap_comment *comment)
 {
@@ -98,7 +108,8 @@ static struct kap_expr *make_binary(struct tick_parser *p, const struct kap_tick
     return tick_check_depth(p, e);
 }
 
-/* Operator-precedence parsing; all operators are left-associative. */
+/* Parses the binary operators of at least precedence `min` that follow `left`, by precedence climbing. All are
+ * left-associative. */
 static struct kap_expr *parse_operators(struct tick_parser *p, struct kap_expr *left, int min)
 {
     while (left && is_operator(tick_peek(p)) && get_precedence(tick_peek(p)->op) >= min) {
@@ -120,13 +131,15 @@ struct kap_expr *tick_last_operand(struct kap_expr *e)
     return e;
 }
 
-/* Behind these the lexer expects no operator, unless a parenthesis closes between them. */
+/* Returns false if `e` ends with a star or a regex without parentheses. The lexer expects no operator after these
+ * tokens. */
 static bool can_precede_operator(struct kap_expr *e)
 {
     e = tick_last_operand(e);
     return e->parens || !(e->kind == KAP_EXPR_STAR || (e->kind == KAP_EXPR_LITERAL && e->value.type == KAP_REGEX));
 }
 
+/* Parses an operation in parentheses. `parens` is set only where the formatter must print them again. */
 static struct kap_expr *parse_parenthesised(struct tick_parser *p)
 {
     tick_next(p);
@@ -183,6 +196,7 @@ static struct kap_expr *parse_primary_unchecked(struct tick_parser *p)
         "\"number\",\"string\",\"duration\",\"identifier\",\"TRUE\",\"FALSE\",\"==\",\"(\",\"-\",\"!\"");
 }
 
+/* Parses one operand, and enforces the nesting limit that bounds the recursion. */
 static struct kap_expr *parse_primary(struct tick_parser *p)
 {
     if (++p->nesting > KAP_TICK_NESTING)
@@ -197,8 +211,10 @@ struct kap_expr *tick_parse_operation(struct tick_parser *p)
     return parse_operators(p, parse_primary(p), 0);
 }
 
-/* ---- chains ---- */
+/* --- Chains --- */
 
+/* Parses the method calls that follow `left`. Each becomes a KAP_EXPR_CHAIN node with the chain so far as its left
+ * side. */
 static struct kap_expr *parse_chain(struct tick_parser *p, struct kap_expr *left)
 {
     while (left) {
@@ -216,7 +232,7 @@ static struct kap_expr *parse_chain(struct tick_parser *p, struct kap_expr *left
         e->right = is_call ? parse_call(p, tick_parse_expression) : tick_parse_identifier(p);
         if (!e->right)
             return NULL;
-        /* The left side of a chain is walked in a loop, so it adds no depth. */
+        /* The left side of a chain is walked in a loop and not recursively, so it adds no depth. */
         e->depth = KAP_MAX(left->kind == KAP_EXPR_CHAIN ? left->depth : left->depth + 1, e->right->depth + 1);
         left = tick_check_depth(p, e);
     }
@@ -234,6 +250,8 @@ const struct kap_expr **kap_tick_list_links(const struct kap_expr *chain, size_t
     return links;
 }
 
+/* Returns true if this token shows that the identifier or call before it is not an operand: the token either continues
+ * a chain or starts the next statement. */
 static bool is_chain_or_statement_next(enum kap_token_type type)
 {
     return type == KAP_TOKEN_DOT || type == KAP_TOKEN_PIPE || type == KAP_TOKEN_AT || type == KAP_TOKEN_VAR ||

@@ -1,8 +1,12 @@
+/* Prints a parsed TICKscript in its canonical layout (kap_tick_format() in tick.h). Each method of a chain gets its own
+ * line, indented by one step after | or @ and by two after a dot. Comments are kept, and so are line breaks in calls
+ * and after operators. `indent` is a number of spaces, and `on_new_line` says that the output is at the start of a
+ * line. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/tick/ast.h"
 
-#define INDENT_STEP 4 /* of indentation */
+#define INDENT_STEP 4 /* Spaces for each level of indentation. */
 
 static void add_indent(struct kap_buf *b, int indent)
 {
@@ -10,6 +14,7 @@ static void add_indent(struct kap_buf *b, int indent)
         kap_buf_addc(b, ' ');
 }
 
+/* Appends a comment on lines of its own. A line that is only "\n" stands for a blank line between two comments. */
 static void add_comment(struct kap_buf *b, const struct kap_comment *c, int indent, bool on_new_line)
 {
     if (!on_new_line)
@@ -25,12 +30,13 @@ static void add_comment(struct kap_buf *b, const struct kap_comment *c, int inde
     }
 }
 
-/* "db", as a reference is written. */
+/* Appends a name in double quotes, escaped like a field reference. */
 static void add_quoted(struct kap_buf *b, struct kap_str name)
 {
     kap_expr_format(b, &(struct kap_expr){ .kind = KAP_EXPR_REFERENCE, .name = name });
 }
 
+/* Appends name(..), with each argument on its own line if the call was written over several lines. */
 static void add_call(struct kap_buf *b, const struct kap_expr *e, int indent)
 {
     kap_buf_add(b, e->name);
@@ -73,6 +79,7 @@ static void add_binary(struct kap_buf *b, const struct kap_expr *e, int indent)
         kap_buf_addc(b, ')');
 }
 
+/* Appends the start of a chain, and then each method call on a new line. */
 static void add_chain(struct kap_buf *b, const struct kap_expr *e, int indent, bool on_new_line)
 {
     size_t n;
@@ -99,7 +106,9 @@ void kap_tick_format_expr(struct kap_buf *b, const struct kap_expr *e, int inden
         add_comment(b, e->comment, indent, on_new_line);
     if (e->comment || on_new_line)
         add_indent(b, indent);
-    const bool needs_parens = e->parens && e->kind != KAP_EXPR_BINARY; /* against the statement next to it */
+    /* These parentheses keep the expression from being parsed together with the adjacent statement or operator.
+     * add_binary() writes those of a binary expression. */
+    const bool needs_parens = e->parens && e->kind != KAP_EXPR_BINARY;
     if (needs_parens)
         kap_buf_addc(b, '(');
     switch (e->kind) {

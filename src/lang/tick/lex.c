@@ -1,3 +1,6 @@
+/* The lexer of TICKscript (lex.h). kap_lexer_next() skips white space and comments, and selects a lex_*() function by
+ * the next character. These take a token `t` that has only its position and comment, and complete it. A "rune" is a
+ * Unicode code point. */
 #include "lang/tick/lex.h"
 
 #include "base/buf.h"
@@ -7,6 +10,7 @@
 
 #include <pthread.h>
 
+/* What rune_at() returns at the end of the text. */
 #define RUNE_END UINT32_MAX
 
 void kap_lexer_init(struct kap_lexer *l, struct kap_str text, struct kap_arena *arena)
@@ -34,8 +38,9 @@ const char *kap_token_name(enum kap_token_type type, enum kap_op op)
     return type == KAP_TOKEN_OPERATOR ? kap_op_text(op) : names[type];
 }
 
-/* ---- characters ---- */
+/* --- Characters --- */
 
+/* Returns the character at the offset `pos`, and stores its length in bytes in `width`. */
 static uint32_t rune_at(const struct kap_lexer *l, size_t pos, size_t *width)
 {
     *width = 0;
@@ -43,13 +48,14 @@ static uint32_t rune_at(const struct kap_lexer *l, size_t pos, size_t *width)
         return RUNE_END;
     uint32_t r = 0;
     *width = kap_utf8_decode(l->text.p + pos, l->text.n - pos, &r);
-    if (*width == 0) { /* not UTF-8: one byte, shown as the replacement character */
+    if (*width == 0) { /* An invalid byte counts as one replacement character. */
         *width = 1;
         return 0xFFFD;
     }
     return r;
 }
 
+/* Returns the byte at `pos`, or 0 beyond the end of the text. */
 static uint8_t byte_at(const struct kap_lexer *l, size_t pos)
 {
     return pos < l->text.n ? (uint8_t)l->text.p[pos] : 0;
@@ -61,7 +67,8 @@ static bool is_space(uint32_t r)
            (r >= 0x2000 && r <= 0x200A) || r == 0x2028 || r == 0x2029 || r == 0x202F || r == 0x205F || r == 0x3000;
 }
 
-/* Letters and digits beyond ASCII are what Unicode says (categories L and Nd). */
+/* Letters and digits beyond ASCII (Unicode categories L and Nd) are recognised by two regexes, which are compiled on
+ * first use. */
 static pthread_once_t classes_once = PTHREAD_ONCE_INIT;
 static struct kap_regex *letter, *letter_or_digit;
 
@@ -71,10 +78,12 @@ static void compile_classes(void)
     (void)kap_regex_new(KAP_STR("[\\pL\\p{Nd}]"), &letter_or_digit, NULL);
 }
 
+/* Returns true if `r` matches one of the two regexes above. That is passed by address, as it may not be compiled
+ * yet. */
 static bool in_class(uint32_t r, struct kap_regex *const *class)
 {
     char utf8[4];
-    if (r > 0x10ffff) /* the end */
+    if (r > 0x10ffff) /* This is RUNE_END. */
         return false;
     const size_t n = kap_utf8_encode(r, utf8);
     pthread_once(&classes_once, compile_classes);
@@ -99,8 +108,9 @@ static bool continues_word(uint32_t r)
     return r < 0x80 ? is_letter(r) || is_digit(r) || r == '_' : in_class(r, &letter_or_digit);
 }
 
-/* ---- tokens ---- */
+/* --- Tokens --- */
 
+/* Moves the lexer forward by `width` bytes, and counts the lines. */
 static void advance_lexer(struct kap_lexer *l, size_t width)
 {
     for (size_t end = l->pos + width; l->pos < end; l->pos++) {
@@ -111,17 +121,20 @@ static void advance_lexer(struct kap_lexer *l, size_t width)
     }
 }
 
+/* Returns a token that has only the lexer's current position. */
 static struct kap_tick_token begin_token(const struct kap_lexer *l)
 {
     return (struct kap_tick_token){ .pos = l->pos, .line = l->line, .character = (int)(l->pos - l->line_start) + 1 };
 }
 
+/* Completes `t` as a token that ends at the offset `end`, and moves the lexer there. */
 static struct kap_tick_token emit(struct kap_lexer *l, struct kap_tick_token t, enum kap_token_type type, size_t end)
 {
     t.type = type;
     t.text = kap_strn(l->text.p + t.pos, end - t.pos);
     advance_lexer(l, end - l->pos);
-    /* After "lambda:" and other keywords as well: the reference takes a slash there for a division. */
+    /* "lambda:" counts as an operand, like the keywords in lex_word(), because Kapacitor 1.5.7 reads a slash after them
+     * as a division. */
     l->after_operand = type == KAP_TOKEN_RPAREN || type == KAP_TOKEN_LAMBDA || type == KAP_TOKEN_IDENT ||
                        type == KAP_TOKEN_NUMBER || type == KAP_TOKEN_DURATION || type == KAP_TOKEN_REFERENCE ||
                        type == KAP_TOKEN_STRING;
@@ -134,6 +147,7 @@ static struct kap_tick_token emit_op(struct kap_lexer *l, struct kap_tick_token 
     return emit(l, t, KAP_TOKEN_OPERATOR, t.pos + width);
 }
 
+/* Turns `t` into an error token, and stops the lexer. */
 static struct kap_tick_token emit_error(struct kap_lexer *l, struct kap_tick_token t, const char *reason)
 {
     l->done = true;
@@ -142,6 +156,8 @@ static struct kap_tick_token emit_error(struct kap_lexer *l, struct kap_tick_tok
     return t;
 }
 
+/* Returns the error token for a character that starts no token. If it only looks like an ASCII character, the message
+ * names it. */
 static struct kap_tick_token emit_unknown_char(struct kap_lexer *l, struct kap_tick_token t, uint32_t r)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -160,7 +176,8 @@ static struct kap_tick_token emit_unknown_char(struct kap_lexer *l, struct kap_t
     return emit_error(l, t, kap_arena_str(l->arena, kap_buf_str(&b)).p);
 }
 
-/* A text that begins with one kind of quotation mark and ends with another was pasted from a page. */
+/* Returns the error token for a missing closing quote. The message points out look-alike characters in the line,
+ * because text that was pasted from a web page often has a typographic quote there. */
 static struct kap_tick_token emit_unterminated(struct kap_lexer *l, struct kap_tick_token t, const char *reason)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -169,6 +186,7 @@ static struct kap_tick_token emit_unterminated(struct kap_lexer *l, struct kap_t
     return emit_error(l, t, kap_arena_str(l->arena, kap_buf_str(&b)).p);
 }
 
+/* Reads a keyword or an identifier. */
 static struct kap_tick_token lex_word(struct kap_lexer *l, struct kap_tick_token t)
 {
     static const struct {
@@ -192,12 +210,13 @@ static struct kap_tick_token lex_word(struct kap_lexer *l, struct kap_tick_token
             return t;
         }
     }
-    if (kap_str_is(word, "lambda") && byte_at(l, end) == ':') /* without the colon it is a name like others */
+    /* Without the colon, "lambda" is an ordinary identifier. */
+    if (kap_str_is(word, "lambda") && byte_at(l, end) == ':')
         return emit(l, t, KAP_TOKEN_LAMBDA, end + 1);
     return emit(l, t, KAP_TOKEN_IDENT, end);
 }
 
-/* Length of the duration unit at pos; 0: none. */
+/* Returns the length in bytes of the duration unit at `pos`, or 0 if there is none. */
 static size_t unit_width(const struct kap_lexer *l, size_t pos)
 {
     switch (byte_at(l, pos)) {
@@ -212,6 +231,7 @@ static size_t unit_width(const struct kap_lexer *l, size_t pos)
     }
 }
 
+/* Reads a number, or a duration if it is an integer followed by a unit. */
 static struct kap_tick_token lex_number(struct kap_lexer *l, struct kap_tick_token t)
 {
     bool has_decimal_point = false;
@@ -227,7 +247,8 @@ static struct kap_tick_token lex_number(struct kap_lexer *l, struct kap_tick_tok
     return emit(l, t, unit ? KAP_TOKEN_DURATION : KAP_TOKEN_NUMBER, end + unit);
 }
 
-/* From an opening quote to the closing one; a backslash in front of it takes its meaning. */
+/* Reads a token that is enclosed in `quote`, which a backslash can escape. `reason` is the error if the token is not
+ * closed. */
 static struct kap_tick_token lex_quoted(struct kap_lexer *l, struct kap_tick_token t, char quote,
                                         enum kap_token_type type, const char *reason)
 {
@@ -240,6 +261,7 @@ static struct kap_tick_token lex_quoted(struct kap_lexer *l, struct kap_tick_tok
     return emit_unterminated(l, t, reason);
 }
 
+/* Reads a string in single or triple quotes. The latter has no escapes. */
 static struct kap_tick_token lex_string(struct kap_lexer *l, struct kap_tick_token t)
 {
     const char *rest = l->text.p + l->pos;
@@ -252,6 +274,7 @@ static struct kap_tick_token lex_string(struct kap_lexer *l, struct kap_tick_tok
     return emit(l, t, KAP_TOKEN_STRING, l->pos + (size_t)(close - rest) + 3);
 }
 
+/* Reads a binary operator or "=" into `t`. Returns false if none starts with the current byte `c`. */
 static bool lex_operator(struct kap_lexer *l, struct kap_tick_token *t, uint8_t c)
 {
     const uint8_t next = byte_at(l, l->pos + 1);
@@ -278,6 +301,7 @@ static bool lex_operator(struct kap_lexer *l, struct kap_tick_token *t, uint8_t 
     }
 }
 
+/* Reads a punctuation token of one character into `t`. Returns false if `c` is not one. */
 static bool lex_punctuation(struct kap_lexer *l, struct kap_tick_token *t, uint8_t c)
 {
     enum kap_token_type type = KAP_TOKEN_ERROR;
@@ -299,8 +323,9 @@ static bool lex_punctuation(struct kap_lexer *l, struct kap_tick_token *t, uint8
     return true;
 }
 
-/* ---- comments ---- */
+/* --- Comments --- */
 
+/* The comment lines that lex_space() has collected so far. */
 struct lines {
     struct kap_str *v;
     size_t n, cap;
@@ -312,7 +337,7 @@ static void add_line(struct lines *lines, struct kap_str line)
     lines->v[lines->n++] = line;
 }
 
-/* One line from its // to its end. */
+/* Reads one // comment up to the end of the line, and adds its text to `lines`. */
 static void lex_comment_line(struct kap_lexer *l, struct lines *lines)
 {
     const char *from = l->text.p + l->pos;
@@ -320,13 +345,14 @@ static void lex_comment_line(struct kap_lexer *l, struct lines *lines)
     const size_t n = end ? (size_t)(end - from) : l->text.n - l->pos;
     struct kap_str line = kap_str_trim(kap_strn(from, n));
     line = kap_strn(line.p + 2, line.n - 2);
-    if (line.n > 0 && line.p[0] == ' ') /* one space of margin; what is indented beyond it stays so */
+    if (line.n > 0 && line.p[0] == ' ') /* Remove only one space, so that further indentation is kept. */
         line = kap_strn(line.p + 1, line.n - 1);
     add_line(lines, line);
     advance_lexer(l, n);
 }
 
-/* Skips white space and gathers the comments in it. */
+/* Skips white space and comments. Returns the comments joined into one, or NULL if there are none. Blank lines between
+ * them are stored as one line "\n". */
 static const struct kap_comment *lex_space(struct kap_lexer *l)
 {
     struct lines lines = { 0 };

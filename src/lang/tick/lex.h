@@ -1,13 +1,16 @@
-/* Tokens of TICKscript. The lexer works on demand, never allocates but for comments, and stops at the first
- * error, which it reports as a token. Ownership: text is borrowed, comments live in the arena. Threads: one
- * at a time. */
+/* The lexer of TICKscript, which splits a script into tokens on demand. It stops at the first error, and reports that
+ * as a token. Comments are not tokens, but are attached to the token that follows them. The parser is the main caller.
+ *
+ * Ownership: tokens point into the caller's text. Only comments and error texts are allocated, in the caller's arena.
+ * Threads: one at a time for each lexer. */
 #ifndef KAP_LANG_TICK_LEX_H
 #define KAP_LANG_TICK_LEX_H
 
 #include "lang/lambda/expr.h"
 
 enum kap_token_type {
-    KAP_TOKEN_ERROR, /* text is the reason */
+    /* Invalid input. The token's `text` is the error message. */
+    KAP_TOKEN_ERROR,
     KAP_TOKEN_EOF,
     KAP_TOKEN_VAR,
     KAP_TOKEN_DBRP,
@@ -16,7 +19,9 @@ enum kap_token_type {
     KAP_TOKEN_PIPE,
     KAP_TOKEN_AT,
     KAP_TOKEN_IDENT,
+    /* The name of a field or tag in double quotes. */
     KAP_TOKEN_REFERENCE,
+    /* The keyword "lambda:", including the colon. */
     KAP_TOKEN_LAMBDA,
     KAP_TOKEN_NUMBER,
     KAP_TOKEN_STRING,
@@ -31,33 +36,41 @@ enum kap_token_type {
     KAP_TOKEN_REGEX,
     KAP_TOKEN_STAR,
     KAP_TOKEN_NOT,
-    KAP_TOKEN_OPERATOR, /* binary; also the minus sign */
+    /* A binary operator, or a minus sign. */
+    KAP_TOKEN_OPERATOR,
 };
 
 struct kap_tick_token {
     enum kap_token_type type;
-    enum kap_op op;                    /* OPERATOR */
-    size_t pos;                        /* byte offset */
-    int line, character;               /* from 1 */
-    struct kap_str text;               /* as written, quotes and all */
-    const struct kap_comment *comment; /* in front of it; NULL: none */
+    enum kap_op op;                    /* Which operator a KAP_TOKEN_OPERATOR is. */
+    size_t pos;                        /* Byte offset in the lexer's `text`. */
+    int line, character;               /* Position counted from 1, with `character` in bytes. */
+    struct kap_str text;               /* The token as it is written, including any quotes. */
+    const struct kap_comment *comment; /* The comment before the token, or NULL. */
 };
 
 struct kap_lexer {
+    /* The script, without a leading byte order mark. */
     struct kap_str text;
+    /* Offset of the next byte to read. */
     size_t pos;
-    size_t line_start; /* offset of the line that pos is in */
+    /* Offset of the start of the current line. */
+    size_t line_start;
     int line;
-    bool after_operand; /* an operator may come: decides what / * - mean */
-    bool done;          /* EOF or an error was given */
+    /* A binary operator may come next. This decides whether / divides or starts a regex, and whether * multiplies or is
+     * a star. */
+    bool after_operand;
+    /* The end of the text or an error has been returned. */
+    bool done;
     struct kap_arena *arena;
 };
 
 void kap_lexer_init(struct kap_lexer *l, struct kap_str text, struct kap_arena *arena);
+/* Returns the next token. Once `done` is set, it returns only KAP_TOKEN_ERROR. */
 struct kap_tick_token kap_lexer_next(struct kap_lexer *l);
-/* As messages spell it: "identifier", "(", "AND". */
+/* Returns the name of a token for messages, such as "identifier", "(" or "AND". `op` is used only for an operator. */
 const char *kap_token_name(enum kap_token_type type, enum kap_op op);
-/* The lines of both, `a` first; either may be NULL. */
+/* Returns a comment with the lines of `a` followed by those of `b`. If one of them is NULL, returns the other. */
 const struct kap_comment *kap_comment_join(struct kap_arena *arena, const struct kap_comment *a,
                                            const struct kap_comment *b);
 

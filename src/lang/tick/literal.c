@@ -1,10 +1,12 @@
-/* Operands that are one token. */
+/* Parses the TICKscript operands that consist of one token: literals, the star, field references and identifiers. Each
+ * function consumes the next token and returns its tree node, or records an error and returns NULL. They are declared
+ * in parser.h. */
 #include "lang/tick/parser.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 
-/* Text between quotes with the escapes of that quote undone. */
+/* Returns `s` with the backslash removed from each escaped `quote`. Other backslashes are kept. */
 static struct kap_str unescape_quote(struct tick_parser *p, struct kap_str s, char quote)
 {
     if (!memchr(s.p, '\\', s.n))
@@ -20,11 +22,14 @@ static struct kap_str unescape_quote(struct tick_parser *p, struct kap_str s, ch
     return kap_strn(out, n);
 }
 
+/* Returns the token's text without the `quotes` quote characters at each end. */
 static struct kap_str strip_quotes(const struct kap_tick_token *t, size_t quotes)
 {
     return kap_strn(t->text.p + quotes, t->text.n - 2 * quotes);
 }
 
+/* Parses a string of digits as an octal number, which is what a leading zero means. Returns false for 8, 9 or an
+ * overflow. */
 static bool parse_octal(struct kap_str s, int64_t *ret)
 {
     int64_t v = 0;

@@ -1,8 +1,11 @@
-/* Statements, and scripts made of them. */
+/* The top level of the TICKscript parser. It parses statements, and implements the functions of tick.h that create,
+ * inspect and free a parsed script or lambda. Expressions are parsed in expr.c. A parsing function that returns false
+ * has recorded the error in the parser. */
 #include "lang/tick/parser.h"
 
 #include "base/mem.h"
 
+/* Parses `var name = expression` or `var name type`. */
 static bool parse_declaration(struct tick_parser *p, struct kap_tick_stmt *s)
 {
     tick_next(p);
@@ -27,6 +30,7 @@ static bool parse_declaration(struct tick_parser *p, struct kap_tick_stmt *s)
     return true;
 }
 
+/* Parses `dbrp "database"."retention policy"`. */
 static bool parse_dbrp(struct tick_parser *p, struct kap_tick_stmt *s)
 {
     tick_next(p);
@@ -43,8 +47,9 @@ static bool parse_dbrp(struct tick_parser *p, struct kap_tick_stmt *s)
     return true;
 }
 
-/* Statements have no end mark. "5 (-3)" are two, which the formatter must not print as "5 -3", nor "(a) (b +
- * c)" as a call of a: operands at the border keep their parentheses. */
+/* Marks the operands at the border between the statement `before` and the next one, `e`, that must be printed in
+ * parentheses. Statements have no terminator, so the formatter could otherwise merge them: the two statements "5 (-3)"
+ * would become "5 -3", and "(a) (b + c)" would become a call of a. */
 static void keep_border_parens(const struct kap_tick_stmt *before, struct kap_expr *e)
 {
     const bool takes_operators = before->expr && before->expr->kind != KAP_EXPR_CHAIN &&
@@ -79,6 +84,7 @@ static void add_stmt(struct kap_tick_script *s, const struct kap_tick_stmt *stmt
     s->stmts[s->nstmts++] = *stmt;
 }
 
+/* Parses all statements into `s`, keeps a final comment, and collects the values of the dbrp statements. */
 static bool parse_script(struct tick_parser *p, struct kap_tick_script *s)
 {
     while (tick_peek(p)->type != KAP_TOKEN_EOF) {
@@ -103,7 +109,7 @@ static bool parse_script(struct tick_parser *p, struct kap_tick_script *s)
     return true;
 }
 
-/* ---- entry points ---- */
+/* --- Entry points --- */
 
 static void free_regexes(struct kap_tick_regexes *r)
 {
@@ -185,7 +191,8 @@ enum kap_task_type kap_tick_task_type(const struct kap_tick_script *s)
     for (size_t i = 0; i < s->nstmts; i++) {
         const struct kap_tick_stmt *stmt = &s->stmts[i];
         const struct kap_expr *e = stmt->expr;
-        if (!e || (stmt->kind == KAP_TICK_EXPR && e->kind != KAP_EXPR_CHAIN)) /* "stream" alone says nothing */
+        /* A statement that is only the name "stream" or "batch" does not determine the type. */
+        if (!e || (stmt->kind == KAP_TICK_EXPR && e->kind != KAP_EXPR_CHAIN))
             continue;
         while (e->kind == KAP_EXPR_CHAIN)
             e = e->left;

@@ -1,10 +1,12 @@
+/* The basic operations of the TICKscript parser, which parser.h describes: reading tokens with a lookahead of two,
+ * recording the first error, and allocating tree nodes. The grammar itself is in parse.c, expr.c and literal.c. */
 #include "lang/tick/parser.h"
 
 #include "base/mem.h"
 
 #include <stdio.h>
 
-/* How much of the line messages quote on either side of an unexpected token. */
+/* Number of bytes that an error message quotes on each side of the start of an unexpected token. */
 #define QUOTE_BYTES 10
 
 void tick_parser_init(struct tick_parser *p, struct kap_str text, struct kap_arena *arena,
@@ -15,7 +17,7 @@ void tick_parser_init(struct tick_parser *p, struct kap_str text, struct kap_are
     p->text = p->lexer.text;
 }
 
-/* ---- tokens ---- */
+/* --- Tokens --- */
 
 const struct kap_tick_token *tick_peek_at(struct tick_parser *p, int k)
 {
@@ -29,7 +31,8 @@ const struct kap_tick_token *tick_peek(struct tick_parser *p)
     return tick_peek_at(p, 0);
 }
 
-/* A comment that does not belong to a token stays in the script: it moves to the next one. */
+/* A comment that no tree node has taken from the previous token moves on to this one, so that formatting does not lose
+ * it. */
 struct kap_tick_token tick_next(struct tick_parser *p)
 {
     (void)tick_peek(p);
@@ -48,16 +51,17 @@ const struct kap_comment *tick_take_comment(struct tick_parser *p)
     return c;
 }
 
-/* ---- failures ---- */
+/* --- Errors --- */
 
-/* The line around a place, as far as messages quote it. */
+/* Returns the text around the offset `at` for an error message: up to QUOTE_BYTES on each side, within the same
+ * line. */
 static struct kap_str get_text_around(struct kap_str text, size_t at)
 {
     size_t from = at > QUOTE_BYTES ? at - QUOTE_BYTES : 0;
     const char *newline = memrchr(text.p + from, '\n', at - from);
     if (newline)
         from = (size_t)(newline + 1 - text.p);
-    while (from < at && ((unsigned char)text.p[from] & 0xC0) == 0x80) /* not within a character */
+    while (from < at && ((unsigned char)text.p[from] & 0xC0) == 0x80) /* Do not start inside a UTF-8 character. */
         from++;
     const struct kap_str near = kap_utf8_cut(kap_strn(text.p + from, text.n - from), at + QUOTE_BYTES - from);
     newline = memchr(text.p + at, '\n', near.n - (at - from));
@@ -101,7 +105,7 @@ bool tick_expect(struct tick_parser *p, enum kap_token_type type)
     return false;
 }
 
-/* ---- expressions ---- */
+/* --- Tree nodes --- */
 
 struct kap_expr *tick_new_expr(struct tick_parser *p, enum kap_expr_kind kind, const struct kap_tick_token *at)
 {

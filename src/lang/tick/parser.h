@@ -1,20 +1,30 @@
-/* What the files of the parser share: tokens, failures, and expressions to be filled in. Internal to them. */
+/* The internal interface of the recursive-descent parser for TICKscript. parser.c supplies tokens and records errors,
+ * literal.c parses single tokens, expr.c expressions, and parse.c statements. A function that fails records the error
+ * in the parser and returns NULL or false. Tree nodes are allocated in the parser's arena. A parser is used by one
+ * thread. */
 #ifndef KAP_LANG_TICK_PARSER_H
 #define KAP_LANG_TICK_PARSER_H
 
 #include "lang/tick/ast.h"
 
 struct tick_parser {
+    /* The script, from which error messages quote. */
     struct kap_str text;
     struct kap_lexer lexer;
     struct kap_arena *arena;
+    /* Collects the compiled regex literals, which the owner of the tree releases. */
     struct kap_tick_regexes *regexes;
-    struct kap_tick_token lookahead[2]; /* read ahead */
+    /* The `nlookahead` tokens that were read ahead and are not consumed yet. */
+    struct kap_tick_token lookahead[2];
     int nlookahead;
-    struct kap_tick_token last; /* taken latest */
+    /* The token that was consumed last. */
+    struct kap_tick_token last;
+    /* Current depth of nested operands and calls. */
     int nesting;
+    /* Number of | operators so far. */
     size_t npipes;
     struct kap_error *err;
+    /* The status of the first error, or KAP_OK. */
     enum kap_status status;
 };
 
@@ -22,21 +32,32 @@ struct tick_parser {
 
 void tick_parser_init(struct tick_parser *p, struct kap_str text, struct kap_arena *arena,
                       struct kap_tick_regexes *regexes, struct kap_error *err);
+/* Returns the next token without consuming it. */
 const struct kap_tick_token *tick_peek(struct tick_parser *p);
-const struct kap_tick_token *tick_peek_at(struct tick_parser *p, int k); /* 1: the one after the next */
+/* Like tick_peek() for `k` = 0. With 1 it returns the token after that. */
+const struct kap_tick_token *tick_peek_at(struct tick_parser *p, int k);
+/* Consumes and returns the next token. */
 struct kap_tick_token tick_next(struct tick_parser *p);
-bool tick_expect(struct tick_parser *p, enum kap_token_type type);  /* takes the next one, which must be of that type */
-const struct kap_comment *tick_take_comment(struct tick_parser *p); /* what stands in front of the token taken latest */
+/* Consumes the next token, and fails unless it has this type. */
+bool tick_expect(struct tick_parser *p, enum kap_token_type type);
+/* Returns the comment before the last consumed token, or NULL, and removes it from there. A comment that is not taken
+ * moves on to the next token, so that formatting does not lose it. */
+const struct kap_comment *tick_take_comment(struct tick_parser *p);
 
-/* Failures; all return NULL. */
+/* These three record an error and return NULL. This one reports the token `t`; `expected` lists what would have been
+ * valid. */
 void *tick_fail_unexpected(struct tick_parser *p, const struct kap_tick_token *t, const char *expected);
-void *tick_fail(struct tick_parser *p, enum kap_status status); /* the message is in err */
+/* Records a failure whose message is already in `p->err`. */
+void *tick_fail(struct tick_parser *p, enum kap_status status);
+/* Reports that the nesting at the token `t` exceeds `limit`. */
 void *tick_fail_too_deep(struct tick_parser *p, const struct kap_tick_token *t, int limit);
 
+/* Allocates a tree node with the position of the token `at`. */
 struct kap_expr *tick_new_expr(struct tick_parser *p, enum kap_expr_kind kind, const struct kap_tick_token *at);
-struct kap_expr *tick_check_depth(struct tick_parser *p, struct kap_expr *e); /* e; NULL: the tree is too deep */
+/* Returns `e`, or fails if its tree is deeper than KAP_TICK_DEPTH. */
+struct kap_expr *tick_check_depth(struct tick_parser *p, struct kap_expr *e);
 
-/* ---- literal.c; each takes the next token, NULL: it failed ---- */
+/* --- literal.c: each function consumes one token and returns its node --- */
 
 struct kap_expr *tick_parse_number(struct tick_parser *p);
 struct kap_expr *tick_parse_duration(struct tick_parser *p);
@@ -49,9 +70,11 @@ struct kap_expr *tick_parse_identifier(struct tick_parser *p);
 
 /* ---- expr.c ---- */
 
-struct kap_expr *
-tick_parse_expression(struct tick_parser *p); /* anything that has a value: also chains, lambdas and lists */
-struct kap_expr *tick_parse_operation(struct tick_parser *p); /* operators and operands, as behind "lambda:" */
+/* Parses any expression, including chains of methods, lambdas and lists. */
+struct kap_expr *tick_parse_expression(struct tick_parser *p);
+/* Parses only operators and their operands, as in the body of a lambda. */
+struct kap_expr *tick_parse_operation(struct tick_parser *p);
+/* Returns the rightmost operand of `e`. It does not descend into parentheses. */
 struct kap_expr *tick_last_operand(struct kap_expr *e);
 
 #endif

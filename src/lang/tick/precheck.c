@@ -1,11 +1,13 @@
-/* What the reference accepts, and what fails when the task is enabled or data arrive. */
+/* Finds mistakes in a TICKscript that would only show when the task is enabled or data arrive: type errors in lambdas,
+ * invalid alert templates, and settings that a node will refuse. Kapacitor 1.5.7 accepts such scripts, so the mistakes
+ * are warnings, unless the caller of kap_tick_eval() has asked for strict mode. eval.h declares the entry points. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/lambda/lambda.h"
 #include "lang/template/template.h"
 #include "lang/tick/eval.h"
 
-/* A part that cannot work once the task runs, `found`: a warning, or an error in strict mode. */
+/* Passes the mistake `found` to the warning callback. In strict mode it also fails the evaluation. */
 static enum kap_status report_mistake_at(struct eval *x, int line, int character, const struct kap_error *found)
 {
     if (x->opt->warn)
@@ -22,17 +24,21 @@ static enum kap_status report_mistake(struct eval *x, const struct kap_expr *at,
     return report_mistake_at(x, at->line, at->character, found);
 }
 
+/* The context of on_lambda_error(). */
 struct lambda_findings {
     struct eval *x;
+    /* Number of errors reported. */
     size_t n;
+    /* An error status once strict mode has failed the evaluation. */
     enum kap_status st;
 };
 
+/* Reports one error that kap_lambda_types() has found. */
 static void on_lambda_error(void *ctx, const struct kap_expr *at, const char *message, const char *hint)
 {
     struct lambda_findings *f = ctx;
     struct kap_error err;
-    if (f->st != KAP_OK) /* strict: the first one counts */
+    if (f->st != KAP_OK) /* Strict mode stops at the first error. */
         return;
     f->n++;
     (void)kap_fail(&err, KAP_EINVAL, "%s%s%s", message, hint ? ", " : "", hint ? hint : "");
@@ -54,11 +60,13 @@ enum kap_status kap_precheck_lambda(struct eval *x, const struct kap_expr *e, co
     return st == KAP_OK ? KAP_OK : report_mistake(x, at, &err);
 }
 
+/* Ignores an error of kap_lambda_types(), because kap_precheck_lambda() reports those. */
 static void ignore_lambda_error(void *ctx, const struct kap_expr *at, const char *message, const char *hint)
 {
 }
 
-/* The expression of `replicas` is a number, all others but those of eval and of UDFs are conditions. */
+/* Checks that each lambda argument can have the result type that the method needs. That is int for replicas(), anything
+ * for eval() and user-defined functions, and boolean for all other methods. */
 static enum kap_status check_result_types(struct eval *x, const struct kap_bind_call *call)
 {
     if ((!x->opt->warn && !x->opt->strict) || call->op == KAP_OP_AT ||
@@ -82,7 +90,8 @@ static enum kap_status check_result_types(struct eval *x, const struct kap_bind_
     return KAP_OK;
 }
 
-/* The templates of alerts. Those of a template's vars without values are not known yet: they are "". */
+/* Checks the text template that a call of id(), message() or details() gives to an alert node. A variable of a task
+ * template that has no value yet counts as "". */
 static enum kap_status check_template(struct eval *x, const struct kap_bind_call *call,
                                       const struct kap_bind_target *on)
 {
@@ -111,7 +120,6 @@ enum kap_status kap_precheck_call(struct eval *x, const struct kap_bind_call *ca
     return check_result_types(x, call);
 }
 
-/* What nodes are sure to refuse when the task is enabled. The vars of a template have no values yet. */
 enum kap_status kap_precheck_nodes(struct eval *x)
 {
     struct kap_error found;

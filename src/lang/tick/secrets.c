@@ -1,3 +1,7 @@
+/* Hides the credentials in a TICKscript (secrets.h), in two passes. The first walks the syntax tree and collects the
+ * positions of the literals that reach a secret property. The second runs the lexer over the text, and copies it with
+ * the strings at those positions replaced. Which properties are secret is known from the descriptors of nodes and
+ * handlers. */
 #include "lang/tick/secrets.h"
 
 #include "base/mem.h"
@@ -7,22 +11,24 @@
 
 #define HIDDEN "***"
 
+/* The state of the first pass. Both maps are used as sets. */
 struct search {
     const struct kap_registry *registry;
-    struct kap_map *vars;      /* names of secret vars */
-    struct kap_map *positions; /* struct position of secret strings */
+    struct kap_map *vars;      /* The names of the secret variables. */
+    struct kap_map *positions; /* The positions of the secret literals, each a struct position. */
 };
 
 struct position {
     int line, character;
 };
 
+/* Returns the bytes of a position as a map key. */
 static struct kap_str make_position_key(const struct position *p)
 {
     return kap_strn((const char *)p, sizeof *p);
 }
 
-/* Everything that the value of `e` is made of is secret. */
+/* Marks all literals and variables that the value of `e` is built from as secret. */
 static void mark_as_secret(struct search *s, const struct kap_expr *e)
 {
     for (; e && e->kind != KAP_EXPR_CHAIN; e = e->left) {
@@ -38,7 +44,8 @@ static void mark_as_secret(struct search *s, const struct kap_expr *e)
     }
 }
 
-/* The index of the first secret argument of a property; SIZE_MAX: none. The first argument of a table is a key. */
+/* Returns the index of the first secret argument of the property `name`, or SIZE_MAX if it has none. A KAP_PROP_CALL
+ * sets an entry of a table, as in header(key, value), and its key is not secret. */
 static size_t find_first_secret_arg(const struct kap_prop *props, struct kap_str name)
 {
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++)
@@ -47,12 +54,16 @@ static size_t find_first_secret_arg(const struct kap_prop *props, struct kap_str
     return SIZE_MAX;
 }
 
-/* What the next property of a chain is called on. */
+/* What the next property of a chain is called on, as far as that is known without evaluating the script. */
 struct receiver {
-    bool is_known; /* false: the chain began with a var, which may be any node or handler */
+    /* False if the chain began with a variable, which may hold any node or handler. */
+    bool is_known;
+    /* The type of the handler, or NULL for a node. */
     const struct kap_handler_type *handler;
 };
 
+/* Returns the index of the first secret argument of `.name(..)`, or SIZE_MAX if it has none. It considers all node
+ * types, and each handler type that `on` may be. If the call adds a handler, that becomes `on`. */
 static size_t find_first_secret_of_call(const struct search *s, struct receiver *on, struct kap_str name)
 {
     size_t first = SIZE_MAX;
@@ -69,6 +80,7 @@ static size_t find_first_secret_of_call(const struct search *s, struct receiver 
     return first;
 }
 
+/* Marks the secret arguments of all calls in a chain, and in chains that are its arguments. */
 static void search_chain(struct search *s, const struct kap_expr *chain)
 {
     size_t n;
@@ -83,7 +95,7 @@ static void search_chain(struct search *s, const struct kap_expr *chain)
         const size_t first = links[i]->op == KAP_OP_DOT ? find_first_secret_of_call(s, &on, call->name) : SIZE_MAX;
         for (size_t k = 0; k < call->nargs; k++) {
             search_chain(s, call->args[k]);
-            /* A list is expanded, so its later items may be arguments that are secret. */
+            /* A list is expanded into several arguments, so its later items may be secret ones. */
             const bool may_be_list = call->args[k]->kind != KAP_EXPR_LITERAL && call->nargs <= first;
             if (first != SIZE_MAX && (k >= first || may_be_list))
                 mark_as_secret(s, call->args[k]);
@@ -91,7 +103,8 @@ static void search_chain(struct search *s, const struct kap_expr *chain)
     }
 }
 
-/* A var is declared before it is used, so one pass from the end finds all that a secret is made of. */
+/* Marks all secrets of a script. A variable is declared before it is used, so one pass from the last statement to the
+ * first finds everything that a secret is built from. */
 static void search_script(struct search *s, const struct kap_tick_script *script)
 {
     for (size_t i = script->nstmts; i-- > 0;) {
@@ -102,6 +115,7 @@ static void search_script(struct search *s, const struct kap_tick_script *script
     }
 }
 
+/* Appends only the newlines of `text`, so that the following lines keep their numbers. */
 static void add_line_ends(struct kap_buf *out, struct kap_str text)
 {
     for (size_t i = 0; i < text.n; i++)
@@ -109,7 +123,8 @@ static void add_line_ends(struct kap_buf *out, struct kap_str text)
             kap_buf_addc(out, '\n');
 }
 
-/* `places` NULL: all strings are secret. What follows an invalid token is left out. */
+/* Appends `text` with the strings at `positions` hidden, or with all strings hidden if that is NULL. The text from an
+ * invalid token on is left out. */
 static void write_hidden(struct kap_str text, const struct kap_map *positions, struct kap_buf *out)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();

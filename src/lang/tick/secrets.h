@@ -1,6 +1,6 @@
-/* The credentials in a script: the strings that reach a property or an argument which its descriptor marks as secret or
- * sensitive, directly or through vars. The script is not evaluated, so a template is treated like a task.
- * Threads: all. */
+/* Hides the credentials in a TICKscript, so that the audit log can show the script. A string is secret if it reaches,
+ * directly or through variables, a property or argument that its descriptor marks as secret or sensitive. The script is
+ * only parsed and not evaluated, so this also works for templates, whose variables have no values. Threads: any. */
 #ifndef KAP_LANG_TICK_SECRETS_H
 #define KAP_LANG_TICK_SECRETS_H
 
@@ -8,9 +8,11 @@
 #include "base/map.h"
 #include "lang/pipeline/graph.h"
 
-/* Appends the script with *** in place of these strings. Each line stays where it is. `vars` has the names of vars that
- * are known to be secret, and gets those that this script makes so; its values mean nothing. Of a script that cannot be
- * parsed all strings are hidden. */
+/* Appends the script to `out` with each secret string replaced by '***'. Line numbers do not change. If the script
+ * cannot be parsed, all strings are hidden.
+ *
+ * `vars` is a set of variable names, whose map values are unused. On entry it has the variables that are already known
+ * to be secret, and those that this script uses as secrets are added. */
 void kap_tick_hide_secrets(struct kap_str text, const struct kap_registry *registry, struct kap_map *vars,
                            struct kap_buf *out);
 

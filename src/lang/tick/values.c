@@ -1,14 +1,17 @@
-/* The numbers and durations of a script that people change. */
+/* Implements kap_tick_find_values() of tick.h, which lists the numbers and durations of a TICKscript that an editor can
+ * offer for tuning. These are the values of variables, as in `var limit = 90`, and the thresholds in alert conditions,
+ * as in `.warn(lambda: "usage" > 80)`. */
 #include "lang/tick/ast.h"
 
 #include "base/buf.h"
 #include "base/mem.h"
 
+/* The values that have been found so far. */
 struct search {
     struct kap_arena *arena;
     struct kap_tick_value *v;
     size_t n, cap;
-    const char *level; /* of the condition that is being searched */
+    const char *level; /* The alert method whose condition is being searched, such as "warn". */
 };
 
 static bool is_number(const struct kap_expr *e)
@@ -17,7 +20,8 @@ static bool is_number(const struct kap_expr *e)
            (e->value.type == KAP_FLOAT || e->value.type == KAP_INT || e->value.type == KAP_DURATION);
 }
 
-/* A literal, which may have a minus sign. False: it is something else. */
+/* If `e` is a number or duration literal, possibly with a minus sign, stores its text, type and position in `ret` and
+ * returns true. */
 static bool read_number(const struct kap_expr *e, struct kap_tick_value *ret)
 {
     const bool negative = e->kind == KAP_EXPR_UNARY && e->op == KAP_OP_NEG && is_number(e->left) && !e->left->parens &&
@@ -39,7 +43,7 @@ static void add_value(struct search *s, const struct kap_tick_value *value)
     s->v[s->n++] = *value;
 }
 
-/* The last paragraph of a comment, as one line. */
+/* Returns the last paragraph of a comment, joined into one line in `arena`. */
 static struct kap_str make_label(const struct kap_comment *c, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -56,6 +60,7 @@ static struct kap_str make_label(const struct kap_comment *c, struct kap_arena *
     return kap_arena_str(arena, kap_buf_str(&text));
 }
 
+/* Adds the threshold of each comparison with a number in the condition `e`. Its label is the comparison's text. */
 static void search_condition(struct search *s, const struct kap_expr *e)
 {
     if (e->kind == KAP_EXPR_UNARY) {
@@ -80,6 +85,7 @@ static void search_condition(struct search *s, const struct kap_expr *e)
     }
 }
 
+/* Returns `method` as a static string if it sets the condition for an alert level, and NULL otherwise. */
 static const char *find_level_method(struct kap_str method)
 {
     static const char *const levels[] = { "info", "warn", "crit", "infoReset", "warnReset", "critReset" };
@@ -89,6 +95,7 @@ static const char *find_level_method(struct kap_str method)
     return NULL;
 }
 
+/* Adds the thresholds of all alert conditions in a chain of method calls. */
 static void search_chain(struct search *s, const struct kap_expr *chain)
 {
     size_t n;

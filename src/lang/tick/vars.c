@@ -1,3 +1,5 @@
+/* The variables of a TICKscript (vars.h): the names of their types, the sorted set of those that a script declares, and
+ * the conversion of the values that a task supplies into values for the evaluator. */
 #include "lang/tick/vars.h"
 
 #include "base/buf.h"
@@ -5,8 +7,8 @@
 #include "lang/tick/ast.h"
 
 static const struct {
-    const char *json;  /* also how scripts declare it */
-    const char *shown; /* in messages */
+    const char *json;  /* The name in JSON and in the declarations of scripts. */
+    const char *shown; /* The name in error messages. */
 } type_names[] = {
     [KAP_VAR_BOOL] = { "bool", "boolean" },    [KAP_VAR_INT] = { "int", "int" },
     [KAP_VAR_FLOAT] = { "float", "float" },    [KAP_VAR_STRING] = { "string", "string" },
@@ -56,7 +58,7 @@ bool kap_tick_arg_type(const struct kap_arg *a, enum kap_var_type *ret)
     }
 }
 
-/* ---- the collection ---- */
+/* --- The set of variables --- */
 
 void kap_tick_vars_done(struct kap_tick_vars *v)
 {
@@ -65,6 +67,7 @@ void kap_tick_vars_done(struct kap_tick_vars *v)
     *v = (struct kap_tick_vars){ 0 };
 }
 
+/* Returns the index of the first variable whose name is not less than `name`, by binary search. */
 static size_t find_lower_bound(const struct kap_tick_vars *v, struct kap_str name)
 {
     size_t lo = 0, hi = v->n;
@@ -96,6 +99,7 @@ void kap_tick_vars_append(struct kap_tick_vars *vars, const struct kap_tick_var 
     vars->v[vars->n++] = *var;
 }
 
+/* Returns the formatted text of a lambda, allocated in `arena`. */
 static struct kap_str format_lambda(struct kap_arena *arena, const struct kap_expr *e)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -103,6 +107,7 @@ static struct kap_str format_lambda(struct kap_arena *arena, const struct kap_ex
     return kap_arena_str(arena, kap_buf_str(&text));
 }
 
+/* Replaces the tree of a lambda variable, or of each lambda in a list, by its text. */
 static void convert_lambdas_to_text(struct kap_arena *arena, struct kap_tick_var *v)
 {
     if (v->type == KAP_VAR_LAMBDA && v->has_value)
@@ -111,6 +116,7 @@ static void convert_lambdas_to_text(struct kap_arena *arena, struct kap_tick_var
         convert_lambdas_to_text(arena, &v->list.v[i]);
 }
 
+/* Compares pointers to variables by name and then by address, so that equal names keep their order of declaration. */
 static int compare_name_and_address(const void *a, const void *b)
 {
     const struct kap_tick_var *const *x = a, *const *y = b;
@@ -135,6 +141,7 @@ void kap_tick_vars_finish(struct kap_tick_vars *vars)
         convert_lambdas_to_text(vars->arena, &vars->v[i]);
 }
 
+/* Copies the value `a` into `v`, whose type is already set. List items that have no variable type are skipped. */
 static void set_value(struct kap_arena *arena, struct kap_tick_var *v, const struct kap_arg *a)
 {
     v->has_value = true;
@@ -173,7 +180,7 @@ void kap_tick_vars_add(struct kap_tick_vars *vars, struct kap_str name, struct k
     kap_tick_vars_append(vars, &v);
 }
 
-/* ---- given variables as values ---- */
+/* --- Converting supplied variables to values --- */
 
 static void unref_regex(void *p)
 {
@@ -185,6 +192,7 @@ static void free_lambda(void *p)
     kap_tick_lambda_free(p);
 }
 
+/* Compiles a pattern into a value. The graph owns the regex. */
 static enum kap_status make_regex_value(struct kap_str pattern, struct kap_graph *g, struct kap_arg *ret,
                                         struct kap_error *err)
 {
@@ -199,6 +207,7 @@ static enum kap_status make_regex_value(struct kap_str pattern, struct kap_graph
     return KAP_OK;
 }
 
+/* Parses the text of a lambda into a value. The tree is freed with the graph's draft arena. */
 static enum kap_status make_lambda_value(struct kap_str text, struct kap_graph *g, struct kap_arg *ret,
                                          struct kap_error *err)
 {

@@ -1,17 +1,23 @@
-/* Variables as JSON, from requests and for answers. */
+/* Reads and writes the variables of a task or template as JSON, for the API and for stored definitions (tick.h). The
+ * form is {"NAME": {"type": "int", "value": 7, "description": ".."}, ..}.
+ *
+ * Errors have two statuses, so that the API can respond like Kapacitor 1.5.7. KAP_EINVAL is for input that it rejects
+ * while it decodes a request. KAP_ESTATE is for a value that it decodes at first, and only later finds not to fit its
+ * type. */
 #include "lang/tick/vars.h"
 
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 
-#define MAX_LIST_DEPTH 16 /* of lists in lists */
+#define MAX_LIST_DEPTH 16 /* Maximum nesting of lists. */
 
 static struct kap_str copy_json_string(struct kap_arena *arena, const json_t *j)
 {
     return kap_arena_str(arena, kap_strn(json_string_value(j), json_string_length(j)));
 }
 
+/* Fails with KAP_EINVAL for an int, float, duration or list whose value has the wrong JSON type. */
 static enum kap_status fail_undecodable(const struct kap_tick_var *v, struct kap_error *err)
 {
     static const char *const wants[] = {
@@ -23,11 +29,12 @@ static enum kap_status fail_undecodable(const struct kap_tick_var *v, struct kap
     return kap_fail(err, KAP_EINVAL, "type %s expects %s as value", kap_tick_type_keyword(v->type), wants[v->type]);
 }
 
-/* A text for something else, or something else for a text. */
+/* Fails with KAP_ESTATE for a value that is missing, has the wrong JSON type for a bool or a textual type, or is a
+ * number in a list. */
 static enum kap_status fail_unsuitable_value(const struct kap_tick_var *v, const json_t *value, struct kap_error *err)
 {
     const char *type = kap_tick_type_keyword(v->type);
-    if (v->type == KAP_VAR_LIST) /* null */
+    if (v->type == KAP_VAR_LIST) /* A list gets here only if its value is missing or null. */
         return kap_fail(err, KAP_ESTATE, "var has list type but value is not list, got <nil>");
     if (!value || json_is_null(value))
         return kap_fail(err, KAP_ESTATE, "\"value\" is missing or null");
@@ -71,12 +78,14 @@ static enum kap_status list_from_json(struct kap_arena *arena, const json_t *val
         const json_t *item = json_array_get(value, i);
         KAP_TRY(var_from_json(arena, item, depth + 1, &v->list.v[i], err));
         const enum kap_var_type type = v->list.v[i].type;
-        if (type == KAP_VAR_INT || type == KAP_VAR_FLOAT || type == KAP_VAR_DURATION) /* not in lists */
+        /* Lists cannot contain numbers or durations. */
+        if (type == KAP_VAR_INT || type == KAP_VAR_FLOAT || type == KAP_VAR_DURATION)
             return fail_unsuitable_value(&v->list.v[i], json_object_get(item, "value"), err);
     }
     return KAP_OK;
 }
 
+/* Reads the "value" of `v`, whose type is already set. `depth` is the number of enclosing lists. */
 static enum kap_status value_from_json(struct kap_arena *arena, const json_t *value, int depth, struct kap_tick_var *v,
                                        struct kap_error *err)
 {
@@ -107,6 +116,7 @@ static enum kap_status value_from_json(struct kap_arena *arena, const json_t *va
     }
 }
 
+/* Reads one object with "type", "value" and "description". The caller sets the name. */
 static enum kap_status var_from_json(struct kap_arena *arena, const json_t *json, int depth, struct kap_tick_var *ret,
                                      struct kap_error *err)
 {
@@ -140,7 +150,8 @@ enum kap_status kap_tick_vars_from_json(const json_t *json, struct kap_tick_vars
     if (!json_is_object(json))
         return kap_fail(err, KAP_EINVAL, "vars are not an object");
     vars.arena = kap_arena_new();
-    enum kap_status status = KAP_OK; /* KAP_ESTATE, unless something worse follows */
+    /* The loop continues after KAP_ESTATE, because another error in a later variable takes precedence. */
+    enum kap_status status = KAP_OK;
     for (void *i = json_object_iter((json_t *)(uintptr_t)json); i;
          i = json_object_iter_next((json_t *)(uintptr_t)json, i)) {
         struct kap_tick_var v = { 0 };
@@ -153,7 +164,7 @@ enum kap_status kap_tick_vars_from_json(const json_t *json, struct kap_tick_vars
                 break;
         }
         v.name = kap_arena_str(vars.arena, kap_strn(name, json_object_iter_key_len(i)));
-        kap_tick_vars_append(&vars, &v); /* an object has each name once */
+        kap_tick_vars_append(&vars, &v); /* The keys of a JSON object are unique, so there are no duplicates. */
     }
     if (status != KAP_OK) {
         kap_tick_vars_done(&vars);
@@ -178,6 +189,7 @@ enum kap_status kap_tick_vars_parse(struct kap_str json, struct kap_tick_vars *r
 
 static void write_var(struct kap_json *j, const struct kap_tick_var *v, bool declared);
 
+/* Writes the value of a variable. `declared` selects the form that a star has in the declarations of a template. */
 static void write_value(struct kap_json *j, const struct kap_tick_var *v, bool declared)
 {
     switch (v->type) {

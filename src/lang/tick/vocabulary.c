@@ -1,4 +1,6 @@
-/* The words of the language, from the descriptors. */
+/* Implements kap_tick_write_vocabulary() of tick.h, which gives editors a JSON list of all nodes, handlers, properties
+ * and lambda functions that a TICKscript may use. Names, parameter lists and documentation come from their descriptor
+ * tables. Entries that have no name in TICKscript are skipped. */
 #include "lang/tick/tick.h"
 
 #include "lang/lambda/functions.h"
@@ -6,13 +8,14 @@
 #include "lang/pipeline/handler.h"
 #include "base/json_member.h"
 
-/* Up to the first full stop before a blank. */
+/* Returns the first sentence of `doc`, which ends at a full stop followed by a space. Returns "" for NULL. */
 static struct kap_str get_first_sentence(const char *doc)
 {
     const char *end = doc ? strstr(doc, ". ") : NULL;
     return kap_strn(doc ? doc : "", end ? (size_t)(end + 1 - doc) : doc ? strlen(doc) : 0);
 }
 
+/* Opens the JSON object of one entry and writes the members that all entries have. The caller closes it. */
 static void begin_entry(struct kap_json *j, const char *name, const char *arguments, const char *doc)
 {
     kap_json_object(j);

@@ -1,3 +1,6 @@
+/* Converts gossip addresses, and chooses the address that this member advertises; addr.h explains why that is needed.
+ * The source address for a destination is found by connecting a UDP socket, which consults the routing table but sends
+ * nothing. */
 #include "net/gossip/addr.h"
 
 #include "base/address.h"
@@ -7,7 +10,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* ---- forms ---- */
+/* --- Conversions --- */
 
 bool kap_gossip_addr_split(const char *text, char host[KAP_GOSSIP_HOST_BYTES], char port[KAP_GOSSIP_PORT_BYTES])
 {
@@ -69,7 +72,7 @@ bool kap_gossip_addr_parse_ip(const char *ip, struct kap_swim_addr *ret)
     return ret->n > 0;
 }
 
-/* ---- this machine's ---- */
+/* --- Addresses of this machine --- */
 
 static int get_family(const struct kap_swim_addr *a)
 {
@@ -136,14 +139,19 @@ struct kap_swim_addr kap_gossip_addr_pick(const struct addrinfo *found)
     return kap_gossip_addr_from_sockaddr(found->ai_addr);
 }
 
+/* The order of preference is: an address behind which NAT seems to hide this machine; the current or the resolved
+ * address, if packets to a remote member leave from it; any other source address that is not loopback; the resolved
+ * address; a loopback source address. */
 struct kap_swim_addr kap_gossip_addr_choose(const struct kap_gossip_own *own, const struct kap_swim_addr *sources,
                                             size_t n)
 {
     const struct kap_swim_addr *non_loopback = NULL, *preferred[] = { &own->current, &own->resolved };
     if (own->seen.n && !own->is_seen_local)
-        return own->seen; /* translated on the way */
+        return own->seen; /* A member reached us at an address that we do not have, so NAT translates it. */
     if (own->resolved.n && !own->is_resolved_local && !own->seen.n)
-        return own->resolved; /* the same, as far as we know; else the name is out of date */
+        /* The name resolves to an address that we do not have. Assume NAT, until a member reaches us at a local address
+         * and so shows that the name is out of date. */
+        return own->resolved;
     for (size_t w = 0; w < 2; w++)
         for (size_t i = 0; i < n; i++)
             if (!kap_gossip_addr_is_loopback(&sources[i]) && is_same_ip(&sources[i], preferred[w]))
@@ -153,6 +161,6 @@ struct kap_swim_addr kap_gossip_addr_choose(const struct kap_gossip_own *own, co
     if (non_loopback)
         return *non_loopback;
     if (own->resolved.n && (n > 0 || !kap_gossip_addr_is_loopback(&own->resolved)))
-        return own->resolved; /* all others are on this machine, or there is none yet */
+        return own->resolved; /* All other members are on this machine, or none is known yet. */
     return n > 0 ? sources[0] : (struct kap_swim_addr){ .n = 0 };
 }

@@ -1,8 +1,9 @@
-/* Addresses of gossip: as text, for sockets, and the one under which others reach this machine.
+/* Converts gossip addresses from and to text and socket addresses, and chooses the address that this member advertises
+ * to the other members. The functions have no state and are thread-safe.
  *
- * The name of a machine often does not lead to that address: Debian's installer maps it to 127.0.1.1, a packaged
- * configuration says "localhost", and of several interfaces the name has one. So the address is used from which
- * this machine sends to the others. Ownership: plain data. Threads: any. */
+ * The machine's host name often does not resolve to an address that others can reach: Debian's installer maps it to
+ * 127.0.1.1, a packaged configuration says "localhost", or the name belongs to the wrong one of several interfaces. So
+ * the choice prefers the source address from which this machine sends packets to the other members. */
 #ifndef KAP_NET_GOSSIP_ADDR_H
 #define KAP_NET_GOSSIP_ADDR_H
 
@@ -12,31 +13,44 @@
 
 enum { KAP_GOSSIP_HOST_BYTES = 256, KAP_GOSSIP_PORT_BYTES = 8 };
 
-/* "host:port", "[::1]:port"; ":port" leaves host empty. False: it is no such thing. */
+/* Splits "host:port" or "[::1]:port". For ":port", `host` is empty. Returns false if the text has no valid port, or the
+ * host is too long. */
 bool kap_gossip_addr_split(const char *text, char host[KAP_GOSSIP_HOST_BYTES], char port[KAP_GOSSIP_PORT_BYTES]);
+/* Converts a socket address. An IPv4-mapped address becomes IPv4. For other families than IPv4 and IPv6 the result is
+ * empty (its `n` is 0). */
 struct kap_swim_addr kap_gossip_addr_from_sockaddr(const struct sockaddr *sa);
-/* `family`: of the socket that it is for; one of IPv6 reaches IPv4 addresses in their mapped form. */
+/* Converts `a` for use with a socket of the given family. For an IPv6 socket, an IPv4 address is put in its mapped
+ * form. */
 void kap_gossip_addr_to_sockaddr(const struct kap_swim_addr *a, int family, struct sockaddr_storage *ret);
 
-/* The source address that this machine uses for packets to `to`; nothing is sent. False: there is no route. */
+/* Finds the source address that this machine uses for packets to `to`, without sending any. Returns false if there is
+ * no route. */
 bool kap_gossip_addr_find_source(const struct kap_swim_addr *to, struct kap_swim_addr *ret);
 bool kap_gossip_addr_is_loopback(const struct kap_swim_addr *a);
-/* Does this machine have it? */
+/* Returns true if `a` is a loopback address or belongs to an interface of this machine. */
 bool kap_gossip_addr_is_local(const struct kap_swim_addr *a);
-/* Of what a name resolved to: the first that there is a way to, IPv4 before IPv6, so that members with both agree. */
+/* Picks the first result of getaddrinfo() to which there is a route, or else the first result. IPv4 is preferred, so
+ * that members with both families agree. */
 struct kap_swim_addr kap_gossip_addr_pick(const struct addrinfo *found);
 
-bool kap_gossip_addr_parse_ip(const char *ip, struct kap_swim_addr *ret); /* "10.0.0.1"; without a port */
+/* Parses an IP address without a port, such as "10.0.0.1". Returns false if it is invalid. */
+bool kap_gossip_addr_parse_ip(const char *ip, struct kap_swim_addr *ret);
 
+/* What is known about this member's own address. An address whose `n` is 0 is unknown. */
 struct kap_gossip_own {
-    struct kap_swim_addr resolved; /* what the advertised name resolves to here; n 0: nothing */
-    bool is_resolved_local;        /* this machine has that address: else it may be translated on the way */
-    struct kap_swim_addr seen;     /* the address at which another member reached this one; n 0: not known */
+    /* What the configured advertise name resolves to on this machine. */
+    struct kap_swim_addr resolved;
+    /* This machine has the address `resolved`. If not, it may be a public address that NAT translates. */
+    bool is_resolved_local;
+    /* The address at which another member has reached this one. */
+    struct kap_swim_addr seen;
+    /* This machine has the address `seen`. */
     bool is_seen_local;
-    struct kap_swim_addr current; /* that is advertised now; n 0: none */
+    /* The address that is currently advertised. */
+    struct kap_swim_addr current;
 };
-/* The address to advertise, without a port, chosen from the source addresses of packets to the others; n 0: not
- * known yet. */
+/* Chooses the IP address to advertise; the caller sets the port. `sources` are the `n` source addresses of packets to
+ * the other members. The result's `n` is 0 if no address is known yet. */
 struct kap_swim_addr kap_gossip_addr_choose(const struct kap_gossip_own *own, const struct kap_swim_addr *sources,
                                             size_t n);
 

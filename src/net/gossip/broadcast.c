@@ -1,3 +1,5 @@
+/* Implements the datagram builder and the queue of gossip broadcasts that broadcast.h describes. The queue is an array
+ * sorted by priority. A message that was sent is removed, and inserted again at its lower priority. */
 #include "net/gossip/broadcast.h"
 #include "base/mem.h"
 
@@ -8,7 +10,8 @@ void kap_packet_start(struct kap_packet *p, size_t max_bytes)
     p->max_bytes = max_bytes;
 }
 
-/* Type, count, and two bytes of length for each part. */
+/* Returns the size that the datagram would have with more parts. Its header has a type byte, a count byte, and two
+ * length bytes for each part. */
 static size_t compound_bytes(const struct kap_packet *p, size_t more_parts, size_t more_bytes)
 {
     return 2 + 2 * (p->n + more_parts) + p->bytes.n + more_bytes;
@@ -42,11 +45,15 @@ void kap_packet_done(struct kap_packet *p)
     kap_buf_done(&p->bytes);
 }
 
+/* One queued message. */
 struct kap_broadcast {
     uint64_t id;
+    /* Number of times that the message was sent. */
     unsigned times_sent;
+    /* Lengths of the message and of the key. */
     size_t n, key_n;
-    char bytes[]; /* message, key */
+    /* The message, followed by the key. */
+    char bytes[];
 };
 
 static struct kap_str get_key(const struct kap_broadcast *b)
@@ -54,6 +61,7 @@ static struct kap_str get_key(const struct kap_broadcast *b)
     return kap_strn(b->bytes + b->n, b->key_n);
 }
 
+/* Returns true if `a` is to be sent before `b`: it was sent less often, or else is larger, or else is newer. */
 static bool has_priority_over(const struct kap_broadcast *a, const struct kap_broadcast *b)
 {
     if (a->times_sent != b->times_sent)
@@ -88,6 +96,7 @@ static void insert_sorted(struct kap_broadcasts *q, struct kap_broadcast *b)
     q->n++;
 }
 
+/* Removes item `i` from the array without freeing it. */
 static void remove_item(struct kap_broadcasts *q, size_t i)
 {
     q->n--;
@@ -113,7 +122,7 @@ uint64_t kap_broadcasts_put(struct kap_broadcasts *q, struct kap_str key, struct
         kap_free(q->items[--q->n]);
         q->dropped++;
     }
-    return q->last_id; /* it may have been the one that went */
+    return q->last_id; /* The new message may itself be the one that was dropped. */
 }
 
 void kap_broadcasts_fill_packet(struct kap_broadcasts *q, struct kap_packet *p, unsigned limit)

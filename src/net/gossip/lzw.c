@@ -1,14 +1,19 @@
+/* The LZW decoder and encoder for gossip messages; lzw.h names the variant. Both sides build the same dictionary while
+ * they work. Each new code stands for the string of an earlier code (its prefix) plus one byte. */
 #include "net/gossip/lzw.h"
 
+/* Codes below 256 are literal bytes. CLEAR resets the dictionary, END ends the data, and FIRST_CODE is the first code
+ * of the dictionary. Widths are in bits. */
 enum { CLEAR = 256, END = 257, FIRST_CODE = 258, MAX_CODES = 4096, MIN_WIDTH = 9, MAX_WIDTH = 12 };
 
 struct bit_reader {
     const uint8_t *p, *end;
+    /* Bits that were read but not consumed yet, `n` in number. */
     uint32_t bits;
     unsigned n;
 };
 
-/* The next code, or -1 at the end of the input. */
+/* Returns the next code, or -1 at the end of the input. */
 static int read_code(struct bit_reader *r, unsigned width)
 {
     while (r->n < width) {
@@ -24,11 +29,16 @@ static int read_code(struct bit_reader *r, unsigned width)
 }
 
 struct decoder {
+    /* For each code, the code of its string without the last byte, and that last byte. */
     uint16_t prefix[MAX_CODES];
     uint8_t suffix[MAX_CODES];
-    uint16_t length[MAX_CODES]; /* of the string that a code stands for */
+    /* For each code, the length of its string. */
+    uint16_t length[MAX_CODES];
+    /* The next code to be defined, and the current code width in bits. */
     unsigned next, width;
+    /* The previous code, or -1 after a reset. */
     int prev;
+    /* First byte of the previous code's string. */
     uint8_t prev_first;
 };
 
@@ -47,7 +57,7 @@ static void decoder_clear(struct decoder *d)
     d->prev_first = 0;
 }
 
-/* Writes the string of `code` to the end of `out`; its first byte is returned through *first. */
+/* Appends the string of `code` to `out`, and stores its first byte in `*first`. Returns false if `out` is full. */
 static bool append_string(const struct decoder *d, int code, struct kap_buf *out, uint8_t *first)
 {
     const size_t n = d->length[code];
@@ -62,6 +72,7 @@ static bool append_string(const struct decoder *d, int code, struct kap_buf *out
     return true;
 }
 
+/* Defines the next code as the string of `prev` plus `suffix`, unless the dictionary is full. */
 static void decoder_add_code(struct decoder *d, int prev, uint8_t suffix)
 {
     if (d->next >= MAX_CODES)
@@ -72,7 +83,9 @@ static void decoder_add_code(struct decoder *d, int prev, uint8_t suffix)
     d->next++;
 }
 
-/* One code that is no control code. False: damaged. */
+/* Decodes a code other than CLEAR and END, and extends the dictionary. The code may be the very one that this step
+ * defines; its string is then the previous string plus that string's first byte. Returns false if the code is
+ * invalid. */
 static bool decode_string(struct decoder *d, int code, struct kap_buf *out)
 {
     if (d->prev < 0) {
@@ -83,7 +96,7 @@ static bool decode_string(struct decoder *d, int code, struct kap_buf *out)
     } else if (code < CLEAR || (code >= FIRST_CODE && (unsigned)code < d->next)) {
         uint8_t first;
         if (!append_string(d, code, out, &first))
-            return true; /* the limit: out->failed is set */
+            return true; /* The output is full, which the caller sees in `out->failed`. */
         decoder_add_code(d, d->prev, first);
         d->prev_first = first;
     } else if ((unsigned)code == d->next && d->next < MAX_CODES) {
@@ -130,6 +143,7 @@ enum kap_status kap_lzw_decode(struct kap_str in, size_t limit_bytes, struct kap
 
 struct bit_writer {
     struct kap_buf *out;
+    /* Bits that do not fill a byte yet, `n` in number. */
     uint32_t bits;
     unsigned n;
 };
@@ -144,12 +158,15 @@ static void write_code(struct bit_writer *w, unsigned code, unsigned width)
 
 enum { SLOTS = 2 * MAX_CODES };
 
-/* The writer's table of known strings, and where it stands in the code space. */
+/* The encoder's dictionary is a hash table with linear probing, which maps a prefix code and a byte to a code. */
 struct encoder {
     struct bit_writer w;
-    uint32_t key[SLOTS]; /* prefix << 8 | byte, plus one; 0: free */
+    /* Each key is (prefix << 8 | byte) + 1, so that 0 marks a free slot. */
+    uint32_t key[SLOTS];
     uint16_t code[SLOTS];
-    unsigned last; /* the newest code given out */
+    /* The latest code that was assigned. */
+    unsigned last;
+    /* Current code width in bits. */
     unsigned width;
 };
 
@@ -160,7 +177,7 @@ static void encoder_clear(struct encoder *e)
     e->width = MIN_WIDTH;
 }
 
-/* The slot that holds (prefix, byte), or the free one where it belongs. */
+/* Returns the slot that contains `key`, or else the free slot where it belongs. */
 static unsigned find_slot(const struct encoder *e, uint32_t key)
 {
     unsigned i = (key * 2654435761U) >> 19;
@@ -169,7 +186,8 @@ static unsigned find_slot(const struct encoder *e, uint32_t key)
     return i;
 }
 
-/* Writes one code and moves on in the code space; true: it was used up and starts over. */
+/* Writes `code`, and reserves the next dictionary code in `last`. Returns true if the codes ran out, so that the
+ * dictionary was reset. */
 static bool encoder_put(struct encoder *e, unsigned code)
 {
     write_code(&e->w, code, e->width);

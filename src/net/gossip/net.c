@@ -1,3 +1,9 @@
+/* The libuv driver of gossip, which net.h describes. It passes datagrams, TCP bytes and timer ticks to the gossip core
+ * (the state machine of swim.h), and performs the I/O that the core requests. It also resolves host names, chooses the
+ * address to advertise, and keeps joining the seeds, which are the addresses of members that should be present.
+ *
+ * The core is not reentrant, so an error that occurs inside one of its callbacks is stored and reported from the
+ * timer. */
 #include "net/gossip/net.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -6,46 +12,64 @@
 #include <stdio.h>
 
 enum {
+    /* Maximum number of incoming TCP connections at a time. */
     MAX_SERVED = 128,
     READ_BYTES = 65536,
     SOCKET_BUFFER_BYTES = 2 << 20,
     HOST_BYTES = KAP_GOSSIP_HOST_BYTES,
     PORT_BYTES = KAP_GOSSIP_PORT_BYTES,
-    SOURCES_MAX = 160, /* addresses of others that our own is chosen by */
+    /* Maximum number of source addresses that are considered when our own address is chosen. */
+    SOURCES_MAX = 160,
 };
+
+/* Time between look-ups of our own name, after a success and after a failure. */
 #define RESOLVE_AGAIN_NS (60 * KAP_S)
 #define RESOLVE_RETRY_NS (2 * KAP_S)
+/* Time between attempts to join a missing seed. */
 #define SEED_EVERY_NS (1 * KAP_S)
 
 struct seed {
+    /* Member ID, or NULL if it is not known, and "host:port". */
     char *name, *addr;
-    struct kap_swim_addr resolved; /* what it resolved to */
-    bool was_joined;               /* of seeds without a name */
+    /* The latest result of resolving `addr`. */
+    struct kap_swim_addr resolved;
+    /* A join with this address has succeeded. Used only for seeds without a name. */
+    bool was_joined;
 };
 
+/* A TCP connection, which carries one request and its response. The core calls it a stream. */
 struct conn {
     uv_tcp_t tcp;
     uv_connect_t connect;
     uv_write_t write;
     struct kap_gossip_net *net;
     struct conn *next, *prev;
+    /* `is_outgoing` says that we opened the connection, and `has_replied` that we have begun to write our response to
+     * the peer's request. */
     bool is_outgoing, is_closing, has_replied;
-    uint64_t id;       /* the core's stream when dialled, else ours */
-    const char *error; /* found while the core could not be called */
+    /* The core's stream ID for an outgoing connection, otherwise a number from `last_conn`. */
+    uint64_t id;
+    /* An error that the next timer run has to report, or NULL. */
+    const char *error;
     int64_t deadline_ns;
     struct kap_swim_addr peer;
+    /* The core's parser state for an incoming connection. */
     struct kap_swim_inbound inbound;
     struct kap_buf in, out;
 };
 
+/* What is being resolved: our advertised name, an address given to kap_gossip_join(), or a seed. */
 enum lookup_kind { LOOKUP_SELF, LOOKUP_JOIN, LOOKUP_SEED };
 
+/* A host name that is being resolved. */
 struct lookup {
     uv_getaddrinfo_t req;
     struct kap_gossip_net *net;
     enum lookup_kind kind;
     uint16_t port;
+    /* For LOOKUP_SEED, the seed's index and the generation of the list to which the index refers. */
     size_t seed, seeds_generation;
+    /* The address as "host:port", for error messages. */
     char text[HOST_BYTES + PORT_BYTES];
 };
 
@@ -59,25 +83,41 @@ struct kap_gossip_net {
     void (*event)(void *ctx, const struct kap_swim_event *ev);
     enum kap_swim_role (*admit)(void *ctx, struct kap_str name, const struct kap_wire_tag *tags, size_t n);
     void *ctx;
+    /* The configured address to advertise, as "host:port". */
     char advertise[HOST_BYTES + PORT_BYTES];
-    char *http_response;     /* see kap_gossip_config */
-    bool is_advertise_fixed; /* the operator says that others reach it */
-    uint16_t port;           /* that is bound */
-    int family;              /* of the bound sockets */
+    /* JSON body of the response to an HTTP request, or NULL. */
+    char *http_response;
+    /* The operator has set `advertise`, so no other address may be chosen. */
+    bool is_advertise_fixed;
+    /* The bound port. */
+    uint16_t port;
+    /* Address family of the bound sockets. */
+    int family;
+    /* What is known about our own address. */
     struct kap_gossip_own own;
-    struct kap_swim_addr bound; /* the one address that is listened at; n 0: all */
-    char *cluster_id;           /* NULL: disabled */
+    /* The address that the sockets are bound to. Its `n` is 0 if they listen on all interfaces. */
+    struct kap_swim_addr bound;
+    /* The cluster ID to gossip with once our address is known, or NULL while gossip is disabled. */
+    char *cluster_id;
+    /* `is_resolving_self` is set during a look-up of our own name, `is_leaving` after kap_gossip_leave(), and
+     * `is_stopping` after kap_gossip_stop(). */
     bool is_resolving_self, is_leaving, is_stopping;
+    /* Times of the next look-up of our own name, and of the next attempt to join a seed. */
     int64_t resolve_ns, seed_ns;
     struct seed *seeds;
+    /* `seed_next` rotates through the seeds, and `seeds_generation` counts replacements of the list. */
     size_t n_seeds, seed_next, seeds_generation;
     struct conn *conns;
+    /* Number of incoming connections. */
     size_t n_served;
+    /* ID of the latest incoming connection. */
     uint64_t last_conn;
+    /* Numbers of libuv handles and of name look-ups that must end before this struct is freed. */
     unsigned open_handles, lookups;
     void (*stopped)(void *ctx);
     void *stopped_ctx;
     struct kap_gossip_stats stats;
+    /* Buffer for all reads, both UDP and TCP. */
     char read_buffer[READ_BYTES];
 };
 
@@ -88,7 +128,8 @@ static int64_t get_now_ns(const struct kap_gossip_net *net)
 
 static void on_timer(uv_timer_t *timer);
 
-/* After every input: the timer follows the core's deadline, the streams' and the names'. */
+/* Sets the timer to the earliest deadline of the core, the connections and the name look-ups. Call it after every
+ * input. */
 static void rearm_timer(struct kap_gossip_net *net)
 {
     if (net->is_stopping)
@@ -105,7 +146,7 @@ static void rearm_timer(struct kap_gossip_net *net)
     uv_timer_start(&net->timer, on_timer, (uint64_t)KAP_MIN((wait_ns + KAP_MS - 1) / KAP_MS, KAP_HOUR / KAP_MS), 0);
 }
 
-/* ---- end of life ---- */
+/* --- Shutdown --- */
 
 static void free_net(struct kap_gossip_net *net)
 {
@@ -120,6 +161,7 @@ static void free_net(struct kap_gossip_net *net)
     kap_free(net);
 }
 
+/* Frees `net` and calls the `stopped` callback, if it is stopping and nothing is open any more. */
 static void finish_stop_if_idle(struct kap_gossip_net *net)
 {
     if (!net->is_stopping || net->open_handles > 0 || net->conns || net->lookups > 0)
@@ -138,7 +180,7 @@ static void on_handle_closed(uv_handle_t *handle)
     finish_stop_if_idle(net);
 }
 
-/* ---- streams ---- */
+/* --- TCP connections --- */
 
 static void on_conn_closed(uv_handle_t *handle)
 {
@@ -165,7 +207,8 @@ static void close_conn(struct conn *conn)
     uv_close((uv_handle_t *)&conn->tcp, on_conn_closed);
 }
 
-/* Ends a stream that did not come to its end; never called while the core works. */
+/* Closes a connection after an error, and notifies the core if it is an outgoing one. Must not be called from a
+ * callback of the core. */
 static void fail_conn(struct conn *conn, const char *why)
 {
     if (conn->is_closing)
@@ -201,7 +244,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 static void on_reply_written(uv_write_t *write, int status);
 static void write_out(struct conn *conn, uv_write_cb written);
 
-/* Answers an operator who uses HTTP on this port by mistake. */
+/* Responds to an HTTP GET request, which an operator may send to this port by mistake. Returns true if it did. */
 static bool respond_to_http(struct conn *conn)
 {
     const struct kap_gossip_net *net = conn->net;
@@ -242,7 +285,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     else if (conn->is_outgoing)
         state = kap_swim_handle_response(net->core, conn->id, bytes, get_now_ns(net));
     else if (conn->has_replied)
-        state = KAP_SWIM_STREAM_MORE; /* talks on after its answer: ignored until we have written it */
+        state = KAP_SWIM_STREAM_MORE; /* Bytes after the request are ignored while the response is being written. */
     else
         state = kap_swim_handle_request(net->core, &conn->inbound, conn->id, &conn->peer, bytes, get_now_ns(net));
     if (state == KAP_SWIM_STREAM_DONE && !conn->has_replied)
@@ -311,6 +354,7 @@ static void on_connection(uv_stream_t *server, int status)
     rearm_timer(net);
 }
 
+/* Fails the connections that have a stored error or have passed their deadline. */
 static void sweep_conns(struct kap_gossip_net *net)
 {
     const int64_t now_ns = get_now_ns(net);
@@ -326,14 +370,14 @@ static void sweep_conns(struct kap_gossip_net *net)
     }
 }
 
-/* ---- what the core asks for ---- */
+/* --- Callbacks of the core (struct kap_swim_io) --- */
 
 static void io_send(void *ctx, const struct kap_swim_addr *to, struct kap_str bytes)
 {
     struct kap_gossip_net *net = ctx;
     struct sockaddr_storage ss;
     kap_gossip_addr_to_sockaddr(to, net->family, &ss);
-    KAP_AUTO_FREE char *copy = kap_strndup(bytes.p, bytes.n); /* libuv wants writable bytes */
+    KAP_AUTO_FREE char *copy = kap_strndup(bytes.p, bytes.n); /* uv_buf_t needs a non-const pointer. */
     const uv_buf_t buf = uv_buf_init(copy, (unsigned)bytes.n);
     if (uv_udp_try_send(&net->udp, &buf, 1, (const struct sockaddr *)&ss) < 0)
         net->stats.send_errors++;
@@ -385,7 +429,7 @@ static enum kap_swim_role io_admit(void *ctx, struct kap_str name, const struct 
     return net->admit ? net->admit(net->ctx, name, tags, n) : KAP_SWIM_MEMBER;
 }
 
-/* ---- datagrams in ---- */
+/* --- Receiving datagrams --- */
 
 static void on_udp_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
@@ -404,14 +448,16 @@ static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const str
     rearm_timer(net);
 }
 
-/* ---- names ---- */
+/* --- Own address, name look-ups and seeds --- */
 
+/* Stores the source address of packets to `other` at index `n`, if there is a route. Returns the new count. */
 static size_t add_source(const struct kap_swim_addr *other, struct kap_swim_addr *sources, size_t n)
 {
     return n < SOURCES_MAX && kap_gossip_addr_find_source(other, &sources[n]) ? n + 1 : n;
 }
 
-/* The source addresses of packets to the other members. */
+/* Collects the source addresses that this machine uses for packets to the seeds and other members. Returns their
+ * number. */
 static size_t find_sources(const struct kap_gossip_net *net, struct kap_swim_addr sources[SOURCES_MAX])
 {
     const struct kap_swim_member *m;
@@ -424,7 +470,8 @@ static size_t find_sources(const struct kap_gossip_net *net, struct kap_swim_add
     return n;
 }
 
-/* After a change of its inputs. Gossip begins when this member has an address that it can send to the others. */
+/* Chooses the address to advertise and passes it to the core. Call it whenever an input of that choice has changed.
+ * Also enables the core if gossip was only waiting for an address. */
 static void choose_own_addr(struct kap_gossip_net *net)
 {
     struct kap_swim_addr sources[SOURCES_MAX];
@@ -445,6 +492,7 @@ static void choose_own_addr(struct kap_gossip_net *net)
         kap_swim_enable(net->core, net->cluster_id, get_now_ns(net), NULL);
 }
 
+/* Handles the result of resolving our advertised name. */
 static void use_own_addr(struct kap_gossip_net *net, const struct kap_swim_addr *addr)
 {
     net->own.resolved = *addr;
@@ -452,6 +500,7 @@ static void use_own_addr(struct kap_gossip_net *net, const struct kap_swim_addr 
     choose_own_addr(net);
 }
 
+/* Joins a seed whose name was resolved, unless the list of seeds was replaced meanwhile. */
 static void use_seed_addr(struct kap_gossip_net *net, const struct lookup *lookup, const struct kap_swim_addr *addr)
 {
     if (lookup->seeds_generation != net->seeds_generation || !net->cluster_id)
@@ -511,6 +560,7 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
         rearm_timer(net);
 }
 
+/* Starts to resolve `text`, which is "host:port". on_resolved() continues according to `kind`. */
 static enum kap_status start_lookup(struct kap_gossip_net *net, const char *text, enum lookup_kind kind, size_t seed,
                                     struct kap_error *err)
 {
@@ -536,6 +586,7 @@ static enum kap_status start_lookup(struct kap_gossip_net *net, const char *text
     return KAP_OK;
 }
 
+/* Starts a look-up of our advertised name, if one is due. */
 static void resolve_self(struct kap_gossip_net *net)
 {
     if (net->is_resolving_self || get_now_ns(net) < net->resolve_ns)
@@ -554,8 +605,8 @@ static bool is_any_other_alive(const struct kap_gossip_net *net)
     return false;
 }
 
-/* A seed without a name may be the address of any member: it is tried until it has answered, and again when this
- * member is alone. */
+/* Returns true if the seed does not need to be joined. A seed without a name may be any member, so it counts as present
+ * once it has responded, for as long as some other member is alive. */
 static bool is_seed_present(const struct kap_gossip_net *net, const struct seed *seed)
 {
     if (!seed->name)
@@ -564,7 +615,7 @@ static bool is_seed_present(const struct kap_gossip_net *net, const struct seed 
     return m && (m->status == KAP_SWIM_ALIVE || m->status == KAP_SWIM_SUSPECT || m == kap_swim_self(net->core));
 }
 
-/* One missing seed at a time. */
+/* Starts to join the next missing seed, if an attempt is due. Only one seed is tried in each interval. */
 static void try_seed(struct kap_gossip_net *net)
 {
     if (net->n_seeds == 0 || !net->cluster_id || get_now_ns(net) < net->seed_ns)
@@ -589,9 +640,10 @@ static void on_timer(uv_timer_t *timer)
     rearm_timer(net);
 }
 
-/* ---- start ---- */
+/* --- Start and stop --- */
 
-/* TCP and UDP on one port, which TCP chooses when it is 0. */
+/* Binds TCP and UDP to the same port. If the port is 0, the TCP bind chooses it. Returns 0 or a libuv error, and sets
+ * `*ret_what` to the protocol that failed. */
 static int bind_to(struct kap_gossip_net *net, const struct sockaddr *at, const char **ret_what)
 {
     struct sockaddr_storage ss;
@@ -621,14 +673,16 @@ static enum kap_status bind_sockets(struct kap_gossip_net *net, const char *bind
         return kap_fail(err, KAP_EINVAL, "gossip bind address '%s' is no host:port", bind);
     struct addrinfo hints = { .ai_socktype = SOCK_STREAM,
                               .ai_flags = AI_PASSIVE,
-                              .ai_family = host[0] ? AF_UNSPEC : AF_INET6 }; /* which takes IPv4 as well */
+                              /* An IPv6 wildcard socket accepts IPv4 as well. */
+                              .ai_family = host[0] ? AF_UNSPEC : AF_INET6 };
     struct addrinfo *list = NULL;
     const char *what = "";
     int status = UV_EAFNOSUPPORT;
     int found = getaddrinfo(host[0] ? host : NULL, port, &hints, &list);
     if (found == 0)
         status = bind_to(net, list->ai_addr, &what);
-    if (!host[0] && (status == UV_EAFNOSUPPORT || status == UV_EADDRNOTAVAIL)) { /* a machine without IPv6 */
+    /* The machine has no IPv6, so try IPv4. */
+    if (!host[0] && (status == UV_EAFNOSUPPORT || status == UV_EADDRNOTAVAIL)) {
         if (list)
             freeaddrinfo(list);
         list = NULL;
@@ -677,7 +731,8 @@ enum kap_status kap_gossip_start(uv_loop_t *loop, const struct kap_gossip_config
         return kap_fail(err, KAP_EINVAL, "gossip advertise address '%s' is no host:port", config->advertise);
     struct kap_gossip_net *net = new_net(loop, config);
     struct kap_swim_config swim = config->swim;
-    swim.addr = (struct kap_swim_addr){ .n = 4 }; /* until the name is resolved; disabled so long */
+    /* A placeholder. The core stays disabled until the real address is known. */
+    swim.addr = (struct kap_swim_addr){ .n = 4 };
     const struct kap_swim_io io = { io_send, io_dial, io_reply, io_event, io_admit, net };
     enum kap_status status = kap_swim_new(&swim, &io, &net->core, err);
     if (status == KAP_OK)
@@ -705,7 +760,7 @@ void kap_gossip_stop(struct kap_gossip_net *net, void (*stopped)(void *ctx), voi
         close_conn(conn);
 }
 
-/* ---- wishes ---- */
+/* --- Accessors and commands --- */
 
 const struct kap_swim *kap_gossip_core(const struct kap_gossip_net *net)
 {

@@ -1,3 +1,6 @@
+/* Encrypts (seals) and decrypts (opens) gossip datagrams and TCP messages with OpenSSL's AES-GCM, and maintains the
+ * list of keys, of which the first encrypts and any decrypts. seal.h describes the format, including the label, an
+ * optional cluster name in front of a message. */
 #include "net/gossip/seal.h"
 #include "net/gossip/wire.h"
 #include "base/mem.h"
@@ -5,14 +8,16 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
+/* Sizes in bytes. STREAM_HEAD is the type byte and the length in front of an encrypted message on a TCP stream. */
 enum { NONCE = 12, TAG = 16, BLOCK = 16, STREAM_HEAD = 5, AAD_MAX = STREAM_HEAD + KAP_SEAL_LABEL_BYTES };
 
-/* What is authenticated beside the text. */
+/* GCM's additional authenticated data: the stream header, if any, followed by the label. */
 struct aad {
     uint8_t p[AAD_MAX];
     size_t n;
 };
 
+/* Builds the additional authenticated data. `stream_head` is NULL for a datagram. */
 static struct aad make_aad(const struct kap_seal *s, const char *stream_head)
 {
     struct aad a = { .n = 0 };
@@ -30,8 +35,9 @@ void kap_seal_done(struct kap_seal *s)
     OPENSSL_cleanse(s, sizeof *s);
 }
 
-/* ---- the ring ---- */
+/* --- Key ring --- */
 
+/* Returns the index of `key`, or SIZE_MAX if it is not in the ring. */
 static size_t find_key(const struct kap_seal *s, struct kap_str key)
 {
     for (size_t i = 0; i < s->n_keys; i++)
@@ -101,14 +107,14 @@ static void put_nonce(const struct kap_seal *s, uint8_t *p)
         kap_random_system(p, NONCE);
 }
 
-/* Bytes of the sealed form of n bytes of text. */
+/* Returns the size that `n` bytes have after encrypt(). */
 static size_t get_sealed_size(const struct kap_seal *s, size_t n)
 {
     const size_t padding = s->send_version0 ? BLOCK - n % BLOCK : 0;
     return 1 + NONCE + n + padding + TAG;
 }
 
-/* Appends version, nonce, ciphertext and tag. */
+/* Encrypts `text` with the first key, and appends the version, nonce, ciphertext and tag to `out`. */
 static void encrypt(const struct kap_seal *s, struct kap_str text, const struct aad *aad, struct kap_buf *out)
 {
     uint8_t nonce[NONCE], tag[TAG], padding[BLOCK];
@@ -137,6 +143,7 @@ static void encrypt(const struct kap_seal *s, struct kap_str text, const struct 
     kap_buf_addn(out, tag, TAG);
 }
 
+/* Decrypts the output of encrypt() with one key. Returns false if authentication fails. */
 static bool decrypt_with_key(const struct kap_seal_key *key, struct kap_str in, const struct aad *aad, uint8_t *out)
 {
     const uint8_t *p = (const uint8_t *)in.p;
@@ -155,7 +162,7 @@ static bool decrypt_with_key(const struct kap_seal_key *key, struct kap_str in, 
     return good;
 }
 
-/* Length without the PKCS#7 padding; SIZE_MAX if the padding is wrong. */
+/* Returns the length without the PKCS#7 padding, or SIZE_MAX if the padding is invalid. */
 static size_t get_unpadded_size(const uint8_t *p, size_t n)
 {
     if (n == 0 || n % BLOCK != 0)
@@ -169,6 +176,7 @@ static size_t get_unpadded_size(const uint8_t *p, size_t n)
     return n - pad;
 }
 
+/* Tries every key of the ring. On success `*ret` points to the plain text in `scratch`. */
 static enum kap_status decrypt(const struct kap_seal *s, struct kap_str in, const struct aad *aad,
                                struct kap_buf *scratch, struct kap_str *ret, struct kap_error *err)
 {
@@ -195,7 +203,7 @@ static enum kap_status decrypt(const struct kap_seal *s, struct kap_str in, cons
     return kap_fail(err, KAP_EINVAL, "no installed keys could decrypt the message");
 }
 
-/* ---- labels ---- */
+/* --- Labels --- */
 
 static void put_label(const struct kap_seal *s, struct kap_buf *out)
 {
@@ -206,7 +214,8 @@ static void put_label(const struct kap_seal *s, struct kap_buf *out)
     kap_buf_addn(out, s->label, s->label_n);
 }
 
-/* Takes the label off the front. MORE only on streams; false positives cannot occur, 244 is no message type. */
+/* Checks that `*in` has our label, or none if we have none, and removes it. Returns KAP_MSGPACK_MORE if the label is
+ * incomplete. A message cannot be mistaken for a label, because no message type has the value of KAP_WIRE_LABEL. */
 static enum kap_msgpack_state strip_label(const struct kap_seal *s, struct kap_str *in, struct kap_error *err)
 {
     const bool labelled = in->n > 0 && (uint8_t)in->p[0] == KAP_WIRE_LABEL;
@@ -239,7 +248,7 @@ size_t kap_seal_overhead(const struct kap_seal *s)
     return label + KAP_SEAL_OVERHEAD + (s->send_version0 ? BLOCK : 0);
 }
 
-/* ---- datagrams ---- */
+/* --- Datagrams --- */
 
 void kap_seal_datagram(const struct kap_seal *s, struct kap_str message, struct kap_buf *out)
 {
@@ -272,7 +281,7 @@ enum kap_status kap_open_datagram(const struct kap_seal *s, struct kap_str in, s
     return KAP_OK;
 }
 
-/* ---- streams ---- */
+/* --- TCP streams --- */
 
 void kap_seal_stream(const struct kap_seal *s, struct kap_str message, bool dialled, struct kap_buf *out)
 {

@@ -1,10 +1,14 @@
+/* Life cycle, commands, timers and look-ups of the gossip core, the state machine that detects failed members with the
+ * SWIM protocol. swim.h explains the protocol and the public functions, and swim_impl.h the swim_*() helpers and the
+ * other files. A `node` is an entry of the member table, and the ring is the list of the entries that are probed in
+ * turn. */
 #include "net/gossip/swim_impl.h"
 #include <arpa/inet.h>
 #include <stdio.h>
 
 const struct kap_msgpack_vsn swim_vsn = { .v = { 1, 5, 2, 2, 5, 5 }, .n = 6 };
 
-/* ---- addresses and names of things ---- */
+/* --- Addresses, names and tags --- */
 
 bool kap_swim_addr_eq(const struct kap_swim_addr *a, const struct kap_swim_addr *b)
 {
@@ -53,7 +57,7 @@ struct kap_str kap_swim_get_tag(const struct kap_swim_member *m, const char *key
     return (struct kap_str){ NULL, 0 };
 }
 
-/* ---- life cycle ---- */
+/* --- Life cycle --- */
 
 void kap_swim_config_init(struct kap_swim_config *c)
 {
@@ -83,7 +87,8 @@ void kap_swim_config_init(struct kap_swim_config *c)
     };
 }
 
-/* Our own tags, the cluster's in front. KAP_ELIMIT: too long. */
+/* Appends our encoded tags to `out`, beginning with the cluster tag. Returns KAP_ELIMIT if they are too many or too
+ * long. */
 static enum kap_status encode_own_tags(const struct kap_swim *s, const struct kap_wire_tag *tags, size_t n,
                                        const char *cluster_id, struct kap_buf *out, struct kap_error *err)
 {
@@ -98,6 +103,7 @@ static enum kap_status encode_own_tags(const struct kap_swim *s, const struct ka
     return kap_wire_tags_put(out, all, n_all, err);
 }
 
+/* Replaces our stored tags with copies of `tags`. */
 static void store_own_tags(struct kap_swim *s, const struct kap_wire_tag *tags, size_t n)
 {
     struct kap_arena *arena = kap_arena_new();
@@ -138,6 +144,7 @@ enum kap_status kap_swim_new(const struct kap_swim_config *c, const struct kap_s
     return KAP_OK;
 }
 
+/* Empties the member table and the broadcast queues, and abandons all pings and streams. */
 static void clear_state(struct kap_swim *s)
 {
     size_t i = 0;
@@ -178,6 +185,7 @@ void kap_swim_free(struct kap_swim *s)
     kap_free(s);
 }
 
+/* Returns a random part of the interval, so that the timers of different members do not fire together. */
 static int64_t pick_random_delay(struct kap_swim *s, int64_t interval_ns)
 {
     return (int64_t)kap_random_below(&s->random, (uint64_t)interval_ns);
@@ -233,7 +241,7 @@ bool kap_swim_is_enabled(const struct kap_swim *s)
     return s->is_enabled;
 }
 
-/* ---- wishes ---- */
+/* --- Commands --- */
 
 void kap_swim_join(struct kap_swim *s, const struct kap_swim_addr *addr, int64_t now_ns)
 {
@@ -311,7 +319,7 @@ struct kap_seal *kap_swim_get_seal(struct kap_swim *s)
     return &s->cfg.seal;
 }
 
-/* ---- timers ---- */
+/* --- Timers --- */
 
 static int64_t earliest(int64_t a, int64_t b)
 {
@@ -355,7 +363,8 @@ int64_t kap_swim_deadline(const struct kap_swim *s)
     return at;
 }
 
-/* Failed members are tried like a join once in a while (Serf's reconnect), which also works without UDP. */
+/* Now and then tries to join a random failed member over TCP (Serf's reconnect), which works even if UDP is blocked.
+ * The probability of an attempt is the ratio of failed members to the others. */
 static void reconnect_tick(struct kap_swim *s)
 {
     if (s->now_ns < s->reconnect_ns)
@@ -380,6 +389,7 @@ static void reconnect_tick(struct kap_swim *s)
     }
 }
 
+/* Deletes members that failed or left long ago, and old join and leave announcements (intents). */
 static void reap_tick(struct kap_swim *s)
 {
     if (s->now_ns < s->reap_ns)
@@ -398,7 +408,9 @@ static void reap_tick(struct kap_swim *s)
     }
 }
 
-/* We slept (SIGSTOP, a suspended machine, an overloaded loop): what ran out meanwhile says nothing about others. */
+/* Compensates for a tick that is `late_ns` late because this process was paused (SIGSTOP, a suspended machine, an
+ * overloaded loop). Timeouts that expired meanwhile say nothing about other members, so the current probe is dropped
+ * and all suspicions are extended. */
 static void compensate_for_pause(struct kap_swim *s, int64_t late_ns)
 {
     if (late_ns < s->cfg.probe_timeout_ns)
@@ -435,7 +447,7 @@ void kap_swim_tick(struct kap_swim *s, int64_t now_ns)
     swim_leave_tick(s);
 }
 
-/* ---- look-ups and helpers ---- */
+/* --- Look-ups and helpers --- */
 
 const struct kap_swim_member *kap_swim_self(const struct kap_swim *s)
 {
@@ -480,7 +492,7 @@ void swim_emit_event(struct kap_swim *s, enum kap_swim_event_kind kind, const st
         s->io.event(s->io.ctx, &ev);
 }
 
-/* mult * ceil(log10(n + 1)) */
+/* The limit is retransmit_mult * ceil(log10(n + 1)), as in memberlist. */
 unsigned swim_retransmit_limit(const struct kap_swim *s, size_t n)
 {
     unsigned digits = 0;
@@ -498,7 +510,7 @@ size_t swim_pick_random(struct kap_swim *s, size_t n, struct swim_node **out,
         struct swim_node *const node = s->ring[i];
         if (node == s->self || !want(s, node, arg))
             continue;
-        /* Reservoir sampling: every n-subset is equally likely, whatever the number that qualifies. */
+        /* Reservoir sampling: every subset of `n` members is equally likely, however many qualify. */
         if (seen < n) {
             out[seen] = node;
         } else {

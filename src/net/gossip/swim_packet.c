@@ -1,12 +1,18 @@
-/* Datagrams: sending and receiving. */
+/* Sends and receives the UDP datagrams of the gossip core (swim.h; the swim_*() functions are documented in
+ * swim_impl.h).
+ *
+ * News such as "member X is suspected" is queued as a broadcast. Queued broadcasts are added to pings and acks that
+ * have space left, and are also sent to a few random members in each gossip interval. An incoming datagram is
+ * decrypted, unpacked, and dispatched to the handler of each message in it. */
 #include "net/gossip/swim_impl.h"
 
-/* ---- out ---- */
+/* --- Sending --- */
 
 void swim_queue_broadcast(struct kap_swim *s, enum swim_queue queue, struct kap_str key, struct kap_str message)
 {
     if (!swim_has_broadcasts(s) && s->gossip_ns <= s->now_ns) {
-        /* Missed ticks are skipped; the interval stays the same. */
+        /* The gossip timer does not run while the queues are empty. Skip the ticks that it missed, but keep its
+         * rhythm. */
         const int64_t missed = (s->now_ns - s->gossip_ns) / s->cfg.gossip_interval_ns + 1;
         s->gossip_ns += missed * s->cfg.gossip_interval_ns;
     }
@@ -21,6 +27,8 @@ bool swim_has_broadcasts(const struct kap_swim *s)
     return false;
 }
 
+/* Fills the current packet with queued broadcasts. How often each is sent depends on the number of members in its
+ * protocol layer: those that are probed for membership messages, and the whole table for Serf's messages. */
 static void add_broadcasts(struct kap_swim *s)
 {
     const unsigned members = swim_retransmit_limit(s, s->n_ring);
@@ -29,11 +37,13 @@ static void add_broadcasts(struct kap_swim *s)
         kap_broadcasts_fill_packet(&s->queues[i], &s->packet, i == QUEUE_MEMBERS ? members : serf);
 }
 
+/* Returns the space for messages in a datagram, after the overhead of encryption. */
 static size_t get_packet_capacity(const struct kap_swim *s)
 {
     return KAP_WIRE_PACKET_BYTES - kap_seal_overhead(&s->cfg.seal);
 }
 
+/* Encodes the current packet, adds a CRC if `crc` is set, encrypts it and sends it. Skips an empty packet. */
 static void send_packet(struct kap_swim *s, const struct kap_swim_addr *to, bool crc)
 {
     if (s->packet.n == 0 || to->n == 0)
@@ -76,7 +86,8 @@ void swim_send_pair(struct kap_swim *s, const struct kap_swim_addr *to, struct k
     send_packet(s, to, true);
 }
 
-/* Alive, suspect, or dead for so short a time that it may want to refute; never left ones. */
+/* Returns true if the member may get broadcasts: it is alive or suspected, or was declared dead so recently that it may
+ * still refute that. Members that have left get none. */
 static bool is_gossip_target(const struct kap_swim *s, const struct swim_node *node, const void *arg)
 {
     (void)arg;
@@ -106,11 +117,13 @@ void swim_gossip_tick(struct kap_swim *s)
     }
 }
 
-/* ---- in ---- */
+/* --- Receiving --- */
 
+/* The context in which the messages of one received datagram are dispatched. */
 struct inbound {
     struct kap_swim *s;
     const struct kap_swim_addr *from;
+    /* Nesting depth of compound and compressed messages. */
     int depth;
 };
 
@@ -131,6 +144,7 @@ static void dispatch_compressed(struct inbound *in, struct kap_str body)
     dispatch(in, kap_buf_str(&plain));
 }
 
+/* Decodes and applies an alive, suspect or dead message. Returns false if it cannot be decoded. */
 static bool handle_membership(struct kap_swim *s, enum kap_wire_type type, struct kap_str body)
 {
     struct kap_wire_accusation accusation;
@@ -171,14 +185,15 @@ static void dispatch_type(struct inbound *in, enum kap_wire_type type, struct ka
     case KAP_WIRE_ENCRYPT:
     case KAP_WIRE_CRC:
     case KAP_WIRE_ERR:
-    case KAP_WIRE_LABEL: break; /* not in datagrams, or not here */
+    case KAP_WIRE_LABEL: break; /* These types belong on TCP streams, or only in the outermost header of a datagram. */
     }
     s->stats.bad_datagrams++;
 }
 
+/* Handles one message, which begins with its type byte and may contain further messages. */
 static void dispatch(struct inbound *in, struct kap_str message)
 {
-    /* An empty message is where stock members before 0.2.4 die. */
+    /* An empty message has no type byte, and must not be read. It crashes memberlist before 0.2.4. */
     if (message.n == 0 || in->depth >= SWIM_NESTING) {
         in->s->stats.bad_datagrams++;
         return;

@@ -1,4 +1,11 @@
-/* The failure detector: direct, indirect and TCP probes, pings for others, and the health score of Lifeguard. */
+/* The failure detector of the gossip core (swim.h; the swim_*() functions are documented in swim_impl.h).
+ *
+ * In each probe interval this member pings the next member of the ring, a shuffled list of the members. If no ack
+ * arrives in time, it asks a few other members (helpers) to ping the target, and also pings it over TCP. If that fails
+ * too, the target is suspected. A helper that gets no ack sends a negative ack (nack). Missing nacks suggest that this
+ * member is the slow one, so they raise its health score, which gives targets more time (the Lifeguard extension).
+ *
+ * This file also responds to pings, acts as a helper for others, and pings failed members to heal partitions. */
 #include "net/gossip/swim_impl.h"
 
 void swim_adjust_health(struct kap_swim *s, int delta)
@@ -10,8 +17,9 @@ void swim_adjust_health(struct kap_swim *s, int delta)
     s->health = (unsigned)(health < 0 ? 0 : health > top ? top : health);
 }
 
-/* ---- sending ---- */
+/* --- Sending pings --- */
 
+/* Appends a ping for the member named `node`, which asks for the ack to be sent to our advertised address. */
 static void put_ping(struct kap_swim *s, struct kap_buf *b, struct kap_str node, uint32_t seq)
 {
     const struct kap_wire_ping ping = {
@@ -24,7 +32,8 @@ static void put_ping(struct kap_swim *s, struct kap_buf *b, struct kap_str node,
     kap_wire_put(b, KAP_WIRE_PING, &kap_wire_ping_desc, &ping);
 }
 
-/* Buddy: a suspected member is informed at once, so that it can refute. */
+/* Sends `ping` to a suspected member together with the suspicion, so that it can refute at once (Lifeguard's buddy
+ * system). */
 static void ping_suspect(struct kap_swim *s, const struct swim_node *target, struct kap_str ping)
 {
     KAP_AUTO_BUF struct kap_buf suspect = { 0 };
@@ -59,11 +68,14 @@ static bool can_be_helper(const struct kap_swim *s, const struct swim_node *node
     return node->state == KAP_WIRE_STATE_ALIVE && node != target;
 }
 
+/* Returns true if the highest memberlist protocol version of the member is at least `protocol`. */
 static bool supports_protocol(const struct swim_node *node, uint8_t protocol)
 {
     return node->vsn.n > 1 && node->vsn.v[1] >= protocol;
 }
 
+/* Begins the second phase of a probe whose ping got no ack: asks helpers to ping the target, and pings it over TCP.
+ * Nacks need protocol 4, and TCP pings protocol 3. */
 static void probe_indirectly(struct kap_swim *s)
 {
     struct swim_probe *const probe = &s->probe;
@@ -93,8 +105,10 @@ static void probe_indirectly(struct kap_swim *s)
         probe->tcp_stream = swim_start_tcp_ping(s, probe->target, probe->seq, probe->end_ns);
 }
 
-/* ---- the course of a probe ---- */
+/* --- Ending and scheduling probes --- */
 
+/* Suspects the target of the current probe. Our health score rises by one for each missing nack, or by one if no nacks
+ * were expected. */
 static void fail_probe(struct kap_swim *s)
 {
     struct swim_probe *const probe = &s->probe;
@@ -112,13 +126,14 @@ static void fail_probe(struct kap_swim *s)
     swim_handle_suspect(s, &a);
 }
 
+/* Ends a probe that got no ack over UDP. It fails unless the TCP ping succeeded. */
 static void end_probe(struct kap_swim *s)
 {
     if (!s->probe.has_tcp_ack) {
         fail_probe(s);
         return;
     }
-    /* Only UDP seems to be blocked. */
+    /* The target responded over TCP, so it is alive and only UDP seems to be blocked. */
     s->stats.tcp_probes_answered++;
     s->probe.target->pub.indirect_acks++;
     s->probe = (struct swim_probe){ 0 };
@@ -131,7 +146,8 @@ void swim_finish_tcp_ping(struct kap_swim *s, uint64_t stream, bool answered)
         s->probe.has_tcp_ack = answered;
 }
 
-/* At the end of a round: removes members that left long ago, and shuffles. */
+/* Starts a new pass through the ring: removes members that have been dead or left for a while, and shuffles the
+ * rest. */
 static void start_round(struct kap_swim *s)
 {
     for (size_t i = s->n_ring; i-- > 0;) {
@@ -151,6 +167,7 @@ static void start_round(struct kap_swim *s)
     s->ring_next = 0;
 }
 
+/* Returns the next other member of the ring that is alive or suspected, or NULL if there is none. */
 static struct swim_node *pick_next_target(struct kap_swim *s)
 {
     const size_t n = s->n_ring;
@@ -181,9 +198,9 @@ void swim_probe_tick(struct kap_swim *s)
         start_probe(s, target);
 }
 
-/* ---- answering ---- */
+/* --- Handling pings and acks --- */
 
-/* Where an answer goes: to the source that the message names, else to where the datagram came from. */
+/* Returns where to send a response: to the source address in the message, or else to the sender of the datagram. */
 static struct kap_swim_addr get_response_addr(struct kap_str ip, uint16_t port, const struct kap_swim_addr *from)
 {
     struct kap_swim_addr addr;
@@ -200,9 +217,12 @@ static void send_ack(struct kap_swim *s, const struct kap_swim_addr *to, uint32_
     swim_send_piggyback(s, to, kap_buf_str(&b));
 }
 
-/* Ours alone: who probes us takes us for a member. If it is none to us, gossip passed us by (it reaches 98 of 100)
- * or we gave it up wrongly; if it is elsewhere to us, it moved, or two have one name. An exchange of tables settles it at
- * once instead of at the next regular one. */
+/* Starts an exchange of member tables (push/pull) with the sender of a ping, if our table does not agree with it. This
+ * is our extension, and happens at most once a second.
+ *
+ * If the sender is unknown, failed or left in our table, we have missed a broadcast (gossip reaches about 98 of 100
+ * members) or declared it dead wrongly. If it has another address there, it has moved, or two processes have one name.
+ * The exchange resolves that at once, instead of at the next regular push/pull. */
 static void sync_with_stranger(struct kap_swim *s, const struct kap_wire_ping *ping, const struct kap_swim_addr *addr)
 {
     const struct swim_node *const node = swim_find(s, ping->source_node);
@@ -223,7 +243,7 @@ void swim_handle_ping(struct kap_swim *s, struct kap_str body, const struct kap_
     }
     if (ping.node.n && !kap_str_eq(ping.node, swim_name(s->self)))
         return;
-    /* A refused process gets no answer, so that it removes us too. */
+    /* A refused process gets no ack, so that it drops us from its table too. */
     if (ping.source_node.n && swim_is_refused(s, ping.source_node))
         return;
     const struct kap_swim_addr to = get_response_addr(ping.source_addr, ping.source_port, from);
@@ -231,6 +251,7 @@ void swim_handle_ping(struct kap_swim *s, struct kap_str body, const struct kap_
     sync_with_stranger(s, &ping, &to);
 }
 
+/* Registers an outstanding ping that is not a probe. Returns NULL if there are too many. */
 static struct swim_ping *new_ping(struct kap_swim *s)
 {
     if (s->n_pings == SWIM_PINGS)
@@ -299,7 +320,6 @@ void swim_handle_nack(struct kap_swim *s, struct kap_str body)
         s->probe.nacks++;
 }
 
-/* Pings that were not answered in time. */
 void swim_pings_tick(struct kap_swim *s)
 {
     for (size_t i = s->n_pings; i-- > 0;) {
@@ -316,7 +336,8 @@ void swim_pings_tick(struct kap_swim *s)
     }
 }
 
-/* One failed member is pinged, and joined when it answers. A dead one costs a datagram. */
+/* Pings one random failed member, which swim_handle_ack() joins if it responds. If it is still down, that costs only
+ * one datagram. */
 static void ping_failed_member(struct kap_swim *s)
 {
     const size_t failed = swim_count(s, swim_has_failed);
@@ -348,7 +369,7 @@ static bool is_suspect(const struct kap_swim *s, const struct swim_node *node, c
     return node->state == KAP_WIRE_STATE_SUSPECT;
 }
 
-/* Informs a few suspected members, ahead of their turn in the round of probes. */
+/* Notifies a few suspected members of the suspicion, without waiting for their turn to be probed. */
 static void ping_suspects(struct kap_swim *s)
 {
     struct swim_node *suspects[SWIM_HEAL_SUSPECTS];
@@ -360,8 +381,8 @@ static void ping_suspects(struct kap_swim *s)
     }
 }
 
-/* Ours alone: once a second suspects and one of the failed members are pinged, so that a healed partition is one
- * cluster again within about two seconds instead of half a minute. */
+/* This is our extension. With these extra pings, the sides of a partition become one cluster again about two seconds
+ * after the network recovers, instead of half a minute. */
 void swim_heal_tick(struct kap_swim *s)
 {
     if (s->now_ns < s->heal_ns)

@@ -1,15 +1,20 @@
-/* Serf's queries: passed on and acknowledged for stock members; the internal ones are answered. Two of them matter
- * to others' lives: without an answer to _serf_conflict a stock agent exits after a spurious name conflict, and key
- * commands succeed only when every member answers. */
+/* Handles Serf queries in the gossip core (swim.h). A query is a request that a HashiCorp Serf agent broadcasts to all
+ * members, which respond to it directly. We never send queries, but agents that gossip with us depend on our part: we
+ * forward each query once, and acknowledge it if that is requested.
+ *
+ * We also respond to two kinds of Serf's internal queries. Without responses to _serf_conflict, an agent exits after a
+ * spurious name conflict. Commands that list or change encryption keys succeed only if every member responds. */
 #include "lang/lambda/regex.h"
 #include "net/gossip/swim_impl.h"
 
 #include "base/base64.h"
 
+/* Serf's size limit for a response. Larger ones are not sent. */
 enum { RESPONSE_BYTES = 1024 };
 
-/* ---- filters ---- */
+/* --- Filters --- */
 
+/* Returns true if our name is in the encoded list of names. */
 static bool is_self_listed(const struct kap_swim *s, struct kap_str list)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(list);
@@ -20,7 +25,8 @@ static bool is_self_listed(const struct kap_swim *s, struct kap_str list)
     return false;
 }
 
-/* Searches the text, with Go's syntax as Serf does. An expression with an error matches nothing. */
+/* Returns true if the regular expression, in Go's syntax, matches somewhere in `text`. An invalid one matches
+ * nothing. */
 static bool regex_matches(struct kap_str expr, struct kap_str text)
 {
     struct kap_regex *re;
@@ -32,6 +38,7 @@ static bool regex_matches(struct kap_str expr, struct kap_str text)
     return status == KAP_OK && found;
 }
 
+/* Returns true if our tags satisfy the encoded tag filter. A missing tag counts as empty. */
 static bool tag_matches(const struct kap_swim *s, struct kap_str body)
 {
     struct kap_serf_tag_filter filter;
@@ -44,7 +51,8 @@ static bool tag_matches(const struct kap_swim *s, struct kap_str body)
     return regex_matches(filter.expr, value.p ? value : KAP_STR(""));
 }
 
-/* All must match; an unknown kind matches no member. */
+/* Returns true if this member matches all filters of a query. The first byte of a filter is 0 for a list of names, and
+ * 1 for a tag filter. Other kinds match no member. */
 static bool matches_filters(const struct kap_swim *s, struct kap_str filters)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(filters);
@@ -61,15 +69,17 @@ static bool matches_filters(const struct kap_swim *s, struct kap_str filters)
     return true;
 }
 
-/* ---- answers ---- */
+/* --- Responses --- */
 
+/* Returns true if the member is alive and supports protocol 5, which has relay messages. */
 static bool can_relay(const struct kap_swim *s, const struct swim_node *node, const void *arg)
 {
     (void)s, (void)arg;
     return node->state == KAP_WIRE_STATE_ALIVE && node->vsn.n > 1 && node->vsn.v[1] >= 5;
 }
 
-/* Also through other members, as often as the sender of the query requests. */
+/* Sends copies of a response through as many random members as the query's `relay_factor` requests, in case the direct
+ * datagram is lost. */
 static void send_relayed(struct kap_swim *s, const struct kap_serf_query *q, struct kap_str response)
 {
     struct swim_node *relays[8];
@@ -88,6 +98,7 @@ static void send_relayed(struct kap_swim *s, const struct kap_serf_query *q, str
         swim_send_bare(s, &relays[i]->pub.addr, kap_buf_str(&b), false);
 }
 
+/* Sends a response to the originator of the query, both directly and through relays. */
 static void respond(struct kap_swim *s, const struct kap_serf_query *q, uint32_t flags, struct kap_str payload)
 {
     struct kap_swim_addr to;
@@ -105,7 +116,8 @@ static void respond(struct kap_swim *s, const struct kap_serf_query *q, uint32_t
     send_relayed(s, q, kap_strn(b.p + 1, b.n - 1));
 }
 
-/* Who do we think has this name? The named node itself does not vote. */
+/* Responds to a query about a name conflict with our table entry for the name in the payload, or with nil (0xc0) if we
+ * have none. The responses are votes on who keeps the name, so the member with that name does not respond. */
 static void respond_to_conflict(struct kap_swim *s, const struct kap_serf_query *q)
 {
     if (kap_str_eq(q->payload, swim_name(s->self)))
@@ -141,8 +153,9 @@ static void respond_to_conflict(struct kap_swim *s, const struct kap_serf_query 
     respond(s, q, 0, kap_buf_str(&b));
 }
 
-/* ---- keys ---- */
+/* --- Key queries --- */
 
+/* Replaces the contents of `out` with the key in base64, and returns them. */
 static struct kap_str encode_key(const struct kap_seal_key *key, struct kap_buf *out)
 {
     kap_buf_reset(out);
@@ -158,7 +171,7 @@ static void send_key_response(struct kap_swim *s, const struct kap_serf_query *q
     respond(s, q, 0, kap_buf_str(&b));
 }
 
-/* The ring has at most KAP_SEAL_KEYS keys of 44 characters: it always fits an answer. */
+/* Responds with all our keys. At most KAP_SEAL_KEYS keys of 44 characters always fit into a response. */
 static void respond_with_key_list(struct kap_swim *s, const struct kap_serf_query *q)
 {
     const struct kap_seal *const seal = &s->cfg.seal;
@@ -172,6 +185,7 @@ static void respond_with_key_list(struct kap_swim *s, const struct kap_serf_quer
     send_key_response(s, q, &response);
 }
 
+/* Installs, activates or removes the key in the payload, according to the name of the query. */
 static enum kap_status change_key_ring(struct kap_swim *s, const struct kap_serf_query *q, struct kap_error *err)
 {
     struct kap_serf_key_request request;
@@ -185,6 +199,7 @@ static enum kap_status change_key_ring(struct kap_swim *s, const struct kap_serf
     return kap_seal_remove_key(&s->cfg.seal, request.key, err);
 }
 
+/* Executes a query that lists or changes keys, if that is allowed, and responds with the result. */
 static void handle_key_query(struct kap_swim *s, const struct kap_serf_query *q)
 {
     struct kap_error err = { .msg = "" };
@@ -205,9 +220,10 @@ static void handle_key_query(struct kap_swim *s, const struct kap_serf_query *q)
     send_key_response(s, q, &response);
 }
 
-/* ---- queries and relays ---- */
+/* --- Incoming queries and relay messages --- */
 
-/* True: not seen before. */
+/* Advances the logical (Lamport) clock of queries, and records the query. Returns true if it is new. Returns false if
+ * it was seen before, or cannot be recorded because it is too old or its slot is full. */
 static bool remember_query(struct kap_swim *s, const struct kap_serf_query *q)
 {
     if (q->ltime >= s->query_clock && q->ltime < UINT64_MAX)
@@ -264,7 +280,7 @@ void swim_handle_relay(struct kap_swim *s, struct kap_str body)
         s->stats.bad_datagrams++;
         return;
     }
-    /* Go's IPv4 addresses may travel in their 16-byte form here. */
+    /* Go may encode an IPv4 address in its 16-byte mapped form here. */
     static const char mapped[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, (char)0xff, (char)0xff };
     if (dest.ip.n == 16 && memcmp(dest.ip.p, mapped, sizeof mapped) == 0)
         dest.ip = kap_strn(dest.ip.p + 12, 4);

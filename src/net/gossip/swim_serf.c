@@ -1,11 +1,18 @@
-/* The Serf layer: Lamport clocks, join and leave intents, user events, the state that rides in push/pulls, and the
- * graceful leave. */
+/* The Serf layer of the gossip core (swim.h; the swim_*() functions are documented in swim_impl.h). It follows
+ * HashiCorp's Serf, and adds to plain failure detection:
+ * - Intents, which are broadcasts that a member has joined or is about to leave. They tell a graceful leave from a
+ *   failure. They are ordered by Lamport time (`ltime`), a logical clock, and the latest one about a member wins.
+ * - User events of Serf agents. We do not use them, but forward each one once.
+ * - Serf's part of a push/pull, the exchange of whole member tables, which repairs missed intents and events.
+ * - This member's own graceful leave. */
 #include "net/gossip/swim_impl.h"
 
+/* Limit on the total size of remembered user events, and how long an intent about an unknown member is kept. */
 enum { EVENT_MEMORY_BYTES = 1 << 20, INTENT_SECONDS = 300 };
 
-/* ---- clocks ---- */
+/* --- Clocks and reset --- */
 
+/* Advances a Lamport clock past a time that was seen in a message. */
 static void advance_clock(uint64_t *clock, uint64_t seen)
 {
     if (seen >= *clock && seen < UINT64_MAX)
@@ -37,7 +44,7 @@ void swim_serf_reset(struct kap_swim *s)
     forget_intents(s);
 }
 
-/* ---- members come and go ---- */
+/* --- Status changes from failure detection --- */
 
 void swim_serf_on_alive(struct kap_swim *s, struct swim_node *node)
 {
@@ -62,8 +69,9 @@ void swim_serf_on_dead(struct kap_swim *s, struct swim_node *node, const char *b
         swim_emit_event(s, left ? KAP_SWIM_EV_LEFT : KAP_SWIM_EV_FAILED, node, NULL, by);
 }
 
-/* ---- intents ---- */
+/* --- Intents --- */
 
+/* Wraps a Serf message in a memberlist user message, and queues it for broadcast. */
 static void queue_serf_message(struct kap_swim *s, enum swim_queue queue, struct kap_str message)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -94,7 +102,8 @@ void swim_serf_announce_leave(struct kap_swim *s, struct kap_str name, bool prun
     queue_serf_message(s, QUEUE_INTENTS, kap_buf_str(&b));
 }
 
-/* About a member that is not known yet. True: it is new. */
+/* Stores an intent about a member that is not in the table yet, to be applied when it appears. Returns false if an
+ * intent that is at least as new is stored already, or if there is no space. */
 static bool remember_intent(struct kap_swim *s, struct kap_str name, bool is_leave, uint64_t ltime)
 {
     struct swim_intent *intent = kap_map_get(s->intents, name);
@@ -124,6 +133,7 @@ void swim_serf_expire_intents(struct kap_swim *s)
     }
 }
 
+/* Applies a join intent, which cancels an older leave intent. Returns true if it is new and has to be forwarded. */
 static bool apply_join_intent(struct kap_swim *s, struct kap_str name, uint64_t ltime)
 {
     advance_clock(&s->clock, ltime);
@@ -138,7 +148,8 @@ static bool apply_join_intent(struct kap_swim *s, struct kap_str name, uint64_t 
     return true;
 }
 
-/* True: to be passed on. */
+/* Applies a leave intent. Returns true if it is new and has to be forwarded. An intent about this member is refuted
+ * with a join intent, unless we really are leaving. With `prune`, a member that has left is deleted from the table. */
 static bool apply_leave_intent(struct kap_swim *s, struct kap_str name, uint64_t ltime, bool prune)
 {
     advance_clock(&s->clock, ltime);
@@ -165,7 +176,7 @@ static bool apply_leave_intent(struct kap_swim *s, struct kap_str name, uint64_t
     return true;
 }
 
-/* ---- user events: passed on for stock members, remembered so that each is passed on once ---- */
+/* --- User events --- */
 
 static bool slot_has_event(const struct swim_event_slot *slot, struct kap_str encoded)
 {
@@ -176,7 +187,8 @@ static bool slot_has_event(const struct swim_event_slot *slot, struct kap_str en
     return false;
 }
 
-/* True: not seen before. */
+/* Records a user event, so that it is forwarded only once. Returns true if it is new. Returns false if it was seen
+ * before, is too old, or does not fit into memory. */
 static bool remember_event(struct kap_swim *s, uint64_t ltime, struct kap_str name, struct kap_str payload)
 {
     advance_clock(&s->event_clock, ltime);
@@ -194,14 +206,14 @@ static bool remember_event(struct kap_swim *s, uint64_t ltime, struct kap_str na
         *slot = (struct swim_event_slot){ .ltime = ltime };
     }
     if (s->event_bytes + b.n > EVENT_MEMORY_BYTES)
-        return false; /* what cannot be remembered must not circulate */
+        return false; /* An event that is not remembered must not be forwarded, or it could circulate for ever. */
     kap_buf_add(&slot->events, kap_buf_str(&b));
     slot->n++;
     s->event_bytes += b.n;
     return true;
 }
 
-/* ---- dispatch ---- */
+/* --- Incoming messages --- */
 
 static void handle_leave(struct kap_swim *s, struct kap_str body, struct kap_str message)
 {
@@ -227,7 +239,8 @@ static void handle_event(struct kap_swim *s, struct kap_str body, struct kap_str
     if (!KAP_WIRE_GET(body, kap_serf_event_desc, &event))
         s->stats.bad_datagrams++;
     else if (remember_event(s, event.ltime, event.name, event.payload) && message.n < KAP_WIRE_PACKET_BYTES)
-        queue_serf_message(s, QUEUE_EVENTS, message); /* a larger one would stay queued and never fit */
+        /* The size is checked because an event that never fits into a datagram would stay queued for ever. */
+        queue_serf_message(s, QUEUE_EVENTS, message);
 }
 
 void swim_handle_serf_message(struct kap_swim *s, struct kap_str message, const struct kap_swim_addr *from)
@@ -243,7 +256,7 @@ void swim_handle_serf_message(struct kap_swim *s, struct kap_str message, const 
     case KAP_SERF_QUERY: swim_handle_query(s, body, message); return;
     case KAP_SERF_RELAY: swim_handle_relay(s, body); return;
     case KAP_SERF_PUSH_PULL:
-    case KAP_SERF_QUERY_RESPONSE: /* we ask nothing */
+    case KAP_SERF_QUERY_RESPONSE: /* We send no queries, so we expect no responses. */
     case KAP_SERF_CONFLICT_RESPONSE:
     case KAP_SERF_KEY_REQUEST:
     case KAP_SERF_KEY_RESPONSE: return;
@@ -251,8 +264,9 @@ void swim_handle_serf_message(struct kap_swim *s, struct kap_str message, const 
     s->stats.bad_datagrams++;
 }
 
-/* ---- the user state of a push/pull ---- */
+/* --- Serf's state in a push/pull --- */
 
+/* Appends the remembered user events, as a list with one item for each Lamport time. */
 static void put_events(const struct kap_swim *s, struct kap_buf *b)
 {
     size_t used = 0;
@@ -314,13 +328,15 @@ static bool list_has_name(struct kap_str list, struct kap_str name)
     return false;
 }
 
-/* The tables are merged already: whom we know alive after that has left in an earlier life only. */
+/* Returns true if another member that the peer lists as left is alive in our table. The peer's table was merged
+ * already, so the member must have restarted since it left. */
 static bool has_rejoined(const struct kap_swim *s, struct kap_str name)
 {
     const struct swim_node *const node = swim_find_in_ring(s, name);
     return node && node != s->self && node->state == KAP_WIRE_STATE_ALIVE;
 }
 
+/* Applies the status of each member in a peer's state as a join or leave intent. */
 static void merge_statuses(struct kap_swim *s, const struct kap_serf_push_pull *state)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(state->status_ltimes);
@@ -339,6 +355,7 @@ static void merge_statuses(struct kap_swim *s, const struct kap_serf_push_pull *
     }
 }
 
+/* Records the user events in a peer's state, without forwarding them. */
 static void merge_events(struct kap_swim *s, struct kap_str list)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(list);
@@ -381,7 +398,7 @@ void swim_serf_merge_state(struct kap_swim *s, struct kap_str state)
     merge_events(s, got.events);
 }
 
-/* ---- leaving ---- */
+/* --- Graceful leave --- */
 
 static bool is_any_other_alive(const struct kap_swim *s)
 {
@@ -399,7 +416,8 @@ void swim_finish_leave(struct kap_swim *s)
     swim_emit_event(s, KAP_SWIM_EV_LEAVE_DONE, NULL, NULL, "");
 }
 
-/* A long gossip interval must not extend the time limit of a step. */
+/* Returns the time between checks of the leave. It is the gossip interval, but never more than the time limit of a
+ * step. */
 static int64_t get_leave_poll_ns(const struct kap_swim *s)
 {
     return KAP_MIN(s->cfg.gossip_interval_ns, s->cfg.leave_timeout_ns);
@@ -421,7 +439,8 @@ void kap_swim_leave(struct kap_swim *s, int64_t now_ns)
     s->leave_ns = now_ns + get_leave_poll_ns(s);
 }
 
-/* The intent first, then the dead message: in the other order stock members call it a failure. */
+/* Broadcasts our own dead message, the second step of a leave. It must follow the leave intent, or Serf agents would
+ * report a failure. */
 static void announce_own_death(struct kap_swim *s)
 {
     const struct kap_str self = swim_name(s->self);
@@ -437,7 +456,7 @@ void swim_leave_tick(struct kap_swim *s)
         return;
     const enum swim_queue queue = s->leave == LEAVE_INTENT ? QUEUE_INTENTS : QUEUE_MEMBERS;
     const bool waiting = s->leave != LEAVE_LINGER && kap_broadcasts_has(&s->queues[queue], s->leave_broadcast);
-    /* Looked at on every gossip beat, up to the time limit of each step. */
+    /* A step ends when its broadcast has left the queue, or at its time limit. Both are polled. */
     s->leave_ns = s->now_ns + get_leave_poll_ns(s);
     s->leave_waited_ns += get_leave_poll_ns(s);
     if (waiting && s->leave_waited_ns < s->cfg.leave_timeout_ns)

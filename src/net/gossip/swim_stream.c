@@ -1,10 +1,16 @@
-/* Streams: push/pull of whole tables, TCP pings, and what peers send on streams. */
+/* The TCP side of the gossip core (swim.h; the swim_*() functions are documented in swim_impl.h). A stream is one TCP
+ * connection, which carries one request and its response. The core's driver does the socket I/O.
+ *
+ * Most streams are push/pulls, in which two members send each other their whole member tables and merge them. A member
+ * joins with a push/pull, and regular ones repair what broadcasts have missed. The other streams are pings for members
+ * that do not respond over UDP, and single messages from Serf agents. */
 #include "net/gossip/swim_impl.h"
 #include <math.h>
 
-/* ---- messages out ---- */
+/* --- Sending requests --- */
 
-/* Compression and seal; the answer carries no label header, so it matters who dialled. */
+/* Compresses a message if that is enabled and makes it shorter, encrypts it, and appends it to `out`. `is_request` is
+ * needed because only requests begin with the cluster's label. */
 static void seal_message(struct kap_swim *s, struct kap_str message, bool is_request, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf compressed = { 0 };
@@ -16,6 +22,7 @@ static void seal_message(struct kap_swim *s, struct kap_str message, bool is_req
     kap_seal_stream(&s->cfg.seal, message, is_request, out);
 }
 
+/* Allocates the entry for an outgoing stream. Returns NULL if there are too many, or the address is empty. */
 static struct swim_stream *new_stream(struct kap_swim *s, const struct kap_swim_addr *to)
 {
     if (s->n_streams == SWIM_STREAMS || to->n == 0)
@@ -25,11 +32,12 @@ static struct swim_stream *new_stream(struct kap_swim *s, const struct kap_swim_
     return stream;
 }
 
+/* Has the driver connect to the stream's address and send `message`. */
 static void send_request(struct kap_swim *s, struct swim_stream *stream, struct kap_str message, int64_t deadline_ns)
 {
     KAP_AUTO_BUF struct kap_buf sealed = { 0 };
     seal_message(s, message, true, &sealed);
-    /* The driver reports by its deadline; the margin is for a driver that does not. */
+    /* The driver should report a timeout at the deadline. Our own later deadline frees the entry if it does not. */
     stream->deadline_ns = deadline_ns + KAP_S;
     s->io.dial(s->io.ctx, stream->id, &stream->addr, kap_buf_str(&sealed), deadline_ns);
 }
@@ -55,7 +63,7 @@ uint64_t swim_start_tcp_ping(struct kap_swim *s, const struct swim_node *node, u
     return id;
 }
 
-/* Our table and Serf's state. */
+/* Appends a push/pull message: its header, our member table, and the state of the Serf layer. */
 static void put_state(struct kap_swim *s, bool join, struct kap_buf *b)
 {
     KAP_AUTO_BUF struct kap_buf serf_state = { 0 };
@@ -103,7 +111,7 @@ static bool is_alive(const struct kap_swim *s, const struct swim_node *node, con
     return node->state == KAP_WIRE_STATE_ALIVE;
 }
 
-/* The interval grows with the cluster: * (ceil(log2 n - 5) + 1) above 32 members. */
+/* Returns the time between regular push/pulls. Above 32 members it is multiplied by ceil(log2(n) - 5) + 1. */
 static int64_t get_push_pull_interval(const struct kap_swim *s)
 {
     if (s->n_ring <= 32)
@@ -122,15 +130,19 @@ void swim_push_pull_tick(struct kap_swim *s)
         swim_start_push_pull(s, &peer->pub.addr, false, false);
 }
 
-/* ---- the other's table ---- */
+/* --- Checking and merging a peer's table --- */
 
+/* A decoded push/pull message. The holder frees `nodes`, whose strings borrow from the message. */
 struct peer_table {
+    /* The push/pull is a join, not a regular exchange. */
     bool is_join;
     struct kap_wire_node *nodes;
     size_t n, cap;
+    /* The encoded state of the peer's Serf layer. */
     struct kap_str serf_state;
 };
 
+/* Decodes a push/pull message. Returns false if it is damaged. The caller frees `t->nodes` in either case. */
 static bool decode_table(struct kap_str body, struct peer_table *t)
 {
     struct kap_wire_push_pull head;
@@ -153,11 +165,13 @@ static bool decode_table(struct kap_str body, struct peer_table *t)
     return true;
 }
 
-/* The versions that every member must support: the largest of the minima, the smallest of the maxima. */
+/* The ranges of protocol versions that all alive members support, for memberlist and for its "delegate", Serf. Each
+ * member announces six numbers (`vsn`): minimum, maximum and current version of memberlist, then the same of Serf. */
 struct versions {
     uint8_t min, max, delegate_min, delegate_max;
 };
 
+/* Narrows the ranges to those that one more member supports. */
 static void narrow_versions(struct versions *v, const struct kap_msgpack_vsn *vsn)
 {
     v->min = KAP_MAX(v->min, vsn->v[0]);
@@ -166,12 +180,14 @@ static void narrow_versions(struct versions *v, const struct kap_msgpack_vsn *vs
     v->delegate_max = KAP_MIN(v->delegate_max, vsn->v[4]);
 }
 
+/* Returns true if the member's current versions are within the ranges. */
 static bool is_compatible(const struct versions *v, const struct kap_msgpack_vsn *vsn)
 {
     return vsn->v[2] >= v->min && vsn->v[2] <= v->max && vsn->v[5] >= v->delegate_min && vsn->v[5] <= v->delegate_max;
 }
 
-/* The name of the first node whose protocol does not fit; n == 0: all do. */
+/* Returns the name of the first member, in either table, whose current protocol versions are not supported by all alive
+ * members. The result is empty if all are compatible. */
 static struct kap_str find_incompatible(const struct kap_swim *s, const struct peer_table *t)
 {
     struct versions v = { .max = UINT8_MAX, .delegate_max = UINT8_MAX };
@@ -190,8 +206,11 @@ static struct kap_str find_incompatible(const struct kap_swim *s, const struct p
     return (struct kap_str){ NULL, 0 };
 }
 
-/* Is this table for us? A join must fit as a whole; a regular exchange may contain strangers that an observer
- * picked up, which the alive rule then leaves out, but not only strangers. NULL: yes. */
+/* Checks whether the alive members in a peer's table may be admitted. Returns NULL if the table may be merged.
+ * Otherwise returns the reason, and sets the address and name of a refused member.
+ *
+ * A join is refused if any member is refused. A regular exchange is refused only if all are, because an observer (a
+ * process that gossips with us without being a member) may have picked up strangers. The merge leaves those out. */
 static const char *check_table_admission(struct kap_swim *s, const struct peer_table *t, struct kap_swim_addr *ret_addr,
                                          struct kap_str *ret_name)
 {
@@ -218,7 +237,9 @@ static const char *check_table_admission(struct kap_swim *s, const struct peer_t
     return why;
 }
 
-/* An entry about ourselves is an accusation, which is how a restarted member finds its old incarnation. */
+/* Applies one entry of a peer's table as an alive, suspect or dead message. That includes the entry about this member,
+ * which is refuted if it is wrong. This is how a restarted member learns its old incarnation number and surpasses
+ * it. */
 static void merge_node(struct kap_swim *s, const struct kap_wire_node *node)
 {
     const struct kap_str self = swim_name(s->self);
@@ -240,7 +261,8 @@ static void merge_node(struct kap_swim *s, const struct kap_wire_node *node)
         return;
     case KAP_WIRE_STATE_SUSPECT:
     case KAP_WIRE_STATE_DEAD:
-        /* A second-hand report: it becomes a suspicion of our own, so it confirms no other. */
+        /* A second-hand report only starts a suspicion in our own name, so it does not count as an independent
+         * confirmation. */
         swim_handle_suspect(s, &a);
         return;
     default: return;
@@ -254,7 +276,8 @@ static void merge_table(struct kap_swim *s, const struct peer_table *t)
     swim_serf_merge_state(s, t->serf_state);
 }
 
-/* KAP_OK: fits. Otherwise the reason, in words for the peer and for our log. */
+/* Checks admission and protocol versions of a peer's table. If it must not be merged, reports that as an event, and
+ * returns KAP_ESTATE with a message for the peer and for our log. */
 static enum kap_status check_table(struct kap_swim *s, const struct peer_table *t, const struct kap_swim_addr *from,
                                    struct kap_error *err)
 {
@@ -272,10 +295,11 @@ static enum kap_status check_table(struct kap_swim *s, const struct peer_table *
     return kap_fail(err, KAP_ESTATE, "%.*s uses an incompatible protocol", KAP_STR_ARG(name));
 }
 
-/* ---- streams in ---- */
+/* --- Serving requests --- */
 
-/* Opens and inflates what came so far. OK: *ret is a whole message, type byte first, borrowed from `in` or one of
- * the buffers. */
+/* Decrypts and decompresses the bytes `in` that have arrived on a stream so far. Returns KAP_MSGPACK_MORE if the
+ * message is incomplete, and KAP_MSGPACK_BAD if it is invalid. On KAP_MSGPACK_OK, `*ret` is the whole message with its
+ * type byte, borrowed from `in`, `opened` or `inflated`. */
 static enum kap_msgpack_state read_message(struct kap_swim *s, struct kap_wire_scan *scan, struct kap_str in,
                                            const struct kap_swim_addr *peer, bool is_response, struct kap_buf *opened,
                                            struct kap_buf *inflated, struct kap_str *ret)
@@ -325,6 +349,7 @@ static void reply_error(struct kap_swim *s, uint64_t conn, const char *text)
     reply(s, conn, kap_buf_str(&b));
 }
 
+/* Acknowledges a TCP ping, unless it is meant for another member or comes from a refused process. */
 static void serve_ping(struct kap_swim *s, uint64_t conn, struct kap_str body)
 {
     struct kap_wire_ping ping;
@@ -341,6 +366,7 @@ static void serve_ping(struct kap_swim *s, uint64_t conn, struct kap_str body)
     reply(s, conn, kap_buf_str(&b));
 }
 
+/* Responds with our table and then merges the peer's, or responds with an error if that is refused. */
 static void serve_push_pull(struct kap_swim *s, uint64_t conn, const struct kap_swim_addr *from, struct kap_str body)
 {
     struct peer_table t = { 0 };
@@ -359,6 +385,7 @@ static void serve_push_pull(struct kap_swim *s, uint64_t conn, const struct kap_
     kap_free(t.nodes);
 }
 
+/* Handles a Serf message that was sent over TCP. There is no response. */
 static void serve_serf_message(struct kap_swim *s, const struct kap_swim_addr *from, struct kap_str body)
 {
     struct kap_wire_user_header head;
@@ -395,7 +422,7 @@ enum kap_swim_stream_state kap_swim_handle_request(struct kap_swim *s, struct ka
     return KAP_SWIM_STREAM_DONE;
 }
 
-/* ---- answers to what we dialled ---- */
+/* --- Handling responses --- */
 
 static struct swim_stream *find_stream(struct kap_swim *s, uint64_t id)
 {
@@ -405,6 +432,7 @@ static struct swim_stream *find_stream(struct kap_swim *s, uint64_t id)
     return NULL;
 }
 
+/* Reports the result of an outgoing stream. `why` is the error, or NULL on success. */
 static void report_stream_result(struct kap_swim *s, const struct swim_stream *stream, const char *why)
 {
     if (stream->kind == SWIM_STREAM_PING)
@@ -415,6 +443,7 @@ static void report_stream_result(struct kap_swim *s, const struct swim_stream *s
         swim_emit_event(s, KAP_SWIM_EV_JOINED, NULL, &stream->addr, "");
 }
 
+/* Checks and merges the table in the response to our push/pull. After a join, announces this member to all. */
 static enum kap_status handle_table_response(struct kap_swim *s, const struct swim_stream *stream, struct kap_str body,
                                              struct kap_error *err)
 {
@@ -436,6 +465,7 @@ static enum kap_status handle_table_response(struct kap_swim *s, const struct sw
     return status;
 }
 
+/* Handles a complete response. Returns an error if it is a refusal or does not match the request. */
 static enum kap_status handle_response(struct kap_swim *s, const struct swim_stream *stream, struct kap_str message,
                                        struct kap_error *err)
 {

@@ -1,8 +1,18 @@
-/* The member table and the rules that change it: alive, suspect, dead, refute. */
+/* The member table of the gossip core, and the SWIM rules that change it (swim.h; the swim_*() functions are documented
+ * in swim_impl.h). A `node` is an entry of the table, and the ring lists the entries in the order in which they are
+ * probed.
+ *
+ * Three messages change the table: alive, suspect and dead. The last two are called accusations. Each message carries
+ * the incarnation of the member concerned, a counter that only this member increases, and outdated messages are
+ * ignored. A member refutes an accusation with an alive message of a higher incarnation. A suspicion that is not
+ * refuted in time leads to a dead message. News is broadcast again, so that it spreads.
+ *
+ * The protocol is that of HashiCorp's Serf, whose agents may gossip with us as observers. Rules that Serf does not have
+ * are marked as our extensions. */
 #include "net/gossip/swim_impl.h"
 #include <math.h>
 
-/* ---- records ---- */
+/* --- Table entries --- */
 
 struct swim_node *swim_find(const struct kap_swim *s, struct kap_str name)
 {
@@ -15,7 +25,7 @@ struct swim_node *swim_find_in_ring(const struct kap_swim *s, struct kap_str nam
     return node && node->is_in_ring ? node : NULL;
 }
 
-/* At a random place in the probing order, so that newcomers are not probed by all at the same time. */
+/* Inserts a member into the ring at a random position, so that not all members probe a newcomer at the same time. */
 static void add_to_ring(struct kap_swim *s, struct swim_node *node)
 {
     KAP_GROW(s->ring, s->cap_ring, s->n_ring + 1);
@@ -88,7 +98,8 @@ void swim_set_meta(struct swim_node *node, struct kap_str meta)
     node->pub.tags = node->tags;
 }
 
-/* Stock members write the same tags in another order each time. */
+/* Returns true if the encoded tags `meta` equal the member's tags, in any order. Serf agents encode the same tags in a
+ * different order each time. */
 static bool has_same_tags(const struct swim_node *node, struct kap_str meta)
 {
     struct kap_wire_tag tags[SWIM_TAGS];
@@ -107,6 +118,7 @@ static bool has_same_tags(const struct swim_node *node, struct kap_str meta)
     return true;
 }
 
+/* Derives the member's public status from its states in the Serf layer and the memberlist layer. */
 static void refresh_status(struct kap_swim *s, struct swim_node *node)
 {
     static const enum kap_swim_status by_serf_status[] = {
@@ -136,7 +148,7 @@ void swim_set_serf_status(struct kap_swim *s, struct swim_node *node, enum serf_
     refresh_status(s, node);
 }
 
-/* ---- broadcasts ---- */
+/* --- Broadcasts and refutations --- */
 
 static void put_alive(const struct swim_node *node, struct kap_buf *b)
 {
@@ -158,9 +170,10 @@ void swim_broadcast_alive(struct kap_swim *s, const struct swim_node *node)
     swim_queue_broadcast(s, QUEUE_MEMBERS, swim_name(node), kap_buf_str(&b));
 }
 
-/* Our own extension: a refutation competes with the timers of all members. Gossip takes most of a second and does
- * not reach one in fifty, so it may be late. Therefore the others also get it directly: one datagram each, at most
- * once in a gossip interval, and by the next tick, when all of a list being merged is known. */
+/* This is our extension. A refutation races against the suspicion timers of all members, but a broadcast takes most of
+ * a second and misses one member in fifty. So every member also gets our alive message directly, at most once per
+ * gossip interval. It is sent by the next tick, so that it also reaches the members of a table that is just being
+ * merged. */
 void swim_schedule_send_all(struct kap_swim *s)
 {
     if (!s->is_send_all_due)
@@ -168,7 +181,8 @@ void swim_schedule_send_all(struct kap_swim *s)
     s->is_send_all_due = true;
 }
 
-/* A stock agent that misses the leave of an earlier life keeps its address for good, and ours do not pass that leave on. */
+/* Sends the leave message for our name's previous address directly to all observers. A Serf agent that misses it keeps
+ * the old address for ever, and our own members do not forward it. */
 static void send_earlier_leave(struct kap_swim *s)
 {
     const struct kap_str self = swim_name(s->self);
@@ -179,7 +193,8 @@ static void send_earlier_leave(struct kap_swim *s)
         if (s->ring[i] == s->self || s->ring[i]->pub.role == KAP_SWIM_MEMBER)
             continue;
         swim_send_bare(s, &s->ring[i]->pub.addr, kap_buf_str(&b), false);
-        s->is_send_all_due = true; /* It handles alive messages first, so it needs a later one. */
+        /* Serf handles alive messages before others that arrive with them, so it needs another one after the leave. */
+        s->is_send_all_due = true;
     }
     s->reclaimed_incarnation = 0;
 }
@@ -203,7 +218,8 @@ void swim_send_all_tick(struct kap_swim *s)
     }
 }
 
-/* Ours alone: an accusation that is refuted already shows that its author missed the refutation. */
+/* Sends our alive message directly to the author of an accusation that we have already refuted, because it has
+ * evidently missed the refutation. This is our extension. */
 static void resend_refutation(struct kap_swim *s, struct kap_str name)
 {
     const struct swim_node *const accuser = swim_find(s, name);
@@ -222,13 +238,14 @@ void swim_broadcast_accusation(struct kap_swim *s, enum kap_wire_type type, stru
     swim_queue_broadcast(s, QUEUE_MEMBERS, key, kap_buf_str(&b));
 }
 
-/* A new incarnation of ourselves. */
 void swim_announce_self(struct kap_swim *s)
 {
     s->self->pub.incarnation = ++s->incarnation;
     swim_broadcast_alive(s, s->self);
 }
 
+/* Refutes a message about this member by announcing an incarnation above `accused`. `by` names the accuser. Also
+ * worsens our health score, since being accused suggests that this member is slow. */
 static void refute(struct kap_swim *s, uint32_t accused, struct kap_str by)
 {
     if (s->cfg.faults.no_refute)
@@ -243,8 +260,8 @@ static void refute(struct kap_swim *s, uint32_t accused, struct kap_str by)
     swim_emit_event(s, KAP_SWIM_EV_REFUTED, s->self, NULL, text);
 }
 
-/* An earlier life of ours, at another address, is still in the others' tables. Stock members free a name only when
- * its owner leaves, so the old life leaves first. */
+/* Serf agents accept a new address for a name only after its owner has left. So a leave is broadcast for the old
+ * incarnation first, under a key of its own so that our alive message does not replace it in the queue. */
 void swim_reclaim_name(struct kap_swim *s, uint32_t old_incarnation)
 {
     const struct kap_str self = swim_name(s->self);
@@ -257,7 +274,7 @@ void swim_reclaim_name(struct kap_swim *s, uint32_t old_incarnation)
     swim_schedule_send_all(s);
 }
 
-/* ---- which processes are accepted ---- */
+/* --- Admission --- */
 
 static uint64_t hash_name(struct kap_str name)
 {
@@ -295,7 +312,7 @@ void swim_note_refused(struct kap_swim *s, struct kap_str name, const struct kap
     }
     s->stats.refused++;
     if (noted)
-        return; /* reported already: one event a minute and name, not one for each packet */
+        return; /* Already reported. The name causes another event only after a minute without refusals. */
     const size_t slot = s->refused_next++ % SWIM_REFUSED;
     s->refused[slot].name_hash = hash;
     s->refused[slot].until_ns = s->now_ns + KAP_MINUTE;
@@ -303,8 +320,8 @@ void swim_note_refused(struct kap_swim *s, struct kap_str name, const struct kap
     swim_emit_event(s, KAP_SWIM_EV_REFUSED, NULL, addr, text);
 }
 
-/* A packet that cannot be decrypted has no name, only an address that anyone can fake: at most one event in ten
- * seconds. */
+/* A packet that cannot be decrypted has no name, only an address that anyone can forge. So the limit is one event in
+ * ten seconds for all senders together. */
 void swim_note_decrypt_error(struct kap_swim *s, const struct kap_swim_addr *from, const char *why)
 {
     s->stats.unsealed++;
@@ -323,21 +340,27 @@ bool swim_is_refused(const struct kap_swim *s, struct kap_str name)
     return false;
 }
 
-/* ---- alive ---- */
+/* --- Alive messages --- */
 
+/* Returns true if the protocol versions are absent, or have a valid minimum and maximum. */
 static bool is_vsn_valid(const struct kap_msgpack_vsn *v)
 {
     return v->n == 0 || (v->v[0] != 0 && v->v[1] != 0 && v->v[0] <= v->v[1]);
 }
 
-/* A process at another address has our name. An earlier process of ours is silent once the name is claimed; a
- * process with a copy of our identity claims it again. The older process stays: a newer one gives way after some
- * seconds. Of two new processes the one with the larger address gives way first. */
+/* Handles an alive message with our name but another address, by claiming the name back or by giving it up.
+ *
+ * If the message is about a process of ours that has ended, it stops once we have claimed the name. A running process
+ * with a copy of our identity claims the name again. The older process then keeps it: one that had gossiped for less
+ * than a minute when the conflict began gives up after a few seconds. If both are that new, the one with the larger
+ * address gives up first. */
 static void handle_name_conflict(struct kap_swim *s, const struct kap_wire_alive *a, const struct kap_swim_addr *addr)
 {
-    enum { FEW_CLAIMS = 3, MANY_CLAIMS = 7 }; /* seconds in which the other claims it, every other one or so */
+    /* Number of claims that a new process tolerates if it has the larger or the smaller address. About one is counted
+     * in every two seconds. */
+    enum { FEW_CLAIMS = 3, MANY_CLAIMS = 7 };
     if (a->incarnation < s->incarnation)
-        return; /* claimed already */
+        return; /* We have already overridden this claim. */
     if (s->rival.claims == 0 || s->now_ns - s->rival.last_ns > KAP_MINUTE) {
         s->rival.claims = 0;
         s->rival.first_ns = s->now_ns;
@@ -358,7 +381,7 @@ static void handle_name_conflict(struct kap_swim *s, const struct kap_wire_alive
         swim_reclaim_name(s, a->incarnation);
 }
 
-/* About ourselves: what we did not say is refuted. */
+/* Handles an alive message about this member. It is refuted unless it is outdated or equals our own announcement. */
 static void handle_alive_self(struct kap_swim *s, const struct kap_wire_alive *a, const struct kap_swim_addr *addr)
 {
     if (!kap_swim_addr_eq(addr, &s->self->pub.addr)) {
@@ -373,14 +396,17 @@ static void handle_alive_self(struct kap_swim *s, const struct kap_wire_alive *a
         refute(s, a->incarnation, KAP_STR("an earlier life"));
 }
 
-/* May a known node be at another address? Stock members say only when it left. Ours accept a newer incarnation at
- * once: a member's name is a UUID of its own, so this is the same member restarted elsewhere. */
+/* Returns true if an alive message may change the member's address. Serf allows that only after the member has left or
+ * was dropped from the ring. As our extension, a newer incarnation suffices for a cluster member: its name is a unique
+ * UUID, so it is the same member, restarted elsewhere. */
 static bool may_change_addr(const struct swim_node *node, enum kap_swim_role role, uint32_t incarnation)
 {
     return !node->is_in_ring || node->state == KAP_WIRE_STATE_LEFT ||
            (role == KAP_SWIM_MEMBER && incarnation > node->pub.incarnation);
 }
 
+/* Copies an accepted alive message into the member's entry, ends any suspicion, broadcasts the message and emits the
+ * events. */
 static void apply_alive(struct kap_swim *s, struct swim_node *node, const struct kap_wire_alive *a,
                         const struct kap_swim_addr *addr, enum kap_swim_role role)
 {
@@ -431,7 +457,7 @@ void swim_handle_alive(struct kap_swim *s, const struct kap_wire_alive *a)
         node = swim_node_new(s, a->node);
         node->pub.addr = addr;
     } else if (!node->is_in_ring) {
-        /* Memberlist forgot it: to its rules this is a stranger. */
+        /* The member was dropped from the ring, so treat it as new and accept any incarnation and address. */
         add_to_ring(s, node);
         swim_set_state(s, node, KAP_WIRE_STATE_DEAD);
         node->pub.incarnation = 0;
@@ -449,9 +475,10 @@ void swim_handle_alive(struct kap_swim *s, const struct kap_wire_alive *a)
     apply_alive(s, node, a, &addr, role);
 }
 
-/* ---- suspect ---- */
+/* --- Suspect messages --- */
 
-/* memberlist's scale: max(1, log10 n), in thousandths. */
+/* Returns the shortest duration of a suspicion: `suspicion_mult` probe intervals times max(1, log10(members)). The last
+ * factor is truncated to thousandths, as in memberlist. */
 static int64_t suspicion_min_ns(const struct kap_swim *s)
 {
     const double scale = fmax(1.0, log10(fmax(1.0, (double)s->n_ring)));
@@ -459,6 +486,7 @@ static int64_t suspicion_min_ns(const struct kap_swim *s)
     return (int64_t)s->cfg.suspicion_mult * s->cfg.probe_interval_ns / 1000 * thousandths;
 }
 
+/* Sets the suspicion timer to the earliest expiry of all running suspicions. */
 static void rearm_suspicions(struct kap_swim *s)
 {
     s->suspicion_ns = INT64_MAX;
@@ -467,6 +495,8 @@ static void rearm_suspicions(struct kap_swim *s)
             s->suspicion_ns = KAP_MIN(s->suspicion_ns, s->ring[i]->suspicion.fire_ns);
 }
 
+/* Starts the timer of a suspicion raised by `from`. It begins with the longest duration, which confirmations by other
+ * members shorten (Lifeguard). If the cluster is too small for confirmations, it has the shortest duration. */
 static void start_suspicion(struct kap_swim *s, struct swim_node *node, struct kap_str from)
 {
     struct swim_suspicion *const sus = &node->suspicion;
@@ -482,7 +512,8 @@ static void start_suspicion(struct kap_swim *s, struct swim_node *node, struct k
     rearm_suspicions(s);
 }
 
-/* True: the accuser is new and counts, so that the accusation is passed on. */
+/* Counts `from` as a further accuser, which shortens the suspicion logarithmically. Returns true if the accuser is new
+ * and was still needed, so that the accusation has to be forwarded. */
 static bool confirm_suspicion(struct kap_swim *s, struct swim_node *node, struct kap_str from)
 {
     struct swim_suspicion *const sus = &node->suspicion;
@@ -531,8 +562,9 @@ void swim_handle_suspect(struct kap_swim *s, const struct kap_wire_accusation *a
     swim_emit_event(s, KAP_SWIM_EV_SUSPECT, node, NULL, text);
 }
 
-/* Lifeguard waits for two further accusers, and probes more slowly when its helpers do not answer. If several members fail
- * together, both take up to half a minute. */
+/* Normally a suspicion waits for two further accusers, and probes slow down when other members do not respond. If
+ * several members fail together, detection then takes up to half a minute. The failed connection replaces the
+ * confirmations. */
 void kap_swim_report_unreachable(struct kap_swim *s, struct kap_str name, int64_t now_ns)
 {
     struct swim_node *const node = swim_find_in_ring(s, name);
@@ -566,7 +598,7 @@ void swim_fire_suspicions(struct kap_swim *s)
     rearm_suspicions(s);
 }
 
-/* ---- dead ---- */
+/* --- Dead messages --- */
 
 void swim_handle_dead(struct kap_swim *s, const struct kap_wire_accusation *a)
 {
@@ -576,8 +608,9 @@ void swim_handle_dead(struct kap_swim *s, const struct kap_wire_accusation *a)
             resend_refutation(s, a->from);
         return;
     }
-    /* Our own extension: a member that returns from a partition declares the others dead. They have had no chance to refute
-     * that, so it only begins a suspicion. A real failure is suspected everywhere for seconds before it is declared. */
+    /* Our extension: a dead message about a member that we do not even suspect only starts a suspicion. A member that
+     * returns from a partition declares the others dead, although they had no chance to refute that. A real failure is
+     * suspected everywhere for seconds before it is declared. */
     const bool left = kap_str_eq(a->from, a->node);
     if (!left && node != s->self && node->pub.status == KAP_SWIM_ALIVE) {
         swim_handle_suspect(s, a);

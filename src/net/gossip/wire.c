@@ -1,22 +1,31 @@
+/* Encodes and decodes the gossip messages of HashiCorp's memberlist and Serf, which wire.h describes. Most messages are
+ * msgpack objects, which base/data/msgpack.h converts according to the field tables below. Tags, compound messages,
+ * CRCs and the search for the end of a message on a TCP stream are coded by hand. */
 #include "net/gossip/wire.h"
 #include "net/gossip/lzw.h"
 #include "base/mem.h"
 #include <zlib.h>
 
+/* Describes a struct member by its name and type on the wire. `order_` is the index of the field in the Go struct,
+ * which is needed for objects that arrive as arrays. */
 #define FIELD(struct_, member, name_, kind, order_) \
     { \
         .name = (name_), .type = KAP_MSGPACK_##kind, .offset = offsetof(struct struct_, member), .order = (order_) \
     }
+
+/* Like FIELD(), but the field is not written if it is zero or empty. */
 #define OPTIONAL(struct_, member, name_, kind, order_) \
     { \
         .name = (name_), .type = KAP_MSGPACK_##kind, .offset = offsetof(struct struct_, member), .order = (order_), \
         .omit_empty = true \
     }
+
+/* Defines the table `name_`_desc from a list of fields. */
 #define DESC(name_, ...) \
     static const struct kap_msgpack_field name_##_fields[] = { __VA_ARGS__ }; \
     const struct kap_msgpack_struct name_##_desc = { name_##_fields, KAP_COUNT(name_##_fields) }
 
-/* Fields in byte order of their names; the last column is the place in the reference's declaration. */
+/* The fields of each table must be sorted by the bytes of their wire names. */
 DESC(kap_wire_ping, FIELD(kap_wire_ping, node, "Node", TEXT, 1), FIELD(kap_wire_ping, seq, "SeqNo", U32, 0),
      OPTIONAL(kap_wire_ping, source_addr, "SourceAddr", BYTES, 2),
      OPTIONAL(kap_wire_ping, source_node, "SourceNode", TEXT, 4),
@@ -102,7 +111,7 @@ void kap_wire_put(struct kap_buf *b, uint8_t type, const struct kap_msgpack_stru
     kap_msgpack_put(b, desc, msg);
 }
 
-/* ---- tags ---- */
+/* --- Tags --- */
 
 size_t kap_wire_tags_get(struct kap_str meta, struct kap_wire_tag *tags, size_t max)
 {
@@ -141,7 +150,7 @@ enum kap_status kap_wire_tags_put(struct kap_buf *b, const struct kap_wire_tag *
     return kap_fail(err, KAP_ELIMIT, "tags take %zu bytes, the limit is %d", bytes, KAP_WIRE_META_BYTES);
 }
 
-/* ---- compound, CRC, compression ---- */
+/* --- Compound messages, CRCs and compression --- */
 
 void kap_wire_compound_get(struct kap_str body, kap_wire_part_fn each, void *ctx)
 {
@@ -225,12 +234,13 @@ enum kap_status kap_wire_compress_get(struct kap_str body, size_t limit_bytes, s
     return kap_lzw_decode(c.buf, limit_bytes, out, err);
 }
 
-/* ---- streams ---- */
+/* --- Finding the end of a message on a stream --- */
 
-/* Steps over one object at scan->at. A single object is far smaller than this in honest traffic (a node with
- * full meta is under 1 KiB); the bound keeps a slow sender from making us scan the same bytes for ever. */
+/* Size limit for an incomplete object, which is parsed again after every read. It keeps a slow sender from making us
+ * scan the same bytes without end. Real objects are far smaller: a member with the longest tags is under 1 KiB. */
 enum { OBJECT_BYTES = 64 << 10 };
 
+/* Advances the scan past one object, if that is complete. `bounded` applies the limit OBJECT_BYTES. */
 static enum kap_msgpack_state skip_object(struct kap_wire_scan *scan, struct kap_str in, bool bounded)
 {
     struct kap_msgpack_reader r = kap_msgpack_reader(kap_strn(in.p + scan->at, in.n - scan->at));
@@ -242,6 +252,7 @@ static enum kap_msgpack_state skip_object(struct kap_wire_scan *scan, struct kap
     return r.state;
 }
 
+/* Advances the scan past the raw bytes at the end of a message, if all of them have arrived. */
 static enum kap_msgpack_state scan_tail(struct kap_wire_scan *scan, struct kap_str in)
 {
     if (in.n - scan->at < (size_t)scan->tail_bytes)
@@ -251,6 +262,7 @@ static enum kap_msgpack_state scan_tail(struct kap_wire_scan *scan, struct kap_s
     return KAP_MSGPACK_OK;
 }
 
+/* Decodes the next object into `out` and advances the scan past it, if it is complete. */
 static enum kap_msgpack_state read_header(struct kap_wire_scan *scan, struct kap_str in,
                                           const struct kap_msgpack_struct *desc, void *out, size_t size)
 {
@@ -263,6 +275,7 @@ static enum kap_msgpack_state read_header(struct kap_wire_scan *scan, struct kap
     return r.state;
 }
 
+/* Scans an exchange of member tables: a header, one object for each member, and Serf's state as raw bytes. */
 static enum kap_msgpack_state scan_push_pull(struct kap_wire_scan *scan, struct kap_str in)
 {
     if (scan->nodes_left < 0) {
@@ -284,6 +297,7 @@ static enum kap_msgpack_state scan_push_pull(struct kap_wire_scan *scan, struct 
     return scan_tail(scan, in);
 }
 
+/* Scans a user message: a header with a length, and that many raw bytes. */
 static enum kap_msgpack_state scan_user(struct kap_wire_scan *scan, struct kap_str in)
 {
     if (scan->nodes_left < 0) {
@@ -311,7 +325,8 @@ enum kap_msgpack_state kap_wire_scan(struct kap_wire_scan *scan, struct kap_str 
     case KAP_WIRE_PUSH_PULL: return scan_push_pull(scan, in);
     case KAP_WIRE_USER: return scan_user(scan, in);
     case KAP_WIRE_COMPRESS:
-        /* Its first object is map, key, integer, key and one raw string: the scan is short at any size. */
+        /* The object is a map of an integer and one raw string, so scanning it is cheap at any size and needs no
+         * limit. */
         return skip_object(scan, in, false);
     case KAP_WIRE_PING:
     case KAP_WIRE_ACK:

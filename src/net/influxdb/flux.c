@@ -1,29 +1,38 @@
+/* Implements the parser of Flux responses (flux.h). A byte-wise state machine splits the input into CSV records. Each
+ * record is an annotation (#datatype, #group, #default), the header with the column names, or a row that is added to
+ * the block of the current table. */
 #include "net/influxdb/flux.h"
 
 #include "base/gotime.h"
 #include "base/mem.h"
 #include "base/number.h"
 
-#define LEADING_COLUMNS 3 /* annotation, result, table */
+#define LEADING_COLUMNS 3 /* Columns before the data: annotation, result and table number. */
 
-/* --- records of CSV (RFC 4180), wherever the pieces end --- */
+/* --- CSV records (RFC 4180) --- */
 
-enum csv_state { CSV_START, CSV_PLAIN, CSV_QUOTED, CSV_QUOTE }; /* of a field; QUOTE: after one inside quotes */
+/* Where the parser is within a field: at its start, in unquoted text, inside quotes, or after a quote that either ends
+ * them or is doubled. */
+enum csv_state { CSV_START, CSV_PLAIN, CSV_QUOTED, CSV_QUOTE };
 
 struct field {
-    size_t from, n; /* in the text */
+    size_t from, n; /* Offset and length in the text of the record. */
 };
 
+/* The CSV record that is being read. */
 struct record {
+    /* The contents of all fields, without quotes and commas. */
     struct kap_buf text;
     struct field *fields;
     size_t n, cap;
     enum csv_state state;
-    size_t from; /* of the field that is being read */
+    /* Offset in `text` of the field that is being read. */
+    size_t from;
 };
 
-/* --- tables --- */
+/* --- Tables --- */
 
+/* What a column becomes in the block: nothing, its name, the time, a tag or a field. */
 enum column_kind { COLUMN_NONE, COLUMN_NAME, COLUMN_TIME, COLUMN_TAG, COLUMN_FIELD };
 enum data_type { TYPE_STRING, TYPE_FLOAT, TYPE_INT, TYPE_UINT, TYPE_BOOL, TYPE_TIME };
 
@@ -32,19 +41,26 @@ struct column {
     enum data_type type;
     bool is_in_group_key;
     const struct kap_sym *name;
-    char *default_value; /* of #default; NULL: none */
+    char *default_value; /* The value of #default, or NULL. */
 };
 
 struct kap_flux {
     kap_result_fn fn;
     void *ctx;
     struct record record;
-    size_t line; /* of the record being read, from 1 */
+    /* Number of the record that is being read, counted from 1. */
+    size_t line;
+    /* The columns of the current table, without the leading ones. */
     struct column *columns;
     size_t ncolumns, cap;
+    /* Whether the next plain record has the column names, whether the next record has an error text, and whether the
+     * annotations of a new header have begun. */
     bool expects_header, expects_error, is_in_header;
-    struct kap_buf table_number; /* the number of the open one */
+    /* The table number of `open_block`, as text. */
+    struct kap_buf table_number;
+    /* The table that is being read, or NULL. */
     struct kap_block *open_block;
+    /* Scratch space for the fields of a row and for the tags of a table. */
     struct kap_field *row;
     struct kap_tag *tags;
 };
@@ -81,19 +97,21 @@ void kap_flux_free(struct kap_flux *f)
     kap_free(f);
 }
 
+/* Returns field `i` of the current record, or "" if it has no such field. */
 static struct kap_str field_at(const struct kap_flux *f, size_t i)
 {
     const struct record *r = &f->record;
     return i < r->n ? kap_strn(kap_buf_str(&r->text).p + r->fields[i].from, r->fields[i].n) : KAP_STR("");
 }
 
+/* Passes the open table, if there is one, to the callback. */
 static enum kap_status emit_table(struct kap_flux *f, struct kap_error *err)
 {
     struct kap_block *b = KAP_STEAL(f->open_block);
     return b ? f->fn(f->ctx, b, err) : KAP_OK;
 }
 
-/* --- what stands above a table --- */
+/* --- Annotations and header --- */
 
 static enum kap_status read_type(struct kap_str s, enum data_type *ret, struct kap_error *err)
 {
@@ -116,7 +134,8 @@ static enum kap_status read_type(struct kap_str s, enum data_type *ret, struct k
     return kap_fail(err, KAP_EINVAL, "unknown data type \"%.*s\"", (int)KAP_MIN(s.n, 100), s.p);
 }
 
-/* Annotations are in any order; the first one of a header drops the columns of the previous table. */
+/* Applies one annotation record to the columns. Annotations come in any order, and the first one of a header ends the
+ * previous table and drops its columns. */
 static enum kap_status read_annotation(struct kap_flux *f, struct kap_str kind, struct kap_error *err)
 {
     const size_t n = f->record.n > LEADING_COLUMNS ? f->record.n - LEADING_COLUMNS : 0;
@@ -157,6 +176,7 @@ static enum column_kind classify_column(struct kap_str name, bool group)
     return group ? COLUMN_TAG : COLUMN_FIELD;
 }
 
+/* Reads the record with the column names, which ends the header. */
 static enum kap_status read_header(struct kap_flux *f, struct kap_error *err)
 {
     if (f->record.n != f->ncolumns + LEADING_COLUMNS)
@@ -172,8 +192,9 @@ static enum kap_status read_header(struct kap_flux *f, struct kap_error *err)
     return KAP_OK;
 }
 
-/* --- rows --- */
+/* --- Rows --- */
 
+/* Returns the text of a column in the current row, or the column's default if it is empty. */
 static struct kap_str value_at(const struct kap_flux *f, size_t column)
 {
     const struct kap_str s = field_at(f, LEADING_COLUMNS + column);
@@ -214,6 +235,7 @@ static enum kap_status read_value(const struct column *c, struct kap_str s, stru
               : kap_fail(err, KAP_EINVAL, "column %s: bad value \"%.*s\"", c->name->s, (int)KAP_MIN(s.n, 100), s.p);
 }
 
+/* Begins the block of a new table, with the name and the tags of the current row. */
 static void open_table(struct kap_flux *f)
 {
     const struct kap_sym *name = kap_sym(KAP_STR(""));
@@ -232,6 +254,7 @@ static void open_table(struct kap_flux *f)
     kap_buf_add(&f->table_number, field_at(f, LEADING_COLUMNS - 1));
 }
 
+/* Adds the current record to its table as a point. A new table number ends the previous table. */
 static enum kap_status read_row(struct kap_flux *f, struct kap_error *err)
 {
     int64_t time_ns = 0;
@@ -269,7 +292,8 @@ static enum kap_status read_row(struct kap_flux *f, struct kap_error *err)
     return KAP_OK;
 }
 
-/* A record of fewer fields is an empty line or a remark. */
+/* Processes a complete record according to its kind. A record without the leading columns is an empty line or a
+ * comment, and is ignored. */
 static enum kap_status read_record(struct kap_flux *f, struct kap_error *err)
 {
     const struct kap_str first = field_at(f, 0);
@@ -288,7 +312,7 @@ static enum kap_status read_record(struct kap_flux *f, struct kap_error *err)
     return f->expects_header ? read_header(f, err) : read_row(f, err);
 }
 
-/* --- cutting --- */
+/* --- Splitting the input into records --- */
 
 static void end_field(struct record *r)
 {
@@ -298,6 +322,7 @@ static void end_field(struct record *r)
     r->state = CSV_START;
 }
 
+/* Adds the line number to the message of a syntax or limit error. Returns `st`. */
 static enum kap_status add_line_to_error(enum kap_status st, const struct kap_flux *f, struct kap_error *err)
 {
     if (st == KAP_EINVAL || st == KAP_ELIMIT)

@@ -1,4 +1,5 @@
-/* Requests to InfluxDB over libcurl. */
+/* The HTTP layer of the InfluxDB client, on top of libcurl: a pool of handles, authentication, and requests with
+ * failover between the URLs of one InfluxDB. internal.h describes the functions. */
 #include "net/influxdb/internal.h"
 
 #include "base/clock.h"
@@ -10,6 +11,7 @@
 
 #include <stdio.h>
 
+/* Lifetime of the JSON web token that is created for each request. */
 #define JWT_LIFETIME_S 300
 
 CURL *kap_influxdb_take_handle(struct kap_influxdb *db)
@@ -24,7 +26,7 @@ void kap_influxdb_release_handle(struct kap_influxdb *db, CURL *h)
 {
     if (!h)
         return;
-    curl_easy_reset(h); /* forgets the call's buffers; connections stay */
+    curl_easy_reset(h); /* The handle forgets the buffers of the call, but keeps its connections. */
     kap_lock(&db->lock);
     if (db->nhandles < KAP_INFLUXDB_HANDLES)
         db->handles[db->nhandles++] = KAP_STEAL(h);
@@ -37,6 +39,7 @@ void kap_influxdb_response_done(struct kap_influxdb_response *a)
     kap_buf_done(&a->text);
 }
 
+/* The write callback of libcurl. Appends received bytes to the response. */
 static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
 {
     struct kap_influxdb_response *a = ctx;
@@ -44,6 +47,8 @@ static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
     return size * n;
 }
 
+/* Authenticates the request with the API token, else with a signed JSON web token, else with the password. Returns the
+ * extended header list. */
 static struct curl_slist *add_credentials(CURL *h, const struct kap_influxdb_settings *s, struct curl_slist *headers)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -80,7 +85,8 @@ struct curl_slist *kap_influxdb_set_up_handle(CURL *h, const struct kap_influxdb
     return headers;
 }
 
-#define KEEP_ALIVE_S 2L /* finds a dead connection while the answer is awaited */
+/* Interval of TCP keep-alive probes, which detect a dead connection while we await the response. */
+#define KEEP_ALIVE_S 2L
 
 void kap_influxdb_watch_connection(CURL *h)
 {
@@ -102,7 +108,9 @@ void kap_influxdb_begin_call(CURL *h, const struct kap_influxdb_settings *s, con
     a->text.max = KAP_INFLUXDB_RESPONSE_BYTES;
     curl_easy_reset(h);
     struct curl_slist *headers = curl_slist_append(NULL, "Expect:");
-    if (c->body.n) /* else curl says that it is a form, which InfluxDB 3 wants of a query */
+    /* Without this header, curl declares a form. That is right for a statement without a body, where InfluxDB 3
+     * requires it. */
+    if (c->body.n)
         headers = curl_slist_append(headers, "Content-Type: text/plain; charset=utf-8");
     if (c->is_gzipped)
         headers = curl_slist_append(headers, "Content-Encoding: gzip");

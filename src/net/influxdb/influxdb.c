@@ -1,3 +1,6 @@
+/* Implements the configuration, the lifecycle and the administrative statements of the InfluxDB client (influxdb.h).
+ * Each configured InfluxDB ("cluster") has reference-counted settings, and a sender thread for its writes, which is in
+ * sender.c. Statements and pings run on the caller's thread. */
 #include "net/influxdb/internal.h"
 
 #include "base/files.h"
@@ -12,14 +15,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* --- settings --- */
+/* --- Settings --- */
 
 static char *copy_str(struct kap_str s)
 {
     return kap_strndup(s.p ? s.p : "", s.n);
 }
 
-/* Scheme and host: like the reference's client, a path in the URL is not kept. */
+/* Returns a copy of the URL without its path, which the client of Kapacitor 1.5.7 ignores too. */
 static char *copy_base_url(struct kap_str url)
 {
     return kap_strndup(url.p, url.n - kap_url_split_at_slash(url).rest.n);
@@ -62,6 +65,7 @@ void kap_influxdb_settings_unref(struct kap_influxdb_settings *s)
     kap_free(s);
 }
 
+/* Returns true if two settings of the same cluster are equal. */
 static bool are_settings_equal(const struct kap_influxdb_settings *a, const struct kap_influxdb_settings *b)
 {
     bool equal = a->nurls == b->nurls && a->is_default == b->is_default && a->gzip == b->gzip &&
@@ -77,8 +81,10 @@ static bool are_settings_equal(const struct kap_influxdb_settings *a, const stru
     return equal;
 }
 
-/* --- the clusters; under the lock --- */
+/* --- The list of clusters (static functions need db->lock) --- */
 
+/* Replaces the settings of a sender, takes over the reference, and wakes the thread. NULL marks the cluster as
+ * removed. */
 static void set_settings(struct kap_influxdb_sender *s, struct kap_influxdb_settings *settings)
 {
     kap_influxdb_settings_unref(s->previous_settings);
@@ -96,6 +102,7 @@ static struct kap_influxdb_sender *find_sender_by_name(const struct kap_influxdb
     return NULL;
 }
 
+/* Adds a sender for a new cluster, or updates the settings of an existing one if they differ. */
 static void add_or_update_cluster(struct kap_influxdb *db, const struct kap_influxdb_cluster *o)
 {
     struct kap_influxdb_settings *settings = settings_new(o);
@@ -120,7 +127,8 @@ static bool is_configured(const struct kap_influxdb_cluster *clusters, size_t n,
     return false;
 }
 
-/* The control loop applies configurations, and must not wait for a thread to end. */
+/* Returns true if the sender has no thread any more and can be freed. It joins the thread only if that needs no
+ * waiting, because the control loop applies configurations and must not block. */
 static bool can_free_sender(struct kap_influxdb_sender *s)
 {
     if (s->has_ended && s->has_started && pthread_tryjoin_np(s->thread, NULL) == 0) {
@@ -132,7 +140,7 @@ static bool can_free_sender(struct kap_influxdb_sender *s)
 
 void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n)
 {
-    struct kap_influxdb_sender *ended = NULL; /* one at a time: there are few */
+    struct kap_influxdb_sender *ended = NULL; /* Each call frees at most one sender, since removed clusters are rare. */
     kap_lock(&db->lock);
     for (size_t i = 0; i < db->n; i++)
         if (db->senders[i]->settings && !is_configured(clusters, n, db->senders[i]->settings->name))
@@ -164,7 +172,8 @@ enum kap_status kap_influxdb_open_queue_dir(struct kap_influxdb *db, const char 
                                             struct kap_error *err)
 {
     if (kap_is_shadow())
-        return KAP_OK; /* the folder may be a copy of that of another server, which writes the points */
+        /* In shadow mode the folder may be a copy from another server, which writes these points itself. */
+        return KAP_OK;
     KAP_AUTO_FREE char *lock = kap_asprintf("%s/lock", dir);
     if (mkdir(dir, 0700) != 0 && errno != EEXIST)
         return kap_fail(err, KAP_EIO, "%s: %s", dir, strerror(errno));
@@ -260,7 +269,7 @@ bool kap_influxdb_resolve_name(struct kap_influxdb *db, struct kap_str cluster, 
     return s;
 }
 
-/* A token of InfluxDB 2 selects the organization. Only its hash is shown. */
+/* The token is part of the identity because it selects the organization in InfluxDB 2. Only its hash is shown. */
 void kap_influxdb_add_identity(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret)
 {
     struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, NULL);
@@ -300,7 +309,7 @@ struct kap_influxdb_stats kap_influxdb_stats(struct kap_influxdb *db)
     return s;
 }
 
-/* --- commands --- */
+/* --- Statements and pings --- */
 
 void kap_influxdb_quote(struct kap_buf *b, struct kap_str s)
 {
@@ -326,7 +335,8 @@ static bool is_plain_identifier(struct kap_str s)
     return s.n > 0;
 }
 
-/* One call; its answer is checked and kept. `ret_status` (may be NULL): the HTTP status; 0: there was no answer. */
+/* Sends one request without a body to a cluster, and fails unless the status is 2xx. Appends the response to `ret`, and
+ * sets `*ret_status` to the HTTP status, or to 0 if there was no response. Both may be NULL. */
 static enum kap_status call_cluster(struct kap_influxdb *db, struct kap_str cluster, const char *path, bool post,
                                     long *ret_status, struct kap_buf *ret, struct kap_error *err)
 {
@@ -387,7 +397,8 @@ void kap_influxdb_add_create_policy(struct kap_buf *b, struct kap_str database, 
     kap_buf_adds(b, " DURATION INF REPLICATION 1");
 }
 
-/* A version without CREATE DATABASE (3) creates a database with the first write. */
+/* Returns true if a ping shows InfluxDB 3 or later, which has no CREATE DATABASE and creates a database with the first
+ * write. */
 static bool creates_databases_itself(struct kap_influxdb *db, struct kap_str cluster)
 {
     bool found = false;
@@ -419,7 +430,7 @@ enum kap_status kap_influxdb_ping(struct kap_influxdb *db, struct kap_str cluste
 {
     long status = 0;
     KAP_TRY(call_cluster(db, cluster, "ping", false, NULL, NULL, err));
-    /* /ping needs no login; a query that every user may send shows whether the login is valid */
+    /* /ping needs no login, so the credentials are checked with a query that every user may send. */
     const enum kap_status st = call_cluster(db, cluster, "query?q=SHOW%20DATABASES", true, &status, NULL, err);
     return status == 401 || status == 403 ? st : KAP_OK;
 }

@@ -1,14 +1,17 @@
-/* InfluxDB 1.x, and the parts of its API that InfluxDB 2 has: named clusters, each a list of URLs with failover,
- * and a sender for each that writes line protocol in the background.
+/* The client for InfluxDB 1.x, and for the parts of that API which InfluxDB 2 and 3 have too. Tasks write their points
+ * through it, and the server runs administrative statements. Queries are in query.h, and the operator's view of the
+ * write queues in queues.h.
  *
- * Writes wait in a queue for each database and retention policy (net/influxdb/write_queue.h), so they do not delay each
- * other; on disk, if there is a folder for them. The size of the queues is limited: an InfluxDB that accepts data
- * slows down the writers, see kap_influxdb_backpressure(); for one that does not, the oldest points are dropped, counted
- * and logged.
+ * In this module a "cluster" is an InfluxDB, not a Kapacitor cluster: one named [[influxdb]] section of the
+ * configuration, with a list of URLs for failover. An empty cluster name selects the default one. Each cluster has a
+ * "sender", a thread that writes line protocol in the background.
  *
- * kap_influxdb_configure() changes the clusters while they are in use. Running requests end with their old
- * settings, queued writes use the new ones, so a corrected URL or password saves them. A removed cluster tries once
- * more to send its queue. Ownership: options are copied. Threads: all functions from any thread. */
+ * Writes wait in one queue for each database and retention policy (write_queue.h), so that a failing database does not
+ * delay the others. The queues are stored on disk if a folder was given, and their size is limited. While InfluxDB
+ * accepts data, a long queue slows down the writers (kap_influxdb_backpressure()). While it does not, the oldest points
+ * are dropped, counted and logged.
+ *
+ * All options and arguments are copied. The functions are thread-safe. */
 #ifndef KAP_NET_INFLUXDB_INFLUXDB_H
 #define KAP_NET_INFLUXDB_INFLUXDB_H
 
@@ -20,92 +23,127 @@
 struct kap_influxdb;
 struct kap_completion;
 
-#define KAP_INFLUXDB_QUEUE_BYTES (64 << 20) /* waiting for one cluster */
+#define KAP_INFLUXDB_QUEUE_BYTES (64 << 20) /* Limit on the queued lines that one cluster has in memory. */
 
-struct kap_influxdb_queue_options { /* of what waits to be written */
-    bool on_disk;                   /* where kap_influxdb_open_queue_dir() says; else in memory alone */
-    uint64_t max_bytes;             /* on disk; 0: no limit but the disk's */
-    int64_t max_age_ns;             /* since it came; 0: none */
+struct kap_influxdb_queue_options { /* Where the queued writes of one cluster are stored, and their limits. */
+    bool on_disk;       /* The queues use the folder of kap_influxdb_open_queue_dir(), and not only memory. */
+    uint64_t max_bytes; /* Limit on the disk space of all queues. With 0, only the disk limits them. */
+    int64_t max_age_ns; /* Points that have been queued for longer are dropped. 0 means no limit. */
 };
 
+/* The configuration of one InfluxDB. */
 struct kap_influxdb_cluster {
     struct kap_str name;
     bool is_default;
     const struct kap_str *urls;
     size_t nurls;
     struct kap_str username, password;
-    struct kap_str token;         /* of InfluxDB 2; stands above the user */
-    struct kap_str shared_secret; /* signs tokens for the user; stands above the password */
+    /* API token of InfluxDB 2. It takes precedence over `username`. */
+    struct kap_str token;
+    /* Key that signs JSON web tokens for `username`. It takes precedence over `password`. */
+    struct kap_str shared_secret;
     struct kap_str ssl_ca, ssl_cert, ssl_key;
     bool insecure_skip_verify;
-    bool gzip;          /* writes are packed */
-    int64_t timeout_ns; /* of one request; 0: 30 s to write, and see query.h */
+    /* Writes are compressed. */
+    bool gzip;
+    /* Time limit of one request. With 0, writes and statements get 30 s, and queries have the limits described in
+     * query.h. */
+    int64_t timeout_ns;
     struct kap_influxdb_queue_options queue_options;
 };
 
+/* Creates a client for `n` clusters. It opens no connection yet. */
 struct kap_influxdb *kap_influxdb_new(const struct kap_influxdb_cluster *clusters, size_t n);
+/* Replaces the list of clusters while the client is in use. Requests in progress finish with their old settings. Queued
+ * writes use the new ones, so a corrected URL or password saves them. A removed cluster tries once more to send its
+ * queues. */
 void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n);
-/* For the process of a backtest: queries that write or send data are refused. Called before the first query. */
+/* Makes the client refuse queries that write or send data, as the process of a backtest needs. Call it before the first
+ * query. */
 void kap_influxdb_set_read_only(struct kap_influxdb *db);
-/* Replaces the time of silence after which a query fails (query.h). Called before the first query. */
+/* Sets how long a query may receive nothing before it fails, in place of the default in query.h. Call it before the
+ * first query. */
 void kap_influxdb_limit_silence(struct kap_influxdb *db, int64_t ns);
-/* Commands and pings under way, and later ones, fail at once: before an end that must not wait for a network. */
+/* Makes all current and future statements and pings fail at once. It is for a shutdown that must not wait for the
+ * network. */
 void kap_influxdb_cancel(struct kap_influxdb *db);
-/* From now on what waits is kept in a folder, and what is there is sent. Called once, before the first write. KAP_ESTATE:
- * another process has the folder. `min_free_bytes` of its file system are left to others. */
+/* Stores the write queues in the folder `dir` from now on, and starts to send what an earlier process left there.
+ * `min_free_bytes` of the file system are left free. Call it once, before the first write. Returns KAP_ESTATE if
+ * another process uses the folder. Does nothing in shadow mode. */
 enum kap_status kap_influxdb_open_queue_dir(struct kap_influxdb *db, const char *dir, uint64_t min_free_bytes,
                                             struct kap_error *err);
-/* Tries once more what is waiting, for two seconds at most, keeps the rest on disk, then ends. NULL is fine. */
+/* Tries once more to send the queued writes, for at most two seconds, stores the rest on disk, and frees the client.
+ * Accepts NULL. */
 void kap_influxdb_free(struct kap_influxdb *db);
-/* Begins the same without waiting, and frees nothing. True: all is sent or on disk. */
+/* Begins the shutdown of kap_influxdb_free(), but neither waits nor frees anything. Returns true once all senders have
+ * finished, so that everything is sent or on disk. */
 bool kap_influxdb_stop(struct kap_influxdb *db);
 
+/* Points in line protocol, and where to write them. */
 struct kap_influxdb_write {
-    struct kap_str cluster; /* "": the default */
+    /* Name of the InfluxDB, or "" for the default one. */
+    struct kap_str cluster;
+    /* The parameters of InfluxDB's /write (`rp` is the retention policy), and the points in line protocol. */
     struct kap_str db, rp, consistency, precision, lines;
-    int64_t points, first_ns, last_ns; /* how many they are, and the range of their times */
-    bool creates_database;             /* the database is made again when it is not there any more */
-    bool has_more;                     /* later lines with the same receipt belong to the same request */
-    bool is_shared;                    /* kap_influxdb_on_write_end() is called for the lines */
-    struct kap_completion *completion; /* gets the result for the points; may be NULL */
+    /* Number of points in `lines`, and the range of their timestamps. */
+    int64_t points, first_ns, last_ns;
+    /* Create the database or retention policy if InfluxDB reports it missing. */
+    bool creates_database;
+    /* The HTTP request is not complete yet: later writes with the same `completion` are appended to it. */
+    bool has_more;
+    /* Other replicas have the same points, so the callback of kap_influxdb_on_write_end() has to report them. */
+    bool is_shared;
+    /* Receives the result of the write. May be NULL. */
+    struct kap_completion *completion;
 };
-/* Queues a write. KAP_ENOTFOUND: "no such InfluxDB config NAME". */
+/* Queues a write and returns at once. Returns KAP_ENOTFOUND ("no such InfluxDB config NAME") for an unknown cluster. */
 enum kap_status kap_influxdb_write(struct kap_influxdb *db, const struct kap_influxdb_write *w, struct kap_error *err);
-/* end(ctx, w, ready_ns) is called on a sending thread when shared lines have their final answer, unless they went
- * through the disk. `cluster` is the name of their InfluxDB; `ready_ns`: monotonic, since when they waited for it.
- * Before the first write. */
+/* Sets the callback that runs on a sender thread when InfluxDB has finally accepted or refused a write with
+ * `is_shared`. It is not called for lines that were only on disk in between. `w->cluster` is the actual name of the
+ * InfluxDB, and `ready_ns` the monotonic time since which the write was ready to be sent. Call this before the first
+ * write. */
 void kap_influxdb_on_write_end(struct kap_influxdb *db,
                                void (*end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns), void *ctx);
-/* The name of an InfluxDB, "" being the default one; false: there is none. */
+/* Appends the configured name of a cluster, which resolves "" to the name of the default one. Returns false if there is
+ * no such cluster. */
 bool kap_influxdb_resolve_name(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret);
-/* Appends its URLs and its user, which determine the data that it returns; nothing if there is no such InfluxDB. */
+/* Appends a text that identifies which data a cluster returns: its URLs, its user and a hash of its token. Appends
+ * nothing for an unknown cluster. */
 void kap_influxdb_add_identity(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret);
-/* Waits until what was written before this call is accepted or given up, but no longer than timeout_ns. */
+/* Waits until the writes that were queued in memory before this call are accepted or dropped, but no longer than
+ * `timeout_ns`. */
 void kap_influxdb_await_writes(struct kap_influxdb *db, int64_t timeout_ns);
-/* Not 0: more is waiting than an InfluxDB that works can take at once, so nothing new should come. room(ctx) is called when
- * that is over, from any thread; NULL: no more, and none is under way. */
+/* Returns a counter that is not 0 while writers should pause, because more is queued than a working InfluxDB can accept
+ * at once. */
 const atomic_uint *kap_influxdb_backpressure(struct kap_influxdb *db);
+/* Sets the callback that is called, on any thread, when the backpressure ends. Passing NULL removes it, and waits for a
+ * call in progress. */
 void kap_influxdb_on_capacity(struct kap_influxdb *db, void (*on_capacity)(void *ctx), void *ctx);
 
-/* CREATE DATABASE, waited for. */
+/* Runs CREATE DATABASE and waits for the response. Succeeds with InfluxDB 3 too, which creates databases by itself. */
 enum kap_status kap_influxdb_create_database(struct kap_influxdb *db, struct kap_str cluster, struct kap_str database,
                                              struct kap_str rp, struct kap_error *err);
-/* One InfluxQL statement that administers; the answer's JSON is appended to `ret`. Errors in it are failures. */
+/* Runs one administrative InfluxQL statement, and appends the JSON response to `ret`, which may be NULL. An error
+ * inside the response makes the call fail. */
 enum kap_status kap_influxdb_run_statement(struct kap_influxdb *db, struct kap_str cluster, struct kap_str statement,
                                            struct kap_buf *ret, struct kap_error *err);
-/* Does it answer, and take the credentials? */
+/* Checks that the cluster responds and accepts the credentials. */
 enum kap_status kap_influxdb_ping(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err);
-/* KAP_ENOTFOUND: there is no such cluster, or for "" no default one. */
+/* Checks, without any request, that the cluster is configured. Returns KAP_ENOTFOUND if it is not. */
 enum kap_status kap_influxdb_check_configured(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err);
-/* Appends a name as InfluxQL quotes it: "x", with \" and \\. */
+/* Appends a name as a quoted InfluxQL identifier, with quotes, backslashes and newlines escaped. */
 void kap_influxdb_quote(struct kap_buf *b, struct kap_str name);
-/* Appends the statement that makes a database, or a retention policy. */
+/* These append the statements CREATE DATABASE and CREATE RETENTION POLICY. */
 void kap_influxdb_add_create_database(struct kap_buf *b, struct kap_str database, struct kap_str rp);
 void kap_influxdb_add_create_policy(struct kap_buf *b, struct kap_str database, struct kap_str rp);
 
+/* Write statistics, summed over queues. */
 struct kap_influxdb_stats {
-    uint64_t written, failed, lost;            /* requests accepted; attempts that failed; requests given up */
-    int64_t points, refused, dropped, waiting; /* points accepted, refused by InfluxDB, given up, waiting */
+    /* Numbers of accepted requests, of failed attempts, and of requests dropped or wholly refused. */
+    uint64_t written, failed, lost;
+    /* Numbers of points that were accepted, refused by InfluxDB, dropped by us, and are still queued. */
+    int64_t points, refused, dropped, waiting;
+    /* Size of the queued lines in memory. */
     size_t waiting_bytes;
 };
 struct kap_influxdb_stats kap_influxdb_stats(struct kap_influxdb *db);

@@ -1,4 +1,6 @@
-/* The token that stands for a user at InfluxDB 1.x when both sides know a secret (http-shared-secret). */
+/* Creates the JSON web token with which we log in to InfluxDB 1.x as a user, if both sides are configured with the same
+ * secret (http-shared-secret). http.c sends it as a bearer token. The token is "HEADER.CLAIMS.SIGNATURE", each part in
+ * base64url, and the signature is the HMAC-SHA512 of the first two parts. */
 #include "net/influxdb/internal.h"
 
 #include "base/base64.h"

@@ -1,4 +1,6 @@
-/* Queries: the answer is read as it comes. */
+/* Implements InfluxQL and Flux queries (query.h). A query runs on the caller's thread, tries the URLs of its InfluxDB
+ * in turn, and feeds the response to a parser while it arrives. "Silence" is a time in which the response makes no
+ * progress. */
 #include "net/influxdb/query.h"
 
 #include "base/gotime.h"
@@ -12,37 +14,49 @@
 #include "net/influxdb/internal.h"
 #include "net/influxdb/read_only.h"
 
+/* How much of an error response is kept for the message. */
 #define ERROR_BODY_BYTES 4096
+/* Bounds of the silence after which a query fails. Between them, the limit is the query's interval. */
 #define SILENCE_MIN_NS KAP_MINUTE
 #define SILENCE_MAX_NS (24 * KAP_HOUR)
-enum { TOTAL_TIME_FACTOR = 5 }; /* ends a response that trickles */
+/* A scheduled query may take this multiple of the silence limit in total, which ends a response that trickles. */
+enum { TOTAL_TIME_FACTOR = 5 };
 
-/* Who reads an answer: InfluxQL's or Flux's. */
+/* The parser of a response, for either InfluxQL or Flux. */
 struct response_parser {
     void *ctx;
     enum kap_status (*feed)(void *ctx, struct kap_str piece, struct kap_error *err);
     enum kap_status (*end)(void *ctx, struct kap_error *err);
 };
 
+/* The state of one query. */
 struct transfer {
     struct response_parser parser;
+    /* The body of the request. */
     struct kap_str body;
-    const char *content_type, *accept; /* headers; NULL: none */
+    /* Complete header lines of the request. Each may be NULL. */
+    const char *content_type, *accept;
     CURL *handle;
     const _Atomic bool *cancel;
-    struct kap_buf *response_copy; /* NULL: none */
+    /* Receives the raw response. May be NULL. */
+    struct kap_buf *response_copy;
     long status;
+    /* Whether any of the response body has arrived, and whether the parser has aborted the transfer. */
     bool has_begun, has_parser_failed;
-    bool is_broken; /* the transfer has failed */
+    /* The transfer failed for a reason other than the parser. */
+    bool is_broken;
     bool *is_unavailable;
     int64_t interval_ns;
-    long silence_s, total_ms; /* after which the query fails; 0: never */
+    /* Limits on silence and on the total time. 0 means no limit. */
+    long silence_s, total_ms;
     struct kap_error *err;
     enum kap_status outcome;
-    struct kap_buf error_body; /* what a status other than 200 came with */
+    /* The start of the body of a response whose status is not 200. */
+    struct kap_buf error_body;
     char curl_error[CURL_ERROR_SIZE];
 };
 
+/* The write callback of libcurl. Feeds received bytes to the parser, or collects them if the status is an error. */
 static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
 {
     struct transfer *r = ctx;
@@ -61,7 +75,8 @@ static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
     return r->has_parser_failed ? 0 : size * n;
 }
 
-/* libcurl has one code for all time limits. */
+/* Returns true if the transfer failed on the silence limit. libcurl has one error code for all time limits, so the
+ * elapsed time has to tell them apart. */
 static bool was_silent(const struct transfer *r, CURLcode code)
 {
     curl_off_t took_us = 0;
@@ -71,6 +86,7 @@ static bool was_silent(const struct transfer *r, CURLcode code)
            (!r->total_ms || took_s < r->total_ms / 1000);
 }
 
+/* Sends the query to one URL and parses the response. The result is in `r->status` and `r->outcome`. */
 static void query_url(const struct kap_influxdb_settings *s, const char *url, const char *path, struct transfer *r)
 {
     KAP_AUTO_BUF struct kap_buf full_url = { 0 };
@@ -107,13 +123,15 @@ static void query_url(const struct kap_influxdb_settings *s, const char *url, co
     curl_slist_free_all(headers);
 }
 
-/* KAP_ETIMEOUT: there is no answer at present. */
+/* Sets the error for a response whose status is not 200. Returns KAP_ETIMEOUT if the status says that the server is
+ * only temporarily unavailable. */
 static enum kap_status read_error_response(const struct transfer *r)
 {
     const enum kap_status st = kap_result_read_error(r->status, kap_buf_str(&r->error_body), r->err);
     return r->status == 429 || r->status == 502 || r->status == 503 || r->status == 504 ? KAP_ETIMEOUT : st;
 }
 
+/* Tries the URLs in turn, beginning with the one that responded last, and ends the parser after a complete response. */
 static enum kap_status query_with_failover(struct kap_influxdb_settings *s, const char *path, struct transfer *r)
 {
     const size_t first = atomic_load(&s->url_index);
@@ -128,7 +146,8 @@ static enum kap_status query_with_failover(struct kap_influxdb_settings *s, cons
         const bool has_responded = r->outcome == KAP_OK && !kap_influxdb_is_retryable(r->status);
         if (has_responded)
             atomic_store(&s->url_index, at);
-        if (has_responded || last || (r->has_begun && r->status == 200)) /* what was handed out cannot be asked again */
+        /* Once series may have been passed to the caller, a second attempt would duplicate them. */
+        if (has_responded || last || (r->has_begun && r->status == 200))
             break;
     }
     if (r->outcome == KAP_OK && r->status != 200)
@@ -136,6 +155,7 @@ static enum kap_status query_with_failover(struct kap_influxdb_settings *s, cons
     return r->outcome == KAP_OK ? r->parser.end(r->parser.ctx, r->err) : r->outcome;
 }
 
+/* Sets the time limits of the query. A configured timeout replaces the limits that are based on silence. */
 static void set_time_limits(const struct kap_influxdb *db, const struct kap_influxdb_settings *s, struct transfer *r)
 {
     const int64_t silence_ns = KAP_MIN(KAP_MAX(r->interval_ns, SILENCE_MIN_NS), SILENCE_MAX_NS);
@@ -147,6 +167,7 @@ static void set_time_limits(const struct kap_influxdb *db, const struct kap_infl
     r->total_ms = r->interval_ns ? (long)(TOTAL_TIME_FACTOR * silence_ns / KAP_MS) : 0;
 }
 
+/* Runs a query on the named cluster with a pooled handle, and reports whether the server was unavailable. */
 static enum kap_status run_query(struct kap_influxdb *db, struct kap_str cluster, const char *path, struct transfer *r,
                                  struct kap_error *err)
 {
@@ -173,14 +194,15 @@ void kap_influxdb_limit_silence(struct kap_influxdb *db, int64_t ns)
     db->silence_ns = ns;
 }
 
-/* --- queries that write --- */
+/* --- Refusing queries that write --- */
 
 void kap_influxdb_set_read_only(struct kap_influxdb *db)
 {
     db->is_read_only = true;
 }
 
-/* Each query passes here with the text that is sent, whoever has composed it. */
+/* In a backtest or in shadow mode, fails unless `check` finds that the query only reads. Every query passes here with
+ * its final text, whoever composed it. */
 static enum kap_status check_read_only(const struct kap_influxdb *db, struct kap_str text,
                                        enum kap_status (*check)(struct kap_str text, struct kap_error *err),
                                        struct kap_error *err)
@@ -204,18 +226,23 @@ static enum kap_status end_result(void *ctx, struct kap_error *err)
     return kap_result_end(ctx, err);
 }
 
-enum types { TYPES_NONE, TYPES_MSGPACK, TYPES_JSON }; /* whether the answer has them, and in which form */
+/* Whether the query needs types, and in which format it requests them. */
+enum types { TYPES_NONE, TYPES_MSGPACK, TYPES_JSON };
 
-struct format_hints { /* what it shows about the formats of the server */
+/* What a response shows about the formats that the server supports. */
+struct format_hints {
     long status;
+    /* The response was MessagePack with arrays in place of maps. */
     bool lacks_keys;
 };
 
+/* Runs an InfluxQL query in the format that `types` selects. */
 static enum kap_status run_influxql(struct kap_influxdb *db, const struct kap_influxdb_query *q, enum types types,
                                     kap_result_fn fn, void *ctx, struct format_hints *ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    kap_buf_adds(&path, "query?"); /* without a `db`: InfluxDB 3 compares even an empty one with that of the text */
+    /* No `db` parameter is sent, because InfluxDB 3 compares even an empty one with the database in the query. */
+    kap_buf_adds(&path, "query?");
     kap_influxdb_add_parameter(&path, "chunked", KAP_STR("true"));
     if (types != TYPES_NONE)
         kap_influxdb_add_parameter(&path, "epoch", KAP_STR("ns"));
@@ -235,14 +262,17 @@ static enum kap_status run_influxql(struct kap_influxdb *db, const struct kap_in
     return st;
 }
 
-/* InfluxDB 3.0 to 3.6 respond with 500 and "invalid mime type (..)". Any other 500 says nothing about formats. */
+/* Returns true if the failure may mean that the server does not support MessagePack. InfluxDB 3.0 to 3.6 respond with
+ * 500 and "invalid mime type (..)". Any other 500 says nothing about formats. */
 static bool refuses_format(const struct format_hints *r, const struct kap_error *why)
 {
     return r->lacks_keys || r->status == 400 || r->status == 406 || r->status == 415 ||
            (r->status == 500 && strstr(why->msg, "mime type"));
 }
 
-/* MessagePack first, as it is faster and has types. What is refused for another reason is refused a second time. */
+/* Runs a query that needs types. It tries MessagePack first, which is faster and has types, and falls back to JSON. If
+ * that works, the cluster is marked as JSON-only. A query that was refused for another reason is simply refused
+ * twice. */
 static enum kap_status run_typed_influxql(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
                                           void *ctx, struct kap_error *err)
 {
@@ -290,7 +320,7 @@ static enum kap_status end_flux(void *ctx, struct kap_error *err)
     return kap_flux_end(ctx, err);
 }
 
-/* https://docs.influxdata.com/influxdb/v2/api/#operation/PostQuery */
+/* Writes the JSON body of a Flux query. See https://docs.influxdata.com/influxdb/v2/api/#operation/PostQuery. */
 static void write_flux_body(const struct kap_influxdb_flux *q, struct kap_buf *out)
 {
     static const char *const annotations[] = { "datatype", "default", "group" };

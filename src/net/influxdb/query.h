@@ -1,12 +1,18 @@
-/* Queries to InfluxDB 1.x: one InfluxQL text by POST /query, chunked, and a reader for the answer as it arrives:
- * {"results":[{"series":[{"name":..,"tags":{..},"columns":["time",..],"values":[[..],..]}]}]}
+/* Queries to InfluxDB in InfluxQL and Flux, for batch tasks, backfills, backtests and recordings. A "cluster" is the
+ * name of an [[influxdb]] section. The response is parsed as it arrives, so only one series and one chunk of it are in
+ * memory. InfluxQL is sent by POST /query, and each chunk looks like this:
  *
- * Each series is a block: all consecutive rows with the same name and tags, in however many chunks they arrive.
- * Numbers are floats, as the reference reads them, unless types are requested. Only the MessagePack of InfluxDB 1 and
- * 2 has types. InfluxDB 3 is asked for JSON, where since 3.7 the float 5.0 is written as 5: see
- * kap_influxdb_sends_types(). Nulls are missing fields, and rows of nulls are left out. The block's time is that of its
- * latest point. Memory: one series and one chunk.
- * Threads: kap_influxdb_query() from any; a kap_result belongs to one at a time. */
+ *      {"results":[{"series":[{"name":..,"tags":{..},"columns":["time",..],"values":[[..],..]}]}]}
+ *
+ * Each series becomes one block of points: all consecutive rows with the same name and tags, in however many chunks
+ * they arrive. The time of the block is that of its latest point. A null is a missing field, and a row of only nulls is
+ * left out.
+ *
+ * All numbers are floats, as in Kapacitor 1.5.7, unless the query asks for types. Only the MessagePack of InfluxDB 1
+ * and 2 has reliable types. InfluxDB 3 is queried in JSON, where version 3.7 and later write the float 5.0 as 5;
+ * kap_influxdb_sends_types() detects that case.
+ *
+ * The query functions block, and any thread may call them. One thread at a time may use a struct kap_result. */
 #ifndef KAP_NET_INFLUXDB_QUERY_H
 #define KAP_NET_INFLUXDB_QUERY_H
 
@@ -14,63 +20,85 @@
 #include "base/data/block.h"
 #include "net/influxdb/influxdb.h"
 
+/* Size limit of one chunk of a response. */
 #define KAP_RESULT_CHUNK_BYTES (256 << 20)
 
-/* Takes the block. A failure ends the query and is its result. */
+/* Receives one series, and takes ownership of the block. A failure aborts the query, which then returns that
+ * failure. */
 typedef enum kap_status (*kap_result_fn)(void *ctx, struct kap_block *block, struct kap_error *err);
 
 struct kap_influxdb_query {
-    struct kap_str cluster; /* "": the default */
+    /* Name of the InfluxDB, or "" for the default one. */
+    struct kap_str cluster;
     struct kap_str text;
-    bool by_name;               /* blocks are grouped by measurement too */
-    bool keep_types;            /* integers stay integers; else all numbers are floats, as live batch tasks get them */
-    bool has_schema;            /* the caller corrects types, so what any JSON writes as an integer stays one */
-    const _Atomic bool *cancel; /* ends the query when it becomes true; NULL: nothing does */
-    struct kap_buf *response_copy; /* gets the text of the answer, without keep_types; may be NULL */
-    /* Of a scheduled query; else 0. Without a `timeout` a query fails after a minute of silence, or after this time if it is longer.
-     * A scheduled one also fails when it has taken five times as long in all. */
+    /* The blocks are grouped by measurement as well as by tags. */
+    bool by_name;
+    /* Integers stay integers. Otherwise all numbers are floats, as live batch tasks get them. */
+    bool keep_types;
+    /* The caller corrects the types by a schema, so every number that JSON writes as an integer stays one. Needs
+     * `keep_types`. */
+    bool has_schema;
+    /* Aborts the query when it becomes true. May be NULL. */
+    const _Atomic bool *cancel;
+    /* Receives the raw text of the response. May be NULL, and is not for use with `keep_types`. */
+    struct kap_buf *response_copy;
+    /* The interval of a scheduled query, or 0 for any other. Unless the cluster has a `timeout`, a query fails when it
+     * has received nothing for a minute, or for this interval if that is longer. A scheduled query also fails when it
+     * has taken five times that long in total. */
     int64_t interval_ns;
-    bool *is_unavailable; /* gets whether the connection, the server or the login has failed; may be NULL */
+    /* Is set to whether the connection, the server or the login failed, as opposed to the query itself. May be NULL. */
+    bool *is_unavailable;
 };
 
-/* Waits for the answer. KAP_ENOTFOUND: "no such InfluxDB config NAME". Other texts are InfluxDB's own. Series
- * that were over before a failure were handed to fn. */
+/* Runs an InfluxQL query, passes each series to `fn`, and returns when the response has ended. Series that were
+ * complete before a failure have been passed on already. Returns KAP_ENOTFOUND ("no such InfluxDB config NAME") for an
+ * unknown cluster. Errors of InfluxDB keep their own text. */
 enum kap_status kap_influxdb_query(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
                                    void *ctx, struct kap_error *err);
 
-/* False: it has refused MessagePack, so queries with keep_types get JSON, where an integer may stand for a float. */
+/* Returns false once the cluster has refused MessagePack. Queries with `keep_types` then get JSON, where an integer may
+ * stand for a float. */
 bool kap_influxdb_sends_types(struct kap_influxdb *db, struct kap_str cluster);
 
-/* --- Flux, by POST /api/v2/query of InfluxDB 2 (and 1.8), answered with annotated CSV; see flux.h --- */
+/* --- Flux: POST /api/v2/query of InfluxDB 2 and 1.8, parsed by flux.h --- */
 
+/* A Flux query. The fields without a comment mean the same as in struct kap_influxdb_query. */
 struct kap_influxdb_flux {
-    struct kap_str cluster; /* "": the default */
+    struct kap_str cluster;
     struct kap_str text;
-    struct kap_str org, org_id; /* "": not sent */
-    int64_t now_ns;             /* what the query calls now() */
+    struct kap_str org, org_id; /* Name and ID of the organization. An empty one is not sent. */
+    int64_t now_ns;             /* The value of now() in the query. */
     const _Atomic bool *cancel;
     struct kap_buf *response_copy;
     int64_t interval_ns;
     bool *is_unavailable;
 };
-/* Waits. Each table is a block, grouped by its tags; those without a time column have none. */
+/* Runs a Flux query and waits for its end. Passes each table to `fn` as a block that is grouped by its tags. The block
+ * of a table without a time column has no time. */
 enum kap_status kap_influxdb_query_flux(struct kap_influxdb *db, const struct kap_influxdb_flux *q, kap_result_fn fn,
                                         void *ctx, struct kap_error *err);
 
-/* --- the reading alone --- */
+/* --- Parsing InfluxQL responses, without the network --- */
 struct kap_result;
 
+/* Creates a streaming parser that passes each series to `fn`. With `by_name`, the blocks are grouped by measurement
+ * too. */
 struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx);
-void kap_result_free(struct kap_result *r); /* NULL is fine */
-/* Before the first piece: MessagePack is accepted, and its integers stay integers. `in_json`: those of JSON do too. */
+void kap_result_free(struct kap_result *r); /* Accepts NULL. */
+/* Makes the parser accept MessagePack and keep its integers as integers. With `in_json`, it keeps those of JSON too.
+ * Call it before the first piece. */
 void kap_result_keep_types(struct kap_result *r, bool in_json);
-/* It is the MessagePack of InfluxDB 3.7 and later, which has arrays in place of maps. That is not read. */
+/* Returns true if the response is the MessagePack of InfluxDB 3.7 and later, which has arrays in place of maps and is
+ * not supported. */
 bool kap_result_lacks_keys(const struct kap_result *r);
+/* Parses the next piece of the response, which may end anywhere. */
 enum kap_status kap_result_feed(struct kap_result *r, struct kap_str piece, struct kap_error *err);
+/* Ends the input and passes on the last series. Fails if the response is cut short. */
 enum kap_status kap_result_end(struct kap_result *r, struct kap_error *err);
-/* An answer that is there as a whole: does it hold an error? */
+/* Checks a complete JSON response, and fails if it is invalid or contains an error. */
 enum kap_status kap_result_check(struct kap_str response, struct kap_error *err);
-/* The error of an answer with a status other than 200: its own text, from JSON, MessagePack or plain text; else "invalid response: code 502". */
+/* Fails with the error text of a response whose status is not 200. The body may be JSON, MessagePack or plain text.
+ * Without a usable text, the message is like "invalid response: code 502". */
 enum kap_status kap_result_read_error(long status, struct kap_str body, struct kap_error *err);
 
 #endif

@@ -1,3 +1,6 @@
+/* Implements the operator's commands for the InfluxDB write queues (queues.h). Only the sender thread of an InfluxDB
+ * may touch its queues, so each command has a function named ..._on_thread(), which runs there while the caller waits.
+ * A "target" of a sender is the queue of one database and retention policy. */
 #include "net/influxdb/queues.h"
 
 #include "base/arena.h"
@@ -12,7 +15,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* Runs fn on the thread of an InfluxDB. Configurations change rarely: a sender that goes meanwhile has nothing to say. */
+/* Runs `fn` on the sender thread of a cluster and waits for it. If the thread does not run, or the configuration
+ * changes at this moment, which is rare, it succeeds without calling `fn`. */
 static enum kap_status run_on_sender(struct kap_influxdb *db, struct kap_str cluster,
                                      void (*fn)(struct kap_influxdb_sender *s, void *ctx), void *ctx,
                                      struct kap_error *err)
@@ -32,6 +36,7 @@ static enum kap_status run_on_sender(struct kap_influxdb *db, struct kap_str clu
     return KAP_OK;
 }
 
+/* Runs `fn` on the sender thread of each configured cluster, one after the other. */
 static void run_on_all_senders(struct kap_influxdb *db, void (*fn)(struct kap_influxdb_sender *s, void *ctx), void *ctx)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -52,8 +57,9 @@ static bool is_selected(const struct kap_influxdb_queue_filter *c, const struct 
     return (!c->db.p || kap_str_eq(c->db, kap_sym_str(p->db))) && (!c->rp.p || kap_str_eq(c->rp, kap_sym_str(p->rp)));
 }
 
-/* --- looking --- */
+/* --- Listing --- */
 
+/* The states of the queues, collected from all senders. Their texts are in `arena`. */
 struct listing {
     struct kap_arena *arena;
     struct kap_influxdb_queue *v;
@@ -127,11 +133,14 @@ bool kap_influxdb_is_reachable(struct kap_influxdb *db, struct kap_str cluster, 
     return is_reached;
 }
 
-/* --- doing --- */
+/* --- Retry, pause and drop --- */
 
+/* The arguments and results of one command. Each command uses only some of the fields. */
 struct command {
     const struct kap_influxdb_queue_filter *filter;
+    /* Whether to drop the rejected points instead of the queued ones, and whether to pause instead of resume. */
     bool refused, paused;
+    /* The time before which points are dropped (0 for all), and the resulting number of points. */
     int64_t before_ns, points;
     enum kap_status status;
     struct kap_error *err;
@@ -154,6 +163,7 @@ enum kap_status kap_influxdb_retry(struct kap_influxdb *db, const struct kap_inf
     return KAP_OK;
 }
 
+/* Pauses or resumes all queues of a sender. The file NAME.paused preserves a pause over a restart. */
 static void pause_on_thread(struct kap_influxdb_sender *s, void *ctx)
 {
     struct command *d = ctx;
@@ -210,7 +220,7 @@ enum kap_status kap_influxdb_drop(struct kap_influxdb *db, const struct kap_infl
     return KAP_OK;
 }
 
-/* --- storing --- */
+/* --- Storing on disk --- */
 
 static void store_on_thread(struct kap_influxdb_sender *s, void *unused)
 {
@@ -223,19 +233,26 @@ void kap_influxdb_store_queues(struct kap_influxdb *db)
     run_on_all_senders(db, store_on_thread, NULL);
 }
 
-/* --- export --- */
+/* --- Export --- */
 
 struct kap_influxdb_export {
     struct kap_influxdb_queue_filter filter;
+    /* Export the rejected points instead of the queued ones. */
     bool refused;
+    /* The folders to export. `next_dir` is the index of the next one to open. */
     char **dirs;
     size_t n, cap, next_dir;
-    struct kap_spool *spool; /* of the folder before `next_dir`; NULL: none is open */
+    /* The on-disk queue that is being read, or NULL if none is open. */
+    struct kap_spool *spool;
+    /* Position of the next record in `spool`. */
     struct kap_seglog_position position;
+    /* The raw bytes of the current record, and the output that was made from it. */
     struct kap_buf text, lines;
-    size_t read_bytes; /* of the lines */
+    /* Bytes of `lines` that the caller has read already. */
+    size_t read_bytes;
 };
 
+/* Stores the selected queues on disk, and collects their folders. Rejected points are in the subfolder "aside". */
 static void export_on_thread(struct kap_influxdb_sender *s, void *ctx)
 {
     struct kap_influxdb_export *x = ctx;
@@ -262,7 +279,8 @@ enum kap_status kap_influxdb_export_new(struct kap_influxdb *db, const struct ka
     return st;
 }
 
-/* As `influx -import` reads it. */
+/* Opens the next readable folder, and outputs the header that `influx -import` needs for it. Returns false if there is
+ * none left. */
 static bool open_next_folder(struct kap_influxdb_export *x)
 {
     kap_spool_close(x->spool);
@@ -279,6 +297,8 @@ static bool open_next_folder(struct kap_influxdb_export *x)
     return true;
 }
 
+/* Refills `lines` with the next record, preceded by the reason of its rejection if it has one, or with the header of
+ * the next folder. Returns false at the end. */
 static bool load_next_lines(struct kap_influxdb_export *x)
 {
     struct kap_spool_record r;
@@ -292,7 +312,7 @@ static bool load_next_lines(struct kap_influxdb_export *x)
     }
     KAP_AUTO_BUF struct kap_buf stored = { 0 };
     (void)kap_gunzip(r.gzipped, r.raw_bytes, &stored);
-    kap_add_lines_in_ns(&x->lines, kap_buf_str(&stored), r.precision); /* A file has one precision. */
+    kap_add_lines_in_ns(&x->lines, kap_buf_str(&stored), r.precision); /* An import file can have only one precision. */
     return true;
 }
 

@@ -1,3 +1,6 @@
+/* Implements the checks that a query only reads (read_only.h). InfluxQL is parsed. Flux is only scanned for its words,
+ * strings and regular expressions: each import must be on an allowlist, and no function that writes may be
+ * mentioned. */
 #include "net/influxdb/read_only.h"
 
 #include "base/mem.h"
@@ -11,7 +14,7 @@ static bool is_show(struct kap_str statement)
     return s.n > 4 && kap_str_is_nocase(kap_strn(s.p, 5), "SHOW ");
 }
 
-/* What cannot be parsed is refused, because InfluxDB may read it in another way. */
+/* A query that we cannot parse is refused, because InfluxDB may understand it as one that writes. */
 enum kap_status kap_influxql_check_read_only(struct kap_str text, struct kap_error *err)
 {
     struct kap_influxql *q;
@@ -26,7 +29,8 @@ enum kap_status kap_influxql_check_read_only(struct kap_str text, struct kap_err
 
 /* --- Flux --- */
 
-/* Folders with a slash at the end. https://docs.influxdata.com/flux/v0/stdlib/ */
+/* The packages that a query may import. They only read, except for `writing_functions`. A package does not include its
+ * subpackages. See https://docs.influxdata.com/flux/v0/stdlib/. */
 static const char *const allowed_packages[] = {
     "array",
     "bitwise",
@@ -67,18 +71,23 @@ static const char *const allowed_packages[] = {
     "universe",
 };
 
-/* The functions that write, and those of the packages above that have them. They need no import either. */
+/* The functions that write, which are also available without an import. */
 static const char *const writing_functions[] = { "to", "wideTo" };
+
+/* The allowed packages that contain `writing_functions`. */
 static const char *const mixed_packages[] = { "experimental", "influxdata/influxdb", "universe" };
 
-/* After these words a slash begins a regular expression. */
+/* After these words a slash begins a regular expression, and is not a division. */
 static const char *const keywords[] = { "and", "or", "not", "if", "then", "else", "return", "exists" };
 
+/* Limits on strings nested through "${..}", and on imports of `mixed_packages`. */
 enum { DEPTH_MAX = 32, IMPORTS_MAX = 16 };
 
 struct scanner {
+    /* The part of the query that is not scanned yet. */
     const char *p, *end;
-    struct kap_str mixed[IMPORTS_MAX]; /* the names under which mixed_packages are imported */
+    /* The names under which the query has imported `mixed_packages`. */
+    struct kap_str mixed[IMPORTS_MAX];
     size_t nmixed;
     struct kap_error *err;
 };
@@ -88,7 +97,8 @@ static bool is_at(const struct scanner *s, char c)
     return s->p < s->end && *s->p == c;
 }
 
-/* A regular expression or the path of a package: up to the same character that begins it. */
+/* Consumes a regular expression or a package path, up to the next unescaped occurrence of its first character. Returns
+ * the text between the two. */
 static struct kap_str take_quoted(struct scanner *s)
 {
     const char quote = *s->p, *from = ++s->p;
@@ -99,6 +109,7 @@ static struct kap_str take_quoted(struct scanner *s)
     return text;
 }
 
+/* Consumes and returns a name or a number. The result is empty at any other character. */
 static struct kap_str take_word(struct scanner *s)
 {
     const char *from = s->p;
@@ -107,7 +118,7 @@ static struct kap_str take_word(struct scanner *s)
     return kap_strn(from, (size_t)(s->p - from));
 }
 
-/* Spaces and comments. */
+/* Skips white space and comments. */
 static void skip_blank(struct scanner *s)
 {
     while (s->p < s->end) {
@@ -129,7 +140,8 @@ static bool is_one_of(struct kap_str word, const char *const *list, size_t n)
     return false;
 }
 
-/* import "math", import m "math" */
+/* Checks the rest of an import, such as `import "math"` or `import m "math"`, and notes the name that it gives to a
+ * package that can write. */
 static enum kap_status check_import(struct scanner *s)
 {
     skip_blank(s);
@@ -153,7 +165,8 @@ static enum kap_status fail_as_writing(const struct scanner *s, struct kap_str f
     return kap_fail(s->err, KAP_ESTATE, "the query writes data with %.*s()", KAP_STR_ARG(function));
 }
 
-/* A package that can write may only be used as PACKAGE.FUNCTION, so that the function is known. */
+/* Checks what follows the name of a package that can write. Only the form PACKAGE.FUNCTION is allowed, because
+ * otherwise the function would be unknown. */
 static enum kap_status check_member(struct scanner *s, struct kap_str package)
 {
     if (!is_at(s, '.'))
@@ -164,8 +177,9 @@ static enum kap_status check_member(struct scanner *s, struct kap_str package)
     return is_one_of(member, writing_functions, KAP_COUNT(writing_functions)) ? fail_as_writing(s, member) : KAP_OK;
 }
 
-/* Functions are values in Flux, so each mention counts. Only a column (r.to) and a key (to: 1) are something else. A name
- * may follow a number without a space. */
+/* Fails if a word refers to a function that writes. `is_member` says that a dot precedes the word. Functions are values
+ * in Flux, so every mention counts, except as a column (r.to) or as a key (to: 1). A name may follow a number without a
+ * space, so the end of a word that begins with a digit is checked too. */
 static enum kap_status check_word(struct scanner *s, struct kap_str word, bool is_member)
 {
     const bool is_number = isdigit((unsigned char)word.p[0]);
@@ -186,7 +200,7 @@ static enum kap_status check_word(struct scanner *s, struct kap_str word, bool i
 
 static enum kap_status check_code(struct scanner *s, int depth);
 
-/* A string may contain code: "${..}". */
+/* Consumes a string literal, and checks the code that it embeds as "${..}". */
 static enum kap_status check_string(struct scanner *s, int depth)
 {
     for (s->p++; s->p < s->end && *s->p != '"';) {
@@ -199,10 +213,13 @@ static enum kap_status check_string(struct scanner *s, int depth)
     return KAP_OK;
 }
 
-/* Up to the end of the text, or, within a string, to the brace that ends the code. */
+/* Checks code up to the end of the query or, inside a string (`depth` > 0), up to the brace that ends the embedded
+ * code. */
 static enum kap_status check_code(struct scanner *s, int depth)
 {
-    char previous = ' '; /* the latest character that is not blank; 'a' stands for any operand */
+    /* The previous character that is not blank, with 'a' for any operand. It tells a division from a regular
+     * expression. */
+    char previous = ' ';
     size_t braces = 0;
     if (depth > DEPTH_MAX)
         return kap_fail(s->err, KAP_ESTATE, "the query has more than %d strings within each other", DEPTH_MAX);

@@ -1,13 +1,16 @@
-/* Does a query write data, or send any? Shadow mode and backtests do not execute such queries. Threads: any. */
+/* Checks that an InfluxQL or Flux query neither writes data nor sends any to another system. Shadow mode and backtests
+ * must have no side effects, so query.c executes only queries that pass. In doubt, a query fails the check. The
+ * functions are thread-safe. */
 #ifndef KAP_NET_INFLUXDB_READ_ONLY_H
 #define KAP_NET_INFLUXDB_READ_ONLY_H
 
 #include "base/error.h"
 #include "base/str.h"
 
-/* Accepts one SELECT without INTO, or one SHOW. */
+/* Returns KAP_OK for a single SELECT without INTO, or a single SHOW. Otherwise `err` gives the reason. */
 enum kap_status kap_influxql_check_read_only(struct kap_str text, struct kap_error *err);
-/* Refuses to() and wideTo(), and packages that are not known to only read, such as "http" and "slack". */
+/* Returns KAP_ESTATE if the query uses to() or wideTo(), or imports a package that is not known to only read, such as
+ * "http" or "slack". */
 enum kap_status kap_flux_check_read_only(struct kap_str text, struct kap_error *err);
 
 #endif

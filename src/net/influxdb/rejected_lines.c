@@ -1,3 +1,5 @@
+/* Finds the lines that made InfluxDB refuse a write (rejected_lines.h). There is one function for each form of error
+ * response. Each appends every line of the request either to `rejected` or to `others`. */
 #include "net/influxdb/rejected_lines.h"
 
 #include "base/json_member.h"
@@ -10,6 +12,7 @@ static const char *find_text(struct kap_str text, struct kap_str part)
 
 /* --- InfluxDB 2 quotes all lines that it cannot parse, in their order --- */
 
+/* Rejects the lines that the message quotes as "unable to parse 'LINE'". */
 static void reject_quoted_lines(struct kap_str lines, struct kap_str message, struct kap_buf *rejected,
                                 struct kap_buf *others)
 {
@@ -28,7 +31,7 @@ static void reject_quoted_lines(struct kap_str lines, struct kap_str message, st
 
 /* --- InfluxDB 3 gives the number of the first bad line --- */
 
-/* The length of the value at the start of the text. Quotes have a meaning only in fields. */
+/* Returns the length of the tag or field value at the start of `s`. Quotes have a meaning only in field values. */
 static size_t measure_value(struct kap_str s, bool is_field)
 {
     bool is_quoted = false;
@@ -38,6 +41,8 @@ static size_t measure_value(struct kap_str s, bool is_field)
     return n < s.n ? n : s.n;
 }
 
+/* Returns a letter for the type of a field value: '"' for a string, 'i' and 'u' for integers, 'f' for a float and 'b'
+ * for a boolean. */
 static char classify_value(struct kap_str value)
 {
     const char last = value.p[value.n - 1];
@@ -46,7 +51,8 @@ static char classify_value(struct kap_str value)
     return last >= '0' && last <= '9' ? 'f' : 'b';
 }
 
-/* The measurement, the keys and the types of a line: `m,host=a v=1i,w=2 7` has the schema `m,host= v=i,w=f `. */
+/* Replaces `out` with the schema of a line, which is its measurement, keys and field types, and returns it. For
+ * example, `m,host=a v=1i,w=2 7` has the schema `m,host= v=i,w=f `. */
 static struct kap_str read_schema(struct kap_str line, struct kap_buf *out)
 {
     bool is_key = false;
@@ -68,7 +74,8 @@ static struct kap_str read_schema(struct kap_str line, struct kap_buf *out)
     return kap_buf_str(out);
 }
 
-/* If the schema of the line is the cause, later lines with that schema are blamed too. Each would cost a request. */
+/* Rejects the line whose number is in the error. If its schema is the cause, later lines with the same schema are
+ * rejected too, since each of them would cost another request. */
 static void reject_numbered_line(struct kap_str lines, const json_t *error, struct kap_buf *rejected,
                                  struct kap_buf *others)
 {
@@ -79,7 +86,7 @@ static void reject_numbered_line(struct kap_str lines, const json_t *error, stru
     const json_int_t bad_number = kap_json_get_int(error, "line_number");
     for (json_int_t number = 0; lines.n;) {
         const struct kap_str line = kap_take_line(&lines);
-        const bool is_named = line.p[0] != '#' && ++number == bad_number; /* Comments are not counted. */
+        const bool is_named = line.p[0] != '#' && ++number == bad_number; /* InfluxDB does not count comments. */
         const bool has_bad_schema = bad_schema.n && kap_str_eq(read_schema(line, &schema), kap_buf_str(&bad_schema));
         kap_buf_add(is_named || has_bad_schema ? rejected : others, line);
         if (is_named && is_schema_error)
@@ -89,6 +96,7 @@ static void reject_numbered_line(struct kap_str lines, const json_t *error, stru
 
 /* --- InfluxDB 3 names no line if the request is not UTF-8 --- */
 
+/* Rejects the lines that are not valid UTF-8. */
 static void reject_invalid_utf8(struct kap_str lines, struct kap_buf *rejected, struct kap_buf *others)
 {
     while (lines.n) {

@@ -1,8 +1,12 @@
+/* Implements struct kap_result, the streaming parser of InfluxQL responses (query.h), and the extraction of error
+ * texts. A response is a sequence of documents, whose rows are collected in one block for each series. This file
+ * detects the format and reads JSON; result_packed.c reads MessagePack. */
 #include "net/influxdb/result_impl.h"
 
 #include "base/gotime.h"
 #include "base/mem.h"
 
+/* Longest plain-text reason that an error message quotes. */
 #define REASON_BYTES 500
 
 struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx)
@@ -55,6 +59,7 @@ static const struct kap_tags *read_tags(json_t *object)
     return tags;
 }
 
+/* Converts a JSON value to a field value. An integer becomes a float unless `typed` is set. */
 static struct kap_value read_value(const json_t *v, bool typed)
 {
     switch (json_typeof(v)) {
@@ -70,6 +75,7 @@ static struct kap_value read_value(const json_t *v, bool typed)
     }
 }
 
+/* Reads a timestamp, which is either nanoseconds or an RFC 3339 string. */
 static enum kap_status read_time(const json_t *v, int64_t *ret, struct kap_error *err)
 {
     if (json_is_integer(v)) {
@@ -145,14 +151,15 @@ static enum kap_status add_rows(struct kap_block *b, const json_t *series, bool 
     return st;
 }
 
+/* Passes the open series, if there is one, to the callback. */
 static enum kap_status close_series(struct kap_result *r, struct kap_error *err)
 {
     struct kap_block *b = KAP_STEAL(r->open_series);
     return b ? r->fn(r->ctx, b, err) : KAP_OK;
 }
 
-/* A series ends where the next one begins. Long ones have several parts, which InfluxDB 1 marks with "partial" and
- * InfluxDB 3 does not. */
+/* A series ends where the next one begins. We cannot rely on the member "partial": InfluxDB 1 marks the parts of a long
+ * series with it, but InfluxDB 3 does not. */
 enum kap_status kap_result_select_series(struct kap_result *r, int64_t statement, struct kap_str text,
                                          const struct kap_tags *tags, struct kap_error *err)
 {
@@ -175,12 +182,14 @@ static enum kap_status open_series(struct kap_result *r, int64_t statement, cons
     return st;
 }
 
+/* Fails with the text of the object's member "error", if it has one. */
 static enum kap_status check_error_member(const json_t *object, struct kap_error *err)
 {
     const struct kap_str text = get_json_text(json_object_get(object, "error"));
     return text.n ? kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(text)) : KAP_OK;
 }
 
+/* Reads the series of all results in one document. */
 static enum kap_status read_root(struct kap_result *r, const json_t *root, struct kap_error *err)
 {
     if (!json_is_object(root))
@@ -191,7 +200,7 @@ static enum kap_status read_root(struct kap_result *r, const json_t *root, struc
     json_array_foreach(json_object_get(root, "results"), i, result)
     {
         KAP_TRY(check_error_member(result, err));
-        const json_t *id = json_object_get(result, "statement_id"); /* older versions have none */
+        const json_t *id = json_object_get(result, "statement_id"); /* Older versions of InfluxDB send no ID. */
         const int64_t statement = id ? (int64_t)json_number_value(id) : (int64_t)i;
         json_array_foreach(json_object_get(result, "series"), k, series)
         {
@@ -202,7 +211,8 @@ static enum kap_status read_root(struct kap_result *r, const json_t *root, struc
     return KAP_OK;
 }
 
-/* With types also times are integers. Numbers that are too large for one are floats. */
+/* Parses one document. If types are wanted, integers are decoded exactly, which the timestamps need then. If a number
+ * is too large for that, all numbers are decoded as floats. */
 static json_t *parse_document(const struct kap_result *r, struct kap_str text, json_error_t *why)
 {
     const size_t usual = JSON_ALLOW_NUL | JSON_DECODE_ANY;
@@ -221,7 +231,8 @@ static enum kap_status read_document(void *ctx, struct kap_str text, struct kap_
     return st;
 }
 
-/* The first byte shows it: a JSON document is no map of MessagePack. */
+/* Returns true if the response is MessagePack. The first byte decides: JSON begins with an ASCII character, and a
+ * MessagePack map or array does not. */
 static bool detect_msgpack(struct kap_result *r, struct kap_str piece)
 {
     if (r->keeps_types && !r->is_format_known && piece.n) {
@@ -275,7 +286,8 @@ enum kap_status kap_result_check(struct kap_str response, struct kap_error *err)
     return st;
 }
 
-/* The first line of a body in plain text; "": it is a page of a proxy, or no text. */
+/* Returns the first line of a plain-text body. Returns "" for the HTML page of a proxy, for JSON and for binary
+ * data. */
 static struct kap_str find_plain_reason(struct kap_str body)
 {
     struct kap_str line = kap_str_trim(body);
@@ -288,8 +300,8 @@ static struct kap_str find_plain_reason(struct kap_str body)
     return kap_utf8_cut(kap_strn(line.p, n), REASON_BYTES);
 }
 
-/* InfluxDB 1.x says {"error":".."} in the format that was asked for, InfluxDB 2 {"code":"..","message":".."}, and
- * InfluxDB 3.0 to 3.6 mostly use plain text. */
+/* InfluxDB 1.x sends {"error":".."} in the requested format, InfluxDB 2 sends {"code":"..","message":".."}, and
+ * InfluxDB 3.0 to 3.6 mostly send plain text. */
 enum kap_status kap_result_read_error(long status, struct kap_str body, struct kap_error *err)
 {
     json_t *root = json_loadb(body.p, body.n, JSON_ALLOW_NUL, NULL);

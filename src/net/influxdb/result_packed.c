@@ -1,5 +1,6 @@
-/* Answers in MessagePack: the same documents as in JSON, with types. InfluxDB 1 and 2 write floats as floats of 64 bits,
- * integers in the shortest form. */
+/* Parses InfluxQL responses in MessagePack, for struct kap_result (query.h, result_impl.h). They have the same
+ * structure as in JSON, but preserve types: InfluxDB 1 and 2 write floats with 64 bits, and integers in their shortest
+ * form. Input is buffered until a document is complete, and its rows are then added to one block for each series. */
 #include "net/influxdb/result_impl.h"
 
 #include "base/mem.h"
@@ -30,7 +31,8 @@ static const struct kap_tags *read_tags(struct kap_msgpack_reader *m)
 static void read_columns(struct kap_msgpack_reader *m, struct kap_result_columns *c)
 {
     const uint32_t n = kap_msgpack_array(m);
-    const bool fits = n <= m->n - m->at; /* each takes a byte at least */
+    /* Each name takes at least a byte, so a damaged count cannot cause a huge allocation. */
+    const bool fits = n <= m->n - m->at;
     kap_result_columns_init(c, fits ? n : 0);
     for (size_t i = 0; i < c->n && m->state == KAP_MSGPACK_OK; i++)
         kap_result_set_column(c, i, kap_msgpack_raw(m));
@@ -53,10 +55,13 @@ static void read_row(struct kap_msgpack_reader *m, struct kap_block *b, const st
         kap_result_add_row(b, time_ns, c->row, n);
 }
 
-struct series { /* members of the answer that still have to be read: tags may stand behind the rows */
+/* The members of one series. All but the name are still encoded, because the tags are needed first and may come after
+ * the rows. */
+struct series {
     struct kap_str name, tags, columns, values;
 };
 
+/* Decodes one series, and adds its rows to the open block or to a new one. */
 static enum kap_status read_series(struct kap_result *r, int64_t statement, const struct series *s,
                                    struct kap_error *err)
 {
@@ -77,6 +82,7 @@ static enum kap_status read_series(struct kap_result *r, int64_t statement, cons
                : fail_as_damaged(err);
 }
 
+/* Reads the encoded array "series" of one result. */
 static enum kap_status read_all_series(struct kap_result *r, int64_t statement, struct kap_str list,
                                        struct kap_error *err)
 {
@@ -104,6 +110,7 @@ static enum kap_status read_all_series(struct kap_result *r, int64_t statement, 
     return KAP_OK;
 }
 
+/* Fails with InfluxDB's error text, which is the next value of the reader. */
 static enum kap_status fail_with_server_error(struct kap_msgpack_reader *m, struct kap_error *err)
 {
     const struct kap_str text = kap_msgpack_raw(m);
@@ -121,7 +128,7 @@ struct kap_str kap_result_find_msgpack_error(struct kap_str body)
     return KAP_STR("");
 }
 
-/* {"statement_id":0,"series":[..]} or {"error":".."} */
+/* Reads the result of one statement: {"statement_id":0,"series":[..]} or {"error":".."}. */
 static enum kap_status read_result(struct kap_result *r, struct kap_msgpack_reader *m, struct kap_error *err)
 {
     struct kap_str series = { 0 };
@@ -140,6 +147,7 @@ static enum kap_status read_result(struct kap_result *r, struct kap_msgpack_read
     return m->state == KAP_MSGPACK_OK ? read_all_series(r, statement, series, err) : fail_as_damaged(err);
 }
 
+/* Reads one complete document: {"results":[..]} or {"error":".."}. */
 static enum kap_status read_document(struct kap_result *r, struct kap_str text, struct kap_error *err)
 {
     struct kap_msgpack_reader m = kap_msgpack_reader(text);
@@ -157,7 +165,7 @@ static enum kap_status read_document(struct kap_result *r, struct kap_str text, 
     return m.state == KAP_MSGPACK_OK ? KAP_OK : fail_as_damaged(err);
 }
 
-/* All documents that are complete; the rest stays. */
+/* Reads all complete documents in the buffer, and leaves the incomplete rest there. */
 static enum kap_status read_complete_documents(struct kap_result *r, struct kap_error *err)
 {
     struct kap_msgpack_reader m = kap_msgpack_reader(kap_buf_str(&r->unparsed));
@@ -177,7 +185,8 @@ static enum kap_status read_complete_documents(struct kap_result *r, struct kap_
     return KAP_OK;
 }
 
-/* A document is looked through from its beginning each time, so the next attempt waits for a quarter more. */
+/* Each attempt scans an incomplete document from its start. To avoid quadratic time, the next attempt waits until the
+ * buffer has grown by a quarter. */
 enum kap_status kap_result_feed_msgpack(struct kap_result *r, struct kap_str piece, struct kap_error *err)
 {
     kap_buf_add(&r->unparsed, piece);

@@ -1,4 +1,14 @@
-/* The writes to one InfluxDB: a thread that keeps a request under way for each queue that has something to send. */
+/* The sender: the thread that writes to one InfluxDB ("cluster"), and the functions of influxdb.h that pass writes to
+ * it.
+ *
+ * Writers append to the sender's inbox. The thread moves each write to its "target", which is the queue of one database
+ * and retention policy (write_queue.h). With a curl multi handle it keeps one request in progress for each target that
+ * has something to send. Between requests it runs "jobs", which are functions that other threads submit. If the queues
+ * grow while InfluxDB accepts data, the sender signals backpressure to the writers. Otherwise it drops the oldest
+ * points.
+ *
+ * db->lock protects the fields that the thread shares with others. internal.h has the structs, and sender_disk.c the
+ * handling of the disk. */
 #include "net/influxdb/internal.h"
 
 #include "base/clock.h"
@@ -12,11 +22,14 @@
 
 #include <time.h>
 
-#define STOP_NS (2 * KAP_S)          /* for what waits, when the server ends */
-#define REMOVED_STOP_NS (30 * KAP_S) /* the same, when the cluster was taken out of the configuration */
-#define ACCEPTING_NS (3 * KAP_S)     /* an InfluxDB that has taken a write since then works */
-#define TICK_NS (KAP_S / 5)          /* while something waits in memory */
+#define STOP_NS (2 * KAP_S) /* Time left for sending the queues when the server shuts down. */
+/* Time left for sending the queues of a cluster that was removed from the configuration. */
+#define REMOVED_STOP_NS (30 * KAP_S)
+#define ACCEPTING_NS (3 * KAP_S) /* An InfluxDB counts as working if it has accepted a request within this time. */
+#define TICK_NS (KAP_S / 5)      /* Interval of the disk and memory upkeep while writes are queued in memory. */
+/* Longest sleep of the thread. */
 #define IDLE_MS 60000
+/* Queued bytes above which writers must pause. They resume below half of it. */
 #define BACKPRESSURE_BYTES (KAP_INFLUXDB_QUEUE_BYTES / 2)
 
 static int64_t now(void)
@@ -24,8 +37,9 @@ static int64_t now(void)
     return kap_clock_mono(&kap_clock_system);
 }
 
-/* --- requests --- */
+/* --- Requests --- */
 
+/* Builds the target's request for a write, and compresses the lines if that is configured and not done yet. */
 static void build_write_request(struct kap_write_target *p, const struct kap_write_attempt *a)
 {
     kap_buf_adds(&p->path, "write?");
@@ -43,6 +57,7 @@ static void build_write_request(struct kap_write_target *p, const struct kap_wri
                                           .body = should_compress ? kap_buf_str(&p->gzipped) : a->lines };
 }
 
+/* Builds the target's request that creates the missing database or retention policy. */
 static void build_create_request(struct kap_write_target *p, const struct kap_write_attempt *a)
 {
     KAP_AUTO_BUF struct kap_buf statement = { 0 };
@@ -55,6 +70,7 @@ static void build_create_request(struct kap_write_target *p, const struct kap_wr
     p->call = (struct kap_influxdb_call){ .path = p->path.p, .is_post = true };
 }
 
+/* Starts the target's request at the next URL that it has not tried. */
 static void try_next_url(struct kap_influxdb_sender *s, struct kap_write_target *p)
 {
     const struct kap_influxdb_settings *c = p->settings;
@@ -63,7 +79,7 @@ static void try_next_url(struct kap_influxdb_sender *s, struct kap_write_target 
     curl_multi_add_handle(s->multi, p->handle);
 }
 
-/* The settings of now; those of before for a cluster that is gone. Referenced. */
+/* Returns a new reference to the current settings, or to the last ones if the cluster was removed. */
 static struct kap_influxdb_settings *ref_current_settings(struct kap_influxdb_sender *s)
 {
     kap_lock(&s->db->lock);
@@ -73,6 +89,7 @@ static struct kap_influxdb_settings *ref_current_settings(struct kap_influxdb_se
     return c;
 }
 
+/* Starts a request for each target that has none in progress and has something to send. */
 static void begin_requests(struct kap_influxdb_sender *s, int64_t now_ns)
 {
     struct kap_write_attempt a;
@@ -105,6 +122,8 @@ static void free_request(struct kap_write_target *p)
     kap_buf_done(&p->gzipped);
 }
 
+/* Handles a finished transfer. After a temporary failure it tries the next URL, and otherwise it passes the response to
+ * the queue. A statement that has an error in a 2xx response counts as status 400. */
 static void end_request(struct kap_influxdb_sender *s, struct kap_write_target *p, CURLcode code)
 {
     struct kap_influxdb_response *a = &p->response;
@@ -130,6 +149,7 @@ static void end_request(struct kap_influxdb_sender *s, struct kap_write_target *
     free_request(p);
 }
 
+/* Handles all transfers that curl has finished. Returns true if there were any. */
 static bool end_requests(struct kap_influxdb_sender *s)
 {
     int left;
@@ -143,7 +163,7 @@ static bool end_requests(struct kap_influxdb_sender *s)
     return any;
 }
 
-/* --- queues --- */
+/* --- Queues --- */
 
 static struct kap_write_target *get_or_add_target(struct kap_influxdb_sender *s, const struct kap_sym *db,
                                                   const struct kap_sym *rp)
@@ -156,7 +176,7 @@ static struct kap_write_target *get_or_add_target(struct kap_influxdb_sender *s,
     return p;
 }
 
-/* What was handed over. True: the settings are new. */
+/* Moves the writes of the inbox to their queues. Returns true if the settings have changed since the last call. */
 static bool take_inbox(struct kap_influxdb_sender *s)
 {
     kap_lock(&s->db->lock);
@@ -187,7 +207,8 @@ static size_t queued_bytes(const struct kap_influxdb_sender *s)
     return bytes;
 }
 
-/* In memory. Of the queue that takes the most: the others are not to blame. */
+/* Enforces the memory limit of the sender. It drops the oldest points of the largest queue, so that one failing
+ * database does not cost the points of the others. */
 static void enforce_memory_limit(struct kap_influxdb_sender *s)
 {
     size_t bytes;
@@ -200,11 +221,12 @@ static void enforce_memory_limit(struct kap_influxdb_sender *s)
         kap_write_queue_drop(largest, largest_bytes > excess ? largest_bytes - excess : 0,
                              "too much is waiting to be written");
         if (kap_write_queue_bytes(largest) == largest_bytes)
-            break; /* it is under way */
+            break; /* The rest of that queue is being sent, and cannot be dropped. */
     }
 }
 
-/* Updates what other threads see. True: writers need not wait any more. */
+/* Updates the statistics and the backpressure that other threads see. Returns true if this ended the backpressure of
+ * the last sender, so that writers may resume. */
 static bool publish_state(struct kap_influxdb_sender *s)
 {
     struct kap_influxdb_stats sum = { 0 };
@@ -241,7 +263,7 @@ static void report_capacity(struct kap_influxdb *db)
     kap_unlock(&db->capacity_lock);
 }
 
-/* --- the thread --- */
+/* --- The thread --- */
 
 static struct kap_influxdb_job *take_jobs(struct kap_influxdb_sender *s)
 {
@@ -251,10 +273,12 @@ static struct kap_influxdb_job *take_jobs(struct kap_influxdb_sender *s)
     return jobs;
 }
 
+/* Wakes the caller of each job in a list, after running the job if `should_run` is set. */
 static void finish_jobs(struct kap_influxdb_sender *s, struct kap_influxdb_job *job, bool should_run)
 {
     while (job) {
-        struct kap_influxdb_job *next = job->next; /* it is gone once it is done */
+        /* The job is on its caller's stack, and is invalid after sem_post(). */
+        struct kap_influxdb_job *next = job->next;
         if (should_run)
             job->fn(s, job->ctx);
         sem_post(&job->done);
@@ -262,7 +286,8 @@ static void finish_jobs(struct kap_influxdb_sender *s, struct kap_influxdb_job *
     }
 }
 
-/* Until something is due, comes or is answered. */
+/* Sleeps until `until_ns`, until a queue is due, until a transfer has activity, or until another thread wakes the
+ * sender. */
 static void sleep_until_due(struct kap_influxdb_sender *s, int64_t until_ns)
 {
     for (size_t i = 0; i < s->ntargets; i++)
@@ -279,7 +304,7 @@ static void sleep_until_due(struct kap_influxdb_sender *s, int64_t until_ns)
     kap_unlock(&s->db->lock);
 }
 
-/* 0: it continues. */
+/* Returns how long the thread may still send if it has to end, or 0 if it is to keep running. */
 static int64_t get_stop_time_limit(struct kap_influxdb_sender *s)
 {
     kap_lock(&s->db->lock);
@@ -288,7 +313,9 @@ static int64_t get_stop_time_limit(struct kap_influxdb_sender *s)
     return ns;
 }
 
-/* What is on disk waits there for the next process; what cannot be kept is lost. */
+/* During shutdown, stops sending for the queues that are failing, lagging or paused, or with `all` for every queue.
+ * Their points are stored on disk for the next process, and dropped if that is impossible. Without `all`, a request in
+ * progress is aborted only if its queue is lagging and has a disk. */
 static void shut_down_queues(struct kap_influxdb_sender *s, bool all)
 {
     for (size_t i = 0; i < s->ntargets; i++) {
@@ -309,6 +336,7 @@ static void shut_down_queues(struct kap_influxdb_sender *s, bool all)
     }
 }
 
+/* Makes all queues try again at once, without their backoff. */
 static void skip_backoffs(struct kap_influxdb_sender *s)
 {
     for (size_t i = 0; i < s->ntargets; i++)
@@ -323,14 +351,15 @@ static bool is_accepting_writes(struct kap_influxdb_sender *s)
     return is_accepting;
 }
 
+/* The main function of the thread. Once it has to end, it runs until nothing is queued in memory. */
 static void *run_sender(void *arg)
 {
     struct kap_influxdb_sender *s = arg;
-    int64_t end_ns = 0; /* 0: it is not near */
+    int64_t end_ns = 0; /* Deadline of the shutdown, or 0 before a shutdown. */
     kap_influxdb_load_queues(s);
     for (;;) {
         int running;
-        /* The inbox is taken second, so that each order finds the points that came before it. */
+        /* The jobs are taken before the inbox, so that each job sees the writes that were made before it. */
         struct kap_influxdb_job *jobs = take_jobs(s);
         if (take_inbox(s))
             skip_backoffs(s);
@@ -347,7 +376,7 @@ static void *run_sender(void *arg)
         const int64_t left_ns = get_stop_time_limit(s);
         if (left_ns && (!end_ns || end_ns > now() + left_ns)) {
             end_ns = now() + left_ns;
-            skip_backoffs(s); /* once more */
+            skip_backoffs(s); /* Each queue gets one last attempt. */
             continue;
         }
         if (end_ns && queued_bytes(s) == 0)
@@ -403,7 +432,7 @@ void kap_influxdb_sender_free(struct kap_influxdb_sender *s)
     kap_free(s);
 }
 
-/* --- those who write --- */
+/* --- Functions for other threads --- */
 
 static struct kap_influxdb_sender *find_sender(struct kap_influxdb *db, const struct kap_influxdb_settings *settings)
 {
@@ -416,7 +445,7 @@ static struct kap_influxdb_sender *find_sender(struct kap_influxdb *db, const st
 void kap_influxdb_sender_start(struct kap_influxdb_sender *s)
 {
     if (!s->has_started && kap_thread_start(&s->thread, "influxdb", run_sender, s) == 0)
-        s->has_started = true; /* else the next write tries again */
+        s->has_started = true; /* If the start fails, the next write tries again. */
 }
 
 bool kap_influxdb_sender_run_job(struct kap_influxdb_sender *s, void (*fn)(struct kap_influxdb_sender *s, void *ctx),
@@ -440,7 +469,8 @@ bool kap_influxdb_sender_run_job(struct kap_influxdb_sender *s, void (*fn)(struc
     return runs;
 }
 
-/* Under the lock. */
+/* Appends a write to the inbox, wakes the thread, and begins backpressure if too much is queued for a working InfluxDB.
+ * The caller holds db->lock. */
 static void enqueue(struct kap_influxdb_sender *s, struct kap_write_entry *e)
 {
     kap_influxdb_sender_start(s);
@@ -485,7 +515,7 @@ enum kap_status kap_influxdb_write(struct kap_influxdb *db, const struct kap_inf
     if (s)
         return KAP_OK;
     kap_write_entry_free(e);
-    return kap_influxdb_write(db, w, err); /* the configuration changed in between */
+    return kap_influxdb_write(db, w, err); /* The configuration has changed since the lookup, so start over. */
 }
 
 const atomic_uint *kap_influxdb_backpressure(struct kap_influxdb *db)
@@ -508,6 +538,7 @@ void kap_influxdb_on_write_end(struct kap_influxdb *db,
     db->on_write_end_ctx = ctx;
 }
 
+/* Returns true if a write with a sequence number up to `last` is still queued in memory. The caller holds db->lock. */
 static bool has_unfinished_write(const struct kap_influxdb *db, uint64_t last)
 {
     for (size_t i = 0; i < db->n; i++) {

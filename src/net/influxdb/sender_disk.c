@@ -1,4 +1,10 @@
-/* Where the queues of an InfluxDB are kept, DIR/NAME-HASH, and how much of the disk they take. */
+/* The disk of a sender, which is the thread that writes to one InfluxDB (sender.c). This file creates the sender's
+ * "targets", one write queue for each database and retention policy, finds their folders, and enforces the limits on
+ * size and age. All of it runs on the sender thread, and internal.h describes the exported functions.
+ *
+ * Each queue has the folder DIR/NAME-HASH, where NAME is the name of the InfluxDB and HASH that of the database and
+ * retention policy. The folder contains a "spool", a log of segment files (spool.h). The file DIR/NAME.paused says that
+ * an operator has paused the sender. */
 #include "net/influxdb/internal.h"
 
 #include "base/clock.h"
@@ -10,18 +16,23 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+/* Interval at which the limits are checked. */
 #define CHECK_NS INT64_C(1000000000)
+/* Interval at which the steady clock is saved. */
 #define SAVE_CLOCK_NS (60 * INT64_C(1000000000))
 #define SEGMENT_BYTES (16u << 20)
 #define SEGMENT_MIN_BYTES (64u << 10)
-enum { HASH_DIGITS = 16, SEGMENTS_PER_LIMIT = 16 }; /* of the limit: that a segment may have at most */
+/* Length of HASH, and the number of segments into which the size limit is divided. */
+enum { HASH_DIGITS = 16, SEGMENTS_PER_LIMIT = 16 };
 
+/* Returns the size of a segment. It is a small share of the size limit, because space is freed by whole segments. */
 static size_t segment_bytes(const struct kap_influxdb_sender *s)
 {
     const uint64_t max = s->queue_options.max_bytes ? s->queue_options.max_bytes / SEGMENTS_PER_LIMIT : SEGMENT_BYTES;
     return (size_t)KAP_MIN(KAP_MAX(max, (uint64_t)SEGMENT_MIN_BYTES), (uint64_t)SEGMENT_BYTES);
 }
 
+/* Returns the path of a queue's folder. The caller frees it. */
 static char *make_queue_path(const struct kap_influxdb_sender *s, const struct kap_sym *db, const struct kap_sym *rp)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
@@ -31,7 +42,8 @@ static char *make_queue_path(const struct kap_influxdb_sender *s, const struct k
     return kap_asprintf("%s/%s-%016llx", s->db->dir, s->cluster, (unsigned long long)kap_str_hash(kap_buf_str(&key)));
 }
 
-/* The queues that a start finds on disk exist before kap_influxdb_on_write_end() is called. */
+/* Passes a finished write to the client's callback. It looks the callback up each time, because the queues found on
+ * disk exist before kap_influxdb_on_write_end() is called. */
 static void report_end(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns)
 {
     const struct kap_influxdb *db = ctx;
@@ -53,7 +65,8 @@ struct kap_write_target *kap_influxdb_add_target(struct kap_influxdb_sender *s, 
     return s->targets[s->ntargets++] = p;
 }
 
-/* False: the folder has something that is not ours to touch. */
+/* Opens the spool in a queue's folder, and sets `*ret` to NULL if there is none. Returns false if the folder must be
+ * left alone, because it is unreadable or of a later version. */
 static bool open_folder(const char *dir, size_t max_segment_bytes, const struct kap_spool_names *names,
                         struct kap_spool **ret)
 {
@@ -77,6 +90,7 @@ void kap_influxdb_attach_spool(struct kap_influxdb_sender *s, struct kap_write_t
         kap_write_queue_attach_spool(p->queue, &folder, spool);
 }
 
+/* Returns true if a file name has the form NAME-HASH with the name of this sender's InfluxDB. */
 static bool is_own_queue_folder(const struct kap_influxdb_sender *s, const char *name)
 {
     const size_t n = strlen(s->cluster);
@@ -113,10 +127,13 @@ void kap_influxdb_load_queues(struct kap_influxdb_sender *s)
                 kap_kv_i("points", points));
 }
 
-/* --- limits --- */
+/* --- Limits --- */
 
+/* Whether there is space, the queues exceed queue-max-size, or the file system has less than min-free left. */
 enum disk_state { DISK_HAS_SPACE, OVER_LIMIT, DISK_IS_SHORT };
 
+/* Returns the state of the disk. Also finds the queue that uses the most disk space (NULL if none uses any), and the
+ * bytes that all queues have in memory. */
 static enum disk_state measure_disk(const struct kap_influxdb_sender *s, struct kap_write_queue **ret_largest,
                                     size_t *ret_memory)
 {
@@ -140,9 +157,9 @@ static enum disk_state measure_disk(const struct kap_influxdb_sender *s, struct 
     return is_short ? DISK_IS_SHORT : DISK_HAS_SPACE;
 }
 
-/* An InfluxDB that accepts data gets all points: writers wait. For one that does not, the oldest points are
- * dropped, in the largest queue. If other programs have filled the disk, points are dropped only to make room for
- * newer ones. */
+/* Drops expired points, enforces the size limit, and sets `is_disk_full`. While InfluxDB accepts data, nothing is
+ * dropped for space, since the writers are slowed down instead. Otherwise the oldest points of the largest queue are
+ * dropped. If other programs have filled the disk, points are dropped only when newer ones in memory need the space. */
 static void enforce_disk_limits(struct kap_influxdb_sender *s, bool is_accepting)
 {
     struct kap_write_queue *largest;
@@ -161,7 +178,8 @@ static void enforce_disk_limits(struct kap_influxdb_sender *s, bool is_accepting
         s->is_disk_full = !kap_write_queue_drop_segment(largest, "the disk has less room than min-free");
 }
 
-/* After a restart of the system what waits is as much older as the wall clock has gone on since. */
+/* Saves the steady clock once a minute, from whichever sender gets here first. After a reboot, queued points age by the
+ * wall-clock time that has passed since it was saved. */
 static void save_clock(struct kap_influxdb *db, int64_t now_ns)
 {
     int64_t saved_ns = atomic_load(&db->clock_saved_ns);

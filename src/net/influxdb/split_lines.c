@@ -1,12 +1,14 @@
+/* Splits line protocol into lines and converts their timestamps (split_lines.h). It tracks only escapes and quotes,
+ * which is enough to find where a line ends. */
 #include "net/influxdb/split_lines.h"
 
 #include "base/data/line.h"
 #include "base/number.h"
 
-/* With its newline. */
+/* Returns the length of the first line, including its newline. */
 static size_t measure_first_line(struct kap_str s)
 {
-    bool is_in_fields = false, is_quoted = false; /* quotes mean nothing before the first space */
+    bool is_in_fields = false, is_quoted = false; /* Quotes have no meaning before the first space. */
     for (size_t i = 0; i < s.n; i++) {
         if (s.p[i] == '\\')
             i++;

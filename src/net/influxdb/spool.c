@@ -1,7 +1,10 @@
-/* The files of a queue for InfluxDB: a folder NAME-HASH of segments, each at most 16 MiB and a sixteenth of queue-
- * max-size. A record is one request, and is written only while that request is incomplete. After a failure, the
- * queue combines requests up to 5,000 points or 1 MiB. Files have no passwords, and those of a later version are
- * left unchanged. */
+/* Implements the spool, the on-disk FIFO of an InfluxDB write queue. spool.h describes its files. storage/seglog.h
+ * handles the segments, and this file adds their headers and the file "position", which stores the head: the first
+ * record that is still needed.
+ *
+ * A segment has at most 16 MiB and a sixteenth of queue-max-size (sender_disk.c). A record is one write request that
+ * InfluxDB had not accepted when it was stored, or after a failure several, up to 5,000 points or 1 MiB. The files
+ * contain no passwords, and those of a later version are left unchanged. */
 #include "net/influxdb/spool.h"
 
 #include "base/files.h"
@@ -12,24 +15,36 @@
 #include <unistd.h>
 
 #define MAGIC "kapqueue"
+/* The format version, and sizes in bytes:
+ * - HEADER_BYTES: the fixed start of a segment header.
+ * - SUMMARY_BYTES: its description of the previous segment.
+ * - POSITION_BYTES: one slot of the position file.
+ * - KEEP_BYTES: up to this size, a last segment without needed records is kept for further appends. */
 enum { VERSION = 1, HEADER_BYTES = 20, SUMMARY_BYTES = 32, POSITION_BYTES = 36, KEEP_BYTES = 1 << 20 };
 
 struct kap_spool {
-    struct kap_seglog log; /* Its items are points; -1: they are not counted yet. */
+    /* The `items` of a segment are its points, or -1 while they are not counted yet. */
+    struct kap_seglog log;
+    /* The reader of the segments, which also counts damaged bytes. */
     struct kap_seglog_walk walk;
     char *cluster, *db, *rp;
-    int position_fd; /* a descriptor; -1: closed */
+    /* The open position file, or -1. */
+    int position_fd;
+    /* Sequence number of the latest saved position. Its parity selects the slot. */
     uint64_t position_seq;
+    /* Position of the first record that is still needed. */
     struct kap_seglog_position head;
 };
 
-/* --- segments --- */
+/* --- Writing segments --- */
 
+/* Returns the time at which the oldest record of a segment was queued, or 0 for an empty one. */
 static int64_t get_oldest_ns(const struct kap_segment *g)
 {
     return kap_segment_is_empty(g) ? 0 : g->oldest_ns;
 }
 
+/* Appends a text after its 16-bit length. */
 static void put_text(struct kap_buf *b, const char *text)
 {
     const size_t n = KAP_MIN(strlen(text), (size_t)UINT16_MAX);
@@ -38,6 +53,8 @@ static void put_text(struct kap_buf *b, const char *text)
     kap_buf_addn(b, text, n);
 }
 
+/* Writes the header of a new segment. It includes a summary of the previous segment, so that opening the spool need not
+ * scan that one. */
 static void write_header(void *spool, struct kap_buf *out)
 {
     const struct kap_spool *s = spool;
@@ -60,7 +77,7 @@ static void write_header(void *spool, struct kap_buf *out)
 enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r,
                                  struct kap_seglog_position *ret_at, struct kap_error *err)
 {
-    kap_buf_reset(&s->log.writing); /* The caller keeps a record that the disk has not taken. */
+    kap_buf_reset(&s->log.writing); /* Discard the record of an earlier failed append, which its caller still has. */
     kap_spool_record_write(&s->log.writing, r);
     const size_t bytes = s->log.writing.n;
     KAP_TRY(kap_seglog_write(&s->log, err));
@@ -74,9 +91,9 @@ void kap_spool_sync(struct kap_spool *s)
     kap_seglog_sync(&s->log);
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
-/* The head of the segment that is being read; empty: it is damaged. */
+/* Returns the header of the segment that is being read, or an empty string if it is damaged. */
 static struct kap_str read_header(struct kap_segment_reader *in)
 {
     struct kap_str header = kap_segment_bytes(in, 0, HEADER_BYTES);
@@ -125,7 +142,7 @@ bool kap_spool_read(struct kap_spool *s, struct kap_seglog_position *at, struct 
     return false;
 }
 
-/* --- the position --- */
+/* --- The head and the position file --- */
 
 struct kap_seglog_position kap_spool_head(const struct kap_spool *s)
 {
@@ -144,6 +161,7 @@ struct kap_seglog_position kap_spool_second_segment(const struct kap_spool *s)
     return (struct kap_seglog_position){ .segment = s->log.v[1].number };
 }
 
+/* Writes the head to the older of the two slots, so that a torn write leaves the previous head intact. */
 static void save_position(struct kap_spool *s)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -158,9 +176,10 @@ static void save_position(struct kap_spool *s)
     kap_add_le32(&b, kap_spool_checksum(kap_buf_str(&b)));
     if (s->position_fd >= 0 &&
         pwrite(s->position_fd, b.p, b.n, (off_t)(s->position_seq % 2 * POSITION_BYTES)) != (ssize_t)b.n)
-        kap_close(&s->position_fd); /* points may be sent a second time */
+        kap_close(&s->position_fd); /* The only harm is that points may be sent again after a restart. */
 }
 
+/* Sets the head from the newest intact slot of the position file, if there is one. */
 static void load_position(struct kap_spool *s)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -180,7 +199,7 @@ static void load_position(struct kap_spool *s)
 
 static void delete_first_segment(struct kap_spool *s)
 {
-    if (s->walk.in.number == s->log.v[0].number) /* A deleted file takes disk space while it is open. */
+    if (s->walk.in.number == s->log.v[0].number) /* A deleted file occupies disk space for as long as it is open. */
         kap_segment_close(&s->walk.in);
     kap_seglog_drop(&s->log, 0);
 }
@@ -200,13 +219,15 @@ void kap_spool_release(struct kap_spool *s, struct kap_seglog_position until)
     save_position(s);
 }
 
-/* --- life --- */
+/* --- Opening and closing --- */
 
 static struct kap_spool *new_spool(const char *dir, size_t segment_bytes)
 {
     struct kap_spool *s = KAP_NEW(struct kap_spool);
     const struct kap_seglog_options opts = { .format = &format,
-                                             .max_bytes = UINT64_MAX, /* The queue decides which points it gives up. */
+                                             /* The log deletes nothing by itself, because the queue decides which
+                                              * points to drop. */
+                                             .max_bytes = UINT64_MAX,
                                              .segment_bytes = segment_bytes,
                                              .syncs_full_segments = true,
                                              .write_head = write_header,
@@ -227,7 +248,7 @@ struct kap_spool *kap_spool_new(const char *dir, const struct kap_spool_names *n
 {
     struct kap_spool *s = new_spool(dir, segment_bytes);
     set_names(s, names);
-    load_position(s); /* numbers continue from the end of a queue that was empty */
+    load_position(s); /* Segment numbers continue after those of an earlier spool that was emptied. */
     s->log.last_number = s->head.segment;
     s->head = kap_spool_tail(s);
     return s;
@@ -246,6 +267,7 @@ void kap_spool_close(struct kap_spool *s)
     kap_free(s);
 }
 
+/* Reads a text with its 16-bit length, and advances `*at`. The caller frees the result. */
 static char *take_text(const char **at, const char *end)
 {
     if (end - *at < 2)
@@ -257,7 +279,8 @@ static char *take_text(const char **at, const char *end)
     return text;
 }
 
-/* What the head of segment i says of the queue, and of the segment before. */
+/* Reads the header of segment `i`, and takes from it the names of the spool and the summary of the previous segment.
+ * Fails only if a later version wrote it. */
 static enum kap_status load_header(struct kap_spool *s, size_t i, struct kap_error *err)
 {
     s->log.v[i].items = -1;
@@ -268,7 +291,7 @@ static enum kap_status load_header(struct kap_spool *s, size_t i, struct kap_err
         return kap_fail(err, KAP_EINVAL, "%s is of a later version of Kapacitor, and is left alone", s->log.folder);
     header = read_header(&s->walk.in);
     if (header.n == 0)
-        return KAP_OK; /* damaged: its records may be good */
+        return KAP_OK; /* The header is damaged, but the records may be intact. */
     const char *at = header.p + HEADER_BYTES + SUMMARY_BYTES, *end = header.p + header.n;
     struct kap_segment *before = i ? &s->log.v[i - 1] : NULL;
     if (before && before->number == kap_le64_at(header.p + HEADER_BYTES) &&
@@ -284,8 +307,8 @@ static enum kap_status load_header(struct kap_spool *s, size_t i, struct kap_err
     return KAP_OK;
 }
 
-/* For the last segment, which no later one describes. A record that was cut short by a crash is removed from its
- * end. */
+/* Counts the points of a segment that no later header describes, normally the last one, by scanning it. A record that a
+ * crash cut short is removed from its end. */
 static void count_points(struct kap_spool *s, struct kap_segment *g)
 {
     g->items = 0;
@@ -296,7 +319,8 @@ static void count_points(struct kap_spool *s, struct kap_segment *g)
         (void)kap_seglog_cut(&s->log, g, s->walk.in.at);
 }
 
-/* A segment that ended within its head: the disk was full, or the server was killed. Nothing is lost with it. */
+/* Deletes the segments that end within their header, because the disk was full or the server was killed. They have no
+ * records, so nothing is lost. */
 static void delete_truncated_segments(struct kap_spool *s)
 {
     for (size_t i = s->log.n; i-- > 0;)
@@ -304,6 +328,8 @@ static void delete_truncated_segments(struct kap_spool *s)
             kap_seglog_drop(&s->log, i);
 }
 
+/* Opens the spool in a folder. With `is_read_only` it changes no file, and does not count the points of the last
+ * segment. */
 static enum kap_status open_dir(const char *dir, size_t segment_bytes, const struct kap_spool_names *names,
                                 bool is_read_only, struct kap_spool **ret, struct kap_error *err)
 {
@@ -327,7 +353,7 @@ static enum kap_status open_dir(const char *dir, size_t segment_bytes, const str
             count_points(s, &s->log.v[i]);
     load_position(s);
     while (s->log.n && s->log.v[0].number < s->head.segment && !is_read_only)
-        delete_first_segment(s); /* the end came between the position and this */
+        delete_first_segment(s); /* The previous process ended between saving the head and deleting this segment. */
     s->log.last_number = KAP_MAX(s->log.last_number, s->head.segment);
     if (s->log.n == 0)
         s->head = kap_spool_tail(s);

@@ -1,3 +1,5 @@
+/* Encodes and decodes the records in which writes for InfluxDB are queued on disk. spool_record.h has the layout that
+ * the offsets here refer to. The encoder leaves the size and the checksum zero, and fills them in at the end. */
 #include "net/influxdb/spool_record.h"
 
 #include "base/mem.h"
@@ -12,6 +14,7 @@ uint32_t kap_spool_checksum(struct kap_str s)
     return crc32_gzip_refl(0, (const unsigned char *)s.p, s.n);
 }
 
+/* Cuts a text to the 255 bytes that its length field allows. */
 static struct kap_str truncate_text(struct kap_str s)
 {
     return kap_strn(s.p, KAP_MIN(s.n, (size_t)UINT8_MAX));

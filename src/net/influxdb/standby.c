@@ -1,22 +1,31 @@
+/* Implements the buffer of points that another member is expected to write to InfluxDB (standby.h). The writes wait in
+ * a list. The hashes of the points that the other member has reported as written are counted in hash tables. When a
+ * write is due, its reported lines are removed, and this member writes the rest. */
 #include "net/influxdb/standby.h"
 
 #include "base/mem.h"
 #include "base/completion.h"
 #include "base/lock.h"
 
-#define REPORT_VALID_NS (5 * INT64_C(1000000000)) /* the writing member reports points within this time */
-#define REMEMBERED_NS (60 * INT64_C(1000000000))  /* that points arrived, at least */
+/* For this long after a report, its `late_ns` extends the deadlines. */
+#define REPORT_VALID_NS (5 * INT64_C(1000000000))
+#define REMEMBERED_NS (60 * INT64_C(1000000000)) /* Shortest time for which a reported hash is remembered. */
 
-struct buffered_write { /* of a request */
+/* One buffered write. */
+struct buffered_write {
     struct buffered_write *next;
-    struct kap_influxdb_write w; /* its texts are in `text` */
+    /* Its strings point into `text`. */
+    struct kap_influxdb_write w;
     struct kap_buf text;
     struct kap_str task;
-    int64_t until_ns, reported_points; /* arrived: of its points, in the end */
-    int64_t doubted_until_ns;          /* 0: its points are trusted */
+    /* The deadline, and the number of points that were found reported when the write left the buffer. */
+    int64_t until_ns, reported_points;
+    /* The deadline while the points are doubted (computed in a partition), or 0 if they are trusted. */
+    int64_t doubted_until_ns;
 };
 
-struct hash_counts { /* how many equal points arrived; open addressing, a hash is never 0 */
+/* Counts how often each hash was reported. The table uses open addressing, and the hash 0 marks a free slot. */
+struct hash_counts {
     struct hash_count {
         uint64_t hash;
         uint32_t n;
@@ -26,16 +35,22 @@ struct hash_counts { /* how many equal points arrived; open addressing, a hash i
 
 struct kap_standby {
     struct kap_standby_options opts;
-    kap_mutex lock; /* all below */
+    /* Protects all following fields. */
+    kap_mutex lock;
+    /* The buffered writes, oldest first. */
     struct buffered_write *first, **end;
     size_t bytes;
-    struct hash_counts reports, old_reports; /* the latest, and those of the time before */
+    /* The current and the previous generation of reports. Old reports expire a whole generation at a time. */
+    struct hash_counts reports, old_reports;
+    /* Time at which the current generation began. */
     int64_t rotated_ns;
-    int64_t late_ns, reported_ns; /* of the latest word, and when it came */
+    /* How long the writer had waited for InfluxDB according to the latest report, and when that report arrived. */
+    int64_t late_ns, reported_ns;
 };
 
-/* --- what arrived --- */
+/* --- Reported points --- */
 
+/* Returns the slot of a hash, or the free slot where it belongs. */
 static struct hash_count *find_slot(const struct hash_counts *t, uint64_t hash)
 {
     size_t i = (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15)) & (t->cap - 1);
@@ -65,6 +80,7 @@ static void count_hash(struct hash_counts *t, uint64_t hash)
     c->n++;
 }
 
+/* Consumes one report of a hash. Returns false if none is left. */
 static bool consume_hash(const struct hash_counts *t, uint64_t hash)
 {
     struct hash_count *c = t->cap ? find_slot(t, hash) : NULL;
@@ -74,6 +90,7 @@ static bool consume_hash(const struct hash_counts *t, uint64_t hash)
     return true;
 }
 
+/* Returns a hash of the InfluxDB, database, retention policy and precision of a write. */
 static uint64_t hash_destination(const struct kap_influxdb_write *w)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -96,6 +113,7 @@ static bool next_line(struct kap_str *left, struct kap_str *ret)
     return true;
 }
 
+/* Returns the hash by which a line is reported. It is never 0. */
 static uint64_t hash_line(uint64_t target, struct kap_str line)
 {
     const struct kap_str text = kap_strn(line.p, line.n - (line.p[line.n - 1] == '\n'));
@@ -131,8 +149,9 @@ void kap_standby_add_report(struct kap_standby *s, struct kap_str hashes, int64_
     kap_unlock(&s->lock);
 }
 
-/* --- what is held --- */
+/* --- Buffered writes --- */
 
+/* Appends a text to a buffer, and returns the copy. */
 static struct kap_str append_copy(struct kap_buf *to, struct kap_str text)
 {
     const size_t at = to->n;
@@ -151,7 +170,7 @@ void kap_standby_buffer_doubted(struct kap_standby *s, struct kap_str task, cons
 {
     struct buffered_write *p = KAP_NEW(struct buffered_write);
     *p = (struct buffered_write){ .w = *w, .until_ns = until_ns, .doubted_until_ns = doubted_until_ns };
-    /* it does not move any more */
+    /* Reserve all space at once, so that the buffer does not move under the strings that point into it. */
     kap_buf_reserve(&p->text,
                     task.n + w->cluster.n + w->db.n + w->rp.n + w->consistency.n + w->precision.n + w->lines.n + 1);
     p->task = append_copy(&p->text, task);
@@ -191,7 +210,7 @@ void kap_standby_trust_doubted(struct kap_standby *s)
     kap_unlock(&s->lock);
 }
 
-/* The next tick frees the empty pieces. */
+/* The writes are only emptied here, and the next tick frees them. */
 int64_t kap_standby_drop_doubted(struct kap_standby *s, struct kap_str task)
 {
     int64_t points = 0;
@@ -207,7 +226,7 @@ int64_t kap_standby_drop_doubted(struct kap_standby *s, struct kap_str task)
     return points;
 }
 
-/* Leaves those that did not arrive. Returns how many did. With the lock held. */
+/* Removes the lines that were reported from a write, and returns their number. The caller holds the lock. */
 static int64_t remove_reported_lines(const struct kap_standby *s, struct buffered_write *p)
 {
     const uint64_t target = hash_destination(&p->w);
@@ -229,7 +248,8 @@ static int64_t remove_reported_lines(const struct kap_standby *s, struct buffere
     return reported;
 }
 
-/* Without the lock. */
+/* Passes the number of reported points to the completion, writes the other points, and frees `p`. The caller must not
+ * hold the lock. */
 static void finish_write(const struct kap_standby *s, struct buffered_write *p)
 {
     if (p->reported_points && p->w.completion)
@@ -273,7 +293,7 @@ int64_t kap_standby_tick(struct kap_standby *s, int64_t now_ns, bool (*is_writer
     return next_ns;
 }
 
-/* --- life --- */
+/* --- Creating and freeing --- */
 
 struct kap_standby *kap_standby_new(const struct kap_standby_options *opts)
 {

@@ -1,3 +1,6 @@
+/* Reads the subscriptions of InfluxDB 1.x with SHOW statements, and plans which to keep, drop and create (subscribe.h).
+ * A "receiver" is a server that needs a subscription for each wanted database and retention policy. The plan first
+ * decides about each existing subscription, and then adds the missing ones. */
 #include "net/influxdb/subscribe.h"
 
 #include "base/address.h"
@@ -9,12 +12,15 @@
 
 #include <jansson.h>
 
+/* Start of the names of our subscriptions. */
 #define PREFIX "kapacitor-"
+/* The user name in a destination URL whose password is a token. */
 #define USER "~subscriber"
 #define TOKEN_BYTES 64
 
-/* --- reading --- */
+/* --- Reading --- */
 
+/* Runs a statement and parses its JSON response. The caller releases `*ret`. */
 static enum kap_status run_json_statement(struct kap_influxdb *db, struct kap_str cluster, const char *statement,
                                           json_t **ret, struct kap_error *err)
 {
@@ -25,6 +31,7 @@ static enum kap_status run_json_statement(struct kap_influxdb *db, struct kap_st
     return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s: failed to decode JSON: %s", statement, why.text);
 }
 
+/* Returns a copy of the string in the named column of a row, or "" if there is none. */
 static struct kap_str get_column_text(const json_t *row, const json_t *columns, const char *column,
                                       struct kap_arena *arena)
 {
@@ -36,6 +43,7 @@ static struct kap_str get_column_text(const json_t *row, const json_t *columns, 
     return KAP_STR("");
 }
 
+/* The rows that a SHOW statement has returned. Databases and retention policies use struct kap_subscription too. */
 struct rows {
     struct kap_subscription *v;
     size_t n, cap;
@@ -49,7 +57,7 @@ static struct kap_subscription *add_row(struct rows *r)
     return &r->v[r->n++];
 }
 
-/* fn for each row of each series. */
+/* Calls `fn` for each row of each series in a response. */
 static void each_row(json_t *root,
                      void (*fn)(struct rows *r, struct kap_str series, const json_t *columns, const json_t *row),
                      struct rows *r)
@@ -69,12 +77,14 @@ static void each_row(json_t *root,
     }
 }
 
+/* Adds a row with the column "name" in `rp`, even if it is the name of a database. */
 static void add_name(struct rows *r, struct kap_str series, const json_t *columns, const json_t *row)
 {
     const struct kap_str name = get_column_text(row, columns, "name", r->arena);
     add_row(r)->rp = name;
 }
 
+/* Adds a row of SHOW SUBSCRIPTIONS, where the name of the series is the database. */
 static void add_subscription(struct rows *r, struct kap_str series, const json_t *columns, const json_t *row)
 {
     struct kap_subscription *s = add_row(r);
@@ -121,7 +131,7 @@ static enum kap_status read_policies(struct kap_influxdb *db, struct kap_str clu
     return KAP_OK;
 }
 
-/* Into the arena. */
+/* Copies the rows into the arena, and frees their temporary array. */
 static struct kap_subscription *move_rows_to_arena(struct kap_arena *arena, struct rows *r)
 {
     struct kap_subscription *v = KAP_ARENA_ARRAY(arena, struct kap_subscription, r->n + 1);
@@ -148,7 +158,7 @@ enum kap_status kap_subscribe_read(struct kap_influxdb *db, struct kap_str clust
     return st;
 }
 
-/* --- destinations --- */
+/* --- Destinations --- */
 
 int kap_subscribe_udp_port(struct kap_str url)
 {
@@ -174,6 +184,7 @@ void kap_subscribe_add_url(const struct kap_subscribe_options *o, struct kap_str
         kap_buf_addf(out, "%s%.*s", o->path.p[0] == '/' ? "" : "/", KAP_STR_ARG(o->path));
 }
 
+/* Compares two URL paths without their leading slashes. */
 static bool is_same_path(struct kap_str a, struct kap_str b)
 {
     while (a.n && a.p[0] == '/')
@@ -183,6 +194,7 @@ static bool is_same_path(struct kap_str a, struct kap_str b)
     return kap_str_eq(a, b);
 }
 
+/* Returns true if a URL has a token for this InfluxDB, or has no user if tokens are not in use. */
 static bool has_expected_token(const struct kap_subscribe_options *o, const struct kap_url *d)
 {
     if (!o->token_prefix.p)
@@ -191,6 +203,7 @@ static bool has_expected_token(const struct kap_subscribe_options *o, const stru
            kap_subscribe_is_token_for(d->password, o->token_prefix);
 }
 
+/* Returns true if a URL has the given host, and the protocol, path and kind of token that the options require. */
 static bool sends_to(const struct kap_subscribe_options *o, struct kap_str url, struct kap_str host)
 {
     const struct kap_url d = kap_url_split(url);
@@ -198,7 +211,7 @@ static bool sends_to(const struct kap_subscribe_options *o, struct kap_str url, 
            has_expected_token(o, &d);
 }
 
-/* --- the plan --- */
+/* --- The plan --- */
 
 static const struct kap_subscribe_receiver *find_receiver(const struct kap_subscribe_options *o,
                                                           const struct kap_subscription *s)
@@ -226,7 +239,8 @@ bool kap_subscribe_parse_name(struct kap_str name, struct kap_str *ret_id)
     return kap_uuid_valid(*ret_id);
 }
 
-/* Any machine may be "localhost": nothing follows from this name. */
+/* Returns true if a subscription is named as Kapacitor does it and sends only to one of our receivers, so that it stems
+ * from an earlier identity of that server. The host "localhost" does not count, because it may be any machine. */
 static bool is_leftover(const struct kap_subscribe_options *o, const struct kap_subscription *s)
 {
     struct kap_str id;
@@ -241,6 +255,7 @@ static bool is_leftover(const struct kap_subscribe_options *o, const struct kap_
     return false;
 }
 
+/* Returns true if a subscription is what the receiver needs, so that it can be kept. With UDP any port will do. */
 static bool suits_receiver(const struct kap_subscribe_options *o, const struct kap_subscribe_receiver *r,
                            const struct kap_subscription *s)
 {
@@ -266,6 +281,7 @@ static void add_action(struct plan *p, enum kap_subscribe_kind kind, const struc
     p->v[p->n++] = (struct kap_subscribe_action){ kind, s, r };
 }
 
+/* Plans to keep or drop an existing subscription. One that belongs to somebody else gets no action. */
 static void plan_existing(struct plan *p, const struct kap_subscription *s)
 {
     const struct kap_subscribe_receiver *r = find_receiver(p->o, s);
@@ -284,6 +300,7 @@ static bool is_kept(const struct plan *p, const struct kap_subscription *policy,
     return false;
 }
 
+/* Plans a new subscription to a retention policy for each receiver that keeps none. */
 static void plan_missing(struct plan *p, const struct kap_subscription *policy)
 {
     if (!p->o->is_wanted(p->o->ctx, policy->db, policy->rp))
@@ -327,8 +344,9 @@ void kap_subscribe_plan(const struct kap_subscribed *existing, const struct kap_
     kap_free(p.v);
 }
 
-/* --- statements --- */
+/* --- Statements --- */
 
+/* Appends "NAME" ON "DB"."RP". */
 static void add_qualified_name(const struct kap_subscription *s, struct kap_buf *out)
 {
     kap_influxdb_quote(out, s->name);
@@ -361,7 +379,7 @@ void kap_subscribe_add_drop(const struct kap_subscription *s, struct kap_buf *ou
     add_qualified_name(s, out);
 }
 
-/* --- tokens --- */
+/* --- Tokens --- */
 
 void kap_subscribe_new_token(struct kap_str cluster, struct kap_buf *out)
 {
@@ -381,6 +399,7 @@ bool kap_subscribe_is_token_for(struct kap_str token, struct kap_str cluster)
     kap_buf_add(&head, cluster);
     kap_buf_addc(&head, ';');
     kap_base64url(&expected, kap_buf_str(&head));
-    const size_t fixed_digits = head.n * 8 / 6; /* digits that the head alone decides */
+    /* The number of base64 digits that do not depend on the random bytes. */
+    const size_t fixed_digits = head.n * 8 / 6;
     return token.n > expected.n && memcmp(token.p, expected.p, fixed_digits) == 0;
 }

@@ -1,9 +1,12 @@
+/* Classifies InfluxDB's response to a write (verdict.h). The versions of InfluxDB use different statuses for the same
+ * problem, so known phrases in the body take precedence over an error status. */
 #include "net/influxdb/verdict.h"
 
 #include "base/mem.h"
 
 #include <ctype.h>
 
+/* The longest Retry-After that is obeyed. */
 #define RETRY_AFTER_MAX_S 900
 
 static const char *find_phrase(struct kap_str text, const char *words)
@@ -19,8 +22,9 @@ static int64_t count_phrase(struct kap_str text, const char *words)
     return n;
 }
 
-/* "partial write: field type conflict: .. dropped=2"; or a text for each line that could not be read, which are not among those
- * that were dropped, or an object (InfluxDB 3). */
+/* Returns the number of points that a partial write left out. That is the number in "partial write: field type
+ * conflict: .. dropped=2", plus the lines that could not be parsed. Each of those has its own message, or in InfluxDB 3
+ * its own JSON object. */
 static int64_t count_refused_points(struct kap_str text)
 {
     static const char dropped[] = "dropped=";
@@ -31,12 +35,14 @@ static int64_t count_refused_points(struct kap_str text)
     return n + KAP_MAX(count_phrase(text, "unable to parse"), count_phrase(text, "\"line_number\""));
 }
 
-/* Nothing was written because of some lines. The response may quote them, so its other words mean nothing. */
+/* Returns true if nothing was written because of some bad lines. This is checked before the other phrases, because the
+ * response may quote lines that contain them. */
 static bool reports_bad_lines(struct kap_str text)
 {
+    /* InfluxDB 3.6 sends this with status 500. */
     return find_phrase(text, "\"unable to parse '") || find_phrase(text, "\"line protocol parsing error\"") ||
            find_phrase(text, "\"parsing failed for write_lp endpoint\"") ||
-           kap_str_has_prefix(text, KAP_STR("body content is not valid utf8")); /* with status 500 in 3.6 */
+           kap_str_has_prefix(text, KAP_STR("body content is not valid utf8"));
 }
 
 struct kap_write_verdict kap_write_classify_response(long status, int64_t retry_after_s, struct kap_str text)
@@ -47,13 +53,13 @@ struct kap_write_verdict kap_write_classify_response(long status, int64_t retry_
         v.outcome = KAP_WRITE_ACCEPTED;
     } else if (reports_bad_lines(text)) {
         v.outcome = KAP_WRITE_REFUSED;
-    } else if (find_phrase(text,
-                           "hinted handoff queue not empty")) { /* InfluxDB Enterprise keeps them for another node */
+    } else if (find_phrase(text, "hinted handoff queue not empty")) {
+        /* InfluxDB Enterprise has queued the points for another of its nodes. */
         v.outcome = KAP_WRITE_ACCEPTED;
     } else if (find_phrase(text, "partial write")) {
         v.outcome = KAP_WRITE_ACCEPTED;
         v.refused = count_refused_points(text);
-    } else if (find_phrase(text, "retention policy not found")) { /* with status 500 */
+    } else if (find_phrase(text, "retention policy not found")) { /* InfluxDB sends this with status 500. */
         v.outcome = KAP_WRITE_NEEDS_OPERATOR;
         v.missing = KAP_WRITE_NO_POLICY;
     } else if (status == 404 || status == 401 || status == 403) {

@@ -1,4 +1,6 @@
-/* What an answer of InfluxDB to a write means: the table of docs/internals/influxdb.md. A function of the answer alone. */
+/* Classifies InfluxDB's response to a write. The result, a "verdict", tells the write queue whether to go on, retry,
+ * split the request or reject its points. It implements the table "Responses to writes" in docs/internals/influxdb.md.
+ * The function depends only on the response, and is thread-safe. */
 #ifndef KAP_NET_INFLUXDB_VERDICT_H
 #define KAP_NET_INFLUXDB_VERDICT_H
 
@@ -6,19 +8,29 @@
 
 struct kap_write_verdict {
     enum kap_write_outcome {
+        /* The write is finished, though InfluxDB may have left out `refused` points. */
         KAP_WRITE_ACCEPTED,
-        KAP_WRITE_RETRY,          /* the server cannot take it now */
-        KAP_WRITE_NEEDS_OPERATOR, /* an operator has to do something first */
-        KAP_WRITE_TOO_LARGE,      /* in parts, perhaps */
-        KAP_WRITE_REFUSED,        /* it is the data's fault */
+        /* The server cannot accept the write at present, so it is retried. */
+        KAP_WRITE_RETRY,
+        /* Retries fail until an operator repairs the login, the database or the retention policy. */
+        KAP_WRITE_NEEDS_OPERATOR,
+        /* The request is too large, and may succeed in parts. */
+        KAP_WRITE_TOO_LARGE,
+        /* The data is at fault, so a retry would not help. */
+        KAP_WRITE_REFUSED,
     } outcome;
+    /* What InfluxDB reported as not found. */
     enum { KAP_WRITE_NOTHING_MISSING, KAP_WRITE_NO_DATABASE, KAP_WRITE_NO_POLICY } missing;
-    int64_t refused;      /* points of a write that was taken without them */
-    int64_t pause_ns;     /* that the server asks for; 0: it does not */
-    bool is_server_error; /* the server failed: at this write, or at any */
+    /* Number of points that a partial write left out. */
+    int64_t refused;
+    /* The delay that the server requests before a retry, or 0. */
+    int64_t pause_ns;
+    /* The status is 500, which may be caused by this write or may affect all writes. */
+    bool is_server_error;
 };
 
-/* `status` 0: there was no answer. `retry_after_s`: of the header, 0: none. */
+/* Returns the verdict for a response with the body `text`. `status` is 0 if there was no response, and `retry_after_s`
+ * is 0 if it had no Retry-After header. */
 struct kap_write_verdict kap_write_classify_response(long status, int64_t retry_after_s, struct kap_str text);
 
 #endif

@@ -1,3 +1,5 @@
+/* Implements the entries of an InfluxDB write queue and their lists (write_entry.h). The large line buffers of freed
+ * entries go to a free list that all threads share. */
 #include "net/influxdb/write_entry.h"
 
 #include "base/duration.h"
@@ -13,14 +15,16 @@ void kap_write_range_add(struct kap_write_range *to, const struct kap_write_rang
     to->points += more->points;
 }
 
-/* Large buffers are reused. malloc maps each one anew, and the page faults cost more than the copy of the lines. */
+/* Large buffers are reused, because malloc maps each one anew, and the page faults cost more than copying the lines.
+ * The free list is emptied when no buffer was requested for this long. */
 #define FREE_LIST_IDLE_NS KAP_S
+/* The range of buffer sizes that are reused, and the capacity of the free list. */
 enum { REUSE_MIN_BYTES = 128 << 10, REUSE_MAX_BYTES = 1 << 20, FREE_LIST_SLOTS = 8 };
 static struct {
     kap_mutex lock;
     struct kap_buf v[FREE_LIST_SLOTS];
     size_t n;
-    int64_t wanted_ns; /* when an entry last asked for one */
+    int64_t wanted_ns; /* Monotonic time at which an entry last requested a buffer. */
 } free_list = { .lock = KAP_MUTEX("influxdb/write_entry") };
 
 static bool is_reusable_size(size_t bytes)
@@ -28,6 +32,7 @@ static bool is_reusable_size(size_t bytes)
     return bytes >= REUSE_MIN_BYTES && bytes <= REUSE_MAX_BYTES;
 }
 
+/* Returns a buffer from the free list, or an unallocated one if the list is empty. */
 static struct kap_buf take_free_buffer(int64_t now_ns)
 {
     kap_lock(&free_list.lock);
@@ -37,6 +42,7 @@ static struct kap_buf take_free_buffer(int64_t now_ns)
     return b;
 }
 
+/* Puts the memory of a buffer on the free list. Returns false if the list is full. */
 static bool put_free_buffer(const struct kap_buf *b)
 {
     kap_lock(&free_list.lock);

@@ -1,5 +1,6 @@
-/* Lines that go to InfluxDB as one request, and lists of them. Ownership: a list owns its entries. Threads: one at a
- * time. */
+/* The entries of an InfluxDB write queue (write_queue.h), and lists of them. An entry has the lines of one write
+ * request. It is either created by a writer and perhaps stored in the "spool", the queue's log on disk, or it is loaded
+ * from there. A list owns its entries. One thread at a time may use an entry or a list. */
 #ifndef KAP_NET_INFLUXDB_WRITE_ENTRY_H
 #define KAP_NET_INFLUXDB_WRITE_ENTRY_H
 
@@ -9,45 +10,65 @@
 #include "net/influxdb/spool.h"
 
 struct kap_write_range {
-    int64_t points, first_ns, last_ns; /* how many, and between which times */
+    int64_t points, first_ns, last_ns; /* Number of points, and their earliest and latest timestamp. */
 };
+
+/* Extends `to` by the points of `more`. */
 void kap_write_range_add(struct kap_write_range *to, const struct kap_write_range *more);
 
 struct kap_write_entry {
     struct kap_write_entry *next;
+    /* The parameters of InfluxDB's /write. `rp` is the retention policy. */
     const struct kap_sym *db, *rp, *precision, *consistency;
     struct kap_buf lines;
     struct kap_write_range range;
-    int64_t queued_mono_ns, queued_ns; /* when they were handed over: of the monotonic clock, of base/steady_clock.h */
-    int64_t ready_ns;                  /* when the last of them were, monotonic */
-    bool creates_database;             /* the database is to be made when it is not there */
-    bool is_shared;                    /* its lines are reported when they have their final answer */
-    bool has_more;                     /* later lines with the same receipt belong to the request */
-    struct kap_completion *completion; /* referenced; NULL: no result is needed */
-    uint64_t number;                   /* the caller's */
+    /* When the entry was queued: by the monotonic clock, and by the steady clock (base/steady_clock.h), which continues
+     * across restarts. */
+    int64_t queued_mono_ns, queued_ns;
+    /* Monotonic time at which its last lines were queued. */
+    int64_t ready_ns;
+    /* A missing database or retention policy is to be created. */
+    bool creates_database;
+    /* Other replicas have the same lines, and get a report when InfluxDB has finally accepted or refused them. */
+    bool is_shared;
+    /* The request is incomplete: later writes with the same `completion` are appended to it. */
+    bool has_more;
+    /* Receives the result, and is referenced by the entry. May be NULL. */
+    struct kap_completion *completion;
+    /* Sequence number that the sender assigns, so that a caller can wait for earlier writes. */
+    uint64_t number;
 
-    /* On disk. */
-    bool is_loaded;                  /* it comes from there: `gzipped` is what lies there, `lines` may be empty */
-    struct kap_buf gzipped;          /* gzip */
-    size_t bytes, stored_bytes;      /* of the lines: all, and those that are there */
-    struct kap_write_range unstored; /* of the others */
+    /* The fields from here on relate to the spool. The entry was read from the spool. Its lines are in `gzipped`, and
+     * `lines` is empty until they are needed. */
+    bool is_loaded;
+    /* The compressed lines of a loaded entry. */
+    struct kap_buf gzipped;
+    /* Uncompressed size of the lines, and how much of `lines` was written to the spool. */
+    size_t bytes, stored_bytes;
+    /* The points that are not in the spool yet. */
+    struct kap_write_range unstored;
     bool has_position;
-    struct kap_seglog_position position; /* of the first of them */
+    /* Position of the entry's first record in the spool, if `has_position` is set. */
+    struct kap_seglog_position position;
 };
-void kap_write_entry_set_lines(struct kap_write_entry *e, struct kap_str lines); /* of a new entry with its since_ns */
+
+/* Copies the lines into a new entry, whose `queued_mono_ns` must be set already. */
+void kap_write_entry_set_lines(struct kap_write_entry *e, struct kap_str lines);
 void kap_write_entry_free(struct kap_write_entry *e);
-/* Freed entries leave up to 8 MiB for new ones. This frees them when none was needed for a second. True: some are left.
- * Any thread may call it. */
+/* Freed entries leave up to 8 MiB of buffers in a free list for new ones. This frees those buffers if none was
+ * requested for a second. Returns true if some are left. Any thread may call it. */
 bool kap_write_entry_trim_free_list(int64_t now_ns);
 
+/* A FIFO list with the totals of its entries. A zeroed struct is an empty list. */
 struct kap_write_entries {
     struct kap_write_entry *first, **last;
     size_t n, bytes;
     int64_t points;
 };
 void kap_write_entries_add(struct kap_write_entries *l, struct kap_write_entry *e);
-struct kap_write_entry *kap_write_entries_take(struct kap_write_entries *l); /* the first one */
-/* `from` goes in front of `to`, and is empty then. */
+/* Removes and returns the first entry. The list must not be empty. */
+struct kap_write_entry *kap_write_entries_take(struct kap_write_entries *l);
+/* Moves all entries of `from` to the front of `to`. */
 void kap_write_entries_prepend(struct kap_write_entries *from, struct kap_write_entries *to);
 void kap_write_entries_free(struct kap_write_entries *l);
 

@@ -1,3 +1,12 @@
+/* Implements the sending side of an InfluxDB write queue (write_queue.h): it chooses what to send next, and reacts to
+ * the responses. write_spill.c implements the storage on disk, and write_queue_impl.h describes the fields.
+ *
+ * An "entry" is the lines of one write request. The "batch" is the entries that are being sent together, and a "part"
+ * is the piece of the batch in one HTTP request, which is all of it unless InfluxDB found that too large. The queue is
+ * "lagging" from a failure until it is empty again. Its "backlog" is the points that are only on disk.
+ *
+ * A batch that keeps getting status 500 becomes the "suspect", and the next batch is tried. If that succeeds, the
+ * suspect's points are the cause and are rejected. Otherwise the server is at fault, and both are retried. */
 #include "net/influxdb/write_queue_impl.h"
 
 #include "base/duration.h"
@@ -11,10 +20,10 @@
 
 #define BACKOFF_MIN_NS (250 * KAP_MS)
 #define BACKOFF_MAX_NS (15000 * KAP_MS)
-#define REPORT_AGAIN_NS (600000 * KAP_MS) /* that a queue is behind */
-enum { SUSPECT_AFTER_ERRORS = 5 };        /* failures of the server at one request until that is taken for the cause */
+#define REPORT_AGAIN_NS (600000 * KAP_MS) /* Interval at which the failure of a lagging queue is logged again. */
+enum { SUSPECT_AFTER_ERRORS = 5 }; /* Number of responses with status 500 after which a batch becomes the suspect. */
 
-/* --- life --- */
+/* --- Creating, freeing and adding --- */
 
 struct kap_write_queue *kap_write_queue_new(struct kap_str cluster, const struct kap_sym *db, const struct kap_sym *rp)
 {
@@ -45,7 +54,8 @@ void kap_write_queue_on_end(struct kap_write_queue *q,
     q->on_end_ctx = ctx;
 }
 
-/* The request that the entry belongs to, taken out of those that are not complete; NULL: none has begun. */
+/* Removes and returns the incomplete entry that `e` continues, which is the one with the same completion. Returns NULL
+ * if there is none. */
 static struct kap_write_entry *take_incomplete(struct kap_write_queue *q, const struct kap_write_entry *e)
 {
     struct kap_write_entries rest = { 0 };
@@ -70,7 +80,8 @@ void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e)
     struct kap_write_entry *begun = q->incomplete.first ? take_incomplete(q, e) : NULL;
     if (begun) {
         begun->has_more = e->has_more;
-        begun->is_shared |= e->is_shared; /* Other replicas write the lines that they hold unless these are reported. */
+        /* Unless these lines are reported, the other replicas write their own copies. */
+        begun->is_shared |= e->is_shared;
         begun->ready_ns = e->queued_mono_ns;
         kap_buf_add(&begun->lines, kap_buf_str(&e->lines));
         begun->bytes = begun->lines.n;
@@ -78,14 +89,14 @@ void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e)
         kap_write_range_add(&begun->unstored, &e->range);
         kap_write_entry_free(e);
         e = begun;
-    } else if (e->lines.n == 0) { /* the end of a request that went in parts */
+    } else if (e->lines.n == 0) { /* An empty write only ends a request, whose earlier lines have moved on already. */
         kap_write_entry_free(e);
         return;
     }
     kap_write_entries_add(e->has_more && !q->is_lagging ? &q->incomplete : &q->waiting, e);
 }
 
-/* --- what users see --- */
+/* --- Logging --- */
 
 static int64_t waiting_points(const struct kap_write_queue *q)
 {
@@ -114,15 +125,17 @@ void kap_queue_log_loss(const struct kap_write_queue *q, const struct kap_write_
             kap_kv_n("err", kap_str_trim(why)));
 }
 
-/* --- attempts --- */
+/* --- Attempts --- */
 
+/* Returns true if an entry has the same parameters as the batch, and keeps it within the size limits. */
 static bool fits_in_batch(const struct kap_write_entry *e, const struct kap_write_entries *batch)
 {
     return e->precision == batch->first->precision && e->consistency == batch->first->consistency &&
            batch->points + e->range.points <= KAP_JOIN_POINTS && batch->bytes + e->bytes <= KAP_JOIN_BYTES;
 }
 
-/* Requests stay as they came, unless they wait behind a failure. */
+/* Makes the next entry the batch, after loading from the backlog if there is one. Only a lagging queue joins several
+ * entries, to catch up faster. Returns false if no entry waits. */
 static bool begin_batch(struct kap_write_queue *q)
 {
     if (kap_queue_has_backlog(q))
@@ -141,16 +154,17 @@ static bool begin_batch(struct kap_write_queue *q)
     return true;
 }
 
-/* All versions of InfluxDB agree on "ns", "ms" and "s" only. Version 2 takes "u", "m" and "h" for nanoseconds, and version 3
- * refuses the last two. */
+/* Returns the precision in which an entry is sent. All versions of InfluxDB agree only on "ns", "ms" and "s". Version 2
+ * reads "u", "m" and "h" as nanoseconds, and version 3 refuses the last two. */
 static const struct kap_sym *choose_precision(const struct kap_write_entry *e)
 {
     const struct kap_str own = kap_sym_str(e->precision);
     return kap_str_is(own, "ns") || kap_str_is(own, "ms") || kap_str_is(own, "s") ? e->precision : kap_sym_c("ns");
 }
 
-/* What comes from disk is packed. One record is sent as it is; several are packed anew, as one member: InfluxDB 3.0 to 3.6 reads the first
- * gzip member of a request only, and answers as if it had read all. */
+/* Returns true if the batch is a single record from disk that can be sent in its compressed form. Several records must
+ * be compressed anew and cannot be concatenated: InfluxDB 3.0 to 3.6 reads only the first gzip member of a request, and
+ * responds as if it had read all. */
 static bool can_send_stored_gzip(const struct kap_write_queue *q)
 {
     const struct kap_write_entry *e = q->batch.first;
@@ -158,6 +172,8 @@ static bool can_send_stored_gzip(const struct kap_write_queue *q)
            choose_precision(e) == e->precision && (q->part_max_bytes == 0 || q->batch.bytes <= q->part_max_bytes);
 }
 
+/* Prepares the lines of the batch once: decompresses entries from disk, converts timestamps where needed, and joins
+ * several entries. */
 static void unpack_batch(struct kap_write_queue *q)
 {
     if (q->is_batch_unpacked)
@@ -174,6 +190,7 @@ static void unpack_batch(struct kap_write_queue *q)
     }
 }
 
+/* Returns the lines of the batch that are not finished yet. */
 static struct kap_str get_unsent_lines(struct kap_write_queue *q)
 {
     unpack_batch(q);
@@ -196,7 +213,7 @@ bool kap_write_queue_begin_attempt(struct kap_write_queue *q, int64_t now_ns, bo
     if (gzip && can_send_stored_gzip(q)) {
         ret->is_gzipped = true;
         ret->lines = kap_buf_str(&q->batch.first->gzipped);
-        q->part_bytes = SIZE_MAX; /* all of it */
+        q->part_bytes = SIZE_MAX; /* The part is the whole batch. */
     } else {
         ret->lines = get_unsent_lines(q);
         if (q->part_max_bytes && ret->lines.n > q->part_max_bytes)
@@ -230,8 +247,9 @@ void kap_write_queue_abort(struct kap_write_queue *q)
     q->is_sending = false;
 }
 
-/* --- answers --- */
+/* --- Responses --- */
 
+/* Passes a finished entry to the `on_end` callback if other replicas have the same lines. */
 static void report_end(const struct kap_write_queue *q, const struct kap_write_entry *e)
 {
     if (q->on_end && e->is_shared && e->lines.n)
@@ -245,7 +263,8 @@ static void report_end(const struct kap_write_queue *q, const struct kap_write_e
                   e->ready_ns);
 }
 
-/* The unit is complete: its sender gets the result. */
+/* Ends a batch whose parts are all finished: counts it, passes the results to the completions of its entries, and frees
+ * them. */
 static void end_batch(struct kap_write_queue *q)
 {
     int64_t refused = KAP_MIN(q->batch_refused, q->batch.points);
@@ -269,6 +288,7 @@ static void end_batch(struct kap_write_queue *q)
     kap_queue_trim_spool(q);
 }
 
+/* Advances past the current part, which was accepted or rejected for good. After the last part it ends the batch. */
 static void finish_part(struct kap_write_queue *q)
 {
     q->failures = q->server_errors = 0;
@@ -285,19 +305,22 @@ static void finish_part(struct kap_write_queue *q)
     }
 }
 
+/* Counts lines of the batch as refused, and stores them as rejected points. If that is impossible, it logs their
+ * loss. */
 static void reject_lines(struct kap_write_queue *q, struct kap_str lines, struct kap_str why)
 {
     struct kap_write_entry as_sent = *q->batch.first;
     as_sent.precision = choose_precision(&as_sent);
-    if (lines.n) /* A damaged record has none, and all its points are lost. */
+    if (lines.n) /* A damaged record has no lines, and all its points count as refused. */
         (void)kap_cut_lines(lines, lines.n, &as_sent.range.points);
     q->batch_refused += as_sent.range.points;
     if (!kap_queue_store_rejected(q, lines, &as_sent, &as_sent.range, why))
         kap_queue_log_loss(q, &as_sent.range, why);
 }
 
-/* Of a unit of several requests only one may be to blame: they are tried one by one. If the response blames some lines of a
- * request, the others are sent again. */
+/* Handles a part that InfluxDB refused because of its data. In a batch of several entries only one may be the cause, so
+ * they are queued again to be sent one by one. For a single entry, the lines that the response names are rejected and
+ * the others are sent again. If it names none, the whole part is rejected. */
 static void handle_refused_part(struct kap_write_queue *q, struct kap_str why)
 {
     if (q->batch.n > 1) {
@@ -320,7 +343,8 @@ static void handle_refused_part(struct kap_write_queue *q, struct kap_str why)
     q->sent_bytes = 0;
 }
 
-/* Another request has shown whether the server fails at the suspect or at any request. */
+/* Decides about the suspect, if there is one, by the result of the batch after it. If that failed too, the server is at
+ * fault, and both are queued again. If it was accepted, the suspect counts as refused. */
 static void resolve_suspect(struct kap_write_queue *q, bool was_accepted)
 {
     if (!q->suspect.first)
@@ -330,12 +354,13 @@ static void resolve_suspect(struct kap_write_queue *q, bool was_accepted)
         kap_write_entries_prepend(&q->suspect, &q->waiting);
         return;
     }
-    if (q->suspect.n > 1) { /* one of them is to blame */
+    if (q->suspect.n > 1) { /* One of its entries is the cause, so they are sent one by one. */
         q->points_to_isolate = q->suspect.points;
         kap_write_entries_prepend(&q->suspect, &q->waiting);
         return;
     }
-    kap_write_entries_prepend(&q->batch, &q->waiting); /* the rest of one that was cut */
+    /* The accepted batch may have unsent parts left, so it is queued again. */
+    kap_write_entries_prepend(&q->batch, &q->waiting);
     q->batch = q->suspect;
     q->suspect = (struct kap_write_entries){ 0 };
     q->is_batch_unpacked = false;
@@ -345,7 +370,7 @@ static void resolve_suspect(struct kap_write_queue *q, bool was_accepted)
     handle_refused_part(q, KAP_STR("the server fails at these points and takes others"));
 }
 
-/* What an operator can do about it. */
+/* Appends a hint on how an operator can repair the failure, if there is one. */
 static void add_help(const struct kap_write_queue *q, long status, int missing, struct kap_buf *out)
 {
     if (missing == KAP_WRITE_NO_DATABASE) {
@@ -358,6 +383,7 @@ static void add_help(const struct kap_write_queue *q, long status, int missing, 
     }
 }
 
+/* Records a failure for the statistics and logs it. While the queue is lagging, it logs only every REPORT_AGAIN_NS. */
 static void report_failure(struct kap_write_queue *q, const struct kap_write_verdict *v, long status,
                            struct kap_str why, int64_t now_ns)
 {
@@ -376,6 +402,8 @@ static void report_failure(struct kap_write_queue *q, const struct kap_write_ver
             kap_kv_n("err", kap_str_trim(why)), help.n ? kap_kv_s("help", help.p) : (struct kap_kv){ 0 });
 }
 
+/* Schedules the retry of a failed write with exponential backoff. After repeated status 500, it makes the batch the
+ * suspect if other entries wait. */
 static void schedule_retry(struct kap_write_queue *q, const struct kap_write_verdict *v, int64_t now_ns)
 {
     const int64_t backoff_ns = KAP_MIN(BACKOFF_MIN_NS << KAP_MIN(q->failures, 10), BACKOFF_MAX_NS);
@@ -392,13 +420,15 @@ static void schedule_retry(struct kap_write_queue *q, const struct kap_write_ver
     }
 }
 
-/* To the statement that makes the database or the policy. */
+/* Handles the response to the statement that creates the database or retention policy. The write follows at once after
+ * a success, and otherwise after the longest backoff. */
 static void handle_create_response(struct kap_write_queue *q, const struct kap_write_verdict *v, int64_t now_ns)
 {
     q->missing = KAP_WRITE_NOTHING_MISSING;
     q->due_ns = v->outcome == KAP_WRITE_ACCEPTED ? now_ns : now_ns + BACKOFF_MAX_NS;
 }
 
+/* Handles status 413 by halving the size of the parts. A single line that is too large is rejected. */
 static void handle_too_large(struct kap_write_queue *q, struct kap_str why)
 {
     int64_t lines;
@@ -444,7 +474,7 @@ void kap_write_queue_end_attempt(struct kap_write_queue *q, long status, int64_t
     }
 }
 
-/* --- looking and giving up --- */
+/* --- Statistics and dropping --- */
 
 size_t kap_write_queue_bytes(const struct kap_write_queue *q)
 {

@@ -1,13 +1,13 @@
-/* The queue of one database and retention policy of one InfluxDB: requests in their order, one of them in progress.
- * The answer determines what happens to a request (net/influxdb/verdict.h).
+/* The queue of writes for one database and retention policy of one InfluxDB. It sends its entries (write_entry.h) in
+ * order, one HTTP request at a time, and retries, splits or rejects them according to the response (verdict.h).
  *
- * With a spool, points that have waited for a moment are on disk. Points behind a failure, and large amounts, are
- * only there (write_spill.c). The order on disk is that in which points arrived; points that were sent out of order
- * may be sent again after a crash.
+ * The queue has no network, thread or clock of its own. Its caller, the sender thread (sender.c), fetches an "attempt",
+ * makes that request, and passes back the response and the monotonic time. One thread at a time may use a queue.
  *
- * No network, thread or clock of its own: the caller takes attempts, makes them, and passes the answers and the
- * time. Ownership: entries are taken; the content of an attempt is borrowed until its answer. Threads: one at a
- * time. */
+ * A queue may have a "spool", a log on disk (spool.h). Points that have waited for a moment are then stored there too.
+ * Points that wait after a failure, and large amounts, are only there. The spool is in order of arrival, so points that
+ * were sent out of order may be sent again after a crash. "Rejected points", which InfluxDB has refused, are kept in a
+ * second spool. */
 #ifndef KAP_NET_INFLUXDB_WRITE_QUEUE_H
 #define KAP_NET_INFLUXDB_WRITE_QUEUE_H
 
@@ -17,72 +17,102 @@
 struct kap_write_queue;
 
 struct kap_write_queue *kap_write_queue_new(struct kap_str cluster, const struct kap_sym *db, const struct kap_sym *rp);
-void kap_write_queue_free(struct kap_write_queue *q); /* points that are only in memory are lost without a message */
+/* Frees the queue. Points that are only in memory are lost without a log message. */
+void kap_write_queue_free(struct kap_write_queue *q);
 struct kap_influxdb_write;
-/* see kap_influxdb_on_write_end(); may be NULL */
+/* Sets the callback for entries with `is_shared` that InfluxDB has finally accepted or refused.
+ * kap_influxdb_on_write_end() describes it. `end` may be NULL. */
 void kap_write_queue_on_end(struct kap_write_queue *q,
                             void (*end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns), void *ctx);
+/* Queues an entry, and takes ownership of it. */
 void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e);
 
+/* The next request to make: a write, or the statement that creates what a write has found missing. It is valid until
+ * the response is passed back. */
 struct kap_write_attempt {
     enum { KAP_ATTEMPT_WRITE, KAP_ATTEMPT_CREATE_DATABASE, KAP_ATTEMPT_CREATE_POLICY } kind;
     const struct kap_sym *db, *rp, *precision, *consistency;
     struct kap_str lines;
-    bool is_gzipped; /* the lines are gzip */
+    bool is_gzipped; /* `lines` is compressed. */
 };
-/* What to do now; false: nothing, one is under way, or it is not time yet (kap_write_queue_due()). `gzip`: the server may
- * get it. */
+/* Begins the next attempt. Returns false if there is nothing to send, an attempt is in progress, the queue is paused,
+ * or a retry is not due yet. `gzip` says that the server may get compressed lines. */
 bool kap_write_queue_begin_attempt(struct kap_write_queue *q, int64_t now_ns, bool gzip, struct kap_write_attempt *ret);
-/* The answer to it, as kap_write_classify_response() wants it. */
+/* Ends the attempt with its response. `status` is 0 if there was none, and `retry_after_s` is 0 without a Retry-After
+ * header. `text` is the body or the error message. */
 void kap_write_queue_end_attempt(struct kap_write_queue *q, long status, int64_t retry_after_s, struct kap_str text,
                                  int64_t now_ns);
-void kap_write_queue_abort(struct kap_write_queue *q);        /* there will be no answer */
-int64_t kap_write_queue_due(const struct kap_write_queue *q); /* INT64_MAX: nothing is to be done */
-/* The settings changed, or the end has come: what pauses is tried at once. */
+/* Ends the attempt without a response. Its points stay queued. */
+void kap_write_queue_abort(struct kap_write_queue *q);
+/* Returns the time from which the next attempt may begin, or INT64_MAX if the queue is empty, paused or awaiting a
+ * response. */
+int64_t kap_write_queue_due(const struct kap_write_queue *q);
+/* Makes a delayed retry due at once, and forgets the server's size limit. It is called when the settings change, and at
+ * shutdown. */
 void kap_write_queue_skip_backoff(struct kap_write_queue *q);
-void kap_write_queue_pause(struct kap_write_queue *q, bool paused); /* nothing is sent until it is resumed */
+/* Pauses or resumes the queue. A paused queue begins no attempt. */
+void kap_write_queue_pause(struct kap_write_queue *q, bool paused);
 
-uint64_t kap_write_queue_oldest(const struct kap_write_queue *q); /* number of the first entry; UINT64_MAX: none */
-bool kap_write_queue_has_failed(const struct kap_write_queue *q); /* the last attempt did */
-/* Gives up what waits in memory, the oldest first, until at most `bytes` are left; the loss is logged with its `reason`. */
+/* Returns the sequence number of the first entry to be sent from memory, or UINT64_MAX if there is none. */
+uint64_t kap_write_queue_oldest(const struct kap_write_queue *q);
+/* Returns true if the last write failed and has to be retried. */
+bool kap_write_queue_has_failed(const struct kap_write_queue *q);
+/* Drops entries in memory, oldest first, until at most `bytes` are left, and logs the loss with `reason`. An attempt in
+ * progress is not dropped. */
 void kap_write_queue_drop(struct kap_write_queue *q, size_t bytes, const char *reason);
 
 struct kap_write_queue_stats {
-    uint64_t writes, failures, lost; /* requests: taken; attempts that failed; given up or refused as a whole */
-    int64_t written, refused, dropped, points; /* points: taken; refused by InfluxDB; given up; waiting */
-    size_t memory_bytes;                       /* bytes that wait in memory */
-    uint64_t disk_bytes, damaged_bytes;        /* bytes of files; that could not be read */
-    int64_t oldest_ns;        /* when the oldest that waits came, by base/steady_clock.h; 0: nothing does */
-    int64_t rejected_on_disk; /* points that were refused and are kept */
-    bool is_lagging, needs_operator, is_paused,
-        has_spool; /* waits: until an operator has done something; kept: on disk */
-    long status;   /* of the last failure, and what it said */
+    /* Numbers of accepted requests, of failed attempts, and of requests dropped or wholly refused. */
+    uint64_t writes, failures, lost;
+    /* Numbers of points that were accepted, refused by InfluxDB, dropped by us, and are still queued. */
+    int64_t written, refused, dropped, points;
+    /* Size of the queued lines in memory. */
+    size_t memory_bytes;
+    /* Size of the files, and bytes in them that could not be read. */
+    uint64_t disk_bytes, damaged_bytes;
+    /* Steady-clock time at which the oldest queued point was queued, or 0 if there is none. */
+    int64_t oldest_ns;
+    /* Number of rejected points that are kept on disk. */
+    int64_t rejected_on_disk;
+    /* Whether the queue has not caught up since a failure, that failure needs a repair by an operator, the queue is
+     * paused, and it has a spool. */
+    bool is_lagging, needs_operator, is_paused, has_spool;
+    /* HTTP status of the last failure, whose text is in `error`. */
+    long status;
     const char *error;
 };
-void kap_write_queue_stats(const struct kap_write_queue *q, struct kap_write_queue_stats *ret); /* borrowed from it */
-size_t kap_write_queue_bytes(const struct kap_write_queue *q);                                  /* in memory */
 
-/* --- on disk --- */
+/* Fills in `ret`, whose `error` is borrowed from the queue. */
+void kap_write_queue_stats(const struct kap_write_queue *q, struct kap_write_queue_stats *ret);
+size_t kap_write_queue_bytes(const struct kap_write_queue *q); /* Returns the size of the queued lines in memory. */
+
+/* --- Storage on disk --- */
 
 struct kap_spool_folder {
     const char *dir;
     size_t segment_bytes;
 };
-/* From now on what waits is kept there; `waiting`: that which did before (taken), NULL: nothing. */
+/* Makes the queue store its points in `folder` from now on. It takes ownership of `existing`, the spool that was found
+ * there, and sends its points first. `existing` may be NULL. */
 void kap_write_queue_attach_spool(struct kap_write_queue *q, const struct kap_spool_folder *folder,
                                   struct kap_spool *existing);
-/* To be called now and then: true: again soon. `room`: there is some on the disk. */
+/* Stores the points that have waited long enough, if `has_disk_space` is set. Call it periodically. Returns true if it
+ * should be called again soon. */
 bool kap_write_queue_tick(struct kap_write_queue *q, int64_t now_ns, bool has_disk_space);
-/* Everything is on disk then, and nothing in memory; false: it could not be written. */
+/* Moves all queued points from memory to disk, and syncs them. Returns false if that fails, or if the queue has points
+ * and no spool. */
 bool kap_write_queue_save(struct kap_write_queue *q);
-/* All that waits is there as well, for those who read the folder; NULL: there is none. */
+/* Stores all queued points on disk, but keeps them in memory too. Returns the folder, for callers that read it, or NULL
+ * if the queue has no spool. */
 const char *kap_write_queue_flush(struct kap_write_queue *q);
-/* Gives up the oldest segment on disk; false: there is none. */
+/* Drops the queued points of the oldest segment on disk, and logs that with `reason`. Returns false if there are
+ * none. */
 bool kap_write_queue_drop_segment(struct kap_write_queue *q, const char *reason);
-/* Gives up what came before a date of base/steady_clock.h; how many points. */
+/* Drops the points on disk that were queued before the steady-clock time `before_ns`, and returns their number. */
 int64_t kap_write_queue_expire(struct kap_write_queue *q, int64_t before_ns, const char *reason);
-/* What was refused and kept: is tried again; is given up. How many points. */
+/* Queues the rejected points again, and makes a delayed retry due at once. Returns the number of those points. */
 int64_t kap_write_queue_retry_rejected(struct kap_write_queue *q);
+/* Deletes the rejected points, and returns their number. */
 int64_t kap_write_queue_drop_rejected(struct kap_write_queue *q);
 
 #endif

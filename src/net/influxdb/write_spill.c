@@ -1,6 +1,15 @@
-/* A queue's disk. What has waited for a moment is written there and stays in memory, so that a crash costs no more than that
- * moment. What waits behind a failure, or is much, is there alone, as the "backlog": everything between two places of the
- * spool. It is older than what waits in memory. */
+/* Implements the storage on disk of an InfluxDB write queue (write_queue.h). It runs on the sender thread, and
+ * write_queue_impl.h describes the fields.
+ *
+ * The "spool" is the queue's log on disk. An entry (the lines of one write request) that has waited for a moment is
+ * "stored" there and stays in memory, so a crash loses no more than that moment. After a failure, or when much is
+ * queued, entries are "spilled": stored and freed. They form the "backlog", a range of the spool that is older than the
+ * entries waiting in memory, and are loaded again when it is their turn.
+ *
+ * A writer gets the result of its points through a "completion". Completions cannot be stored, so those of spilled
+ * entries stay in a list, in the order of the backlog.
+ *
+ * Points that InfluxDB has refused are kept in a second spool, in the subfolder "aside". */
 #include "net/influxdb/write_queue_impl.h"
 
 #include "base/log.h"
@@ -9,25 +18,33 @@
 
 #include <sys/stat.h>
 
-#define STORE_DELAY_NS INT64_C(300000000) /* what has waited for so long is written */
-#define SYNC_NS INT64_C(1000000000)       /* a power cut costs this much more */
+#define STORE_DELAY_NS INT64_C(300000000) /* Entries that have waited this long are stored. */
+/* A lagging queue syncs its spool at this interval, so a power cut loses this much more than a crash. */
+#define SYNC_NS INT64_C(1000000000)
+/* Size of the waiting entries above which they are spilled. */
 #define MEMORY_BYTES (4u << 20)
+/* Size limit of the spool of rejected points. Above it, the oldest segments are deleted. */
 #define REJECTED_MAX_BYTES (256u << 20)
+/* Number of waiting entries above which they are spilled, and the length limit of the list of completions. */
 enum { MEMORY_ENTRIES = 10000, COMPLETIONS_MAX = 10000 };
 
-struct kap_spooled_completion { /* the next points on disk have this receipt; NULL: none */
+/* A run of consecutive points of the backlog, and the completion that gets their result, or NULL if none does. */
+struct kap_spooled_completion {
     struct kap_completion *completion;
     int64_t points;
 };
 
-/* --- receipts --- */
+/* --- Completions of spilled points --- */
 
+/* Registers the completion, which may be NULL, of points at the end of the backlog. Adjacent runs with the same
+ * completion are merged. */
 static void append_completion(struct kap_write_queue *q, struct kap_completion *completion, int64_t points)
 {
     struct kap_spooled_completion *last = q->ncompletions > q->completions_head ? &q->completions[q->ncompletions - 1]
                                                                                 : NULL;
     if (last && last->completion != completion && q->ncompletions - q->completions_head >= COMPLETIONS_MAX) {
-        kap_completion_unref(last->completion); /* with so many alternating senders, some get no result */
+        /* The list is full because writers alternate, so the newest points get no result. */
+        kap_completion_unref(last->completion);
         last->completion = completion = NULL;
     }
     if (last && last->completion == completion) {
@@ -44,6 +61,7 @@ static void append_completion(struct kap_write_queue *q, struct kap_completion *
     q->completions[q->ncompletions++] = (struct kap_spooled_completion){ kap_completion_ref(completion), points };
 }
 
+/* Registers the completion of points that return to the front of the backlog. */
 static void prepend_completion(struct kap_write_queue *q, struct kap_completion *completion, int64_t points)
 {
     if (q->completions_head == 0) {
@@ -71,8 +89,10 @@ void kap_queue_complete_spooled(struct kap_write_queue *q, int64_t points, int64
     }
 }
 
-/* --- writing --- */
+/* --- Writing --- */
 
+/* Compresses lines and appends them as one record to the spool `to`. `entry` supplies their parameters and age. Returns
+ * false if the disk fails, and logs when that begins and ends. */
 static bool append_record(struct kap_write_queue *q, struct kap_str lines, const struct kap_write_entry *entry,
                           const struct kap_write_range *range, struct kap_spool *to, struct kap_str note,
                           struct kap_seglog_position *ret_at)
@@ -101,7 +121,7 @@ static bool append_record(struct kap_write_queue *q, struct kap_str lines, const
     return !failed;
 }
 
-/* What is not there yet. */
+/* Stores the lines of an entry that are not in the spool yet. Returns false if the disk fails. */
 static bool store_entry(struct kap_write_queue *q, struct kap_write_entry *e)
 {
     struct kap_seglog_position at;
@@ -118,6 +138,8 @@ static bool store_entry(struct kap_write_queue *q, struct kap_write_entry *e)
     return true;
 }
 
+/* Stores the entries of a list that were queued up to the monotonic time `before_ns`. Returns false if the disk
+ * fails. */
 static bool store_list(struct kap_write_queue *q, const struct kap_write_entries *l, int64_t before_ns)
 {
     bool ok = true;
@@ -126,11 +148,14 @@ static bool store_list(struct kap_write_queue *q, const struct kap_write_entries
     return ok;
 }
 
+/* Returns true if no line of the entry is in the spool. */
 static bool is_only_in_memory(const struct kap_write_entry *e)
 {
     return !e->is_loaded && e->stored_bytes == 0;
 }
 
+/* Returns true if `e`, which may be NULL, can join a record that begins with `first` and has `points` and `bytes` so
+ * far. */
 static bool fits_in_record(const struct kap_write_entry *e, const struct kap_write_entry *first, int64_t points,
                            size_t bytes)
 {
@@ -138,7 +163,8 @@ static bool fits_in_record(const struct kap_write_entry *e, const struct kap_wri
            points + e->range.points <= KAP_JOIN_POINTS && bytes + e->bytes <= KAP_JOIN_BYTES;
 }
 
-/* The first requests that wait, as one record: they are together on disk from here on. */
+/* Stores the first waiting entry, together with as many following ones as fit into the same record, and sets `*ret_n`
+ * to their number. They cannot be separated afterwards. */
 static bool store_first_entries(struct kap_write_queue *q, size_t *ret_n)
 {
     struct kap_write_entry *first = q->waiting.first;
@@ -152,19 +178,22 @@ static bool store_first_entries(struct kap_write_queue *q, size_t *ret_n)
          e = e->next, ++*ret_n) {
         kap_buf_add(&lines, kap_buf_str(&e->lines));
         kap_write_range_add(&range, &e->range);
-        first->queued_ns = e->queued_ns; /* nothing in the record is younger */
+        /* The record takes the time of its newest entry, so that no point expires early. */
+        first->queued_ns = e->queued_ns;
     }
     first->has_position = append_record(q, kap_buf_str(&lines), first, &range, q->spool, KAP_STR(""), &first->position);
     return first->has_position;
 }
 
-/* Nothing waits in memory then. */
+/* Moves all waiting and incomplete entries to the backlog. The entries that are being sent or suspected are stored
+ * first, to keep the order, but stay in memory. Returns false if the disk fails. */
 static bool spill_to_backlog(struct kap_write_queue *q)
 {
     size_t n;
     if (!store_list(q, &q->suspect, INT64_MAX) || !store_list(q, &q->batch, INT64_MAX))
         return false;
-    while (q->incomplete.first) /* behind others, what there is of a request goes by itself */
+    /* An incomplete request does not wait for its remaining lines here, which become a request of their own. */
+    while (q->incomplete.first)
         kap_write_entries_add(&q->waiting, kap_write_entries_take(&q->incomplete));
     while (q->waiting.first) {
         if (!store_first_entries(q, &n))
@@ -231,7 +260,7 @@ bool kap_write_queue_save(struct kap_write_queue *q)
     return ok;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
 void kap_queue_load_backlog(struct kap_write_queue *q)
 {
@@ -250,7 +279,7 @@ void kap_queue_load_backlog(struct kap_write_queue *q)
                                        .consistency = kap_sym(r.consistency),
                                        .range = { r.points, r.first_ns, r.last_ns },
                                        .queued_ns = r.queued_ns,
-                                       .number = UINT64_MAX, /* no caller waits for it */
+                                       .number = UINT64_MAX, /* No caller waits for a loaded entry. */
                                        .is_loaded = true,
                                        .bytes = r.raw_bytes,
                                        .has_position = true,
@@ -265,6 +294,7 @@ void kap_queue_load_backlog(struct kap_write_queue *q)
     kap_write_entries_prepend(&l, &q->waiting);
 }
 
+/* Lowers `*first` to the earliest spool position of an entry in the list. */
 static void find_first_position(const struct kap_write_entries *l, struct kap_seglog_position *first)
 {
     for (const struct kap_write_entry *e = l->first; e; e = e->next)
@@ -278,7 +308,7 @@ void kap_queue_trim_spool(struct kap_write_queue *q)
         return;
     struct kap_seglog_position first = kap_spool_tail(q->spool);
     if (kap_seglog_position_cmp(kap_spool_head(q->spool), first) == 0)
-        return; /* nothing is there */
+        return; /* The spool is empty. */
     if (kap_queue_has_backlog(q))
         first = q->backlog_start;
     find_first_position(&q->suspect, &first);
@@ -288,7 +318,7 @@ void kap_queue_trim_spool(struct kap_write_queue *q)
     kap_spool_release(q->spool, first);
 }
 
-/* --- life --- */
+/* --- Opening and closing --- */
 
 void kap_write_queue_attach_spool(struct kap_write_queue *q, const struct kap_spool_folder *folder,
                                   struct kap_spool *existing)
@@ -321,9 +351,10 @@ void kap_queue_free_spill(struct kap_write_queue *q)
     kap_free(q->dir);
 }
 
-/* --- giving up --- */
+/* --- Dropping --- */
 
-/* Up to a place, and only what came before a time. */
+/* Drops records from the front of the backlog, up to the position `end`, as long as they were queued before
+ * `before_ns`. Logs the loss, and returns the number of points. */
 static int64_t drop_from_backlog(struct kap_write_queue *q, struct kap_seglog_position end, int64_t before_ns,
                                  const char *reason)
 {
@@ -343,7 +374,8 @@ static int64_t drop_from_backlog(struct kap_write_queue *q, struct kap_seglog_po
     return lost.points;
 }
 
-/* What is on disk and not under way is there alone again. */
+/* Returns the leading entries that are completely stored and are not being sent to the backlog, and frees them.
+ * Dropping from the backlog then includes them. */
 static void return_to_backlog(struct kap_write_queue *q)
 {
     struct kap_write_entries reversed = { 0 };
@@ -354,7 +386,7 @@ static void return_to_backlog(struct kap_write_queue *q)
     while (q->waiting.first && q->waiting.first->has_position &&
            (q->waiting.first->is_loaded || q->waiting.first->stored_bytes == q->waiting.first->lines.n)) {
         struct kap_write_entry *e = kap_write_entries_take(&q->waiting);
-        e->next = reversed.first; /* the last one first */
+        e->next = reversed.first; /* The list is reversed, because each entry is then put in front of the backlog. */
         reversed.first = e;
     }
     while (reversed.first) {
@@ -383,7 +415,8 @@ bool kap_write_queue_drop_segment(struct kap_write_queue *q, const char *reason)
     struct kap_seglog_position until = { .segment = q->backlog_start.segment + 1 };
     if (kap_seglog_position_cmp(q->backlog_end, until) < 0)
         until = q->backlog_end;
-    for (struct kap_write_entry *e = q->batch.first; e; e = e->next) /* what is under way does not hold the file */
+    /* The batch in progress must not keep the segment from being deleted. */
+    for (struct kap_write_entry *e = q->batch.first; e; e = e->next)
         e->has_position = e->has_position && kap_seglog_position_cmp(e->position, until) >= 0;
     (void)drop_from_backlog(q, until, INT64_MAX, reason);
     if (kap_seglog_position_cmp(q->backlog_start, until) < 0)
@@ -402,7 +435,7 @@ int64_t kap_write_queue_expire(struct kap_write_queue *q, int64_t before_ns, con
     return kap_queue_has_backlog(q) ? drop_from_backlog(q, q->backlog_end, before_ns, reason) : 0;
 }
 
-/* --- what was refused --- */
+/* --- Rejected points --- */
 
 bool kap_queue_store_rejected(struct kap_write_queue *q, struct kap_str lines, const struct kap_write_entry *entry,
                               const struct kap_write_range *range, struct kap_str why)

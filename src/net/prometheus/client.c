@@ -1,4 +1,6 @@
-/* Requests to /api/v1/query and /api/v1/query_range over libcurl. */
+/* Implements the client for the query API of Prometheus (client.h). A query is a blocking POST to /api/v1/query or
+ * /api/v1/query_range with a pooled libcurl handle. After a failure of the connection or the server, the next URL of
+ * the store is tried. */
 #include "net/prometheus/client.h"
 
 #include "base/blocked_addresses.h"
@@ -15,9 +17,12 @@
 struct kap_prometheus {
     const struct kap_prometheus_store *store;
     struct curl_slist *headers;
+    /* Size limit of a response. */
     uint64_t max_bytes;
-    _Atomic size_t url_index; /* the one that has answered last */
-    kap_mutex lock;           /* Protects the idle handles. There are as many as queries have run at a time. */
+    /* Index of the URL that succeeded last. It is tried first. */
+    _Atomic size_t url_index;
+    /* Protects the pool of idle handles, which grows to the highest number of concurrent queries. */
+    kap_mutex lock;
     CURL **idle;
     size_t nidle, idle_cap;
 };
@@ -33,7 +38,7 @@ struct kap_prometheus *kap_prometheus_new(const struct kap_prometheus_store *sto
     struct kap_prometheus *p = KAP_NEW(struct kap_prometheus);
     assert(store->urls.n > 0);
     p->store = store;
-    (void)kap_size_parse(store->max_response_size, &p->max_bytes); /* The configuration has checked it. */
+    (void)kap_size_parse(store->max_response_size, &p->max_bytes); /* The value was validated with the configuration. */
     p->headers = curl_slist_append(NULL, "Expect:");
     if (store->token.n)
         add_header(p, "Authorization", "Bearer ", store->token);
@@ -65,24 +70,27 @@ static CURL *take_handle(struct kap_prometheus *p)
 
 static void return_handle(struct kap_prometheus *p, CURL *h)
 {
-    curl_easy_reset(h); /* It keeps its connections. */
+    curl_easy_reset(h); /* The handle keeps its connections. */
     kap_lock(&p->lock);
     KAP_GROW(p->idle, p->idle_cap, p->nidle + 1);
     p->idle[p->nidle++] = h;
     kap_unlock(&p->lock);
 }
 
-/* --- one request --- */
+/* --- One request --- */
 
 struct request {
     const struct kap_prometheus_query *query;
+    /* The URL-encoded body of the request. */
     struct kap_str form;
+    /* Receives the body of the response. */
     struct kap_buf *body;
     uint64_t max_bytes;
     bool is_too_large;
     char curl_error[CURL_ERROR_SIZE];
 };
 
+/* The write callback of libcurl. Appends received bytes, or aborts the transfer if the response is too large. */
 static size_t on_response_data(char *piece, size_t size, size_t n, void *request)
 {
     struct request *r = request;
@@ -93,13 +101,15 @@ static size_t on_response_data(char *piece, size_t size, size_t n, void *request
     return size * n;
 }
 
+/* Appends a form parameter with a time in seconds, with three decimals. */
 static void add_seconds(struct kap_buf *form, const char *name, int64_t ns)
 {
     const long long ms = ns / KAP_MS;
     kap_buf_addf(form, "&%s=%s%lld.%03lld", name, ms < 0 ? "-" : "", llabs(ms) / 1000, llabs(ms) % 1000);
 }
 
-/* Thanos and VictoriaMetrics each have a parameter against partial responses. The cache of the latter would move the steps. */
+/* Writes the form parameters of a query. Thanos and VictoriaMetrics each have their own parameter that forbids partial
+ * responses. The cache of VictoriaMetrics is turned off for ranges, because it would shift the steps. */
 static void write_form(const struct kap_prometheus_query *q, struct kap_buf *form)
 {
     kap_buf_adds(form, "partial_response=false&deny_partial_response=1&query=");
@@ -112,7 +122,7 @@ static void write_form(const struct kap_prometheus_query *q, struct kap_buf *for
     kap_buf_adds(form, "&nocache=1");
 }
 
-/* The path goes before the parameters that `base` may have. */
+/* Sets the URL of the request. The API path is inserted before any query parameters that `base` has. */
 static void set_url(CURL *h, struct kap_str base, bool is_range)
 {
     const struct kap_url parts = kap_url_split(base);
@@ -135,7 +145,8 @@ static void set_options(CURL *h, const struct kap_prometheus *p, struct request 
         curl_easy_setopt(h, CURLOPT_USERNAME, s->username.p);
         curl_easy_setopt(h, CURLOPT_PASSWORD, s->password.p);
     }
-    /* The response to an alerting rule is small, and compressing it would cost the store more than the query. */
+    /* Only ranges are compressed. The response to an alerting rule is small, and compressing it would cost the store
+     * more than the query. */
     if (r->query->step_ns)
         curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, p->headers);
@@ -147,6 +158,7 @@ static void set_options(CURL *h, const struct kap_prometheus *p, struct request 
     curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
 }
 
+/* Sends the query to one URL and parses the response. Returns KAP_EIO if another URL is worth trying. */
 static enum kap_status query_url(struct kap_prometheus *p, struct kap_str url, struct request *r,
                                  struct kap_prometheus_result *ret, struct kap_error *err)
 {

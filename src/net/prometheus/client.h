@@ -1,5 +1,6 @@
-/* Queries to one store with Prometheus' API. The client keeps its connections, and uses a URL until that fails.
- * Ownership: it borrows the store's settings. Threads: all. */
+/* A client that runs PromQL queries against one "store": a server with the query API of Prometheus, such as Thanos or
+ * VictoriaMetrics, configured in a [[prometheus]] section. Batch tasks with queryProm use it, and so does the API. The
+ * client keeps its connections open, and uses one of the store's URLs until that fails. It is thread-safe. */
 #ifndef KAP_NET_PROMETHEUS_CLIENT_H
 #define KAP_NET_PROMETHEUS_CLIENT_H
 
@@ -9,18 +10,22 @@
 
 struct kap_prometheus;
 
+/* Creates a client. It borrows `store`, which must outlive it and have at least one URL. */
 struct kap_prometheus *kap_prometheus_new(const struct kap_prometheus_store *store);
-void kap_prometheus_free(struct kap_prometheus *p); /* NULL is fine */
+void kap_prometheus_free(struct kap_prometheus *p); /* Accepts NULL. */
 
-struct kap_prometheus_query { /* Times are cut to milliseconds. */
+struct kap_prometheus_query { /* An instant query or a range query. Times are truncated to milliseconds. */
     struct kap_str expression;
-    int64_t time_ns;            /* of the evaluation, or the first one */
-    int64_t end_ns, step_ns;    /* of a range query; step 0: an instant query */
-    const _Atomic bool *cancel; /* may be NULL */
+    int64_t time_ns;            /* Time of the evaluation, or of the first one in a range. */
+    int64_t end_ns, step_ns;    /* End and step of a range query. A step of 0 means an instant query. */
+    const _Atomic bool *cancel; /* Aborts the query when it becomes true. May be NULL. */
 };
 
-/* Waits for the whole response, whose text replaces that of `body`. KAP_EIO: all URLs have failed, and the store may answer the
- * same query later. KAP_EINVAL: it refuses the query. KAP_ELIMIT: the response is too large. */
+/* Runs a query and waits for the whole response, whose text replaces the content of `body`. The caller frees `ret` with
+ * kap_prometheus_result_done(). The errors are:
+ * - KAP_EIO: all URLs have failed, and the same query may succeed later.
+ * - KAP_EINVAL: the store refuses the query.
+ * - KAP_ELIMIT: the response is too large. */
 enum kap_status kap_prometheus_run_query(struct kap_prometheus *p, const struct kap_prometheus_query *q,
                                          struct kap_buf *body, struct kap_prometheus_result *ret,
                                          struct kap_error *err);

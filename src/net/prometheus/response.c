@@ -1,4 +1,5 @@
-/* Turns the JSON of Prometheus' query API into blocks. */
+/* Parses the JSON responses of Prometheus' query API into one block of points for each series (response.h). It accepts
+ * the result types scalar, vector and matrix, and refuses partial responses. */
 #include "net/prometheus/response.h"
 
 #include "base/http.h"
@@ -9,7 +10,8 @@
 
 #include <math.h>
 
-#define TIME_MAX_S 9e9 /* fits into nanoseconds */
+#define TIME_MAX_S 9e9 /* The largest timestamp in seconds that still fits into 64 bits as nanoseconds. */
+/* How much of an error body that is not JSON is quoted in the message. */
 #define REASON_BYTES ((size_t)200)
 
 static bool parse_value(struct kap_str text, double *ret)
@@ -23,7 +25,8 @@ static bool parse_value(struct kap_str text, double *ret)
     return true;
 }
 
-/* [1700000000.5, "1"] or [1700000000.5, {"count": "1", ..}] */
+/* Adds a sample to a block as a point. The sample is [1700000000.5, "1"], or for a histogram [1700000000.5, {"count":
+ * "1", ..}]. Returns false if it is malformed. */
 static bool add_sample(struct kap_block *b, const json_t *sample)
 {
     const json_t *time = json_array_get(sample, 0), *value = json_array_get(sample, 1);
@@ -41,6 +44,8 @@ static int compare_times(const void *a, const void *b)
     return x->time_ns < y->time_ns ? -1 : x->time_ns > y->time_ns;
 }
 
+/* Adds the float and histogram samples of a series in order of time. Returns false if there is none, or one is
+ * malformed. */
 static bool add_samples(struct kap_block *b, const json_t *series, bool is_matrix)
 {
     if (!is_matrix)
@@ -55,7 +60,8 @@ static bool add_samples(struct kap_block *b, const json_t *series, bool is_matri
     return b->n > 0;
 }
 
-/* An empty label is no label. NULL: a label is no text. */
+/* Returns an empty block with the name and tags that the labels give. A label with an empty value counts as absent.
+ * Returns NULL if a value is not a string. */
 static struct kap_block *new_series(json_t *labels)
 {
     KAP_AUTO_FREE struct kap_tag *v = KAP_ARRAY(struct kap_tag, json_object_size(labels) + 1);
@@ -76,6 +82,7 @@ static struct kap_block *new_series(json_t *labels)
     return b;
 }
 
+/* Reads the member "data" of a response into `r`. */
 static enum kap_status read_data(const json_t *data, struct kap_prometheus_result *r, struct kap_error *err)
 {
     const struct kap_str type = kap_json_get_str(data, "resultType");
@@ -97,7 +104,8 @@ static enum kap_status read_data(const json_t *data, struct kap_prometheus_resul
     return KAP_OK;
 }
 
-/* Prometheus and Thanos report a source that has failed as a warning. Remarks on the expression begin with "PromQL". */
+/* Fails if the response lacks data. Prometheus and Thanos report a failed data source as a warning, so every warning
+ * counts, except for remarks on the expression, which begin with "PromQL". */
 static enum kap_status check_complete(const json_t *response, struct kap_error *err)
 {
     const json_t *warnings = json_object_get(response, "warnings");

@@ -1,10 +1,17 @@
+/* One TCP connection of the RPC service between cluster members (net.h): dialling, the TLS handshake, buffered reading
+ * and writing, and closing. impl.h documents the structs and the kap_rpc_*() functions, and link.c interprets the
+ * frames.
+ *
+ * Once TCP is open and TLS is established, a connection is ready: both sides send a hello frame, which identifies them.
+ * It may then become the link of a peer, which is the one lasting connection to that member. Other connections serve a
+ * single call, or belong to processes that are not members. */
 #include "net/rpc/impl.h"
 
 #include "base/address.h"
 #include "net/rpc/tls.h"
 #include <stdio.h>
 
-/* ---- calls ---- */
+/* --- Calls --- */
 
 void kap_rpc_call_end(struct kap_rpc_net *net, struct call *call, enum kap_status status, struct kap_str bytes,
                       const struct kap_error *err)
@@ -32,12 +39,14 @@ struct call *kap_rpc_conn_find_call(struct kap_rpc_net *net, const struct conn *
     return call;
 }
 
+/* Ends all outgoing calls on the connection with `err`. */
 static void fail_calls(struct kap_rpc_net *net, const struct conn *c, const struct kap_error *err)
 {
     for (struct call *call; (call = kap_rpc_conn_find_call(net, c));)
         kap_rpc_call_end(net, call, err->status, KAP_STR(""), err);
 }
 
+/* Forgets the requests that were received on the connection, so that later responses to them are ignored. */
 static void drop_inbound(struct kap_rpc_net *net, const struct conn *c)
 {
     size_t i = 0;
@@ -52,7 +61,7 @@ static void drop_inbound(struct kap_rpc_net *net, const struct conn *c)
     }
 }
 
-/* ---- connections ---- */
+/* --- Life cycle and sending --- */
 
 void kap_rpc_net_unref(struct kap_rpc_net *net)
 {
@@ -70,6 +79,7 @@ void kap_rpc_net_unref(struct kap_rpc_net *net)
     kap_free(net);
 }
 
+/* Drops one reference to the connection. The last one frees it. */
 static void conn_release(struct conn *c)
 {
     struct kap_rpc_net *net = c->net;
@@ -91,7 +101,9 @@ static void on_closed(uv_handle_t *h)
     conn_release(h->data);
 }
 
-/* An attempt without any response counts as part of the pause. Otherwise the end of a partition would go unnoticed for both. */
+/* Schedules the next attempt to dial the peer after its connection has ended, and doubles the pause. The time spent on
+ * an attempt that never connected counts toward the pause. Otherwise the end of a partition could go unnoticed for the
+ * connect timeout plus the pause. */
 static void schedule_redial(struct peer *p, const struct conn *ended)
 {
     p->dial_at_ns = (ended->is_open ? kap_rpc_now_ns() : ended->opened_ns) + p->pause_ns;
@@ -139,6 +151,8 @@ void kap_rpc_conn_close(struct conn *c, bool hard, const char *why)
 
 static void on_written(uv_write_t *req, int status);
 
+/* Starts to write the queued output, unless a write is under way. The two output buffers swap roles, so that new output
+ * can be queued during the write. */
 static void conn_flush(struct conn *c)
 {
     if (c->is_writing || !c->is_open || c->is_closing || c->out.n == 0)
@@ -151,7 +165,7 @@ static void conn_flush(struct conn *c)
     c->is_writing = true;
     c->net->stats.bytes_out += c->on_wire.n;
     if (uv_write(&c->write, (uv_stream_t *)&c->tcp, &b, 1, on_written) != 0)
-        c->is_writing = false; /* the read side reports the end */
+        c->is_writing = false; /* The read callback will report the broken connection. */
 }
 
 static void on_written(uv_write_t *req, int status)
@@ -172,8 +186,9 @@ size_t kap_rpc_conn_queued_bytes(const struct conn *c)
     return c->early_frames.n + c->out.n + (c->is_writing ? c->on_wire.n : 0);
 }
 
-/* A peer that does not read its answers must not fill our memory. Queues to members have their own limit, which
- * their senders check. */
+/* Returns true if so much output is queued that the connection must be closed: a process that does not read its
+ * responses must not fill our memory. For members this is a last resort, because senders already check
+ * KAP_RPC_QUEUE_BYTES. */
 static bool has_too_much_queued(const struct conn *c)
 {
     const size_t queued = kap_rpc_conn_queued_bytes(c);
@@ -181,7 +196,8 @@ static bool has_too_much_queued(const struct conn *c)
                                             : !c->is_outgoing && queued > KAP_RPC_STRANGER_QUEUE_BYTES;
 }
 
-/* Every byte on its way out passes here. */
+/* Appends bytes to the output queue, encrypted if TLS is on. All frames pass through here. Closes the connection on
+ * failure. */
 static void queue_output(struct conn *c, struct kap_str plain)
 {
     struct kap_error err;
@@ -191,7 +207,8 @@ static void queue_output(struct conn *c, struct kap_str plain)
         kap_rpc_conn_close(c, false, err.msg);
 }
 
-/* Only the beginning of the body is copied behind the header, so that a short frame is one TLS record. */
+/* Appends a frame to the output queue. The start of the body is copied behind the header, so that a short frame becomes
+ * one TLS record. The rest of a long body is not copied. */
 static void queue_frame(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
                         struct kap_str body)
 {
@@ -221,7 +238,7 @@ void kap_rpc_conn_send(struct conn *c, enum kap_rpc_type type, enum kap_rpc_chan
 
 void kap_rpc_conn_get_ip(const struct conn *c, bool own_end, char ret[KAP_IP_BYTES])
 {
-    static const char mapped[] = "::ffff:"; /* IPv4 through a socket of IPv6 */
+    static const char mapped[] = "::ffff:"; /* The prefix of an IPv4 address on an IPv6 socket, which is removed. */
     struct sockaddr_storage ss;
     char text[KAP_IP_BYTES] = "";
     int n = sizeof ss;
@@ -277,9 +294,10 @@ void kap_rpc_conn_shutdown(struct conn *c, const char *why)
     kap_rpc_conn_close(c, false, why);
 }
 
-/* ---- secure ---- */
+/* --- Handshake and receiving --- */
 
-/* Is it whom we dialled? */
+/* Checks that the other side has the public key that was expected when it was dialled, if any. If not, reports that,
+ * closes the connection and returns false. */
 static bool verify_peer_key(struct conn *c)
 {
     char wanted[KAP_FINGERPRINT_BYTES], shown[KAP_FINGERPRINT_BYTES];
@@ -295,7 +313,8 @@ static bool verify_peer_key(struct conn *c)
     return false;
 }
 
-/* From here on frames flow: hello, then what waited. */
+/* Makes the connection ready after the TLS handshake, or at once without TLS: verifies the key, then sends our hello
+ * and the frames that were queued earlier. */
 static void make_ready(struct conn *c)
 {
     if (c->tls) {
@@ -316,12 +335,13 @@ static void make_ready(struct conn *c)
 static void fail_handshake(struct conn *c, const char *why)
 {
     c->net->stats.bad_handshakes++;
-    conn_flush(c); /* the alert says why */
+    conn_flush(c); /* Send the TLS alert, which gives the other side the reason. */
     c->net->io.notice(c->net->io.ctx, why, kap_str(c->dialled_peer ? c->dialled_peer->id : c->address));
     kap_rpc_conn_close(c, false, why);
 }
 
-/* Every byte on its way in passes here. False: the connection is closed. */
+/* Decrypts received bytes into `c->in`, and advances the TLS handshake. All input passes through here. The first byte
+ * shows whether both sides agree on using TLS. Returns false if the connection was closed. */
 static bool decrypt_input(struct conn *c, struct kap_str bytes)
 {
     struct kap_error err;
@@ -372,10 +392,11 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
         kap_rpc_read_frames(c);
 }
 
-/* TCP doubles the pause between two retransmissions, so a cut of 3 s would last 6 s. Linux before 6.15 refuses this option. */
+/* Limits the pause between TCP retransmissions to one second. TCP doubles the pause each time, so an outage of 3 s
+ * would otherwise stall the connection for 6 s. Linux before 6.15 refuses the option, which is ignored. */
 static void limit_retransmission_pause(const struct conn *c)
 {
-    enum { OPTION_RTO_MAX_MS = 44 }; /* TCP_RTO_MAX_MS, which the C library does not define yet */
+    enum { OPTION_RTO_MAX_MS = 44 }; /* The value of TCP_RTO_MAX_MS, which the C library does not define yet. */
     const int lowest_ms = 1000;
     uv_os_fd_t fd;
     if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0)
@@ -399,7 +420,7 @@ void kap_rpc_conn_start(struct conn *c)
     conn_flush(c);
 }
 
-/* ---- dialling ---- */
+/* --- Dialling --- */
 
 static void on_connected(uv_connect_t *req, int status)
 {
@@ -412,6 +433,7 @@ static void on_connected(uv_connect_t *req, int status)
         kap_rpc_conn_close(c, status == UV_ECONNREFUSED || status == UV_ECONNRESET, uv_strerror(status));
 }
 
+/* Returns the resolved address that this attempt uses, and records whether more follow it. */
 static const struct addrinfo *pick_address(struct conn *c, const struct addrinfo *found)
 {
     unsigned n = 0;

@@ -1,11 +1,19 @@
+/* The protocol on the connections of the RPC service between cluster members: handles received frames, and keeps one
+ * connection to each member. net.h documents the public functions, and impl.h the structs and the internal ones.
+ *
+ * A peer is a listed member, and its link is the one connection that carries its traffic. Each side first sends a hello
+ * frame with its identity, by which the `hello` callback classifies it as a member or a stranger. A member's connection
+ * becomes its link. If both members dial (connect) at once, they keep the same connection and close the other a little
+ * later. */
 #include "net/rpc/impl.h"
 
 #include "base/version.h"
 #include "net/rpc/tls.h"
 
-#define REDIAL_MIN_NS (250 * KAP_MS) /* a connection that can be had is there by then */
+/* Shortest time between restarts of a dial attempt. A reachable member accepts a connection within this time. */
+#define REDIAL_MIN_NS (250 * KAP_MS)
 
-/* ---- links ---- */
+/* --- Hello and links --- */
 
 struct peer *kap_rpc_peer_find(const struct kap_rpc_net *net, struct kap_str id)
 {
@@ -15,13 +23,15 @@ struct peer *kap_rpc_peer_find(const struct kap_rpc_net *net, struct kap_str id)
     return NULL;
 }
 
-/* Of two connections between the same members the one stays that the smaller ID dialled. */
+/* Returns true if the member with the smaller ID dialled this connection. Of two connections, both sides keep that
+ * one. */
 static bool is_preferred(const struct conn *c)
 {
     const bool self_smaller = strcmp(c->net->hello.member_id, c->hello.member_id) < 0;
     return c->is_outgoing == self_smaller;
 }
 
+/* Ends the connection's role as a link, without closing it or reporting that. */
 static void unlink_conn(struct conn *c)
 {
     if (!c->linked_peer)
@@ -34,14 +44,16 @@ static void unlink_conn(struct conn *c)
     c->net->stats.links--;
 }
 
-/* The other side may know only this one of two connections yet: it is not closed at once. */
+/* Schedules a redundant connection to be closed. It is not closed at once, because the other side may not know the
+ * other connection yet, and would see its link go down. */
 static void close_later(struct conn *c)
 {
     c->is_close_queued = true;
     c->close_at_ns = kap_rpc_now_ns() + KAP_RPC_LINGER_NS;
 }
 
-/* Only what the member itself says counts: the connection has proved its key. */
+/* Stores the versions from the connection's hello in its peer. The connection must have the peer's key, if one is
+ * listed, so that no other process can report versions in its name. */
 static void store_version(const struct conn *c)
 {
     struct peer *p = kap_rpc_peer_find(c->net, kap_str(c->hello.member_id));
@@ -55,6 +67,8 @@ static void store_version(const struct conn *c)
     memcpy(p->version.program, c->hello.program, sizeof p->version.program);
 }
 
+/* Makes `c` the link of the peer, unless the peer already has a link to the same process and `c` is not the preferred
+ * one. The connection that loses is closed later. Reports the link if it is the first to that process. */
 static void make_link(struct conn *c, struct peer *p)
 {
     struct conn *old = p->link;
@@ -64,13 +78,13 @@ static void make_link(struct conn *c, struct peer *p)
         close_later(c);
         return;
     }
-    if (old) { /* a second one, or of an earlier life of that process */
+    if (old) { /* The old link is a duplicate, or leads to the process that ran before the member restarted. */
         unlink_conn(old);
         close_later(old);
     }
     p->link = c;
     c->linked_peer = p;
-    store_version(c); /* It may not have been a member when it said hello. */
+    store_version(c); /* The peer may not have been listed yet when its hello arrived. */
     p->pause_ns = KAP_RPC_DIAL_MIN_NS;
     p->attempts = 0;
     c->net->stats.links++;
@@ -82,7 +96,8 @@ static void make_link(struct conn *c, struct peer *p)
         c->net->io.link(c->net->io.ctx, kap_str(p->id), true, false, NULL);
 }
 
-/* Determines what the peer is to us now. */
+/* Asks the `hello` callback whether the other side is a member, and acts on the result: makes the connection a link,
+ * ends its role as a link, or closes it if it is refused. */
 static void classify_conn(struct conn *c)
 {
     struct kap_rpc_net *net = c->net;
@@ -106,7 +121,8 @@ static void classify_conn(struct conn *c)
     }
 }
 
-/* Its key is what the handshake proved, whatever hello says. */
+/* Stores the public key that the TLS handshake has proved in the connection's hello. The hello frame itself is not
+ * trusted for that. */
 static void store_peer_key(struct conn *c)
 {
     const struct kap_str key = c->tls ? kap_tls_stream_peer_key(c->tls) : KAP_STR("");
@@ -122,6 +138,8 @@ bool kap_rpc_net_version(const struct kap_rpc_net *net, struct kap_str member, s
     return ret->max != 0;
 }
 
+/* Handles a hello frame, which the other side repeats when its cluster ID changes. Closes the connection if the hello
+ * is invalid, there is no common protocol version, or we have dialled a member and reached someone else. */
 static void on_hello(struct conn *c, struct kap_str body)
 {
     struct kap_error err;
@@ -164,7 +182,7 @@ static void on_hello(struct conn *c, struct kap_str body)
     classify_conn(c);
 }
 
-/* ---- frames ---- */
+/* --- Frames --- */
 
 static struct call *call_find(struct kap_rpc_net *net, const struct conn *c, uint64_t id)
 {
@@ -174,6 +192,8 @@ static struct call *call_find(struct kap_rpc_net *net, const struct conn *c, uin
     return call;
 }
 
+/* Passes a request to the `request` callback, under a number of our own, or responds with an error if the sender may
+ * not make it. */
 static void on_request(struct conn *c, const struct kap_rpc_frame *f)
 {
     struct kap_rpc_net *net = c->net;
@@ -202,12 +222,13 @@ static void on_request(struct conn *c, const struct kap_rpc_frame *f)
     net->io.request(net->io.ctx, kap_str(c->hello.member_id), (enum kap_rpc_channel)f->channel, number, f->body);
 }
 
+/* Ends the outgoing call to which a response or error frame belongs. */
 static void on_response(struct conn *c, const struct kap_rpc_frame *f)
 {
     struct kap_error err;
     struct call *call = call_find(c->net, c, f->id);
     if (!call)
-        return; /* too late */
+        return; /* The call has already timed out. */
     if (f->type == KAP_RPC_RESPONSE) {
         kap_rpc_call_end(c->net, call, KAP_OK, f->body, NULL);
         return;
@@ -223,7 +244,8 @@ static void on_goodbye(struct conn *c, struct kap_str body)
     kap_rpc_conn_close(c, false, err.msg);
 }
 
-/* Messages count on the link, and on a second connection that is about to be closed. */
+/* Returns true if the connection carries a member's traffic: it is the link, or a duplicate that is about to be
+ * closed. */
 static bool is_member_conn(const struct conn *c)
 {
     return c->linked_peer || (c->is_close_queued && c->welcome == KAP_WELCOME_MEMBER && !c->hello.is_one_call);
@@ -236,7 +258,7 @@ static void on_frame(struct conn *c, const struct kap_rpc_frame *f)
     case KAP_RPC_HELLO: on_hello(c, f->body); break;
     case KAP_RPC_MESSAGE:
         if (!is_member_conn(c) || f->channel == KAP_RPC_NONE || f->channel >= KAP_RPC_CHANNELS)
-            break; /* senders repeat what matters */
+            break; /* Dropping a message is safe, because senders repeat what is important. */
         net->stats.messages_in++;
         net->io.message(net->io.ctx, kap_str(c->hello.member_id), (enum kap_rpc_channel)f->channel, f->body);
         break;
@@ -245,7 +267,7 @@ static void on_frame(struct conn *c, const struct kap_rpc_frame *f)
     case KAP_RPC_ERROR: on_response(c, f); break;
     case KAP_RPC_PING: kap_rpc_conn_send(c, KAP_RPC_PONG, KAP_RPC_NONE, f->id, KAP_STR("")); break;
     case KAP_RPC_GOODBYE: on_goodbye(c, f->body); break;
-    default: break; /* a pong, or of a newer version */
+    default: break; /* Ignore pongs, whose arrival is all that counts, and frame types of newer versions. */
     }
 }
 
@@ -301,6 +323,7 @@ void kap_rpc_dial_peer(struct kap_rpc_net *net, struct peer *p)
         kap_rpc_conn_close(c, false, "bad address");
 }
 
+/* Classifies the connections again, after the list of members has changed. */
 static void reclassify_conns(struct kap_rpc_net *net)
 {
     for (struct conn *c = net->conns, *next; c; c = next) {
@@ -310,6 +333,7 @@ static void reclassify_conns(struct kap_rpc_net *net)
     }
 }
 
+/* Creates or updates the peer for a listed member. Schedules a dial if it is newly listed or has a new address. */
 static void add_or_update_peer(struct kap_rpc_net *net, const struct kap_rpc_peer *from)
 {
     struct peer *p = NULL;
@@ -353,7 +377,8 @@ void kap_rpc_net_set_peers(struct kap_rpc_net *net, const struct kap_rpc_peer *p
         struct peer *p = net->peers[i];
         if (!p->is_listed && p->dialling)
             kap_rpc_conn_close(p->dialling, false, "it is no member any more");
-        /* A link stays open as the connection of a stranger: the message about a removal uses it. */
+        /* An existing link stays open as a stranger's connection, because it is needed to notify the member of its
+         * removal. */
     }
     reclassify_conns(net);
     kap_free(was_listed);
@@ -375,7 +400,8 @@ void kap_rpc_net_redial(struct kap_rpc_net *net, struct kap_str member)
     if (p->dialling && (p->dialling->is_open || now_ns - p->redialled_ns < REDIAL_MIN_NS))
         return;
     p->redialled_ns = now_ns;
-    if (p->dialling) /* its first packet may be lost, and the system sends the next one only after a second */
+    /* The SYN of the current attempt may have been lost, and the kernel repeats it only after a second. */
+    if (p->dialling)
         kap_rpc_conn_close(p->dialling, false, "it is tried anew");
     p->dial_at_ns = 0;
     p->pause_ns = KAP_RPC_DIAL_MIN_NS;
@@ -398,7 +424,9 @@ bool kap_rpc_net_get_own_ip(const struct kap_rpc_net *net, struct kap_str member
         return false;
     kap_rpc_conn_get_ip(p->link, true, ret);
     if (p->link->is_outgoing && strcmp(ret, p->link->hello.peer_ip) != 0)
-        return false; /* translated on the way there, which says nothing about the way here */
+        /* We dialled, and NAT changed our source address. That does not show at which address the member can reach
+         * us. */
+        return false;
     memcpy(ret, p->link->hello.peer_ip, KAP_IP_BYTES);
     return true;
 }

@@ -1,3 +1,7 @@
+/* The top level of the RPC service between cluster members, which net.h describes: the listener, the timer, and the
+ * sending of messages, calls and responses. The timer expires calls, checks every connection, and dials the members
+ * that have no link. A link is the one lasting connection to a member, and a stranger is a process that is not known to
+ * be a member. impl.h documents the structs. */
 #include "net/rpc/impl.h"
 
 #include "base/address.h"
@@ -7,13 +11,17 @@
 #include "base/tz.h"
 #include "net/rpc/tls.h"
 
+/* Interval of the timer, and the backlog of the listening socket. */
 enum { TICK_MS = 250, BACKLOG = 128 };
+
+/* Time limit for a connection that we dialled to a member to become its link. */
 #define NOT_ADMITTED_NS (10 * KAP_S)
-#define HELLO_NS (5 * KAP_S) /* for the handshake and the peer's hello */
+#define HELLO_NS (5 * KAP_S) /* Time limit for the TLS handshake and the other side's hello. */
 
-/* ---- time ---- */
+/* --- Timer --- */
 
-/* That the peer takes what is sent is a sign of life as well: its answer may wait behind megabytes. */
+/* Counts a shrinking write queue as a sign of life, because the response to our ping may be delayed behind megabytes of
+ * data. */
 static void note_write_progress(struct conn *c, int64_t now)
 {
     const size_t unsent = uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
@@ -22,6 +30,7 @@ static void note_write_progress(struct conn *c, int64_t now)
     c->unsent_bytes = unsent;
 }
 
+/* Closes the connection if a timeout has expired or it is not needed any more, and pings it if it is an idle link. */
 static void check_conn(struct kap_rpc_net *net, struct conn *c, int64_t now)
 {
     const int64_t keep_alive_ns = net->config.keep_alive_ns;
@@ -48,7 +57,8 @@ static void check_conn(struct kap_rpc_net *net, struct conn *c, int64_t now)
     }
 }
 
-/* Time in which this process did not get to its connections (it was stopped, or busy) is no silence of theirs. */
+/* Extends the idle and closing times of all connections if the timer is late. While this process was stopped or busy it
+ * did not read, so that time must not count as silence of the other side. */
 static void compensate_for_pause(struct kap_rpc_net *net, int64_t now)
 {
     const int64_t paused = now - net->ticked_ns - TICK_MS * KAP_MS;
@@ -60,6 +70,7 @@ static void compensate_for_pause(struct kap_rpc_net *net, int64_t now)
     net->ticked_ns = now;
 }
 
+/* Returns a call with an ID up to `last_call` that has timed out or has already failed, or NULL if there is none. */
 static struct call *find_overdue_call(struct kap_rpc_net *net, uint64_t last_call, int64_t now)
 {
     struct call *call = net->calls;
@@ -72,8 +83,8 @@ static void on_timer(uv_timer_t *t)
 {
     struct kap_rpc_net *net = t->data;
     const int64_t now = kap_rpc_now_ns();
-    /* Calls that begin in answers wait for the next turn of the loop: a caller that repeats a failed call at once would
-     * stop the loop otherwise. */
+    /* Calls that the callbacks start are left for the next run. Otherwise a caller that retries a failed call at once
+     * would keep this function from returning. */
     const uint64_t last_call = net->last_call;
     compensate_for_pause(net, now);
     for (struct call *call; (call = find_overdue_call(net, last_call, now));) {
@@ -95,12 +106,14 @@ static void on_timer(uv_timer_t *t)
 
 void kap_rpc_net_wake(struct kap_rpc_net *net)
 {
-    uv_timer_start(&net->timer, on_timer, 1, TICK_MS); /* with 0 a timer that starts itself again stops the loop */
+    /* With a delay of 0, a timer that restarts itself would starve the loop. */
+    uv_timer_start(&net->timer, on_timer, 1, TICK_MS);
 }
 
-/* ---- listening ---- */
+/* --- Listening, start and shutdown --- */
 
-/* Whom we do not know must not keep members out: of too many strangers the one that came first goes. */
+/* Closes the oldest incoming connection of a stranger if there are too many, so that strangers cannot lock members
+ * out. */
 static void limit_strangers(struct kap_rpc_net *net)
 {
     struct conn *oldest = NULL;
@@ -135,6 +148,7 @@ static void on_connection(uv_stream_t *s, int status)
     kap_rpc_conn_start(c);
 }
 
+/* Converts the bind address "host:port" to a socket address. Blocks while a host name is resolved. */
 static enum kap_status resolve_bind_address(struct kap_rpc_net *net, const char *address, struct sockaddr_storage *ret,
                                             struct kap_error *err)
 {
@@ -142,7 +156,7 @@ static enum kap_status resolve_bind_address(struct kap_rpc_net *net, const char 
     KAP_AUTO_FREE char *host = kap_strndup(a.name.p, a.name.n);
     if (a.port.n == 0)
         return kap_fail(err, KAP_EINVAL, "rpc bind-address '%s' is not host:port", address);
-    if (!host[0]) { /* all addresses, both families */
+    if (!host[0]) { /* Listen on all addresses, both IPv6 and IPv4. */
         const int number = kap_address_read_port(kap_str(address));
         if (number < 0)
             return kap_fail(err, KAP_EINVAL, "rpc bind-address '%s' has a bad port", address);
@@ -164,7 +178,8 @@ static enum kap_status listen_at(struct kap_rpc_net *net, const char *address, s
     struct sockaddr_storage at = { 0 };
     KAP_TRY(resolve_bind_address(net, address, &at, err));
     int code = uv_tcp_bind(&net->listener, (struct sockaddr *)&at, 0);
-    if (code == UV_EAFNOSUPPORT || code == UV_EADDRNOTAVAIL) { /* no IPv6 here */
+    /* The machine may have no IPv6, so try all IPv4 addresses. */
+    if (code == UV_EAFNOSUPPORT || code == UV_EADDRNOTAVAIL) {
         const int port = ntohs(((struct sockaddr_in6 *)&at)->sin6_port);
         uv_ip4_addr("0.0.0.0", port, (struct sockaddr_in *)&at);
         code = uv_tcp_bind(&net->listener, (struct sockaddr *)&at, 0);
@@ -187,6 +202,7 @@ static void on_net_handle_closed(uv_handle_t *h)
     kap_rpc_net_unref(h->data);
 }
 
+/* Copies `s` into a buffer of `size` bytes, truncated if necessary, and NUL-terminated. */
 static void copy_string(char *to, size_t size, struct kap_str s)
 {
     const size_t n = KAP_MIN(s.n, size - 1);
@@ -246,7 +262,7 @@ int kap_rpc_net_port(const struct kap_rpc_net *net)
     return net->port;
 }
 
-/* ---- use ---- */
+/* --- Settings, messages and calls --- */
 
 static void resend_hello(struct kap_rpc_net *net)
 {
@@ -282,6 +298,7 @@ bool kap_rpc_net_send(struct kap_rpc_net *net, struct kap_str member, enum kap_r
     return true;
 }
 
+/* Registers an outgoing call on the connection `c`. The caller sends the request. */
 static struct call *call_new(struct kap_rpc_net *net, struct conn *c, int64_t timeout_ns, kap_rpc_response_fn fn,
                              void *ctx)
 {
@@ -297,7 +314,8 @@ static struct call *call_new(struct kap_rpc_net *net, struct conn *c, int64_t ti
     return call;
 }
 
-/* The answer comes from the loop, never from inside the call. */
+/* Registers a call that has already failed. The timer reports the failure, so that the callback does not run inside the
+ * function that starts the call. */
 static struct call *fail_call_later(struct kap_rpc_net *net, kap_rpc_response_fn fn, void *ctx, const char *why)
 {
     struct call *call = call_new(net, NULL, 0, fn, ctx);
@@ -356,7 +374,8 @@ void kap_rpc_net_reply(struct kap_rpc_net *net, uint64_t number, enum kap_status
     if (!in)
         return;
     in->conn->open_requests--;
-    if (in->conn->close_at_ns) /* The response needs time to leave. */
+    /* Postpone the closing of a redundant connection, so that the response has time to be sent. */
+    if (in->conn->close_at_ns)
         in->conn->close_at_ns = kap_rpc_now_ns() + KAP_RPC_LINGER_NS;
     if (status == KAP_OK && bytes.n <= KAP_RPC_FRAME_BYTES)
         kap_rpc_conn_send(in->conn, KAP_RPC_RESPONSE, KAP_RPC_NONE, in->id, bytes);

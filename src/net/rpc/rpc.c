@@ -1,3 +1,5 @@
+/* Encodes and decodes the frames of RPC between cluster members, and the protobuf messages Hello, with which each side
+ * of a connection identifies itself, and Failure. rpc.h describes the format and the functions. */
 #include "net/rpc/rpc.h"
 
 #include "base/mem.h"
@@ -6,6 +8,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+/* Write and read a big-endian integer of `n` bytes. */
 static void put_be(char *p, uint64_t v, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -44,7 +47,8 @@ int64_t kap_rpc_frame_get(struct kap_str in, struct kap_rpc_frame *ret, struct k
     if (in.n < KAP_RPC_HEADER_BYTES)
         return 0;
     const uint64_t body = get_be(in.p, 4);
-    /* Every version begins with length, version and HELLO, so that versions can be compared at all. */
+    /* Any non-zero frame version is accepted. All versions begin with the length, the version and a hello frame, so
+     * that two releases can always compare their protocol versions. */
     if (body > KAP_RPC_FRAME_BYTES) {
         kap_fail(err, KAP_ELIMIT, "a frame of %llu bytes is over the limit of %d; is this an RPC port?",
                  (unsigned long long)body, KAP_RPC_FRAME_BYTES);
@@ -92,7 +96,8 @@ void kap_rpc_hello_put(struct kap_buf *out, const struct kap_rpc_hello *hello)
     kap_rpc_pack(out, &m.base);
 }
 
-/* It is shown to people: what is no version is left out. */
+/* Copies the sender's release number to `ret`. The text is shown to operators, so `ret` is left unchanged if it has
+ * characters that do not belong in a version. Release 0.1.0 did not send the field. */
 static void copy_program_version(const Kap__Rpc__Hello *m, char ret[KAP_RPC_PROGRAM_BYTES])
 {
     const struct kap_str given = m->program.len ? kap_pb_str(m->program) : KAP_STR("0.1.0");

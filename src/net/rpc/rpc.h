@@ -1,15 +1,18 @@
-/* RPC between members: framing, and the messages of rpc.proto. No I/O here.
+/* The wire format of RPC between cluster members: frames, and the protobuf messages Hello and Failure of rpc.proto,
+ * which every connection uses. The RPC service (net.h) does the I/O. These functions have no state and are thread-safe.
+ * A *_put() function encodes, and a *_get() function decodes.
  *
  * A frame is a header of 16 bytes, big-endian, and a body:
  *   0  length of the body       u32, at most KAP_RPC_FRAME_BYTES
  *   4  frame version            u8, KAP_RPC_VERSION
  *   5  type                     u8, enum kap_rpc_type
  *   6  channel                  u16, enum kap_rpc_channel
- *   8  request ID               u64, 0 where there is none; chosen by the caller
- * Both sides begin with HELLO (message Hello), which has the range of protocols they speak; no common one ends
- * the connection with a reason. Types and channels that a side does not know: a request is answered with an
- * error, a message is ignored; unknown fields are skipped, as protobuf does. Ownership: frames borrow from
- * the bytes given. Threads: pure functions. */
+ *   8  request ID               u64, chosen by the caller; 0 if there is none
+ *
+ * Both sides begin with a hello frame, which identifies the sender and has the range of protocol versions that it
+ * supports. If the ranges do not overlap, the connection is closed with a reason. For compatibility, a request on an
+ * unknown channel gets an error response, while a message on an unknown channel, an unknown frame type and unknown
+ * protobuf fields are ignored. */
 #ifndef KAP_NET_RPC_RPC_H
 #define KAP_NET_RPC_RPC_H
 
@@ -18,7 +21,7 @@
 #include "base/uuid.h"
 #include "net/rpc/tls.h"
 
-enum { KAP_IP_BYTES = 46 }; /* an IP address as text, and its end */
+enum { KAP_IP_BYTES = 46 }; /* Buffer size for an IP address as text, including the NUL. */
 
 /* The version of the protocol between members, which is the meaning of all messages. A released version never
  * changes. A change that members of the last release would misread gets the next number; kap_rpc_net_version()
@@ -26,75 +29,111 @@ enum { KAP_IP_BYTES = 46 }; /* an IP address as text, and its end */
  *   1 to 5  Kapacitor 0.1.0 to 0.3.0, whose members are refused
  *   6       Kapacitor 0.4.0 */
 enum { KAP_RPC_PROTOCOL_MIN = 6, KAP_RPC_PROTOCOL_MAX = 6 };
-/* The format of frames. */
+/* The version of the frame format, the size of a header, and the largest size of a body. */
 enum { KAP_RPC_VERSION = 1, KAP_RPC_HEADER_BYTES = 16, KAP_RPC_FRAME_BYTES = 32 << 20 };
+
+/* Buffer size for a release number such as "0.4.0". */
 enum { KAP_RPC_PROGRAM_BYTES = 32 };
 
-/* What to do with a peer that says hello. */
+/* How the sender of a hello is treated. */
 enum kap_rpc_welcome {
-    KAP_WELCOME_MEMBER,   /* exchanges catalog and events */
-    KAP_WELCOME_STRANGER, /* only calls on KAP_RPC_MEMBER (an add) are answered */
-    KAP_WELCOME_REMOVED,  /* a former member of our cluster: gets the message about its removal, nothing else */
-    KAP_WELCOME_REFUSED,  /* claims to be a member and shows another key */
+    /* A member of our cluster, which may use all channels. */
+    KAP_WELCOME_MEMBER,
+    /* Not a member. It may only make calls on KAP_RPC_MEMBER, for example to add this server to its cluster. */
+    KAP_WELCOME_STRANGER,
+    /* A member that was removed from our cluster. It is notified of its removal, and its calls are refused. */
+    KAP_WELCOME_REMOVED,
+    /* The sender claims the ID of a member but has another key, so the connection is closed. */
+    KAP_WELCOME_REFUSED,
 };
 
 enum kap_rpc_type {
+    /* Identifies the sender. The body is a Hello message. */
     KAP_RPC_HELLO = 1,
-    KAP_RPC_MESSAGE, /* one-way */
+    /* A one-way message, which gets no response. */
+    KAP_RPC_MESSAGE,
+    /* Starts a call. A response or error with the same request ID ends it. */
     KAP_RPC_REQUEST,
     KAP_RPC_RESPONSE,
-    KAP_RPC_ERROR, /* answer to a request: message Failure */
+    /* A request has failed. The body is a Failure message. */
+    KAP_RPC_ERROR,
+    /* Checks an idle connection. The receiver responds with a pong. */
     KAP_RPC_PING,
     KAP_RPC_PONG,
-    KAP_RPC_GOODBYE, /* the sender closes: message Failure says why */
+    /* The sender closes the connection. The body is a Failure message with the reason. */
+    KAP_RPC_GOODBYE,
 };
 
+/* The subsystem that handles a message or request, and so the format of its body. */
 enum kap_rpc_channel {
+    /* For frames that are neither messages nor requests. */
     KAP_RPC_NONE,
-    KAP_RPC_MEMBER,  /* add, remove: message MemberCall */
-    KAP_RPC_CATALOG, /* message CatalogMessage */
-    /* (3 belongs to version 1) what the daemon asks other members: status, states of tasks; opaque here */
+    /* Calls that add and remove members (MemberCall in rpc.proto). */
+    KAP_RPC_MEMBER,
+    /* Messages that replicate definitions such as tasks and handlers (CatalogMessage). */
+    KAP_RPC_CATALOG,
+    /* All other calls between members, for example for the status and state of tasks (PeerCall). Channel 3 was used
+     * only by protocol version 1. */
     KAP_RPC_DAEMON = 4,
-    KAP_RPC_REPLOG, /* see protocol/replicated_log/replog.h; opaque here */
+    /* Messages of the replicated log, in the format of protocol/replicated_log/replog.h. */
+    KAP_RPC_REPLOG,
+    /* One more than the highest channel. */
     KAP_RPC_CHANNELS,
 };
 
 struct kap_rpc_frame {
     uint8_t version;
-    uint8_t type;     /* may be one that we do not know */
-    uint16_t channel; /* likewise */
+    uint8_t type;     /* An enum kap_rpc_type, or an unknown value from a newer release. */
+    uint16_t channel; /* An enum kap_rpc_channel, or an unknown value from a newer release. */
     uint64_t id;
     struct kap_str body;
 };
 
+/* Writes the header of a frame whose body has `body_bytes` bytes. */
 void kap_rpc_header_put(char header[KAP_RPC_HEADER_BYTES], enum kap_rpc_type type, enum kap_rpc_channel channel,
                         uint64_t id, size_t body_bytes);
+/* Appends a whole frame to `out`. */
 void kap_rpc_frame_put(struct kap_buf *out, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
                        struct kap_str body);
-/* Takes the first frame off `in`. Returns its whole size, 0 when it is not complete yet, -1 when it cannot
- * become one (err). */
+/* Parses the frame at the start of `in`; its body borrows from `in`. Returns the size of the frame with its header, 0
+ * if it is incomplete, or -1 with `err` set if the bytes cannot be a frame. */
 int64_t kap_rpc_frame_get(struct kap_str in, struct kap_rpc_frame *ret, struct kap_error *err);
 
+/* The contents of a hello frame, which describe its sender. */
 struct kap_rpc_hello {
     kap_uuid member_id, cluster_id;
-    uint32_t version_min, version_max;   /* of the protocol */
-    char program[KAP_RPC_PROGRAM_BYTES]; /* the version of its program: "0.2.0" */
-    uint64_t zone_hash;                  /* see kap_tz_hash_local(); 0: it does not say */
+    /* The range of protocol versions that the sender supports. */
+    uint32_t version_min, version_max;
+    /* The sender's release, such as "0.2.0". */
+    char program[KAP_RPC_PROGRAM_BYTES];
+    /* Hash of the sender's time zone (kap_tz_hash_local()), or 0 if it was not sent. */
+    uint64_t zone_hash;
     char rpc_address[256];
-    char peer_ip[KAP_IP_BYTES]; /* where the sender's socket has the receiver; "": it does not say */
-    uint64_t boot_id;           /* differs from process to process */
-    bool is_one_call;           /* the connection is for one call, no link */
-    char key[KAP_KEY_BYTES];    /* not on the wire: the public key that the connection proved; key_n 0: none */
+    /* The receiver's IP address as the sender's socket sees it, or "" if it was not sent. */
+    char peer_ip[KAP_IP_BYTES];
+    /* A random number of the sender's process, which reveals a restart. */
+    uint64_t boot_id;
+    /* The connection is for a single call, and must not become the lasting connection between two members. */
+    bool is_one_call;
+    /* The sender's public key, which comes from the TLS handshake and is not in the frame. `key_n` is 0 if there is
+     * none. */
+    char key[KAP_KEY_BYTES];
     size_t key_n;
 };
+
+/* Encode and decode the body of a hello frame. Decoding returns KAP_EINVAL if the body is damaged, or has invalid IDs,
+ * addresses or versions. */
 void kap_rpc_hello_put(struct kap_buf *out, const struct kap_rpc_hello *hello);
 enum kap_status kap_rpc_hello_get(struct kap_str body, struct kap_rpc_hello *ret, struct kap_error *err);
-/* The latest protocol that its sender and this program support; 0: there is none. */
+/* Returns the latest protocol version that both the sender of `hello` and this program support, or 0 if there is
+ * none. */
 uint32_t kap_rpc_common_protocol(const struct kap_rpc_hello *hello);
-/* Returns a static text that tells the operator what to do about a refused member whose latest protocol is `version_max`. */
+/* Returns a static text that tells the operator what to do about a refused member whose latest protocol is
+ * `version_max`. */
 const char *kap_rpc_get_upgrade_advice(uint32_t version_max);
+/* Appends a Failure message, the body of an error or goodbye frame. */
 void kap_rpc_failure_put(struct kap_buf *out, enum kap_status status, const char *text);
-/* Sets *err from a Failure and returns its status (never KAP_OK). */
+/* Sets `*err` from a Failure message, and returns its status, which is never KAP_OK. */
 enum kap_status kap_rpc_failure_get(struct kap_str body, struct kap_error *err);
 
 #endif

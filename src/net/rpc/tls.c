@@ -1,3 +1,7 @@
+/* Implements TLS 1.3 for the RPC connections between cluster members with OpenSSL; tls.h describes the functions. A
+ * member either has its own key pair in a self-signed certificate, and is identified by the public key, or has a
+ * certificate from the operator's CA. OpenSSL never touches a socket here: a custom BIO reads and writes the caller's
+ * buffers. */
 #include "net/rpc/tls.h"
 
 #include "base/files.h"
@@ -13,24 +17,32 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The maximum plain text in a TLS record, the size of a SHA-256, the part of it that is a fingerprint, and the validity
+ * of a self-signed certificate. */
 enum { RECORD_BYTES = 16384, DIGEST_BYTES = 32, FINGERPRINT_RAW_BYTES = 16, CERTIFICATE_DAYS = 36500 };
 
 struct kap_tls {
     SSL_CTX *ctx;
+    /* Our public key as SubjectPublicKeyInfo. */
     char key[KAP_KEY_BYTES];
-    size_t key_n; /* 0: a CA vouches */
+    /* Length of `key`, or 0 if the credentials come from a CA. */
+    size_t key_n;
 };
 
 struct kap_tls_stream {
     SSL *ssl;
-    struct kap_str received; /* during a call: what OpenSSL has not read yet.. */
-    struct kap_buf *wire;    /* ..and where it appends what is to be sent */
+    /* The received bytes that OpenSSL has not read yet. Valid only during a call. */
+    struct kap_str received;
+    /* The buffer to which OpenSSL appends the bytes to send. Valid only during a call. */
+    struct kap_buf *wire;
+    /* `is_self_signed` says that no CA is used, and `is_ready` that the handshake is complete. */
     bool is_self_signed, is_ready;
+    /* The peer's public key, if certificates are self-signed. */
     char peer_key[KAP_KEY_BYTES];
     size_t peer_key_n;
 };
 
-/* ---- fingerprints ---- */
+/* --- Fingerprints --- */
 
 const char *kap_key_fingerprint(struct kap_str key, char out[KAP_FINGERPRINT_BYTES])
 {
@@ -62,9 +74,9 @@ bool kap_key_has_fingerprint(struct kap_str key, struct kap_str fingerprint)
     return own[0] != '\0' && *at == '\0';
 }
 
-/* ---- errors ---- */
+/* --- Errors --- */
 
-/* The first thing that OpenSSL complained about. */
+/* Returns the text of the oldest error in OpenSSL's error queue. */
 static const char *get_ssl_reason(void)
 {
     const unsigned long code = ERR_peek_error();
@@ -72,6 +84,7 @@ static const char *get_ssl_reason(void)
     return text ? text : "no reason given";
 }
 
+/* Sets `err` to `what` and OpenSSL's reason, clears OpenSSL's error queue, and returns `status`. */
 static enum kap_status fail_ssl(struct kap_error *err, enum kap_status status, const char *what)
 {
     kap_fail(err, status, "%s: %s", what, get_ssl_reason());
@@ -79,11 +92,11 @@ static enum kap_status fail_ssl(struct kap_error *err, enum kap_status status, c
     return status;
 }
 
-/* ---- the own key pair ---- */
+/* --- This member's key pair --- */
 
 static enum kap_status write_key(const char *path, const EVP_PKEY *key, struct kap_error *err)
 {
-    BIO *pem = BIO_new(BIO_s_secmem()); /* It clears the key when it is freed. */
+    BIO *pem = BIO_new(BIO_s_secmem()); /* A secure memory BIO wipes the key when it is freed. */
     char *text = NULL;
     const long n = pem && PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL) == 1
                        ? BIO_get_mem_data(pem, &text)
@@ -94,6 +107,7 @@ static enum kap_status write_key(const char *path, const EVP_PKEY *key, struct k
     return status;
 }
 
+/* Generates an Ed25519 key pair and stores it in the file `path`. */
 static enum kap_status make_key(const char *path, EVP_PKEY **ret, struct kap_error *err)
 {
     EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
@@ -107,6 +121,8 @@ static enum kap_status make_key(const char *path, EVP_PKEY **ret, struct kap_err
     return status;
 }
 
+/* Loads the key pair from `path`. Returns KAP_ENOTFOUND if there is no such file. Refuses a file to which other users
+ * have access. */
 static enum kap_status read_key(const char *path, EVP_PKEY **ret, struct kap_error *err)
 {
     struct stat st;
@@ -156,7 +172,8 @@ enum kap_status kap_tls_read_public_key(const char *path, struct kap_buf *ret)
     return n > 0 ? KAP_OK : KAP_EINVAL;
 }
 
-/* Only the key in it counts; the rest is what TLS wants to see. */
+/* Returns a new self-signed certificate for `key`, or NULL on failure. Peers use only the key in it, and the other
+ * fields are there because TLS requires them. */
 static X509 *make_self_signed_cert(EVP_PKEY *key, const char *name)
 {
     X509 *cert = X509_new();
@@ -174,7 +191,7 @@ static X509 *make_self_signed_cert(EVP_PKEY *key, const char *name)
     return NULL;
 }
 
-/* The SubjectPublicKeyInfo of a certificate; 0 when it is longer than what we keep. */
+/* Copies the certificate's public key to `out` as SubjectPublicKeyInfo. Returns its length, or 0 if it does not fit. */
 static size_t extract_public_key(const X509 *cert, char out[KAP_KEY_BYTES])
 {
     unsigned char *der = NULL;
@@ -186,9 +203,10 @@ static size_t extract_public_key(const X509 *cert, char out[KAP_KEY_BYTES])
     return kept;
 }
 
-/* ---- credentials ---- */
+/* --- Credentials --- */
 
-/* With own keys every certificate is as good as its key, which the handshake itself checks. */
+/* Replaces OpenSSL's chain verification for self-signed certificates, and accepts any that has an Ed25519 or EC key.
+ * The handshake itself proves that the peer has the private key, and the caller decides whether it trusts that key. */
 static int verify_key_type(X509_STORE_CTX *store, void *arg)
 {
     (void)arg;
@@ -200,6 +218,7 @@ static int verify_key_type(X509_STORE_CTX *store, void *arg)
     return ok;
 }
 
+/* Creates credentials with the settings that both kinds share, but without a certificate. Returns NULL on failure. */
 static struct kap_tls *new_tls(struct kap_error *err)
 {
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
@@ -241,6 +260,7 @@ enum kap_status kap_tls_new_self_signed(const char *path, const char *name, stru
     return status;
 }
 
+/* Reports that OpenSSL could not load the file that the configuration option `option` names. */
 static enum kap_status fail_file(struct kap_error *err, const char *option, const char *path)
 {
     kap_fail(err, KAP_EINVAL, "%s %s: %s", option, path, get_ssl_reason());
@@ -265,7 +285,7 @@ enum kap_status kap_tls_new_with_ca(const char *ca, const char *certificate, con
         kap_tls_free(tls);
         return status;
     }
-    /* The same certificate serves both sides of a connection, whatever it is marked for. */
+    /* A member uses one certificate both as client and as server, so the purpose in certificates is not checked. */
     SSL_CTX_set_purpose(tls->ctx, X509_PURPOSE_ANY);
     *ret = tls;
     return KAP_OK;
@@ -281,7 +301,7 @@ void kap_tls_free(struct kap_tls *tls)
 
 void kap_tls_replace(struct kap_tls *tls, struct kap_tls *fresh)
 {
-    SSL_CTX_free(tls->ctx); /* each stream has a reference */
+    SSL_CTX_free(tls->ctx); /* Each open stream has its own reference to the context. */
     *tls = *fresh;
     kap_free(fresh);
 }
@@ -296,9 +316,10 @@ struct kap_str kap_tls_key(const struct kap_tls *tls)
     return kap_strn(tls->key, tls->key_n);
 }
 
-/* ---- streams ---- */
+/* --- Streams --- */
 
-/* OpenSSL reads and writes the caller's buffers. Its own memory BIO would copy and clear all data once more. */
+/* The read method of our BIO, which reads straight from the caller's buffer. OpenSSL's memory BIO would copy and clear
+ * all data once more. */
 static int read_received(BIO *bio, char *to, size_t most, size_t *ret_n)
 {
     struct kap_tls_stream *s = BIO_get_data(bio);
@@ -313,6 +334,7 @@ static int read_received(BIO *bio, char *to, size_t most, size_t *ret_n)
     return 1;
 }
 
+/* The write method of our BIO, which appends to the caller's buffer. */
 static int write_wire(BIO *bio, const char *bytes, size_t n, size_t *ret_n)
 {
     const struct kap_tls_stream *s = BIO_get_data(bio);
@@ -321,6 +343,7 @@ static int write_wire(BIO *bio, const char *bytes, size_t n, size_t *ret_n)
     return 1;
 }
 
+/* The control method of our BIO. A flush succeeds, and all other commands are unsupported. */
 static long handle_bio_control(BIO *bio, int command, long number, void *pointer)
 {
     return command == BIO_CTRL_FLUSH;
@@ -332,7 +355,7 @@ static void make_buffers_method(void)
 {
     buffers_method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "buffers");
     if (!buffers_method)
-        abort(); /* out of memory, as kap_alloc() */
+        abort(); /* Out of memory, on which kap_alloc() aborts too. */
     BIO_meth_set_read_ex(buffers_method, read_received);
     BIO_meth_set_write_ex(buffers_method, write_wire);
     BIO_meth_set_ctrl(buffers_method, handle_bio_control);
@@ -347,7 +370,7 @@ struct kap_tls_stream *kap_tls_stream_new(struct kap_tls *tls, bool dialled)
     s->ssl = SSL_new(tls->ctx);
     BIO *bio = BIO_new(buffers_method);
     if (!s->ssl || !bio)
-        abort(); /* out of memory, as kap_alloc() */
+        abort(); /* Out of memory, on which kap_alloc() aborts too. */
     BIO_set_data(bio, s);
     BIO_set_init(bio, 1);
     SSL_set_bio(s->ssl, bio, bio);
@@ -366,6 +389,7 @@ void kap_tls_stream_free(struct kap_tls_stream *s)
     kap_free(s);
 }
 
+/* Turns OpenSSL's error into `err`, and says which side refused the other's certificate if that is the cause. */
 static enum kap_status fail_stream(struct kap_tls_stream *s, struct kap_error *err)
 {
     const long verdict = SSL_get_verify_result(s->ssl);
@@ -383,6 +407,8 @@ static enum kap_status fail_stream(struct kap_tls_stream *s, struct kap_error *e
     return fail_ssl(err, KAP_EINVAL, "TLS");
 }
 
+/* Continues the handshake. When it is complete, stores the peer's key and sets `is_ready`. Also returns KAP_OK if more
+ * bytes are needed. */
 static enum kap_status continue_handshake(struct kap_tls_stream *s, struct kap_error *err)
 {
     const int done = SSL_do_handshake(s->ssl);
@@ -397,6 +423,7 @@ static enum kap_status continue_handshake(struct kap_tls_stream *s, struct kap_e
     return KAP_OK;
 }
 
+/* Decrypts all complete records that were received, and appends their contents to `plain`. */
 static enum kap_status read_plain(struct kap_tls_stream *s, struct kap_buf *plain, struct kap_error *err)
 {
     for (;;) {
@@ -412,7 +439,7 @@ static enum kap_status read_plain(struct kap_tls_stream *s, struct kap_buf *plai
         }
         switch (SSL_get_error(s->ssl, ok)) {
         case SSL_ERROR_WANT_READ:
-        case SSL_ERROR_ZERO_RETURN: /* the end of the connection says the same */ return KAP_OK;
+        case SSL_ERROR_ZERO_RETURN: /* The socket's EOF will report the close. */ return KAP_OK;
         default: return fail_stream(s, err);
         }
     }

@@ -1,3 +1,7 @@
+/* The core of the catalog, the replicated store of definitions: its entries, local and remote changes, the results of
+ * stores, and the collection of tombstones. catalog.h explains the design and its terms, and catalog_sync.c exchanges
+ * the messages. A change is visible at once, but enters the digests and is sent to other members only when it is
+ * durable. Until then it can be undone. */
 #include "protocol/catalog/catalog_impl.h"
 
 #include <stdlib.h>
@@ -22,8 +26,10 @@ const char *kap_catalog_kind_name(enum kap_catalog_kind kind)
     return kind < KAP_CATALOG_KINDS ? names[kind] : "unknown";
 }
 
-/* ---- entries ---- */
+/* --- Entries --- */
 
+/* Returns the hash that a version contributes to the digests. It is never 0. The blob is left out, as stamp and origin
+ * identify the version. */
 static uint64_t hash_version(const struct kap_catalog_entry *e)
 {
     const uint64_t fixed[3] = { e->stamp, (uint64_t)e->kind, e->deleted };
@@ -42,6 +48,7 @@ struct entry *catalog_find(const struct kap_catalog *c, unsigned kind, struct ka
     return kind < KAP_CATALOG_KINDS ? kap_map_get(c->kinds[kind], id) : NULL;
 }
 
+/* Replaces the owned string `to` by a copy of `s`, which may point into it. */
 static void set_str(struct kap_str *to, struct kap_str s)
 {
     const struct kap_str copy = { kap_strndup(s.p ? s.p : "", s.n), s.n };
@@ -49,6 +56,7 @@ static void set_str(struct kap_str *to, struct kap_str s)
     *to = copy;
 }
 
+/* Replaces the entry's contribution to the digests by `hash`; 0 removes it. */
 static void set_durable_hash(struct kap_catalog *c, struct entry *e, uint64_t hash)
 {
     c->digest ^= e->durable_hash ^ hash;
@@ -85,6 +93,7 @@ static void entry_free(struct kap_catalog *c, struct entry *e)
     kap_free(e);
 }
 
+/* Removes an entry from the store and from memory, without a tombstone. */
 static void entry_forget(struct kap_catalog *c, struct entry *e)
 {
     c->io.forget(c->io.ctx, e->e.kind, e->e.id);
@@ -92,7 +101,7 @@ static void entry_forget(struct kap_catalog *c, struct entry *e)
     entry_free(c, e);
 }
 
-/* Its number, in our own count. */
+/* Counts a durable change, and returns its sequence number. Peers that have agreed so far begin to lag. */
 static uint64_t count_durable_change(struct kap_catalog *c)
 {
     for (size_t i = 0; i < c->npeers; i++)
@@ -101,6 +110,7 @@ static uint64_t count_durable_change(struct kap_catalog *c)
     return ++c->durable_seq;
 }
 
+/* Adds the current version of an entry to the digests, and sends it to the other members if it needs a push. */
 static void mark_durable(struct kap_catalog *c, struct entry *e)
 {
     e->token = 0;
@@ -112,6 +122,7 @@ static void mark_durable(struct kap_catalog *c, struct entry *e)
     e->needs_push = false;
 }
 
+/* Records the state of an entry before a local change. `e` is NULL if the entry does not exist yet. */
 static struct undo_record *undo_record_new(const struct entry *e)
 {
     struct undo_record *was = KAP_NEW(struct undo_record);
@@ -138,7 +149,7 @@ static void undo_record_free(struct undo_record *was)
     kap_free(was);
 }
 
-/* Takes `earlier`. */
+/* Begins to store the current version of an entry. Takes ownership of `undo`, which may be NULL. */
 static void store_change(struct kap_catalog *c, struct entry *e, uint64_t user_token, struct undo_record *undo)
 {
     const uint64_t token = ++c->last_token;
@@ -152,14 +163,16 @@ static void store_change(struct kap_catalog *c, struct entry *e, uint64_t user_t
     };
     c->io.store(c->io.ctx, &e->e, token);
     if (c->config.faults.no_durable_gate)
-        mark_durable(c, e); /* as if it were */
+        mark_durable(c, e); /* Injected fault: does not wait for the store. */
 }
 
+/* Stores an entry for which no caller waits, so a failure is retried. */
 static void entry_store(struct kap_catalog *c, struct entry *e)
 {
     store_change(c, e, 0, NULL);
 }
 
+/* Copies the version `to` into an entry, in memory only. */
 static void entry_set(struct kap_catalog *c, struct entry *e, const struct kap_catalog_entry *to)
 {
     set_str(&e->e.blob, to->deleted ? KAP_STR("") : to->blob);
@@ -185,7 +198,7 @@ void catalog_discard(struct kap_catalog *c, struct kap_str member, struct entry 
     entry_forget(c, e);
 }
 
-/* ---- life ---- */
+/* --- Creation and loading --- */
 
 struct kap_catalog *kap_catalog_new(const struct kap_catalog_config *config, const struct kap_catalog_io *io)
 {
@@ -241,13 +254,13 @@ void kap_catalog_load(struct kap_catalog *c, const struct kap_catalog_entry *fro
         c->hlc.last = from->stamp;
 }
 
-/* A tombstone at or below the watermark was collected everywhere; a crash came between keeping the watermark and
- * forgetting the tombstone. */
+/* Loaded tombstones at or below the watermark are dropped, as all members have collected them. They exist if a crash
+ * came between storing the watermark and removing them from the store. */
 void kap_catalog_load_watermark(struct kap_catalog *c, uint64_t watermark)
 {
     c->watermark = watermark;
-    c->is_new = watermark == 0; /* killed before it had agreed with another member, or known what they have collected */
-    c->hlc.last = KAP_MAX(c->hlc.last, watermark); /* what is changed from now on comes after all that was collected */
+    c->is_new = watermark == 0; /* The member has not yet agreed with another one, or learned a watermark. */
+    c->hlc.last = KAP_MAX(c->hlc.last, watermark); /* New changes must be later than all collected tombstones. */
     for (int k = 0; k < KAP_CATALOG_MEMBER; k++) {
         size_t i = 0;
         void *p;
@@ -261,7 +274,7 @@ void kap_catalog_load_watermark(struct kap_catalog *c, uint64_t watermark)
     }
 }
 
-/* ---- changes ---- */
+/* --- Changes --- */
 
 void catalog_report(struct kap_catalog *c, enum kap_catalog_notice_kind kind, struct kap_str member, const char *text)
 {
@@ -269,6 +282,7 @@ void catalog_report(struct kap_catalog *c, enum kap_catalog_notice_kind kind, st
     c->io.notice(c->io.ctx, &n);
 }
 
+/* Checks that an entry has a valid kind and ID, and is within the catalog's limits. */
 static enum kap_status check_entry(const struct kap_catalog *c, unsigned kind, struct kap_str id, struct kap_str blob,
                                    struct kap_error *err)
 {
@@ -285,6 +299,7 @@ static enum kap_status check_entry(const struct kap_catalog *c, unsigned kind, s
     return KAP_OK;
 }
 
+/* Makes a local change: stamps the version `to`, applies it, begins to store it and reports it. */
 static void change_locally(struct kap_catalog *c, struct kap_catalog_entry *to, uint64_t token)
 {
     to->stamp = kap_hlc_now(&c->hlc, catalog_median_wall(c));
@@ -357,12 +372,14 @@ static void report_conflict(struct kap_catalog *c, struct kap_str member, const 
     c->io.notice(c->io.ctx, &n);
 }
 
-/* Of that age all tombstones were collected, from all members. */
+/* Returns true if the stamp of `e` is so old that all members have collected the tombstones of that time. */
 static bool is_under_watermark(const struct kap_catalog *c, const struct kap_catalog_entry *e)
 {
     return e->stamp <= c->watermark && e->kind != KAP_CATALOG_MEMBER;
 }
 
+/* Returns true if our foreign version of an entry must win against the version of the cluster to which we were
+ * added. */
 static bool should_keep_own(const struct kap_catalog *c, const struct kap_catalog_entry *mine,
                             const struct kap_catalog_entry *theirs)
 {
@@ -370,7 +387,8 @@ static bool should_keep_own(const struct kap_catalog *c, const struct kap_catalo
            (c->config.should_keep_own && c->config.should_keep_own(c->io.ctx, mine, theirs));
 }
 
-/* This member has brought its version along, and the author of the other one has not seen it. */
+/* Returns true if replacing `mine` by `theirs` is a conflict: this member had its version before it was added, and the
+ * author of the other version has not seen it. */
 static bool is_contested(const struct kap_catalog *c, const struct kap_catalog_entry *mine,
                          const struct kap_catalog_entry *theirs)
 {
@@ -394,8 +412,8 @@ void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct ka
     struct entry *e = catalog_find(c, from->kind, from->id);
     if (e && !catalog_is_newer(from->stamp, from->origin, e->e.stamp, e->e.origin))
         return;
-    /* A late message may contain an entry that was deleted since. If the entry still exists, the peer sends it
-     * again when it knows the watermark. */
+    /* A delayed message may contain an entry that was deleted since, and whose tombstone is collected. If the entry
+     * still exists, the peer sends it again when it knows the watermark. */
     const bool is_unknown = !e || e->e.stamp <= FOREIGN_STAMP;
     if (is_unknown && is_under_watermark(c, from) && (from->deleted || watermark < c->watermark))
         return;
@@ -408,7 +426,8 @@ void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct ka
         return;
     }
     struct kap_catalog_entry restamped = *from;
-    /* by a clock that is far behind; no member would keep the tombstone */
+    /* A clock that is far behind has stamped this deletion at or below the watermark. No member would keep such a
+     * tombstone, so it gets a new stamp. */
     if (from->deleted && is_under_watermark(c, from)) {
         restamped.stamp = kap_hlc_now(&c->hlc, catalog_median_wall(c));
         restamped.origin = c->config.self;
@@ -427,10 +446,11 @@ void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct ka
         c->io.changed(c->io.ctx, &e->e, false);
 }
 
-/* ---- durability ---- */
+/* --- Results of stores --- */
 
-/* No other member has seen the change, because only durable versions are sent. So the entry may return to an older
- * stamp. A version that was ignored meanwhile as older than the change shows in the next digest. */
+/* Reverts a local change that the store has refused. The entry may return to an older stamp, because only durable
+ * versions are sent, so no other member has seen the change. If a remote version was ignored meanwhile as older than
+ * the change, the next comparison of digests finds it. */
 static void undo_change(struct kap_catalog *c, struct entry *e, const struct undo_record *was)
 {
     entry_set(c, e, &was->e);
@@ -445,8 +465,9 @@ static void undo_change(struct kap_catalog *c, struct entry *e, const struct und
         entry_forget(c, e);
 }
 
-/* A refused change has been replaced by a later one. If that is refused too, the entry returns to what it was before
- * both. `from` is the position of the first store after the refused one. */
+/* Moves the undo record of a refused change to the next pending store of the same entry. If that is refused too, the
+ * entry returns to its state before both changes. `from` is the index of the first pending store after the refused
+ * one. */
 static void pass_on_undo_record(struct kap_catalog *c, struct pending_store *refused, size_t from)
 {
     while (from < c->nstores && c->stores[from].entry != refused->entry)
@@ -457,8 +478,9 @@ static void pass_on_undo_record(struct kap_catalog *c, struct pending_store *ref
     c->stores[from].undo = KAP_STEAL(refused->undo);
 }
 
-/* People must be able to acknowledge and silence alerts on a full disk. Such a change is sent to the other members after each
- * failed attempt to store it. Digests do not contain it, so no tombstone is collected on its word. */
+/* Returns true if a change of this entry stays in effect although it cannot be stored. People must be able to
+ * acknowledge and silence alerts on a full disk. Such a change is sent to the other members after each failed store.
+ * Digests do not contain it, so it cannot cause a tombstone to be collected. */
 static bool survives_failed_store(const struct entry *e)
 {
     return e->e.kind == KAP_CATALOG_SILENCE;
@@ -475,7 +497,8 @@ void kap_catalog_store_done(struct kap_catalog *c, uint64_t token, bool ok)
     memmove(&c->stores[i], &c->stores[i + 1], (c->nstores - i - 1) * sizeof s);
     c->nstores--;
     c->failed_stores -= s.is_retry;
-    const bool is_latest = s.entry && s.entry->token == token; /* else a later version is on its way */
+    /* False if a later version of the entry is being stored. */
+    const bool is_latest = s.entry && s.entry->token == token;
     const bool survives_failure = s.entry && survives_failed_store(s.entry);
     if (is_latest && ok) {
         mark_durable(c, s.entry);
@@ -497,6 +520,7 @@ void kap_catalog_store_done(struct kap_catalog *c, uint64_t token, bool ok)
         catalog_send_due_digests(c);
 }
 
+/* Returns the time of the earliest retry of a failed store, or INT64_MAX. */
 static int64_t find_next_retry(const struct kap_catalog *c)
 {
     int64_t at = INT64_MAX;
@@ -530,7 +554,7 @@ void kap_catalog_tick(struct kap_catalog *c)
     catalog_sync_tick(c, now);
 }
 
-/* ---- tombstones ---- */
+/* --- Tombstones and the watermark --- */
 
 void catalog_raise_watermark(struct kap_catalog *c, uint64_t watermark)
 {
@@ -553,9 +577,9 @@ void catalog_raise_watermark(struct kap_catalog *c, uint64_t watermark)
     }
 }
 
-/* Changes that a member made after it was added and before it was connected get a stamp above everything that the
- * others have collected, however far its clock was behind. The stamp is below their later changes, as they may have
- * known of its own. */
+/* Moves the changes that this member made between its addition and its first contact to just above the cluster's
+ * watermark. Otherwise the others would ignore them if its clock was far behind. The new stamp is still below the
+ * others' later changes, which may have been made with knowledge of ours. */
 static void restamp_own_changes(struct kap_catalog *c, uint64_t watermark)
 {
     c->hlc.last = KAP_MAX(c->hlc.last, watermark + 1);
@@ -563,7 +587,7 @@ static void restamp_own_changes(struct kap_catalog *c, uint64_t watermark)
         size_t i = 0;
         void *p;
         if (k == KAP_CATALOG_MEMBER || k == KAP_CATALOG_KEYRING)
-            continue; /* neither is collected */
+            continue; /* The watermark does not apply to these kinds. */
         while (kap_map_next(c->kinds[k], &i, NULL, &p)) {
             struct entry *e = p;
             if (e->e.stamp <= FOREIGN_STAMP || e->e.stamp > watermark || !kap_str_eq(e->e.origin, c->config.self))
@@ -575,7 +599,8 @@ static void restamp_own_changes(struct kap_catalog *c, uint64_t watermark)
     }
 }
 
-/* Kept as a watermark below all stamps: what it changed while it was new is known from here on, and keeps its age. */
+/* The agreement is stored as a watermark below all stamps, so that the member is not new after a restart. The others
+ * know its changes from here on, so these keep their stamps. */
 void catalog_note_agreement(struct kap_catalog *c)
 {
     if (c->is_new)
@@ -598,7 +623,7 @@ bool catalog_adopt_watermark(struct kap_catalog *c, uint64_t watermark)
     return true;
 }
 
-/* Everything up to the returned stamp has been seen, durable, at every listed member. */
+/* Returns the stamp up to which tombstones may be collected, because every listed member has all of them durably. */
 static uint64_t find_collectable_stamp(const struct kap_catalog *c)
 {
     uint64_t seen = c->durable_seq;
@@ -621,7 +646,8 @@ static uint64_t find_collectable_stamp(const struct kap_catalog *c)
                 first_unacknowledged = KAP_MIN(first_unacknowledged, e->e.stamp);
         }
     }
-    for (size_t i = 0; i < c->nstores; i++) { /* these tombstones return if the store refuses the change */
+    /* These tombstones return if the store refuses the change that replaced them. */
+    for (size_t i = 0; i < c->nstores; i++) {
         const struct undo_record *was = c->stores[i].undo;
         if (was && was->existed && was->e.deleted)
             first_unacknowledged = KAP_MIN(first_unacknowledged, was->e.stamp);
@@ -629,7 +655,8 @@ static uint64_t find_collectable_stamp(const struct kap_catalog *c)
     return KAP_MIN(acknowledged, first_unacknowledged - 1);
 }
 
-/* The member entries count too: at a start they are known before kap_catalog_set_members() is called. */
+/* The catalog's own member entries are checked besides the peers, because at a start they are loaded before
+ * kap_catalog_set_members() is called. */
 bool catalog_must_collect_alone(const struct kap_catalog *c)
 {
     size_t i = 0, member_tombstones = 0;
@@ -654,7 +681,7 @@ void catalog_collect_tombstones(struct kap_catalog *c)
         catalog_raise_watermark(c, find_collectable_stamp(c));
 }
 
-/* ---- being added, being removed ---- */
+/* --- Addition to a cluster, and removal from it --- */
 
 void kap_catalog_rebase(struct kap_catalog *c, struct kap_str cluster)
 {
@@ -706,6 +733,8 @@ void kap_catalog_seed(struct kap_catalog *c, enum kap_catalog_kind kind, struct 
     c->io.changed(c->io.ctx, &e->e, false);
 }
 
+/* Sets the origin of an entry to "<CLUSTER-ID>", by which kap_catalog_rebase() recognizes it if this member is added to
+ * that cluster again. */
 static void mark_inherited(struct kap_catalog *c, struct entry *e, struct kap_str cluster)
 {
     KAP_AUTO_FREE char *origin = kap_asprintf("<%.*s>%s", KAP_STR_ARG(cluster),
@@ -731,7 +760,7 @@ void kap_catalog_detach(struct kap_catalog *c, struct kap_str cluster)
     kap_catalog_set_members(c, NULL, 0);
 }
 
-/* ---- looking ---- */
+/* --- Queries --- */
 
 const struct kap_catalog_entry *kap_catalog_get(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id)
 {

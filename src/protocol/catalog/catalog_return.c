@@ -1,16 +1,22 @@
-/* A member that returns with entries whose tombstones are gone.
- *
- * From a snapshot or a backup: it hears a watermark whose tombstone it has never had, and does not adopt it. So the others ignore
- * its old entries. It discards those that a peer with that watermark lacks, and then adopts it.
- * After its removal: the entries that it has inherited from the cluster get INHERITED_STAMP, and are discarded in the same way. */
+/* Finds the catalog entries that were deleted while this member was away, when the other members have already removed
+ * ("collected") their tombstones. Without this, the member would bring deleted definitions back. The watermark is the
+ * stamp up to which tombstones were collected (catalog.h). A peer is "partial" if it may lack entries that were not
+ * deleted, so only other peers can prove a deletion. There are two cases:
+ * - The member was restored from a snapshot or a backup. It receives a watermark whose tombstone it has never had, and
+ *   does not adopt it, so the others ignore its old entries. It discards those that a peer with that watermark lacks,
+ *   and then adopts the watermark.
+ * - The member was removed and is added again. The entries that it has kept from the cluster get INHERITED_STAMP, and
+ *   are discarded in the same way. */
 #include "protocol/catalog/catalog_impl.h"
 
+/* An iterator over all definitions. It starts as zeros. */
 struct walk {
     int kind;
     size_t i;
 };
 
-/* Members and the key ring are left out, as they are never collected. NULL: the walk has ended. */
+/* Returns the next entry or tombstone, or NULL at the end. It skips members and the gossip keys, which are never
+ * collected. */
 static struct entry *next_definition(const struct kap_catalog *c, struct walk *w)
 {
     for (void *e; w->kind < KAP_CATALOG_KINDS; w->kind++, w->i = 0)
@@ -20,8 +26,9 @@ static struct entry *next_definition(const struct kap_catalog *c, struct walk *w
     return NULL;
 }
 
-/* A watermark is the stamp of a tombstone that all members have had, or just below that of another one. If the tombstone was
- * replaced here, the result is wrong, and costs a comparison that discards nothing. */
+/* A watermark is the stamp of a tombstone that all members have had, or one less than the stamp of another tombstone.
+ * So we have missed nothing if we have such a tombstone. If it was replaced here, the result is wrongly true, which
+ * only costs a comparison that discards nothing. */
 bool catalog_has_missed_deletions(const struct kap_catalog *c, uint64_t watermark)
 {
     struct walk w = { 0 };
@@ -33,6 +40,7 @@ bool catalog_has_missed_deletions(const struct kap_catalog *c, uint64_t watermar
     return true;
 }
 
+/* Returns true if we have not adopted this watermark because we have missed deletions. */
 static bool is_missed_watermark(const struct kap_catalog *c, uint64_t watermark)
 {
     return c->watermark < watermark && watermark <= c->missed_watermark;
@@ -62,7 +70,7 @@ void catalog_end_return(struct kap_catalog *c, uint64_t watermark)
     catalog_raise_watermark(c, watermark);
 }
 
-/* If all peers are partial, nobody knows what was deleted, and this member may have the last copy of an entry. */
+/* If all peers are partial, no member knows what was deleted, and this one may have the last copy of an entry. */
 void catalog_keep_if_all_partial(struct kap_catalog *c)
 {
     struct walk w = { 0 };
@@ -75,7 +83,7 @@ void catalog_keep_if_all_partial(struct kap_catalog *c)
     catalog_end_return(c, c->missed_watermark);
 }
 
-/* An entry is foreign until all members have it. Its version stays, so nothing waits for this store. */
+/* The entries keep their versions, so these stores are not tracked, and their results are ignored. */
 void catalog_clear_foreign(struct kap_catalog *c)
 {
     struct walk w = { 0 };

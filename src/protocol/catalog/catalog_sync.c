@@ -1,11 +1,20 @@
-/* How catalogs find out what they lack: digest, buckets, versions, entries. */
+/* The messages by which the catalogs of the members become equal (catalog.h), and the median of the members' clocks,
+ * whose times these messages carry.
+ *
+ * A local change is pushed to all linked peers, which acknowledge it with their digest. A repair finds the changes that
+ * were lost:
+ * 1. A sends its digest, the hash of all its durable entries, and asks B to compare it.
+ * 2. If the digests differ, B sends the digests of its 256 buckets.
+ * 3. A lists the versions in the buckets that differ, without their blobs.
+ * 4. B sends the entries that A lacks, and requests those that it lacks itself.
+ * 5. A sends the requested entries. */
 #include "protocol/catalog/catalog_impl.h"
 
 #include "net/rpc/rpc.pb-c.h"
 #include "net/rpc/wire.h"
 #include <stdlib.h>
 
-/* ---- peers ---- */
+/* --- Peers --- */
 
 static struct peer *peer_find(const struct kap_catalog *c, struct kap_str id)
 {
@@ -15,6 +24,7 @@ static struct peer *peer_find(const struct kap_catalog *c, struct kap_str id)
     return NULL;
 }
 
+/* Returns the peer with this ID, which is created if necessary. */
 static struct peer *peer_find_or_add(struct kap_catalog *c, struct kap_str id)
 {
     struct peer *p = peer_find(c, id);
@@ -30,6 +40,7 @@ static struct peer *peer_find_or_add(struct kap_catalog *c, struct kap_str id)
     return p;
 }
 
+/* Schedules a comparison of digests with a peer, unless an earlier one is scheduled. */
 static void schedule_compare(struct peer *p, int64_t at)
 {
     p->compare_at_ns = p->needs_compare ? KAP_MIN(p->compare_at_ns, at) : at;
@@ -80,9 +91,11 @@ void kap_catalog_set_link(struct kap_catalog *c, struct kap_str member, bool up)
         schedule_compare(p, catalog_now(c));
 }
 
-/* ---- clocks ---- */
+/* --- Clocks --- */
 
-#define CLOCK_TOLERANCE_NS (2 * KAP_S) /* a message may be under way that long */
+/* Smaller differences between clocks are ignored, as a message may take this long. */
+#define CLOCK_TOLERANCE_NS (2 * KAP_S)
+/* Interval at which we check whether our wall clock was set. */
 #define CLOCK_CHECK_NS KAP_S
 
 static int compare_times(const void *a, const void *b)
@@ -91,17 +104,21 @@ static int compare_times(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+/* Returns our wall time minus our monotonic time. The difference changes when the wall clock is set. */
 static int64_t read_own_wall_offset(const struct kap_catalog *c)
 {
     return kap_clock_wall(c->config.clock) - catalog_now(c);
 }
 
-/* When our clock is set, that of a member without a link is assumed to be set with it. */
+/* Returns a peer's wall time minus our monotonic time. If the peer has no link, its clock is assumed to be set whenever
+ * ours is. */
 static int64_t find_wall_offset(const struct kap_catalog *c, const struct peer *p)
 {
     return p->has_link_clock ? p->wall_offset_ns : p->ahead_ns + read_own_wall_offset(c);
 }
 
+/* Returns the two middle clocks of the listed peers. With `only_linked`, only peers that have sent their time on the
+ * current link count. */
 static struct kap_median_bounds find_median_bounds(const struct kap_catalog *c, bool only_linked)
 {
     KAP_AUTO_FREE int64_t *v = KAP_ARRAY(int64_t, c->npeers + 1);
@@ -125,7 +142,8 @@ int64_t kap_median_find_offset(struct kap_median_bounds bounds, int64_t own_ns)
     return bounds.has_high && own_ns > bounds.high_ns ? bounds.high_ns - own_ns : 0;
 }
 
-/* The middle one of all clocks that are known, as an offset to ours. */
+/* Returns how far the median of all known clocks is ahead of our wall clock, or 0 if that is within
+ * CLOCK_TOLERANCE_NS. */
 static int64_t find_median_offset(const struct kap_catalog *c)
 {
     const int64_t middle = kap_median_find_offset(find_median_bounds(c, false), read_own_wall_offset(c));
@@ -144,12 +162,14 @@ int64_t kap_catalog_clock_ahead_ns(const struct kap_catalog *c, struct kap_str m
     return p && !p->has_clock ? 0 : ahead - find_median_offset(c);
 }
 
-/* ---- sending ---- */
+/* --- Sending --- */
 
+/* Adds the fields that every message has, and sends it. */
 static void send_message(struct kap_catalog *c, const struct peer *p, Kap__Rpc__CatalogMessage *m)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    m->digest = c->failed_stores ? ~c->digest : c->digest; /* differs from all others: an entry is missing */
+    /* After a failed store, the digest lacks an entry. It is inverted so that no peer agrees with it. */
+    m->digest = c->failed_stores ? ~c->digest : c->digest;
     m->watermark = c->watermark;
     m->is_partial = catalog_is_partial(c);
     m->is_storing = !catalog_is_durable(c);
@@ -158,6 +178,7 @@ static void send_message(struct kap_catalog *c, const struct peer *p, Kap__Rpc__
     c->io.send(c->io.ctx, kap_str(p->id), kap_buf_str(&b));
 }
 
+/* Sends our digest. With `needs_response`, the peer compares it and responds with its own. */
 static void send_digest(struct kap_catalog *c, struct peer *p, bool needs_response)
 {
     Kap__Rpc__CatalogMessage m = KAP__RPC__CATALOG_MESSAGE__INIT;
@@ -179,16 +200,21 @@ static Kap__Rpc__CatalogEntry make_entry_message(const struct kap_catalog_entry 
     return m;
 }
 
-/* A list of entries under way, sent whenever it is large enough. */
+/* Collects entries for one peer, and sends them whenever they reach MESSAGE_BYTES. The strings of the entries are
+ * borrowed. */
 struct batch {
     struct kap_catalog *c;
     const struct peer *to;
+    /* Whether the batch contains whole entries, or requests them from the peer. */
     enum { BATCH_ENTRIES, BATCH_WANTED } what;
     Kap__Rpc__CatalogEntry *items;
+    /* Pointers to `items`, as protobuf-c needs them. */
     Kap__Rpc__CatalogEntry **refs;
     size_t n, cap, refs_cap, bytes;
+    /* IDs of the members to which the peer is to forward the entries. */
     ProtobufCBinaryData *also_to;
     size_t nalso_to;
+    /* We forward these entries for another member, and expect no acknowledgement. */
     bool is_passed_on;
 };
 
@@ -223,6 +249,7 @@ static void batch_add(struct batch *b, const struct kap_catalog_entry *e)
         batch_send(b);
 }
 
+/* Sends the remaining entries, and frees the batch's memory. */
 static void batch_done(struct batch *b)
 {
     batch_send(b);
@@ -230,7 +257,8 @@ static void batch_done(struct batch *b)
     kap_free(b->refs);
 }
 
-/* A connection may have broken unnoticed. So each member also passes a task on to the one before it: see forward_entry(). */
+/* Each receiver forwards the entry to the members to which we have no link. A link may also have broken unnoticed, so
+ * the receiver of a task also forwards it to the previous linked peer in the list. See forward_entry(). */
 void catalog_push(struct kap_catalog *c, const struct entry *e)
 {
     KAP_AUTO_FREE ProtobufCBinaryData *also_to = KAP_ARRAY(ProtobufCBinaryData, c->npeers + 1);
@@ -264,12 +292,14 @@ static void send_buckets(struct kap_catalog *c, const struct peer *p)
     send_message(c, p, &m);
 }
 
+/* Returns true if an entry is durable and belongs to one of the selected buckets. */
 static bool is_in_buckets(const bool *selected, const struct entry *e)
 {
     return selected[e->bucket] && !e->is_unstored;
 }
 
-/* The complete contents of some buckets, without blobs; in one message. */
+/* Sends the versions of all durable entries in the selected buckets, without blobs. They must be in one message, as the
+ * peer concludes from a missing version that we lack the entry. */
 static void send_versions(struct kap_catalog *c, const struct peer *p, const bool *selected)
 {
     uint32_t listed[BUCKETS];
@@ -301,7 +331,7 @@ static void send_versions(struct kap_catalog *c, const struct peer *p, const boo
     kap_free(refs);
 }
 
-/* ---- receiving ---- */
+/* --- Receiving --- */
 
 static struct kap_catalog_entry read_entry(const Kap__Rpc__CatalogEntry *m)
 {
@@ -315,6 +345,7 @@ static struct kap_catalog_entry read_entry(const Kap__Rpc__CatalogEntry *m)
     };
 }
 
+/* Compares a peer's bucket digests with ours, and sends it our versions in the buckets that differ. */
 static void handle_buckets(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
     bool selected[BUCKETS];
@@ -325,12 +356,15 @@ static void handle_buckets(struct kap_catalog *c, const struct peer *p, const Ka
         send_versions(c, p, selected);
 }
 
-/* Whatever exists is among its versions. */
+/* Returns true if the sender has and lists every entry that exists, so that the absence of an entry can prove its
+ * deletion. */
 static bool is_sender_complete(const Kap__Rpc__CatalogMessage *m)
 {
     return !m->is_partial && !m->is_storing;
 }
 
+/* Sends the entries of the selected buckets that the peer lacks or has in an older version. An entry that the peer
+ * lacks because it was deleted while we were away is discarded instead. */
 static void send_missing_entries(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m,
                                  const bool *selected)
 {
@@ -365,6 +399,7 @@ static void send_missing_entries(struct kap_catalog *c, const struct peer *p, co
     kap_map_free(theirs);
 }
 
+/* Handles a peer's list of versions: sends the entries that it lacks, and requests those that we lack. */
 static void handle_versions(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
     bool selected[BUCKETS] = { false };
@@ -384,6 +419,7 @@ static void handle_versions(struct kap_catalog *c, const struct peer *p, const K
     batch_done(&wanted);
 }
 
+/* Sends the entries that a peer has requested. */
 static void handle_wanted(struct kap_catalog *c, const struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
     struct batch b = { .c = c, .to = p, .what = BATCH_ENTRIES };
@@ -395,7 +431,9 @@ static void handle_wanted(struct kap_catalog *c, const struct peer *p, const Kap
     batch_done(&b);
 }
 
-/* The next comparison would bring the change too, but replicas of a changed task wait only a second for each other. */
+/* Forwards a received entry to the members that its sender may not reach, unless we have a version with another stamp.
+ * The next comparison would deliver the change too, but the replicas of a changed task wait only a second for each
+ * other. */
 static void forward_entry(struct kap_catalog *c, const Kap__Rpc__CatalogMessage *m, const struct kap_catalog_entry *e)
 {
     const struct entry *mine = m->n_also_to ? catalog_find(c, e->kind, e->id) : NULL;
@@ -409,7 +447,8 @@ static void forward_entry(struct kap_catalog *c, const Kap__Rpc__CatalogMessage 
     }
 }
 
-/* Entries of a repair are not pushed, and another member may not reach the one that they came from. */
+/* Schedules comparisons with the other peers after a repair. Entries from a repair are not pushed, and another member
+ * may not reach the peer from which they came. */
 static void compare_with_others(struct kap_catalog *c, const struct peer *repaired)
 {
     for (size_t i = 0; i < c->npeers; i++)
@@ -417,6 +456,8 @@ static void compare_with_others(struct kap_catalog *c, const struct peer *repair
             schedule_compare(c->peers[i], catalog_now(c));
 }
 
+/* Handles a peer's digest. If it equals ours, the peer has all our changes, and tombstones may be collected. Otherwise
+ * a repair begins. */
 static void handle_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
     if (m->digest == c->digest && catalog_is_durable(c)) {
@@ -446,7 +487,7 @@ void kap_catalog_receive(struct kap_catalog *c, struct kap_str member, struct ka
 {
     struct peer *p = peer_find(c, member);
     if (!p || !p->is_listed)
-        return; /* not a member, or not yet known as one: what it says is repeated */
+        return; /* The sender is not listed, or not yet. Later comparisons recover what it has sent. */
     Kap__Rpc__CatalogMessage *m = kap__rpc__catalog_message__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
     if (!m || (m->n_buckets && m->n_buckets != BUCKETS)) {
         c->stats.bad_messages++;
@@ -459,7 +500,7 @@ void kap_catalog_receive(struct kap_catalog *c, struct kap_str member, struct ka
     p->ahead_ns = m->wall_ns - kap_clock_wall(c->config.clock);
     p->wall_offset_ns = m->wall_ns - catalog_now(c);
     if (catalog_adopt_watermark(c, m->watermark) && c->is_new)
-        schedule_compare(p, catalog_now(c)); /* what it was sent before did not count */
+        schedule_compare(p, catalog_now(c)); /* Entries that we sent before we knew the watermark were ignored. */
     p->is_partial = m->is_partial;
     if (p->is_partial)
         catalog_keep_if_all_partial(c);
@@ -489,8 +530,9 @@ void catalog_send_due_digests(struct kap_catalog *c)
             send_digest(c, c->peers[i], false);
 }
 
-/* ---- time ---- */
+/* --- Timers --- */
 
+/* Starts a comparison with the next linked peer in rotation. */
 static void compare_with_next_peer(struct kap_catalog *c)
 {
     for (size_t i = 0; i < c->npeers; i++) {
@@ -502,7 +544,8 @@ static void compare_with_next_peer(struct kap_catalog *c)
     }
 }
 
-/* Queries follow the median of the clocks, so the others must not learn of a step only in their turn. */
+/* If our wall clock was set, schedules a message to all peers at once. Batch queries follow the median of the clocks,
+ * so the peers must not learn of the step only at their next regular comparison. */
 static void announce_clock_step(struct kap_catalog *c, int64_t now)
 {
     const int64_t offset_ns = read_own_wall_offset(c);

@@ -1,3 +1,5 @@
+/* Implements the hybrid logical clock of hlc.h. A stamp has the wall time in milliseconds above a 16-bit counter, which
+ * keeps stamps increasing while the wall clock stands still or is behind. */
 #include "protocol/catalog/hlc.h"
 
 enum { NS_PER_MS = 1000000 };
@@ -5,8 +7,8 @@ enum { NS_PER_MS = 1000000 };
 uint64_t kap_hlc_now(struct kap_hlc *c, int64_t wall_ns)
 {
     const uint64_t wall = wall_ns > 0 ? (uint64_t)(wall_ns / NS_PER_MS) << 16 : 0;
-    /* The counter may run over into the milliseconds: then the clock is a little ahead, which is what it is
-     * for. */
+    /* The counter may overflow into the milliseconds. That is intended: the stamp is then slightly ahead of the wall
+     * clock. */
     c->last = wall > c->last ? wall : c->last + 1;
     return c->last;
 }

@@ -1,31 +1,42 @@
+/* Writes and compares outlines, the summaries by which servers find conflicting definitions before they join
+ * (outline.h). An outline is a sequence of items, one for each definition. An item has two big-endian 64-bit hashes, of
+ * the definition's name and of its contents. */
 #include "protocol/catalog/outline.h"
 
 #include "base/mem.h"
 
 #include <stdlib.h>
 
+/* The number of conflicting definitions that kap_outline_compare() names. */
 enum { NAMES_SHOWN = 3 };
 
+/* The hashes of one definition in an outline. */
 struct outline_item {
     uint64_t name, contents;
 };
 
+/* The state of one pass over all definitions. */
 struct walk {
     const struct kap_outline_hasher *hasher;
+    /* Receives the outline, or the names of the conflicting definitions. */
     struct kap_buf *out;
+    /* Number of definitions counted so far. */
     size_t n;
-    const struct outline_item *others; /* sorted by name */
+    /* The items of the other server's outline, sorted by `name`. */
+    const struct outline_item *others;
     size_t nothers;
 };
 
+/* Returns the hash of a definition's contents, or 0 if the definition is to be ignored. */
 static uint64_t hash_contents(const struct walk *w, const struct kap_catalog_entry *e)
 {
     return w->hasher->hash_contents ? w->hasher->hash_contents(w->hasher->ctx, e) : kap_str_hash(e->blob) | 1;
 }
 
+/* Returns the hash of a definition's kind and ID. */
 static uint64_t hash_name(const struct kap_catalog_entry *e)
 {
-    enum { FACTOR = 10 }; /* Members of different releases compare these names. */
+    enum { FACTOR = 10 }; /* Must not change, as members of different releases compare these hashes. */
     return kap_str_hash(e->id) * FACTOR + (uint64_t)e->kind;
 }
 
@@ -37,6 +48,7 @@ static void visit_definitions(struct kap_catalog *c, bool (*fn)(void *ctx, const
             kap_catalog_each(c, (enum kap_catalog_kind)kind, fn, w);
 }
 
+/* Counts a definition unless it is ignored. The pass over a kind ends as soon as one was found. */
 static bool find_any(void *ctx, const struct kap_catalog_entry *e)
 {
     struct walk *w = ctx;
@@ -92,6 +104,7 @@ static int compare_names(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
+/* Counts a definition if the other outline has it with different contents, and names the first few. */
 static bool count_conflict(void *ctx, const struct kap_catalog_entry *e)
 {
     struct walk *w = ctx;
@@ -108,6 +121,7 @@ static bool count_conflict(void *ctx, const struct kap_catalog_entry *e)
     return true;
 }
 
+/* Like find_any(), but skips provisional entries. */
 static bool find_non_provisional(void *ctx, const struct kap_catalog_entry *e)
 {
     return kap_catalog_is_provisional(e) || find_any(ctx, e);
@@ -119,7 +133,8 @@ size_t kap_outline_compare(struct kap_catalog *c, const struct kap_outline_hashe
     struct walk non_provisional = { .hasher = hasher };
     visit_definitions(c, find_non_provisional, &non_provisional);
     if (non_provisional.n == 0)
-        return 0; /* nobody has defined anything here, as in a cluster that empty servers have just formed */
+        /* Nothing but provisional entries exists here, as in a cluster that empty servers have just formed. */
+        return 0;
     const size_t n = KAP_MIN(other.n / sizeof(struct outline_item), (size_t)KAP_OUTLINE_MAX);
     struct outline_item *items = KAP_ARRAY(struct outline_item, n + 1);
     for (size_t i = 0; i < n; i++)

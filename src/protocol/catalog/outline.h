@@ -1,28 +1,35 @@
-/* The definitions of a server in brief: 16 bytes for each, the hash of its name and that of its contents. With the
- * outline of another server, a server finds the definitions that both have with different contents, of which one
- * would be lost if the two became members of one cluster.
+/* An outline is a compact summary of a server's definitions (tasks, handlers and so on). It has 16 bytes for each: a
+ * hash of its kind and ID, and a hash of its contents.
  *
- * Members and gossip keys are no definitions here. Threads: one at a time, as the catalog. */
+ * A server that asks to join a cluster sends its outline (protocol/members/member_join.c). The receiver looks for
+ * definitions that both have with different contents, and refuses the request if there are any, because one version
+ * would be lost. The catalog's member list and gossip keys do not count as definitions.
+ *
+ * Threads: that of the catalog. */
 #ifndef KAP_PROTOCOL_CATALOG_OUTLINE_H
 #define KAP_PROTOCOL_CATALOG_OUTLINE_H
 
 #include "protocol/catalog/catalog.h"
 
-/* More do not fit into a message of a server that is no member. */
+/* The most definitions in an outline. More do not fit into a message from a server that is not a member yet. */
 enum { KAP_OUTLINE_MAX = 50000 };
 
+/* Says how the contents of definitions are hashed. */
 struct kap_outline_hasher {
-    /* A hash of what the definition says, without times and states. 0: it does not count. NULL: of the whole blob. */
+    /* Returns a hash of a definition without its times and status, or 0 if the definition is to be ignored. If the
+     * function is NULL, the whole blob is hashed. */
     uint64_t (*hash_contents)(void *ctx, const struct kap_catalog_entry *e);
     void *ctx;
 };
 
+/* Returns true if the catalog has no definitions, other than ignored ones. */
 bool kap_outline_is_empty(struct kap_catalog *c, const struct kap_outline_hasher *hasher);
-/* KAP_ELIMIT: there are more than KAP_OUTLINE_MAX. */
+/* Appends the outline of the catalog to `out`. Provisional entries are left out. Returns KAP_ELIMIT if there are more
+ * than KAP_OUTLINE_MAX definitions. */
 enum kap_status kap_outline_write(struct kap_catalog *c, const struct kap_outline_hasher *hasher, struct kap_buf *out,
                                   struct kap_error *err);
-/* Of how many definitions here the other outline has different contents. Appends the first few to `names`:
- * "task cpu, template disk". */
+/* Returns the number of our definitions that have different contents in the outline `other`, and appends the first few
+ * to `names`, as in "task cpu, template disk". Returns 0 if all our definitions are provisional. */
 size_t kap_outline_compare(struct kap_catalog *c, const struct kap_outline_hasher *hasher, struct kap_str other,
                            struct kap_buf *names);
 

@@ -1,3 +1,6 @@
+/* Implements join tokens and their proofs (join_token.h). Proofs use HMAC-SHA256, and the token of a shared secret is
+ * derived with PBKDF2. The issued tokens, and the clusters that have proved one, are kept in two small rings, in which
+ * a new item overwrites the oldest. */
 #include "protocol/members/join_token.h"
 
 #include "base/buf.h"
@@ -13,22 +16,26 @@
 #include <stdio.h>
 
 enum { RING_SLOTS = 8, TOKEN_BYTES = 16 };
-/* After the proof, any member of that cluster may inform the server that it was added: the adding member may fail
- * in that moment. */
+/* For this long after a proof, any member of that cluster may complete the add without a token, because the adding
+ * member may fail in the middle of it. */
 #define PERMITTED_NS (INT64_C(600) * 1000000000)
 
 struct kap_join_tokens {
     const struct kap_clock *clock;
+    /* Guards all fields below. */
     kap_mutex lock;
     struct {
         char text[KAP_JOIN_TOKEN_LEN + 1];
-        int64_t until_ns; /* 0: none */
+        /* Monotonic time of expiry, or 0 if the slot is free. */
+        int64_t until_ns;
     } tokens[RING_SLOTS];
     struct {
         kap_uuid cluster_id;
         int64_t until_ns;
+        /* The clusters that have proved a token, and until when they may add this server. */
     } permitted[RING_SLOTS];
-    size_t ntokens, npermitted; /* so far */
+    /* Totals so far. Modulo RING_SLOTS, they give the next slot. */
+    size_t ntokens, npermitted;
 };
 
 struct kap_join_tokens *kap_join_tokens_new(const struct kap_clock *clock)
@@ -65,7 +72,7 @@ void kap_join_tokens_create(struct kap_join_tokens *c, char ret[KAP_JOIN_TOKEN_L
 
 static void add_part(struct kap_buf *out, struct kap_str s)
 {
-    kap_buf_addf(out, "%zu:", s.n); /* so that parts cannot be shifted into each other */
+    kap_buf_addf(out, "%zu:", s.n); /* The length keeps the boundaries between parts unambiguous. */
     kap_buf_add(out, s);
 }
 
@@ -105,7 +112,7 @@ bool kap_join_is_proved(struct kap_str token, const struct kap_join_parties *joi
     return CRYPTO_memcmp(expected, proof.p, sizeof expected) == 0;
 }
 
-/* Under the lock. Uses the token up. */
+/* Returns true if `proof` matches a valid token, and erases that token. The caller holds the lock. */
 static bool consume_token(struct kap_join_tokens *c, const struct kap_join_parties *join, struct kap_str proof,
                           int64_t now_ns)
 {

@@ -1,3 +1,6 @@
+/* Reads, writes and rotates the cluster's gossip keys, which are a protobuf message in one entry of the catalog.
+ * keyring.h explains the steps of a rotation. A new key is appended to the ring, then moved to the front, where it
+ * encrypts, and finally is the only one left. */
 #include "protocol/members/keyring.h"
 
 #include "base/mem.h"
@@ -49,7 +52,7 @@ static void put_ring(struct kap_catalog *c, const struct kap_keyring *ring)
     m.n_keys = ring->n;
     m.stage = (Kap__Rpc__Keyring__Stage)ring->stage;
     kap_rpc_pack(&b, &m.base);
-    /* Cannot fail: it is small. */
+    /* The result is ignored, as the entry is far below the size limit. */
     (void)kap_catalog_put(c, KAP_CATALOG_KEYRING, ring_id, kap_buf_str(&b), 0, NULL);
 }
 
@@ -68,7 +71,8 @@ void kap_keyring_rotate(struct kap_catalog *c, bool alone, struct kap_random *ra
     struct kap_keyring ring;
     if (alone || !kap_keyring_get(c, &ring))
         ring = (struct kap_keyring){ .n = 0 };
-    /* rotations in quick succession: the last key is the one that no member encrypts with yet */
+    /* Rotations in quick succession may fill the ring. The last key is then replaced, as no member encrypts with it
+     * yet. */
     if (ring.n == KAP_SEAL_KEYS)
         ring.n--;
     ring.keys[ring.n++] = generate_key(random);
@@ -76,6 +80,8 @@ void kap_keyring_rotate(struct kap_catalog *c, bool alone, struct kap_random *ra
     put_ring(c, &ring);
 }
 
+/* Returns true if this member must continue the rotation. That is the job of `origin`, which wrote the last step, or of
+ * the member with the smallest ID if `origin` is not connected. */
 static bool is_responsible(struct kap_str self, struct kap_str origin, const struct kap_str *linked, size_t n)
 {
     bool has_smallest_id = true;

@@ -1,11 +1,15 @@
+/* Keeps the member list (member.h) as a decoded copy of the catalog's member entries, and writes this member's own
+ * entry. It also decides from the hello of a new RPC connection whether the peer is a member, a stranger, a removed
+ * member or an impostor. */
 #include "protocol/members/member_impl.h"
 
 #include "net/rpc/tls.h"
 #include <stdlib.h>
 
-/* ---- members as bytes ---- */
+/* --- Copying and encoding entries --- */
 
 #define TEXT(field) offsetof(struct kap_member_info, field)
+/* The offsets of all string fields of struct kap_member_info. */
 static const size_t string_offsets[] = { TEXT(gossip_address), TEXT(rpc_address),
                                          TEXT(api_address),    TEXT(roles),
                                          TEXT(hostname),       TEXT(key),
@@ -86,11 +90,11 @@ void members_put(struct kap_members *m, const struct kap_member_info *i, uint64_
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const Kap__Rpc__MemberInfo message = members_info_encode(i, added);
     kap_rpc_pack(&b, &message.base);
-    /* Cannot fail: the ID is a UUID and the addresses are ours to bound. */
+    /* The result is ignored, as the ID is a UUID and the entry is far below the size limit. */
     (void)kap_catalog_put(m->catalog, KAP_CATALOG_MEMBER, kap_str(i->id), kap_buf_str(&b), 0, NULL);
 }
 
-/* ---- the list ---- */
+/* --- The list --- */
 
 static void list_clear(struct kap_members *m)
 {
@@ -107,7 +111,8 @@ static void list_add(struct kap_members *m, const struct kap_member_info *info, 
     m->n++;
 }
 
-/* What others found out about our addresses holds until our configuration says something else. */
+/* Applies the catalog's entry about this member. The addresses in it, at which others have found us, replace the
+ * configured ones unless our configuration has changed since. */
 static void apply_own_entry(struct kap_members *m, const struct kap_member_info *entry, uint64_t added)
 {
     struct kap_member_info self = m->self;
@@ -128,6 +133,7 @@ static void apply_own_entry(struct kap_members *m, const struct kap_member_info 
     m->list[0].info = copies[1];
 }
 
+/* Adds one entry of the catalog to the list, unless it is invalid. */
 static bool load_entry(void *ctx, const struct kap_catalog_entry *e)
 {
     struct kap_members *m = ctx;
@@ -182,7 +188,7 @@ const struct kap_member_info *kap_members_find(const struct kap_members *m, stru
 
 void kap_members_get_order(const struct kap_members *m, size_t ret[KAP_MEMBERS_MAX])
 {
-    size_t own = 0; /* how many come before ourselves */
+    size_t own = 0; /* Number of members that were added before this one. */
     while (own + 1 < m->n && compare_added(&m->list[own + 1], &m->list[0]) < 0)
         own++;
     for (size_t i = 0; i < KAP_MIN(m->n, (size_t)KAP_MEMBERS_MAX); i++)
@@ -212,7 +218,7 @@ bool kap_members_is_initialized(const struct kap_members *m)
     return m->n > 1;
 }
 
-/* ---- life ---- */
+/* --- Creation, and our own entry --- */
 
 struct kap_members *kap_members_new(const struct kap_members_config *config, const struct kap_members_io *io)
 {
@@ -260,9 +266,9 @@ uint64_t members_next_added_seq(const struct kap_members *m)
     return last + 1;
 }
 
-/* Writes our own entry if it is missing or differs. `others`: only if another member wrote it, for the present
- * process. A change by another process with our identity is not answered at once, or the two would continue for
- * ever. */
+/* Writes our own entry to the catalog if it is missing or differs. With `only_to_claim`, it is written only if another
+ * member wrote it, for our current configuration. That mode ignores a change by another process with our ID, or the two
+ * processes would overwrite each other forever. */
 static void write_own_entry(struct kap_members *m, bool only_to_claim)
 {
     const struct kap_catalog_entry *own = kap_catalog_get(m->catalog, KAP_CATALOG_MEMBER, kap_str(m->self.id));
@@ -298,7 +304,7 @@ void kap_members_handle_change(struct kap_members *m, const struct kap_catalog_e
     m->io.list_changed(m->io.ctx);
 }
 
-/* ---- keys ---- */
+/* --- Keys and warnings --- */
 
 bool members_key_matches(const struct kap_members *m, const struct kap_member_info *info, struct kap_str key)
 {
@@ -315,8 +321,9 @@ void members_warn(struct kap_members *m, struct kap_str member, const char *fmt,
     m->io.notice(m->io.ctx, b.p ? b.p : "", member);
 }
 
-/* ---- accepted peers ---- */
+/* --- Accepting peers --- */
 
+/* Warns about a peer that has the ID of a listed member but another key, and refuses it. */
 static enum kap_rpc_welcome refuse_wrong_key(struct kap_members *m, const struct kap_member_info *info,
                                              struct kap_str address, struct kap_str key)
 {
@@ -348,8 +355,8 @@ enum kap_rpc_welcome kap_members_handle_hello(struct kap_members *m, struct kap_
         return info == &m->list[0].info ? KAP_WELCOME_STRANGER : KAP_WELCOME_MEMBER;
     }
     if (info) {
-        /* Until it has joined, every member that lists it informs it that it was added: the adding member may be
-         * gone. */
+        /* The peer is listed, but has another cluster ID. Until it has joined, every member repeats the ADOPT call,
+         * because the adding member may have failed. */
         if (members_is_adopting(m, info->id) || !members_has_joined(m, id))
             members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__ADOPT, info->id);
         else
@@ -360,7 +367,7 @@ enum kap_rpc_welcome kap_members_handle_hello(struct kap_members *m, struct kap_
     }
     if (is_same_cluster && kap_catalog_has_tombstone(m->catalog, KAP_CATALOG_MEMBER, id)) {
         KAP_AUTO_FREE char *member = kap_strndup(id.p, id.n);
-        if (kap_uuid_valid(id)) /* sent only over a connection to the owner of this key */
+        if (kap_uuid_valid(id)) /* The call goes only to the owner of the peer's key. */
             members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVED, member);
         return KAP_WELCOME_REMOVED;
     }

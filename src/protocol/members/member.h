@@ -1,33 +1,39 @@
-/* The members of the cluster: the identity of this one, adding and removing members. A sans-I/O state machine over
- * the catalog, which contains the list of members (kind MEMBER) and sends every change to all.
+/* The member list of a cluster, and the protocol that adds and removes members. This module is a state machine without
+ * I/O, driven by cluster/membership/cluster.c. It keeps the list in the catalog (protocol/catalog/catalog.h), which
+ * replicates it. The list says who belongs to the cluster, not who is running.
  *
- * State. Alone, a member is uninitialized, with a cluster ID of its own. `add` first asks the other side, which
- * refuses if it belongs to another cluster with other members. Then it lists the member and has it adopt the
- * cluster ID. A listed member that missed this is informed at its next hello. `remove` turns the entry into a
- * permanent tombstone. The removed member learns this at once or when it returns, and becomes a cluster of one with
- * a new cluster ID. The last member keeps the cluster ID.
+ * Adding. A server that is alone has a cluster ID of its own. To add it, a member first sends it a PREPARE call, which
+ * it refuses if it belongs to another cluster with several members. The adder then lists it and sends ADOPT, on which
+ * it takes over the cluster ID. If it misses that call, the call is repeated at its next hello, the first message on an
+ * RPC connection.
  *
- * Keys. Each entry contains the member's public key, as the adding member's connection saw it, so members that were
- * added by different ones trust each other. A listed ID with another key is refused. An unknown key may do one
- * thing: add a member that is alone (trust on first use; both sides show fingerprints, and the operator may require
- * one). A server with an admin can be added only with a join token. Without own keys (certificates of a CA, or
- * plain text) keys are not checked.
+ * Removing. The member's entry becomes a permanent tombstone. The removed member learns this at once or when it
+ * returns, and becomes a cluster of one with a new cluster ID. The last member keeps the cluster ID.
  *
- * Addresses. A member does not know under which name or address others reach it ("localhost", a name that is
- * 127.0.1.1 on its own machine, one of several interfaces). So when a member is added, each side calls the other
- * one under the address that it announces. If that fails, the address that the operator typed, or the source
- * address of the call, is listed instead, and the member adopts it. It stays until the member's configuration
- * changes, and is determined again when the member is added again.
+ * Keys. Each entry contains the member's public key, as the adder's connection saw it, so members that were added by
+ * different ones trust each other. A listed ID with another key is refused. An unknown key may only add a server that
+ * is alone (trust on first use; both sides show fingerprints, and the operator may require one). A server with an admin
+ * can be added only with a join token (join_token.h). If members use certificates of a CA or plain text, keys are empty
+ * and not checked.
  *
- * Joining by configuration ([cluster] join). Equal lists of addresses on all servers make one cluster of them. Each
- * server that is alone asks the addresses who is there, and asks the one that leads to add it, as an operator would.
+ * Addresses. A member cannot know under which name or address others reach it: its name may be "localhost" or resolve
+ * to 127.0.1.1, and it may have several interfaces. So during an add, each side calls the other at the address that it
+ * announces. If that fails, the address that the operator typed, or the source address of the call, is listed instead,
+ * and the member adopts it. That address stays until the member's configuration changes or it is added again.
+ *
+ * Joining by configuration. Servers with equal address lists in [cluster] join form one cluster by themselves. Each
+ * server that is alone queries these addresses, and asks the preferred server to add it, as an operator would.
  * member_join.c has the rules.
  *
- * Gossip keys. The first add creates the cluster's key ring, every add passes it on, every removal rotates it.
+ * Gossip keys. The first add creates the cluster's key ring (keyring.h), every add passes it on, and every removal
+ * rotates it.
  *
- * Inputs: kap_members_add/remove (an operator), _request (a call of a peer), _answer (to ours), _hello, _changed
- * (the catalog's). Outputs through struct kap_members_io. Ownership: arguments are copied, results of look-ups are
- * borrowed until the next input. Threads: one at a time. */
+ * The inputs are the operator's commands (add, remove), the kap_members_handle_ functions and kap_members_tick(). The
+ * outputs are calls of struct kap_members_io.
+ *
+ * Ownership: arguments are copied. Results of look-ups are borrowed until the next input.
+ *
+ * Threads: not thread-safe. The server uses it on the control loop. */
 #ifndef KAP_PROTOCOL_MEMBERS_MEMBER_H
 #define KAP_PROTOCOL_MEMBERS_MEMBER_H
 
@@ -38,123 +44,153 @@
 
 struct kap_members;
 
+/* A member's entry in the list. */
 struct kap_member_info {
     kap_uuid id;
-    struct kap_str gossip_address, rpc_address, api_address; /* "serverA:9090" */
-    struct kap_str roles;                                    /* "worker" */
+    /* Each is "host:port", such as "serverA:9090". */
+    struct kap_str gossip_address, rpc_address, api_address;
+    /* Always "worker" at present. */
+    struct kap_str roles;
+    /* The `hostname` of its configuration. */
     struct kap_str hostname;
-    struct kap_str key;     /* public, see net/rpc/tls.h; empty: keys mean nothing here */
-    struct kap_str machine; /* what its machine calls itself; others may know it by that */
-    unsigned fixed;         /* enum kap_member_fixed: the operator advertises these addresses */
-    struct kap_str
-        configured_addresses; /* what the addresses were in its configuration when they were found out; see below */
+    /* Its public key (net/rpc/tls.h). Empty with a CA or plain text. */
+    struct kap_str key;
+    /* The host name of its operating system, by which others may reach it. */
+    struct kap_str machine;
+    /* Bits of enum kap_member_fixed. */
+    unsigned fixed;
+    /* The three addresses that its configuration gave when those above were determined. If they change, the determined
+     * ones no longer apply. */
+    struct kap_str configured_addresses;
 };
+
+/* The addresses that the operator has set with `advertise-address`, instead of leaving them to be determined. */
 enum kap_member_fixed { KAP_FIXED_GOSSIP = 1, KAP_FIXED_RPC = 2, KAP_FIXED_API = 4 };
 
+/* The outputs of the state machine, which its driver implements. */
 struct kap_members_io {
-    /* Calls the RPC service (channel KAP_RPC_MEMBER) at an address; the answer is passed to kap_members_handle_response().
-     * Only the owner of this public key may get it; empty: anyone. */
+    /* Sends an RPC call on the channel KAP_RPC_MEMBER to an address. The driver passes the result and `token` to
+     * kap_members_handle_response(). Unless `key` is empty, only the owner of that public key may receive the call. */
     void (*call)(void *ctx, struct kap_str address, struct kap_str key, struct kap_str bytes, uint64_t token);
-    /* Answers kap_members_handle_call(), then or later. */
+    /* Sends the response to a call that was passed to kap_members_handle_call(), during that function or later. */
     void (*reply)(void *ctx, uint64_t call, struct kap_str bytes);
-    /* The IP address that a call came from, "" when it is not known; may be NULL. */
+    /* Returns the IP address from which a call came, or "" if it is unknown. May be NULL. */
     struct kap_str (*get_caller_ip)(void *ctx, uint64_t call);
-    /* The operator's add or remove with this token is complete; err is set if it failed. With KAP_OK it says why a
-     * removed member was not informed yet. `member`: the member concerned, empty if not known. */
+    /* Reports the result of the operator's add or remove with this token. `err` is set on failure. It is also set with
+     * KAP_OK if a removed member could not be informed yet. `member` is the ID of the member concerned, or empty if
+     * that is unknown. */
     void (*finished)(void *ctx, uint64_t token, enum kap_status status, struct kap_str member,
                      const struct kap_error *err);
-    /* This member has a new cluster ID: store it (cluster.id) before anything else is sent. */
+    /* This member has a new cluster ID. The driver must store it (in cluster.id) before it sends anything else. */
     void (*set_cluster_id)(void *ctx, struct kap_str cluster_id);
-    /* The list of members, or whether there is a cluster, changed: gossip, links and placement follow.
-     */
+    /* The member list has changed, or this member has entered or left a cluster. The driver updates gossip, connections
+     * and placement. */
     void (*list_changed)(void *ctx);
-    /* This member was removed from its cluster: tasks are to be disabled. `by`: who said so. */
+    /* This member was removed from its cluster, so its tasks must be disabled. `by` is the member that reported the
+     * removal. */
     void (*removed)(void *ctx, struct kap_str by);
+    /* Reports a warning about a member, for the server's log. */
     void (*notice)(void *ctx, const char *text, struct kap_str member);
     void *ctx;
-    /* Does this server let itself be added to another cluster? `proof`: what the caller has of its consent. NULL:
-     * always, unless there is a shared secret. */
+    /* Returns true if this server permits another cluster to add it. `proof` is the caller's proof of a join token, and
+     * may be empty. If the function is NULL, every add is permitted unless there is a shared secret. */
     bool (*permits_add)(void *ctx, const struct kap_join_parties *join, struct kap_str proof);
-    /* Is it known that this member does not run any more? NULL: never. */
+    /* Returns true if the member is known not to run. May be NULL. */
     bool (*is_gone)(void *ctx, const char *member);
-    /* What is no fault; may be NULL. */
+    /* Reports a normal event, for the server's log. May be NULL. */
     void (*event)(void *ctx, const char *text, struct kap_str member);
-    /* See protocol/catalog/outline.h; NULL: all of the blob counts. */
+    /* Hashes the contents of a definition, to find conflicts with a joining server (protocol/catalog/outline.h). If it
+     * is NULL, the whole blob is hashed. */
     uint64_t (*hash_contents)(void *ctx, const struct kap_catalog_entry *e);
-    /* This server is alone, and a process at that address has its ID: it is to start again with a new identity. False: it cannot. */
+    /* Restarts this server with a new identity, because it is alone and a process at `address` has its ID. Returns
+     * false if that is not possible. */
     bool (*renew_identity)(void *ctx, struct kap_str address);
 };
 
-/* [cluster] join */
+/* The settings for joining by configuration. */
 struct kap_members_join {
-    const struct kap_str *addresses; /* RPC addresses; our own may be among them */
+    const struct kap_str *addresses; /* The RPC addresses in [cluster] join. Our own may be among them. */
     size_t n;
-    struct kap_str secret; /* that all members have; empty: none */
-    bool has_ca;           /* certificates prove who belongs to the cluster */
+    struct kap_str secret; /* [cluster] shared-secret, which all members have. May be empty. */
+    bool has_ca;           /* Certificates of the operator's CA prove who belongs to the cluster. */
 };
 
 struct kap_members_config {
     struct kap_member_info self;
     struct kap_str cluster_id;
-    struct kap_catalog *catalog; /* borrowed; loaded already */
-    struct kap_random *random;   /* for fresh cluster IDs and gossip keys; NULL: the system's */
-    bool manages_keyring;        /* the cluster makes its own gossip keys, see protocol/members/keyring.h */
+    struct kap_catalog *catalog; /* Borrowed. It must be loaded already. */
+    struct kap_random *random;   /* Source of new cluster IDs and gossip keys. NULL selects the system's. */
+    bool manages_keyring;        /* The cluster generates its own gossip keys (keyring.h). */
     struct kap_members_join join;
 };
 
+/* Creates the state machine, and reads the member list from the catalog. */
 struct kap_members *kap_members_new(const struct kap_members_config *config, const struct kap_members_io *io);
 void kap_members_free(struct kap_members *m);
-/* At start, after new, and whenever our own entry may say something else: writes it if so, and announces the list. */
+/* Writes our own entry if it is missing or outdated, and calls `io.list_changed`. Call it at the start, and whenever
+ * another process may have overwritten the entry. */
 void kap_members_start(struct kap_members *m);
-/* After a change of the list: an entry about us that another member wrote becomes our own, which shows that we have joined. */
+/* Rewrites our own entry if another member wrote it, which shows the others that we have joined. Call it after each
+ * change of the list. */
 void kap_members_claim_own_entry(struct kap_members *m);
 
 const char *kap_members_cluster_id(const struct kap_members *m);
+/* Returns the ID of this member. */
 const char *kap_members_self(const struct kap_members *m);
-bool kap_members_is_initialized(const struct kap_members *m); /* more than one member is listed */
-/* Listed members: ourselves first, then by the time at which they were added. */
+bool kap_members_is_initialized(const struct kap_members *m); /* Returns true if more than one member is listed. */
+/* These two give access to the list. Index 0 is this member, and the others follow in the order in which they were
+ * added. An index past the end yields NULL. */
 size_t kap_members_count(const struct kap_members *m);
 const struct kap_member_info *kap_members_at(const struct kap_members *m, size_t i);
-const struct kap_member_info *kap_members_find(const struct kap_members *m, struct kap_str id); /* NULL */
-/* Their places in the order in which all members show them: that of the adds. */
+/* Returns the member with this ID, or NULL if it is not listed. */
+const struct kap_member_info *kap_members_find(const struct kap_members *m, struct kap_str id);
+/* Writes the indices of all members, including this one, in the order in which they were added. That order is the same
+ * on all members. */
 void kap_members_get_order(const struct kap_members *m, size_t ret[KAP_MEMBERS_MAX]);
 
-/* `token` comes back in io.finished, also for errors found at once. `fingerprint`: that the key of the member
- * must have; empty: the first key that answers is trusted. */
+/* Begins to add the server at `rpc_address`. `io.finished` reports the result with `token`, also for errors that are
+ * found at once. The server's key must have `fingerprint`; if that is empty, the first key that responds is trusted. */
 void kap_members_add(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint, uint64_t token);
-/* The same for a member whose admin has to consent: with a join token of it (protocol/members/join_token.h). */
+/* Like kap_members_add(), for a server that has an admin. `join_token` was created on that server (join_token.h), and
+ * may be empty. */
 void kap_members_add_with_token(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint,
                                 struct kap_str join_token, uint64_t token);
+/* Removes a member, which may be this one. `io.finished` reports the result with `token`. */
 void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token);
-/* This machine has a new IP address: it replaces the old one in the entries that others have. */
+/* Puts a new IP address of this machine into our entry, unless the operator has fixed the RPC address. */
 void kap_members_set_own_ip(struct kap_members *m, struct kap_str ip);
 
-/* A call on channel KAP_RPC_MEMBER; `from` is the caller's member ID as its hello gave it, `key` its public
- * key as the connection proved it. */
+/* Handles a call on the channel KAP_RPC_MEMBER, which gets its response through `io.reply`. `from` is the member ID
+ * that the caller claimed in its hello, and `key` is its public key as the connection proved it. */
 void kap_members_handle_call(struct kap_members *m, struct kap_str from, struct kap_str key, uint64_t call,
                              struct kap_str bytes);
-/* status KAP_OK: `bytes` is the answer and `key` that of who gave it; else err says what happened. */
+/* Handles the result of the `io.call` with this token. With KAP_OK, `bytes` is the response and `key` is the
+ * responder's public key. Otherwise `err` says what failed. */
 void kap_members_handle_response(struct kap_members *m, uint64_t token, enum kap_status status, struct kap_str key,
                                  struct kap_str bytes, const struct kap_error *err);
-/* ---- joining by configuration ---- */
+/* --- Joining by configuration --- */
 
-/* To be called when it is due: at kap_members_deadline(), INT64_MAX for never. Times are those of a monotonic clock. */
+/* Updates the current time, and queries the addresses of [cluster] join if that is due. All times are monotonic. */
 void kap_members_tick(struct kap_members *m, int64_t now_ns);
+/* Returns when kap_members_tick() is due, or INT64_MAX if it is not. */
 int64_t kap_members_deadline(const struct kap_members *m);
-void kap_members_stop_joining(struct kap_members *m); /* this process ends: no more calls */
-/* This server is alone, was started just now, and will probably join others. */
+/* Stops querying and accepting servers, because this process is ending. */
+void kap_members_stop_joining(struct kap_members *m);
+/* Returns true if this server is alone, has just started, and will probably join other servers of [cluster] join. */
 bool kap_members_is_joining(const struct kap_members *m, int64_t now_ns);
-/* Why this server must not work alone: a cluster of `join` refuses it, or has removed it. NULL: it may. */
+/* Returns why this server must not work alone, for example because a cluster of [cluster] join refuses it or has
+ * removed it. Returns NULL if it may work. */
 const char *kap_members_get_exclusion(const struct kap_members *m);
-/* Why the servers that `join` names are not one cluster. `may_pass`: it may be so by itself, soon. */
+/* Calls `fn` with each reason why the servers of [cluster] join are not one cluster. `may_pass` is true if the problem
+ * may soon end by itself. */
 void kap_members_each_join_problem(const struct kap_members *m, int64_t now_ns,
                                    void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx);
 
-/* Forward io.changed of the catalog for kind MEMBER. */
+/* Reloads the list. Call it when the catalog reports a change of the kind KAP_CATALOG_MEMBER. */
 void kap_members_handle_change(struct kap_members *m, const struct kap_catalog_entry *e);
 
-/* A peer's identity from its hello, and its public key as proved by the connection. Repeats the message about its
- * adoption or removal if necessary. */
+/* Decides how to treat a new connection, from the identity in the peer's hello and the public key that the connection
+ * has proved. If the peer has missed its ADOPT call or its removal, that call is repeated. */
 enum kap_rpc_welcome kap_members_handle_hello(struct kap_members *m, struct kap_str id, struct kap_str cluster_id,
                                               struct kap_str rpc_address, struct kap_str key);
 

@@ -1,4 +1,7 @@
-/* Addresses of members: what operators type, and under which one a member is reached. */
+/* The addresses of members, for the state machine of member.h. This file checks the address that an operator gives to
+ * `member add`, and explains why a call to it failed. It also searches for an address that reaches a member, because
+ * the one that a member announces may be wrong for others ("localhost"). Such a search sends a WHO call to several
+ * candidate addresses. */
 #include "protocol/members/member_impl.h"
 
 #include "base/address.h"
@@ -15,7 +18,7 @@ bool members_is_loopback(struct kap_str host)
     return host.n > 4 && memcmp(host.p, "127.", 4) == 0;
 }
 
-/* ---- what operators type ---- */
+/* --- Addresses that operators type --- */
 
 enum kap_status members_check_address(const struct kap_members *m, struct kap_str address, struct kap_error *err)
 {
@@ -48,7 +51,7 @@ enum kap_status members_explain_no_response(const struct kap_members *m, const c
     const bool is_gossip = kap_str_eq(port, kap_address_split(m->self.gossip_address).port);
     const bool is_api = kap_str_eq(port, kap_address_split(m->self.api_address).port);
     const struct kap_error why = *err;
-    if (strstr(why.msg, "cannot be resolved")) /* the port does not matter yet */
+    if (strstr(why.msg, "cannot be resolved")) /* Advice about the port would not help. */
         return kap_fail(err, status, "%s: %s", address, why.msg);
     if ((is_gossip || is_api) && !kap_str_eq(port, usual))
         return kap_fail(err, status, "%s: %s; %.*s is the port of %s: members are added by their RPC port, %.*s:%.*s",
@@ -60,8 +63,9 @@ enum kap_status members_explain_no_response(const struct kap_members *m, const c
     return kap_fail(err, status, "%s: %s", address, why.msg);
 }
 
-/* ---- the addresses of a member ---- */
+/* --- Correcting the addresses of a member --- */
 
+/* Replaces the host in an owned "host:port" string. */
 static void replace_host(struct kap_str *address, struct kap_str host)
 {
     char *text = kap_asprintf("%.*s:%.*s", KAP_STR_ARG(host), KAP_STR_ARG(kap_address_split(*address).port));
@@ -89,7 +93,7 @@ void members_use_address(struct kap_member_info *info, struct kap_str rpc_addres
     info->rpc_address = kap_strn(kap_strndup(rpc_address.p, rpc_address.n), rpc_address.n);
 }
 
-/* ---- looking for one ---- */
+/* --- Searching for an address --- */
 
 struct address_search *members_search_new(struct kap_members *m, const struct kap_member_info *whom,
                                           void (*done)(struct kap_members *m, struct address_search *r,
@@ -129,6 +133,8 @@ void members_search_add(struct address_search *r, struct kap_str host, struct ka
     r->candidates[r->n++] = (struct address_candidate){ .address = address };
 }
 
+/* Ends and frees the search if its result is certain: a candidate has succeeded and all before it have failed, or all
+ * have failed. */
 static void finish_search_if_decided(struct kap_members *m, struct address_search *r)
 {
     const char *found = NULL;

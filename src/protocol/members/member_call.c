@@ -1,15 +1,26 @@
-/* Adding and removing members: operators' commands, what members ask each other for, and the answers. */
+/* The RPC calls that add and remove members (member.h): the operator's commands, the responses to our calls, and the
+ * calls of other servers.
+ *
+ * To add a server, the adder takes these steps:
+ * 1. If it has a join token or a shared secret, it sends WHO to learn the server's public key, on which its proof
+ *    depends.
+ * 2. It sends PREPARE. The server checks that it may be added, and searches for an address that reaches the adder.
+ * 3. It tests the address that the server announces, and lists the server in the catalog.
+ * 4. It sends ADOPT with the member list and the gossip keys. The server takes over the cluster ID.
+ *
+ * To remove a member, another one drops its entry and sends it REMOVED. A member that is to remove itself sends REMOVE
+ * to another one. */
 #include "protocol/members/member_impl.h"
 
 #include "base/address.h"
 #include "protocol/members/keyring.h"
 #include "net/rpc/tls.h"
 
-enum { CALLERS_MAX = 8 /* that add us at a time */ };
+enum { CALLERS_MAX = 8 /* Limit of concurrent address searches for callers. */ };
 
-/* ---- calls ---- */
+/* --- Sending calls --- */
 
-/* The caller is a listed member, and does not just know the ID of one. */
+/* Returns true if the caller is another listed member and has its key, rather than just knowing its ID. */
 static bool is_authentic_member(const struct kap_members *m, struct kap_str from, struct kap_str key)
 {
     const struct kap_member_info *info = kap_members_find(m, from);
@@ -24,6 +35,7 @@ void members_pending_call_free(struct pending_call *a)
     kap_free(a);
 }
 
+/* Records a call as pending, and sends it. */
 static struct pending_call *send_call(struct kap_members *m, const struct call_target *to,
                                       const Kap__Rpc__MemberCall *call, int purpose, const char *member)
 {
@@ -43,7 +55,8 @@ static struct pending_call *send_call(struct kap_members *m, const struct call_t
     return a;
 }
 
-/* Of our shared secret, for who is to be added. Its key must be known, or anybody could use the proof. */
+/* Returns the proof of our shared secret for the server with `key`, stored in `ret`. The result is empty if there is no
+ * secret, or if the key is not known yet, because anybody could use such a proof. */
 static struct kap_str prove_secret(const struct kap_members *m, struct kap_str key,
                                    unsigned char ret[KAP_JOIN_PROOF_BYTES])
 {
@@ -96,6 +109,8 @@ struct pending_call *members_send_call(struct kap_members *m, const struct call_
     return a;
 }
 
+/* Reports the result of an add or remove to whoever requested it: an operator, a joining server, or nobody if `token`
+ * is 0. */
 static void finish_command(struct kap_members *m, uint64_t token, enum kap_status status, const char *member,
                            const struct kap_error *err)
 {
@@ -110,14 +125,15 @@ static struct call_target make_target(const struct kap_member_info *info, uint64
     return (struct call_target){ .address = info->rpc_address, .key = info->key, .operator_token = token };
 }
 
-/* ---- adding ---- */
+/* --- Adding --- */
 
 void kap_members_add(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint, uint64_t token)
 {
     kap_members_add_with_token(m, rpc_address, fingerprint, KAP_STR(""), token);
 }
 
-/* Its key is known now, which the proof is for: of the token, or of the shared secret. */
+/* Continues an add with PREPARE once the server's key is known. The call has the proof of the join token, or else
+ * members_send_call() adds that of the shared secret. */
 static void prepare_with_token(struct kap_members *m, const struct pending_call *a, struct kap_str key)
 {
     unsigned char proof[KAP_JOIN_PROOF_BYTES];
@@ -179,7 +195,8 @@ void members_end_adopting(struct kap_members *m, const char *id)
             memcpy(m->adopting[i], m->adopting[--m->n_adopting], sizeof m->adopting[i]);
 }
 
-/* Is it who the operator, or the list, says it is? */
+/* Checks that the server that responded to PREPARE is not this one, and has the key that the operator's fingerprint and
+ * the member list require. */
 static enum kap_status check_responder(const struct kap_members *m, const struct pending_call *a,
                                        const struct kap_member_info *info, struct kap_str key, struct kap_error *err)
 {
@@ -199,7 +216,8 @@ static enum kap_status check_responder(const struct kap_members *m, const struct
     return KAP_OK;
 }
 
-/* Lists the member with the key that answered, then informs it. The address that the operator gave does reach it. */
+/* Lists the server with the key that responded, and sends it ADOPT. The call goes to the address that the operator
+ * gave, which is known to work. */
 static void list_and_adopt(struct kap_members *m, const struct pending_call *a, const struct kap_member_info *info)
 {
     const struct kap_member_info *known = kap_members_find(m, kap_str(info->id));
@@ -218,13 +236,15 @@ static void list_and_adopt(struct kap_members *m, const struct pending_call *a, 
     members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__ADOPT, info->id);
 }
 
+/* Continues an add after the test of the server's announced address. If that does not work, the address that the
+ * operator gave is listed. */
 static void on_new_member_found(struct kap_members *m, struct address_search *r, const char *address)
 {
     members_use_address(&r->info, kap_str(address ? address : r->prepare_call->address));
     list_and_adopt(m, r->prepare_call, &r->info);
 }
 
-/* The other side has reported the address at which it reached us. */
+/* Updates our own entry with an RPC address at which another server has reached us. An empty address is ignored. */
 static void update_own_address(struct kap_members *m, struct kap_str address)
 {
     struct kap_member_info self;
@@ -237,7 +257,8 @@ static void update_own_address(struct kap_members *m, struct kap_str address)
     members_info_done(&self);
 }
 
-/* It may be added. Takes `a`. */
+/* Continues an add after the server has accepted PREPARE, by testing the address that it announces. Takes ownership of
+ * `a`. */
 static void on_prepared(struct kap_members *m, struct pending_call *a, const struct kap_member_info *info,
                         struct kap_str key)
 {
@@ -266,7 +287,7 @@ void kap_members_set_own_ip(struct kap_members *m, struct kap_str ip)
         update_own_address(m, kap_buf_str(&b));
 }
 
-/* ---- removing ---- */
+/* --- Removing --- */
 
 void members_drop(struct kap_members *m, const char *id)
 {
@@ -276,6 +297,7 @@ void members_drop(struct kap_members *m, const char *id)
         kap_keyring_rotate(m->catalog, m->n == 1, m->random);
 }
 
+/* Removes another member from the list, and sends it REMOVED. */
 static void remove_listed(struct kap_members *m, const struct kap_member_info *listed, uint64_t token)
 {
     struct kap_member_info info;
@@ -303,7 +325,7 @@ void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token
                        &err);
         return;
     }
-    if (info == &m->list[0].info) { /* the others must know: one of them does it */
+    if (info == &m->list[0].info) { /* The others must learn of the removal, so one of them carries it out. */
         const struct call_target to = make_target(&m->list[1].info, token);
         members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVE, m->self.id);
         return;
@@ -311,6 +333,7 @@ void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token
     remove_listed(m, info, token);
 }
 
+/* Turns this member into a cluster of one with a new cluster ID, after the member `by` has reported its removal. */
 static void become_alone(struct kap_members *m, struct kap_str by)
 {
     kap_uuid fresh;
@@ -331,8 +354,9 @@ static void become_alone(struct kap_members *m, struct kap_str by)
     m->io.list_changed(m->io.ctx);
 }
 
-/* ---- answers ---- */
+/* --- Responses to our calls --- */
 
+/* Returns the status in a response, and copies the text of a refusal to `err`. */
 static enum kap_status read_response_status(const Kap__Rpc__MemberAnswer *response, const struct pending_call *a,
                                             struct kap_error *err)
 {
@@ -345,14 +369,16 @@ static enum kap_status read_response_status(const Kap__Rpc__MemberAnswer *respon
     return kap_fail(err, status, "%.*s", (int)response->text.len, (const char *)response->text.data);
 }
 
-/* It refuses to join us because it has added us meanwhile: two operators at once. */
+/* Returns true if the server refuses to join us because it has added us meanwhile. That happens if operators add two
+ * servers to each other at the same time. */
 static bool has_added_us(const struct kap_members *m, const struct pending_call *a, enum kap_status status,
                          const char *id)
 {
     return status == KAP_ESTATE && strcmp(a->cluster_id, m->cluster_id) != 0 && kap_members_find(m, kap_str(id));
 }
 
-/* It joined another cluster after it had agreed to join this one. */
+/* Takes a server off the list that has refused ADOPT, because it joined another cluster after it had accepted
+ * PREPARE. */
 static void drop_refusing(struct kap_members *m, const struct pending_call *a, const struct kap_error *err)
 {
     members_warn(m, kap_str(a->member), "the member at %s is removed from the list, because it refused to join: %s",
@@ -361,7 +387,8 @@ static void drop_refusing(struct kap_members *m, const struct pending_call *a, c
     (void)kap_catalog_drop(m->catalog, KAP_CATALOG_MEMBER, kap_str(a->member), 0, NULL);
 }
 
-/* Takes `a`. */
+/* Takes the next step after the response to a call, or after its failure. `info` is the responder's entry, or NULL.
+ * Takes ownership of `a`. */
 static void dispatch_response(struct kap_members *m, struct pending_call *a, enum kap_status status, struct kap_str key,
                               const struct kap_member_info *info, const struct kap_error *err)
 {
@@ -387,7 +414,7 @@ static void dispatch_response(struct kap_members *m, struct pending_call *a, enu
         finish_command(m, a->operator_token, status, a->member, err);
         break;
     case CALL_REMOVED:
-        /* Whether it heard or not, it is removed; it learns of it when it comes back. */
+        /* The member is removed whether it got the call or not. If not, it learns of its removal when it returns. */
         finish_command(m, a->operator_token, KAP_OK, a->member, err);
         break;
     case CALL_REMOVE: finish_command(m, a->operator_token, status, a->member, err); break;
@@ -404,7 +431,7 @@ static void dispatch_response(struct kap_members *m, struct pending_call *a, enu
     members_pending_call_free(a);
 }
 
-/* There was no answer. */
+/* Extends `err` for the operator, after a call got no response. */
 static enum kap_status explain_no_response(const struct kap_members *m, const struct pending_call *a,
                                            enum kap_status status, struct kap_error *err)
 {
@@ -453,9 +480,10 @@ void kap_members_handle_response(struct kap_members *m, uint64_t token, enum kap
         kap__rpc__member_answer__free_unpacked(response, NULL);
 }
 
-/* ---- requests ---- */
+/* --- Calls of other servers --- */
 
-/* `reached`: where the caller answered; "" when that was not asked. */
+/* Sends a response with our own entry. `reached` is the address at which we have reached the caller, or "".
+ * `description` is only set in the response to WHO. */
 static void reply_with(struct kap_members *m, uint64_t call, enum kap_status status, const struct kap_error *err,
                        const char *reached, Kap__Rpc__Standing *description)
 {
@@ -490,12 +518,13 @@ static bool is_our_cluster(const struct kap_members *m, const Kap__Rpc__MemberCa
     return kap_str_is(kap_pb_str(call->cluster_id), m->cluster_id);
 }
 
-/* We are adding the caller, which adds us: two operators at once, or one on both sides. */
+/* Returns true if we are adding the caller while it adds us, because an operator has run the command on each side. */
 static bool is_mutual_add(const struct kap_members *m, struct kap_str from, struct kap_str key)
 {
     return m->n == 2 && is_authentic_member(m, from, key) && !members_has_joined(m, from);
 }
 
+/* Checks that the caller has the join token or shared secret that this server requires of an adder, if any. */
 static enum kap_status check_permission(const struct kap_members *m, const Kap__Rpc__MemberCall *call,
                                         struct kap_str from, struct kap_str key, struct kap_error *err)
 {
@@ -518,12 +547,14 @@ static enum kap_status check_permission(const struct kap_members *m, const Kap__
         m->self.id, KAP_STR_ARG(m->self.rpc_address), KAP_STR_ARG(m->self.rpc_address));
 }
 
+/* Checks that the caller may add this server. One that is alone requires permission, and one that is in a cluster
+ * refuses other clusters. */
 static enum kap_status check_add(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                                  struct kap_str key, struct kap_error *err)
 {
     if (!kap_uuid_valid(kap_pb_str(call->cluster_id)))
         return kap_fail(err, KAP_EINVAL, "the cluster ID is not a UUID");
-    if (m->n == 1) /* whatever cluster ID the caller claims */
+    if (m->n == 1) /* A caller that claims our own cluster ID needs permission too. */
         return check_permission(m, call, from, key, err);
     if (is_our_cluster(m, call) || is_mutual_add(m, from, key))
         return KAP_OK;
@@ -536,6 +567,7 @@ static enum kap_status check_add(const struct kap_members *m, const Kap__Rpc__Me
         KAP_STR_ARG(call->caller ? kap_pb_str(call->caller->rpc_address) : KAP_STR("ADDRESS")), m->self.id);
 }
 
+/* Responds to PREPARE with the address at which we have reached the caller, or refuses it if there is none. */
 static void on_caller_found(struct kap_members *m, struct address_search *r, const char *address)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -556,7 +588,8 @@ static void on_caller_found(struct kap_members *m, struct address_search *r, con
         &err);
 }
 
-/* A member that adds us must be reachable from here, or it is refused: connections and gossip go both ways. */
+/* Searches for an address that reaches the caller of PREPARE, and then responds. An adder that is unreachable from here
+ * is refused, because connections and gossip go both ways. */
 static void find_caller(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                         struct kap_str key, uint64_t call_id)
 {
@@ -571,7 +604,7 @@ static void find_caller(struct kap_members *m, const Kap__Rpc__MemberCall *call,
     size_t nsearches = 0;
     for (const struct address_search *r = m->searches; r; r = r->next)
         nsearches++;
-    if (nsearches >= CALLERS_MAX) { /* strangers do not have us call whom they like, as often as they like */
+    if (nsearches >= CALLERS_MAX) { /* The limit keeps strangers from making us call any address at any rate. */
         members_reply(m, call_id, kap_fail(&err, KAP_ELIMIT, "too many ask to add member %s", m->self.id), &err);
         return;
     }
@@ -588,6 +621,7 @@ static void find_caller(struct kap_members *m, const Kap__Rpc__MemberCall *call,
     members_search_start(m, r);
 }
 
+/* Puts the member list of an ADOPT call into our catalog. */
 static void seed_members(struct kap_members *m, const Kap__Rpc__MemberCall *call)
 {
     for (size_t i = 0; i < call->n_members; i++) {
@@ -600,7 +634,8 @@ static void seed_members(struct kap_members *m, const Kap__Rpc__MemberCall *call
     }
 }
 
-/* The adder lists itself under the key that it called with; it vouches for the others. */
+/* Returns true if the list in an ADOPT call has the caller with the key of its connection. The keys of the other
+ * members are taken on its word. */
 static bool is_caller_listed(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                              struct kap_str key)
 {
@@ -612,15 +647,17 @@ static bool is_caller_listed(const struct kap_members *m, const Kap__Rpc__Member
     return false;
 }
 
+/* Handles ADOPT: this server takes over the caller's cluster ID, member list and gossip keys. */
 static enum kap_status handle_adopt(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                                     struct kap_str key, struct kap_error *err)
 {
     char shown[KAP_FINGERPRINT_BYTES];
     KAP_TRY(check_add(m, call, from, key, err));
     if (is_our_cluster(m, call) && m->n > 1)
-        return KAP_OK; /* a repetition */
+        return KAP_OK; /* The call is a repetition. */
     if (is_mutual_add(m, from, key) && strcmp(m->self.id, m->list[1].info.id) < 0)
-        return KAP_OK; /* one of the two must go first: we inform the other side */
+        /* In a mutual add, the server with the lower ID keeps its cluster ID, and the other adopts it. */
+        return KAP_OK;
     if (!is_caller_listed(m, call, from, key))
         return kap_fail(err, KAP_EINVAL, "the adder does not list itself under the key that it called with");
     memcpy(m->cluster_id, call->cluster_id.data, KAP_UUID_LEN);
@@ -634,7 +671,8 @@ static enum kap_status handle_adopt(struct kap_members *m, const Kap__Rpc__Membe
     if (call->keyring.len)
         kap_catalog_seed(m->catalog, KAP_CATALOG_KEYRING, KAP_STR(KAP_KEYRING_ID), kap_pb_str(call->keyring));
     members_load(m);
-    members_put(m, &m->self, m->list[0].added); /* we have joined: no other member needs to inform us */
+    /* Writing our own entry shows that we have joined, so that no member repeats ADOPT. */
+    members_put(m, &m->self, m->list[0].added);
     members_warn(m, from,
                  "this member was added to a cluster; the key of the member that added it has the fingerprint %s",
                  key.n ? kap_key_fingerprint(key, shown) : "(none)");
@@ -642,11 +680,12 @@ static enum kap_status handle_adopt(struct kap_members *m, const Kap__Rpc__Membe
     return KAP_OK;
 }
 
+/* Handles REMOVED, by which another member reports that it has removed this one. */
 static enum kap_status handle_removed(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                                       struct kap_str key, struct kap_error *err)
 {
     if (!is_our_cluster(m, call) || !kap_str_is(kap_pb_str(call->member_id), m->self.id))
-        return KAP_OK; /* it is so already */
+        return KAP_OK; /* We have left that cluster already, or the call is not about us. */
     if (m->n > 1 && !is_authentic_member(m, from, key))
         return kap_fail(err, KAP_ESTATE, "only a member of the cluster can remove a member");
     if (m->n > 1)
@@ -654,6 +693,7 @@ static enum kap_status handle_removed(struct kap_members *m, const Kap__Rpc__Mem
     return KAP_OK;
 }
 
+/* Handles REMOVE, by which another member asks us to remove it. */
 static enum kap_status handle_remove(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                                      struct kap_str key, struct kap_error *err)
 {
@@ -666,14 +706,17 @@ static enum kap_status handle_remove(struct kap_members *m, const Kap__Rpc__Memb
     return KAP_OK;
 }
 
-/* Only the owner of this server's key can make it take a new identity. */
+/* Handles servers that have the same ID because one data folder is a copy. A PREPARE call from another process with our
+ * ID makes this server take a new identity, but only if that process has our key too. Returns an error if the call must
+ * be refused because our identity is uncertain or being replaced. */
 static enum kap_status check_identity(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                                       struct kap_str key, struct kap_error *err)
 {
     if (call->kind == KAP__RPC__MEMBER_CALL__KIND__PREPARE && call->caller && members_is_copy(m, from, call->process) &&
         members_key_matches(m, &m->self, key))
         members_yield_identity(m, kap_pb_str(call->caller->rpc_address));
-    /* The adoption may be meant for another copy, which KAP_ESTATE would take off the list. It is repeated at the next hello. */
+    /* The ADOPT call may be meant for another copy. KAP_ESTATE would take that one off the list, so we return
+     * KAP_ETIMEOUT. The call is repeated at the next hello. */
     if (call->kind == KAP__RPC__MEMBER_CALL__KIND__ADOPT &&
         (m->is_renewing_identity || (!m->was_prepared && members_may_be_copy(m))))
         return kap_fail(err, KAP_ETIMEOUT, "%.*s is starting", KAP_STR_ARG(m->self.rpc_address));

@@ -1,6 +1,13 @@
-/* The parts of struct kap_members, for the files that implement it: member.c (the list, accepted peers),
- * member_call.c (adding and removing: calls, requests, answers), member_addresses.c (addresses) and member_join.c
- * (joining by configuration). */
+/* Internal structs and functions of the state machine that keeps the member list. member.h explains how members are
+ * added and removed. These files implement it:
+ * - member.c: the list, and which peers are accepted.
+ * - member_call.c: the RPC calls that add and remove members.
+ * - member_addresses.c: checking addresses, and finding one that reaches a member.
+ * - member_join.c, member_seeds.c and member_joiners.c: joining by configuration. A seed is an address in [cluster]
+ *   join.
+ *
+ * The calls are PREPARE (may I add you?), ADOPT (you are listed; take my cluster ID), REMOVED (you were removed),
+ * REMOVE (remove this member for me), WHO (who are you?) and JOIN (add me). */
 #ifndef KAP_PROTOCOL_MEMBERS_MEMBER_IMPL_H
 #define KAP_PROTOCOL_MEMBERS_MEMBER_IMPL_H
 
@@ -9,170 +16,221 @@
 #include "net/rpc/rpc.pb-c.h"
 #include "net/rpc/wire.h"
 
+/* A member in the list. */
 struct listed_member {
-    struct kap_member_info info; /* strings owned */
+    /* Its strings are owned. */
+    struct kap_member_info info;
+    /* Sequence number of its addition, which orders the list. */
     uint64_t added;
 };
 
-/* A call of ours that waits for its answer. */
+/* A call of ours that waits for its response. */
 struct pending_call {
     struct pending_call *next;
-    uint64_t token; /* of the call */
+    /* Identifies the call in `io.call` and in its response. */
+    uint64_t token;
+    /* Token of the add or remove that the call belongs to, or 0. */
     uint64_t operator_token;
     enum {
         CALL_PREPARE,
         CALL_ADOPT,
         CALL_REMOVED,
         CALL_REMOVE,
+        /* A WHO call that tests one address of an address search. */
         CALL_SEARCH,
+        /* A WHO call that learns the key of a server to be added, as the proof in PREPARE depends on it. */
         CALL_GET_KEY,
+        /* A WHO call to a seed. */
         CALL_QUERY_SEED,
         CALL_JOIN
     } purpose;
-    kap_uuid member, cluster_id;   /* cluster_id: ours when we called */
-    char *address, *fingerprint;   /* PREPARE: that the answer's key must have; empty: any */
-    char *join_token;              /* KEY: what the member is to be added with, once its key is known */
-    struct address_search *search; /* WHO: on its behalf; NULL: it is decided */
-    size_t index;                  /* WHO: which of its addresses; PLACE, JOIN: which of `join` */
+    /* The member that the call is about, or "", and our cluster ID when we called. */
+    kap_uuid member, cluster_id;
+    /* The called address. For an add, the responder's key must have `fingerprint`, unless that is empty. */
+    char *address, *fingerprint;
+    /* For CALL_GET_KEY, the join token with which the add continues. */
+    char *join_token;
+    /* For CALL_SEARCH, the search. NULL once that has ended. */
+    struct address_search *search;
+    /* Index of the search's candidate, or of the seed for CALL_QUERY_SEED and CALL_JOIN. */
+    size_t index;
 };
 
-/* A member is called under several addresses at once. The first in their order that is its own counts. */
+/* A search for an address that reaches a certain member. All candidates are called at once. The result is the first
+ * one, in their order, at which that member responds. */
 struct address_search {
     struct address_search *next;
-    struct kap_member_info info; /* owned: whom we look for */
+    /* The member that is searched for. Its strings are owned. */
+    struct kap_member_info info;
     struct address_candidate {
-        char *address, *why; /* why: it failed */
+        /* `why` is the reason of a failure. */
+        char *address, *why;
         enum { CANDIDATE_PENDING, CANDIDATE_FOUND, CANDIDATE_FAILED } state;
     } candidates[4];
     size_t n;
-    /* address NULL: none of them. It ends with this. */
+    /* Receives the result, which is NULL if no candidate reaches the member. The search is freed afterwards. */
     void (*done)(struct kap_members *m, struct address_search *r, const char *address);
-    uint64_t call;                     /* a request that waits for the answer */
-    struct pending_call *prepare_call; /* an add of ours that continues then; owned */
+    /* The incoming call whose response waits for this search, if any. */
+    uint64_t call;
+    /* The add of ours that continues after this search, if any. Owned. */
+    struct pending_call *prepare_call;
 };
 
 struct kap_members {
     struct kap_members_io io;
     struct kap_catalog *catalog;
     struct kap_random *random;
+    /* The cluster generates its own gossip keys. */
     bool manages_keyring;
-    struct kap_member_info self; /* strings owned */
+    /* This member. Its strings are owned. */
+    struct kap_member_info self;
     kap_uuid cluster_id;
-    struct listed_member *list; /* ourselves first */
+    /* All listed members. This member has index 0. */
+    struct listed_member *list;
     size_t n, cap;
+    /* Token of our latest call. */
     uint64_t last_token;
     struct pending_call *calls;
     struct address_search *searches;
-    kap_uuid adopting[KAP_MEMBERS_MAX]; /* listed by us, and not seen in our cluster yet */
+    /* Members that we have listed, and that are not known to have adopted our cluster ID. */
+    kap_uuid adopting[KAP_MEMBERS_MAX];
     size_t n_adopting;
+    /* State of joining by configuration (member_join_impl.h). Never NULL. */
     struct join *join;
-    uint64_t process;          /* tells this server from a copy of its data */
-    bool was_prepared;         /* This process has agreed to be added. */
-    bool is_renewing_identity; /* see kap_members_io.renew_identity */
+    /* A random number that distinguishes this process from one that runs on a copy of its data. */
+    uint64_t process;
+    /* This process has accepted a PREPARE call. */
+    bool was_prepared;
+    /* This server is giving up its ID, because another process has the same one. */
+    bool is_renewing_identity;
 };
 
+/* Returns true if a peer with this ID and process number is another process with our ID. */
 static inline bool members_is_copy(const struct kap_members *m, struct kap_str id, uint64_t process)
 {
     return kap_str_is(id, m->self.id) && process && process != m->process;
 }
 
-/* member_join.c: another process has this server's ID. */
+/* Makes this server restart with a new identity, because the process at `address` has its ID. It does nothing if the
+ * server is in a cluster, was removed from one, or is stopping. This function and the next are in member_join.c. */
 void members_yield_identity(struct kap_members *m, struct kap_str address);
-bool members_may_be_copy(const struct kap_members *m); /* It is alone, and has not yet asked all addresses of `join`. */
+/* Returns true if this server is alone and has not yet queried all seeds, so it does not know whether another process
+ * has its ID. */
+bool members_may_be_copy(const struct kap_members *m);
 
 /* --- member.c --- */
 
+/* Copies an entry with its strings, which members_info_done() frees. */
 void members_info_copy(struct kap_member_info *to, const struct kap_member_info *from);
 void members_info_done(struct kap_member_info *i);
 bool members_info_equal(const struct kap_member_info *a, const struct kap_member_info *b);
+/* Returns the protobuf form of an entry, which borrows its strings. */
 Kap__Rpc__MemberInfo members_info_encode(const struct kap_member_info *i, uint64_t added);
-/* Borrows from m. False: it has no proper ID. */
+/* Converts a protobuf message to an entry, which borrows its strings. Returns false if the message is NULL, or its ID
+ * or key is invalid. */
 bool members_info_decode(const Kap__Rpc__MemberInfo *m, struct kap_member_info *ret);
+/* Writes a member's entry to the catalog. `added` is its sequence number. */
 void members_put(struct kap_members *m, const struct kap_member_info *i, uint64_t added);
-void members_load(struct kap_members *m); /* the list, from the catalog */
+void members_load(struct kap_members *m); /* Rebuilds the list from the catalog. */
+/* Returns the sequence number for the next member that is added. */
 uint64_t members_next_added_seq(const struct kap_members *m);
-uint64_t members_get_added_seq(const struct kap_members *m, struct kap_str id); /* 0: not listed */
-/* Is it the key that was vouched for? Where we have no key of our own, keys mean nothing. */
+/* Returns a member's sequence number, or 0 if it is not listed. */
+uint64_t members_get_added_seq(const struct kap_members *m, struct kap_str id);
+/* Returns true if `key` is the one in the member's entry. It is always true with a CA or plain text, where keys are not
+ * checked. */
 bool members_key_matches(const struct kap_members *m, const struct kap_member_info *info, struct kap_str key);
-/* Has it written its own entry, which it does once it belongs to the cluster? */
+/* Returns true if the member has written its own entry, which it does once it has adopted the cluster ID. */
 bool members_has_joined(const struct kap_members *m, struct kap_str id);
+/* Reports a warning about a member through `io.notice`. */
 void members_warn(struct kap_members *m, struct kap_str member, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* --- member_call.c --- */
 
-/* Where a call goes, and on whose behalf. */
+/* The destination and arguments of a call. */
 struct call_target {
     struct kap_str address;
-    struct kap_str key;         /* that must be there; empty: any */
-    struct kap_str fingerprint; /* of the key that must answer; empty: any */
-    struct kap_str proof;       /* PREPARE: proof of a join token; JOIN: of the shared secret */
-    struct kap_str outline;     /* JOIN */
-    uint64_t operator_token;    /* 0: no operator waits */
+    struct kap_str key;         /* The public key that the receiver must have. Empty accepts any. */
+    struct kap_str fingerprint; /* The fingerprint that the responder's key must have. Empty accepts any. */
+    struct kap_str proof;       /* Proof of a join token for PREPARE, or of the shared secret for JOIN. */
+    struct kap_str outline;     /* For JOIN, the outline of our definitions (protocol/catalog/outline.h). */
+    uint64_t operator_token;    /* Token of the add or remove, or 0 if nobody waits for the result. */
 };
-/* Returns what waits for the answer. */
+/* Sends a call, and returns its record, which `m` owns. `about` is the ID of the member concerned, or "". */
 struct pending_call *members_send_call(struct kap_members *m, const struct call_target *to,
                                        Kap__Rpc__MemberCall__Kind kind, const char *about);
 void members_pending_call_free(struct pending_call *a);
+/* Returns true if we have listed this member, and do not know yet that it has adopted our cluster ID. */
 bool members_is_adopting(const struct kap_members *m, const char *id);
+/* Stops waiting for this member to adopt our cluster ID. */
 void members_end_adopting(struct kap_members *m, const char *id);
 
+/* Responds to an incoming call with our own entry and a status. `err` is read unless the status is KAP_OK. */
 void members_reply(struct kap_members *m, uint64_t call, enum kap_status status, const struct kap_error *err);
-/* Takes a member off the list, for good. */
+/* Removes a member from the list permanently, and rotates the gossip keys. */
 void members_drop(struct kap_members *m, const char *id);
 
-/* --- member_join.c --- */
+/* --- Joining by configuration: member_join.c, member_seeds.c, member_joiners.c --- */
 
-/* Tokens of adds that no operator waits for. */
+/* Set in the token of an add that a joining server has requested, instead of an operator. */
 #define MEMBERS_JOINER_FLAG (UINT64_C(1) << 63)
 
 struct join *members_join_new(const struct kap_members_join *config);
 void members_join_free(struct join *j);
-/* The token that the shared secret stands for; empty: there is none. */
+/* Returns the join token that is derived from the shared secret, or an empty string if there is no secret. */
 struct kap_str members_join_secret(const struct kap_members *m);
-/* Does this server let itself be added by `from`, because it has the shared secret, or was asked to? */
+/* Returns true if `from` may add this server without a join token. With a shared secret, it must prove that secret.
+ * Otherwise there must be a CA, and we must have asked `from` recently. */
 bool members_join_permits_add(const struct kap_members *m, struct kap_str from, const struct kap_join_parties *join,
                               struct kap_str proof);
-/* The answer to a WHO call; `proto` must live until the answer is sent. */
+/* Describes this server's cluster for the response to a WHO call. `ret` borrows from `m`. */
 void members_join_describe_self(const struct kap_members *m, struct kap_str caller, Kap__Rpc__Standing *ret);
-/* Where `join` has this server; empty: nowhere. */
+/* Returns the address of the seed at which the server with this ID has responded, or an empty string. */
 struct kap_str members_join_find_address(const struct kap_members *m, struct kap_str id);
-/* This server was removed from its cluster, or added to one. */
+/* Records that this server was removed from its cluster. If [cluster] join names other servers, it must not work alone
+ * from then on. */
 void members_join_note_removed(struct kap_members *m);
+/* Records that this server is in a cluster, and may work again. */
 void members_join_note_added(struct kap_members *m);
-bool members_join_is_requesting(const struct kap_members *m); /* to be added, and has no answer yet */
-/* An answer, or a failure, of an address of `join`. */
+/* Returns true while our JOIN call waits for its response. */
+bool members_join_is_requesting(const struct kap_members *m);
+/* Handles the result of a WHO call to a seed. `ans` is NULL if no valid response arrived, and `err` then says why. */
 void members_join_on_seed_response(struct kap_members *m, const struct pending_call *a,
                                    const Kap__Rpc__MemberAnswer *ans, struct kap_str key, const struct kap_error *err);
-/* The answer to our request to be added. */
+/* Handles the result of our JOIN call. */
 void members_join_on_response(struct kap_members *m, const struct pending_call *a, enum kap_status status,
                               const struct kap_error *err);
-/* Another server asks to be added. */
+/* Handles the JOIN call of another server. The response is sent when the add has ended or is refused. */
 void members_join_on_request(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                              struct kap_str key, uint64_t call_id);
+/* Handles the result of an add whose token has MEMBERS_JOINER_FLAG, and responds to the server that requested it. */
 void members_join_on_add_finished(struct kap_members *m, uint64_t token, enum kap_status status,
                                   const struct kap_error *err);
 
 /* --- member_addresses.c --- */
 
-bool members_is_loopback(struct kap_str host); /* a name that means another machine on each machine */
-/* Is this the RPC address of a member, as far as one can see? */
+/* Returns true for a host such as "localhost", which means a different machine on each machine. */
+bool members_is_loopback(struct kap_str host);
+/* Checks that an operator's input has the form "host:port". Otherwise it returns KAP_EINVAL with advice. */
 enum kap_status members_check_address(const struct kap_members *m, struct kap_str address, struct kap_error *err);
-/* Why no member answered there, and what to do; err->msg is the connection's error. */
+/* Extends the connection error in `err` by the address, and by advice if the port looks wrong. Returns `status`. */
 enum kap_status members_explain_no_response(const struct kap_members *m, const char *address, enum kap_status status,
                                             struct kap_error *err);
 
+/* Creates a search for the member `whom`, which `m` owns. Add its candidates, and then start it. */
 struct address_search *members_search_new(struct kap_members *m, const struct kap_member_info *whom,
                                           void (*done)(struct kap_members *m, struct address_search *r,
                                                        const char *address));
-void members_search_add(struct address_search *r, struct kap_str host,
-                        struct kap_str port); /* port empty: host is all of it */
+/* Adds a candidate, unless it is empty, a duplicate or one too many. If `port` is empty, `host` is a whole address. */
+void members_search_add(struct address_search *r, struct kap_str host, struct kap_str port);
+/* Calls all candidates. Without any, the search ends at once. */
 void members_search_start(struct kap_members *m, struct address_search *r);
-/* An answer, or a failure, of one of them. `info`: the member that answered; NULL: none. */
+/* Handles the result of the call to one candidate. `info` is the member that responded, or NULL. */
 void members_search_on_response(struct kap_members *m, const struct pending_call *a, const struct kap_member_info *info,
                                 struct kap_str key, const struct kap_error *err);
 void members_search_free(struct address_search *r);
-/* The member's addresses once its RPC address is known. */
+/* Sets a member's RPC address to one that is known to reach it. Its gossip and API addresses get the same host, if they
+ * are probably wrong and the operator has not fixed them. `info` must own its strings. */
 void members_use_address(struct kap_member_info *info, struct kap_str rpc_address);
 
 #endif

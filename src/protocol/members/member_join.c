@@ -1,38 +1,43 @@
-/* Joining by configuration: the addresses of [cluster] join become one cluster.
+/* Joining by configuration: the servers whose addresses ("seeds") are in [cluster] join form one cluster without an
+ * operator. This file has the rules, and the side of a server that asks to be added. member_seeds.c queries the seeds,
+ * and member_joiners.c adds the servers that ask.
  *
- * A server that is alone asks all addresses who is there, every second at first. It then asks one server to add it: that of a
- * cluster with several members if there is one; else the server that has definitions; else the one with the lowest
- * ID. That server adds it as an operator would (member_call.c). A member of a cluster asks no more to be added; it
- * only looks for servers that are not in its cluster, to report them.
+ * A server that is alone queries all seeds in rounds, every second at first. It then asks one server to add it, with a
+ * JOIN call. It prefers a member of a cluster, then a server that has definitions, then the lowest ID. That server adds
+ * it as an operator would (member_call.c). A member of a cluster no longer asks to be added. It queries the seeds to
+ * report servers that are outside its cluster.
  *
- * One cluster, not two. A server that is alone and is asked becomes the first member of a new cluster. Before that it
- * announces that it forms one, then asks all addresses again. If it finds another one that does the same, or that
- * others join first, it refuses. Of two servers that form a cluster at the same time, at least one has announced it
- * before the other one looks. It also refuses unless more than half of the servers answer, and waits a while for the
- * others, which may have a cluster already.
+ * Only one cluster may form. A server that is alone and receives a JOIN call becomes the first member of a new cluster.
+ * Before that, it announces in its responses that it is forming one, and queries all seeds again. It refuses if it
+ * finds a preferred server, or another one that is forming a cluster. If two servers do this at the same time, at least
+ * one has announced it before the other queries. The server also refuses unless more than half of the servers respond,
+ * and waits a while for the others, which may have a cluster already.
  *
- * Nothing is lost. A server whose definitions contradict those of the cluster is refused, and an operator decides
- * with `member add`. A server that was removed from the cluster joins again only in that way, too.
+ * No definition may be lost. A server whose definitions conflict with the cluster's is refused, and an operator decides
+ * with `member add`. A server that was removed from the cluster also returns only in that way.
  *
- * No alert twice. A server that a cluster refuses or has removed is excluded: it must not work alone, and keeps asking.
- * A refused one may work alone again when no cluster has answered for as long as a server waits at its start.
+ * No alert may be sent twice. A server that a cluster refuses or has removed is "excluded": it must not work alone, and
+ * keeps querying. A refused one may work alone again when no cluster has responded for JOIN_SETTLE_NS.
  *
- * A new server at the address of a member that does not run any more takes its place in the list: its data were lost.
+ * A new server at the address of a member that no longer runs replaces that member in the list, as the member has lost
+ * its data.
  *
- * Machines from one image have one ID. A server that is alone and finds its ID in another process takes a new identity.
+ * Machines made from one image have the same ID. A server that is alone and finds its ID in another process takes a new
+ * identity.
  *
- * Trust. With a shared secret both sides prove that they have it, for their keys. With a CA the certificates do.
- * Without both, a server adds only those that it finds at an address of its own list, and none if it has an admin. */
+ * Trust. With a shared secret, both sides prove that they have it. With a CA, the certificates prove who belongs to the
+ * cluster. With neither, a server adds only servers that it finds at its own seeds, and none if it has an admin. */
 #include "protocol/members/member_join_impl.h"
 
 #include <openssl/crypto.h>
 
-#define SLOW_ROUND_NS (10 * KAP_S)    /* in a cluster */
-#define REQUEST_VALID_NS (60 * KAP_S) /* a server that was asked may add us in this time */
-/* A server that works alone already stops only after several refusals, as one may have a passing cause. */
+#define SLOW_ROUND_NS (10 * KAP_S)    /* Interval between rounds in a cluster, or after a minute alone. */
+#define REQUEST_VALID_NS (60 * KAP_S) /* With a CA, a server that we have asked may add us within this time. */
+/* A server that already works alone is excluded only after this many refusals, as a single one may have a transient
+ * cause. */
 enum { REFUSALS_TO_EXCLUDE = 3 };
 
-/* ---- life ---- */
+/* --- Creation and helpers --- */
 
 struct join *members_join_new(const struct kap_members_join *config)
 {
@@ -87,7 +92,7 @@ void join_report_event(const struct kap_members *m, const char *member, const ch
         m->io.event(m->io.ctx, b.p ? b.p : "", kap_str(member));
 }
 
-/* ---- exclusion ---- */
+/* --- Exclusion --- */
 
 const char *kap_members_get_exclusion(const struct kap_members *m)
 {
@@ -132,6 +137,8 @@ void members_yield_identity(struct kap_members *m, struct kap_str address)
                                          : "it cannot store a new one; make the folder writable, and restart it");
 }
 
+/* Records why we could not join the server at a seed; `why` is NULL after a success. If that server is in a cluster,
+ * this one is excluded: at once while it is starting, and otherwise after several refusals. */
 static void note_refusal(struct kap_members *m, struct join_seed *p, const char *why)
 {
     struct join *j = m->join;
@@ -144,6 +151,8 @@ static void note_refusal(struct kap_members *m, struct join_seed *p, const char 
     j->exclusion = kap_asprintf("this server cannot join the cluster of %s: %s", p->address, why);
 }
 
+/* Records whether a cluster has responded in this round. If none has for JOIN_SETTLE_NS, an exclusion by refusal
+ * ends. */
 static void note_cluster_response(struct kap_members *m, bool has_cluster_responded)
 {
     struct join *j = m->join;
@@ -154,9 +163,9 @@ static void note_cluster_response(struct kap_members *m, bool has_cluster_respon
     join_set_text(&j->exclusion, NULL);
 }
 
-/* ---- asking to be added ---- */
+/* --- Asking to be added --- */
 
-/* Nobody but an admin decides who becomes admin of this server. */
+/* `io.permits_add` accepts an empty proof only if this server has no admin. */
 bool join_is_permitted(const struct kap_members *m)
 {
     const struct kap_join_parties nobody = { KAP_STR(""), KAP_STR(""), KAP_STR("") };
@@ -164,6 +173,8 @@ bool join_is_permitted(const struct kap_members *m)
            m->io.permits_add(m->io.ctx, &nobody, KAP_STR(""));
 }
 
+/* Sends a JOIN call to the server at a seed, with the outline of our definitions and the proof of the shared secret.
+ * `why` is the reason for choosing it, for the server's log. */
 static void request_join(struct kap_members *m, struct join_seed *p, const char *why)
 {
     struct join *j = m->join;
@@ -206,6 +217,7 @@ void members_join_on_response(struct kap_members *m, const struct pending_call *
     note_refusal(m, &m->join->seeds[a->index], status == KAP_OK || m->n > 1 ? NULL : err->msg);
 }
 
+/* Returns why `a` is preferred to `b`, for the server's log. */
 static const char *explain_preference(const struct join_seed *a, const struct join_seed *b)
 {
     return a->nmembers > 1                             ? "it has several members"
@@ -213,7 +225,8 @@ static const char *explain_preference(const struct join_seed *a, const struct jo
                                                        : "its ID is lower";
 }
 
-/* Alone: whom do we join? */
+/* Ends a round of a server that is alone: asks the most preferred server to add it, unless this one is preferred
+ * itself. */
 static void choose_server_to_join(struct kap_members *m)
 {
     struct join *j = m->join;
@@ -244,9 +257,11 @@ bool members_join_permits_add(const struct kap_members *m, struct kap_str from, 
     return j->has_ca && j->now_ns < j->requested_until_ns && kap_str_is(from, j->requested_id);
 }
 
-/* ---- in a cluster ---- */
+/* --- In a cluster --- */
 
-/* Members whose data were lost while this one was away, and that are in a new cluster: this one joins them. */
+/* Ends a round of a cluster member: removes the members that no longer run, and whose address belongs to a new server.
+ * They may have lost their data and formed a new cluster while this member was away. Once it is alone, it can join that
+ * cluster. */
 static void drop_replaced_members(struct kap_members *m)
 {
     join_drop_predecessors(m);
@@ -264,7 +279,8 @@ static void drop_replaced_members(struct kap_members *m)
     }
 }
 
-/* Two servers must not refuse each other again and again: it differs each time. */
+/* Returns the time until the next round. It has a random part, so that two servers do not refuse each other in lockstep
+ * forever. */
 static int64_t choose_round_delay(struct kap_members *m)
 {
     const struct join *j = m->join;

@@ -1,11 +1,15 @@
-/* Servers that ask to be added to this one's cluster, or to a new one: see member_join.c. */
+/* The adding side of joining by configuration. A joiner is a server that has asked this one to add it, with a JOIN
+ * call. This file checks the request, adds the joiner as an operator would (member_call.c), and then responds. If this
+ * server is alone, it first queries the addresses in [cluster] join (the "seeds") once more, so that only one cluster
+ * forms. member_join.c explains these rules. */
 #include "protocol/members/member_join_impl.h"
 
 #include "base/address.h"
 
-#define FORM_WAIT_NS (3 * KAP_S) /* for servers that do not answer yet, before a cluster is formed without them */
+/* For this long after the start, no cluster is formed without the servers that do not respond yet. */
+#define FORM_WAIT_NS (3 * KAP_S)
 
-/* Takes `w`. */
+/* Responds to a joiner's call with the result, and frees the joiner. */
 static void end_joiner(struct kap_members *m, struct joiner *w, enum kap_status status, const struct kap_error *err)
 {
     struct joiner **at = &m->join->joiners;
@@ -19,7 +23,8 @@ static void end_joiner(struct kap_members *m, struct joiner *w, enum kap_status 
     join_joiner_free(w);
 }
 
-/* Another member that is listed under this address; NULL: none. */
+/* Returns a member that is listed with this RPC address, other than this one and `except_id`. Returns NULL if there is
+ * none. */
 static const struct kap_member_info *find_member_by_address(const struct kap_members *m, struct kap_str address,
                                                             const char *except_id)
 {
@@ -38,7 +43,6 @@ void join_drop_replaced(struct kap_members *m, const struct kap_member_info *old
     members_drop(m, id);
 }
 
-/* Of two members with one address, the later one has replaced the other. */
 void join_drop_predecessors(struct kap_members *m)
 {
     for (size_t i = 1; i < m->n; i++) {
@@ -47,7 +51,7 @@ void join_drop_predecessors(struct kap_members *m)
         if (!successor || members_get_added_seq(m, kap_str(successor->id)) < old->added || !join_is_gone(m, &old->info))
             continue;
         join_drop_replaced(m, &old->info, successor->id);
-        i = 0; /* the list is another one */
+        i = 0; /* The list has changed, so start again. */
     }
 }
 
@@ -66,6 +70,7 @@ void members_join_on_add_finished(struct kap_members *m, uint64_t token, enum ka
     join_drop_predecessors(m);
 }
 
+/* Begins the add of a joiner with a PREPARE call to `address`. */
 static void add_joiner_at(struct kap_members *m, struct joiner *w, struct kap_str address)
 {
     const struct call_target to = { .address = address,
@@ -74,6 +79,7 @@ static void add_joiner_at(struct kap_members *m, struct joiner *w, struct kap_st
     members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__PREPARE, "");
 }
 
+/* Continues an add after the search for the joiner's address, or refuses the joiner if it is unreachable. */
 static void on_joiner_found(struct kap_members *m, struct address_search *r, const char *address)
 {
     struct joiner *w = m->join->joiners;
@@ -91,6 +97,7 @@ static void on_joiner_found(struct kap_members *m, struct address_search *r, con
                    &err);
 }
 
+/* Begins to add a joiner, at the seed where it has responded. If there is none, its address is searched for first. */
 static void begin_add(struct kap_members *m, struct joiner *w)
 {
     const struct join_seed *p = join_find_seed(m, kap_str(w->info.id));
@@ -110,7 +117,8 @@ static void begin_add(struct kap_members *m, struct joiner *w)
     members_search_start(m, r);
 }
 
-/* Of a cluster that does not exist yet: see the head of this file. */
+/* Checks that this server, which is alone, may form a new cluster. It must not have been removed from one, no other
+ * server may be preferred or be forming one, and more than half of the servers must respond. */
 static enum kap_status check_may_form_cluster(const struct kap_members *m, struct kap_error *err)
 {
     const struct join *j = m->join;
@@ -157,6 +165,8 @@ void join_add_joiners(struct kap_members *m)
     }
 }
 
+/* Checks that the caller may join: it proves the shared secret, has a certificate of the CA, or responds at one of our
+ * seeds. */
 static enum kap_status check_trust(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                                    struct kap_str key, struct kap_error *err)
 {
@@ -177,13 +187,16 @@ static enum kap_status check_trust(const struct kap_members *m, const Kap__Rpc__
                         self);
     if (join_find_seed(m, from))
         return KAP_OK;
-    m->join->round_at_ns = KAP_MIN(m->join->round_at_ns, m->join->now_ns + JOIN_ROUND_NS); /* it may be new there */
+    /* The caller may have just started at a seed, so the next round is brought forward. */
+    m->join->round_at_ns = KAP_MIN(m->join->round_at_ns, m->join->now_ns + JOIN_ROUND_NS);
     return kap_fail(err, KAP_EDENIED,
                     "%s does not find this server at an address of its own [cluster] join; without a shared-secret it "
                     "must be there",
                     self);
 }
 
+/* Checks that a trusted server can be added without an operator's decision. Above all, it must not have been removed,
+ * must not take the address of a running member, and must have no conflicting definitions. */
 static enum kap_status check_joiner(const struct kap_members *m, const Kap__Rpc__MemberCall *call,
                                     const struct kap_member_info *info, struct kap_error *err)
 {

@@ -1,7 +1,10 @@
-/* The addresses of [cluster] join: who answers there, and how this server stands to them. */
+/* Finds out which servers run at the seeds, the addresses in [cluster] join. In each round, this server sends them a
+ * WHO call. A response gives the server's ID, its cluster, and whether it has definitions. member_join.c uses the
+ * results to choose a server to join, and explains the rules. This file also ranks the servers, and describes for
+ * operators why they are not one cluster. */
 #include "protocol/members/member_join_impl.h"
 
-/* ---- what is known of the others ---- */
+/* --- Describing and ranking servers --- */
 
 struct kap_outline_hasher join_get_hasher(const struct kap_members *m)
 {
@@ -30,7 +33,6 @@ bool join_is_self(const struct kap_members *m, const struct join_seed *p)
            (p->has_responded && !p->is_copy && strcmp(p->id, m->self.id) == 0);
 }
 
-/* Another server that is not in our cluster, and was not removed from it. */
 bool join_is_outsider(const struct kap_members *m, const struct join_seed *p)
 {
     return p->has_responded && !p->is_copy && !join_is_self(m, p) && strcmp(p->cluster_id, m->cluster_id) != 0 &&
@@ -42,7 +44,8 @@ bool join_is_gone(const struct kap_members *m, const struct kap_member_info *inf
     return m->io.is_gone && m->io.is_gone(m->io.ctx, info->id);
 }
 
-/* Do others join `a` and not `b`? All servers must come to the same result. */
+/* A cluster is preferred to a single server. Among clusters, the larger one wins, and then the lower cluster ID. After
+ * that, a server with definitions wins, and then the lower member ID. */
 bool join_is_preferred(const struct join_seed *a, const struct join_seed *b)
 {
     if ((a->nmembers > 1) != (b->nmembers > 1))
@@ -84,9 +87,9 @@ struct kap_str members_join_find_address(const struct kap_members *m, struct kap
     return kap_str(p ? p->address : "");
 }
 
-/* ---- rounds: who is there? ---- */
+/* --- Rounds of queries --- */
 
-/* A member of this cluster that runs answers there, so it is not asked who it is. */
+/* Returns true if a seed is the address of another member that is not known to be gone. Such a seed is not queried. */
 static bool is_running_member(const struct kap_members *m, const struct join_seed *p)
 {
     for (size_t i = 1; i < m->n; i++)
@@ -99,7 +102,7 @@ void join_begin_round(struct kap_members *m)
 {
     struct join *j = m->join;
     j->must_repeat_round = false;
-    j->npending = 1; /* until all are asked */
+    j->npending = 1; /* This extra count keeps the round open until all calls are sent. */
     for (size_t i = 0; i < j->n; i++) {
         struct join_seed *p = &j->seeds[i];
         const struct call_target to = { .address = kap_str(p->address) };
@@ -118,6 +121,7 @@ void join_begin_round(struct kap_members *m)
         join_end_round(m);
 }
 
+/* Copies the response to a WHO call into its seed. Returns false if there is no valid response. */
 static bool record_response(struct join_seed *p, const Kap__Rpc__MemberAnswer *response, struct kap_str key)
 {
     struct kap_member_info info;
@@ -162,7 +166,7 @@ void members_join_on_seed_response(struct kap_members *m, const struct pending_c
         join_end_round(m);
 }
 
-/* ---- looking ---- */
+/* --- Status and problems --- */
 
 bool join_has_other_seeds(const struct kap_members *m)
 {
@@ -178,6 +182,7 @@ bool kap_members_is_joining(const struct kap_members *m, int64_t now_ns)
     return m->n == 1 && (!j->started_ns || now_ns - j->started_ns < JOIN_SETTLE_NS) && join_has_other_seeds(m);
 }
 
+/* Appends why the server at a seed is not in our cluster, and what the operator can do. */
 static void describe_outsider(const struct kap_members *m, const struct join_seed *p, struct kap_buf *out)
 {
     kap_buf_addf(out, "%s is in [cluster] join, but not in this cluster: ", p->address);
@@ -198,7 +203,8 @@ static void describe_outsider(const struct kap_members *m, const struct join_see
         kap_buf_adds(out, p->refusal ? p->refusal : "it has not joined yet");
 }
 
-/* Several addresses may belong to one other cluster: it is reported once, by an address with a reason if there is one. */
+/* Returns true if the cluster at this seed is reported for another seed. A cluster with several seeds is reported once:
+ * for the first one with a refusal, or else the first one. */
 static bool is_reported_elsewhere(const struct join *j, const struct join_seed *p)
 {
     for (const struct join_seed *q = j->seeds; q < j->seeds + j->n; q++)

@@ -1,3 +1,5 @@
+/* Selects the members that run a task or keep its checkpoint (placement.h). All results come from one ranking of the
+ * members for the task's ID, by rendezvous hashing. */
 #include "protocol/members/placement.h"
 #include "base/mem.h"
 #include "protocol/members/rendezvous.h"
@@ -29,6 +31,7 @@ size_t kap_placement_count_replicas(const struct kap_placement *p)
     return p->redundancy == 0 ? p->n : KAP_MIN(p->redundancy, p->n);
 }
 
+/* Fills `ret` with strings that point to the member IDs in `p`. */
 static void borrow_ids(const struct kap_placement *p, struct kap_str ret[static KAP_MEMBERS_MAX])
 {
     for (size_t i = 0; i < p->n; i++)

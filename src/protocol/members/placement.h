@@ -1,42 +1,53 @@
-/* Placement: which members run a replica of a task. It depends only on the task's ID, the running members and
- * `[cluster] task-redundancy` (rendezvous.h). Members that know the same list compute the same placement without
- * exchanging messages. When a member is added or removed, only its own tasks move.
+/* Placement: which members run a replica of a task. It depends only on the task's ID, the running members and [cluster]
+ * task-redundancy, by rendezvous hashing (rendezvous.h). So members that know the same list compute the same placement
+ * without exchanging messages. When a member is added or removed, only its own tasks move.
  *
  * A member that is about to leave gets no tasks, but runs long enough to transfer the state of its tasks. If no other
- * member is left, it keeps them. Ownership: plain data, IDs are copied. Threads: pure functions over a value.
- * Failure: none; members past KAP_MEMBERS_MAX are ignored. */
+ * member is left, it keeps them.
+ *
+ * struct kap_placement is a plain value that may be copied, and the functions use no other state. Members beyond
+ * KAP_MEMBERS_MAX are ignored. */
 #ifndef KAP_PROTOCOL_MEMBERS_PLACEMENT_H
 #define KAP_PROTOCOL_MEMBERS_PLACEMENT_H
 
 #include "protocol/members/member.h"
 
 struct kap_placement {
-    kap_uuid members[KAP_MEMBERS_MAX]; /* that run and are not leaving */
+    kap_uuid members[KAP_MEMBERS_MAX]; /* IDs of the members that may run tasks. */
     size_t n;
-    size_t redundancy; /* replicas of each task; 0: on all members */
+    size_t redundancy; /* Number of replicas of each task. 0 means one on every member. */
 };
 
+/* The state of a listed member, as input to kap_placement_set(). */
 struct kap_placement_member {
     struct kap_str id;
+    /* The member counts as running. */
     bool is_alive;
-    bool is_leaving; /* it is stopping, or is being removed */
+    /* The member is stopping, or is being removed. */
+    bool is_leaving;
 };
 
+/* Initializes a placement with the members that are alive and not leaving, or with all that are alive if there are no
+ * such members. */
 void kap_placement_set(struct kap_placement *p, const struct kap_placement_member *members, size_t n,
                        size_t redundancy);
-/* The number of replicas that each task has now. */
+/* Returns the number of replicas that each task has with the current members. */
 size_t kap_placement_count_replicas(const struct kap_placement *p);
-/* The order of all members for a task, as indices into p->members. The first kap_placement_count_replicas() run the task.
- * Returns their number. */
+/* Ranks all members for a task, as indices into `p->members`, and returns the number of members. The first
+ * kap_placement_count_replicas() of them run the task. */
 size_t kap_placement_rank(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX]);
+/* Returns true if `member` is to run a replica of the task. */
 bool kap_placement_is_replica(const struct kap_placement *p, struct kap_str task, struct kap_str member);
-/* So many members have the checkpoint of a task: the replicas, and the next ones of its order. The standby always has it. Each copy
- * costs a transfer and a file in each interval, so larger clusters have no more. */
+/* The number of members that have the checkpoint of a task: its replicas, and the next members in its ranking. The
+ * standby, which is the first member after the replicas, always has it. Each copy costs a transfer and a file in each
+ * interval, so larger clusters make no more copies. */
 enum { KAP_CHECKPOINT_MEMBERS = 5 };
-/* The members that keep a copy of it, as indices into p->members. The first one is the standby. Returns their number. */
+/* Writes the members that keep a copy of the task's checkpoint without running the task, as indices into `p->members`,
+ * and returns their number. The first one is the standby. */
 size_t kap_placement_list_keepers(const struct kap_placement *p, struct kap_str task,
                                   uint32_t ret[static KAP_MEMBERS_MAX]);
-/* The first member that runs the task; it sends the checkpoint. NULL: no member runs it. */
+/* Returns the ID of the task's first replica, which sends the checkpoints, or NULL if there are no members. The ID is
+ * borrowed from `p`. */
 const char *kap_placement_first_replica(const struct kap_placement *p, struct kap_str task);
 
 #endif

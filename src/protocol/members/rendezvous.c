@@ -1,3 +1,5 @@
+/* Implements rendezvous hashing (rendezvous.h), which ranks the members of a cluster for a key. The score is an XXH3
+ * hash of the key and the member's ID. */
 #include "protocol/members/rendezvous.h"
 
 #define XXH_INLINE_ALL
@@ -5,7 +7,8 @@
 
 uint64_t kap_rendezvous_score(struct kap_str key, struct kap_str member)
 {
-    /* The key's hash seeds the member's, so neither pair of strings can be mistaken for another. */
+    /* The key's hash is the seed for the member's. Unlike concatenation, this keeps ("ab", "c") distinct from ("a",
+     * "bc"). */
     return XXH3_64bits_withSeed(member.p, member.n, XXH3_64bits(key.p, key.n));
 }
 
@@ -22,7 +25,7 @@ bool kap_rendezvous_ranks_before(struct kap_str key, struct kap_str a, struct ka
 size_t kap_rendezvous_rank(struct kap_str key, const struct kap_str *members, size_t n, size_t redundancy,
                            uint32_t *ret)
 {
-    /* Insertion into a list that is at most `redundancy` long; members are few. */
+    /* An insertion sort that keeps only the best `want` members. It is fast enough, as members are few. */
     const size_t want = redundancy && redundancy < n ? redundancy : n;
     size_t have = 0;
     for (size_t i = 0; i < n; i++) {

@@ -1,11 +1,22 @@
+/* Implements the shared calls of calls.h: requests to external systems that one replica of a task makes for all.
+ *
+ * A member asks the leader for a call (PART_CALL). The leader appends a LOG_CALL entry that names the call's *owner*,
+ * which is a process (one run of a member). The owner makes the call and reports the outcome. The leader then appends
+ * the response, or releases the call for another member. Every member keeps owners and responses in the table of
+ * responses.h, and *decides* each of its own waiting calls from it: the call either has a response, or has to be made
+ * here. */
 #include "protocol/replicated_log/impl.h"
 
-#define ASK_AGAIN_NS (100 * KAP_MS) /* The leader keeps no requests that it cannot grant. */
-#define EXTRA_WAIT_NS KAP_S         /* A member waits this much longer while another one makes the call. */
-/* A follower whose previous call was made elsewhere asks this much later. So the calls of a burst stay with one member. */
+/* Interval at which a member repeats its request for a call, as the leader keeps no request that it cannot grant. */
+#define ASK_AGAIN_NS (100 * KAP_MS)
+/* Extra delay of that request while another member is making the call. It also limits the wait after a released
+ * call. */
+#define EXTRA_WAIT_NS KAP_S
+/* Delay of the first request if this member's previous call was made elsewhere. It keeps the calls of a burst on one
+ * member. */
 #define YIELD_NS (5 * KAP_MS)
-/* Larger data would delay the alerts behind them, and would go to members that do not run the task. Replicas read them from the
- * owner, one part at a time. */
+/* Response data up to ENTRY_DATA_BYTES are part of the log entry. Larger data would delay the alerts behind them, and
+ * would go to members that do not run the task. Replicas read those from the owner, in chunks of PART_DATA_BYTES. */
 enum { ENTRY_DATA_BYTES = 64 << 10, PART_DATA_BYTES = 256 << 10 };
 
 static struct response *get_response(struct kap_replog *d, uint64_t key)
@@ -13,13 +24,16 @@ static struct response *get_response(struct kap_replog *d, uint64_t key)
     return responses_get(&d->responses, key, d->now);
 }
 
+/* Returns whether the call is assigned to a member of the view other than `process`, whose time is not up. */
 static bool is_in_progress_elsewhere(const struct kap_replog *d, const struct response *r, uint64_t process)
 {
     return r->owner && r->owner != process && d->now < r->reassign_at && view_has(d, r->owner);
 }
 
-/* ---- entries ---- */
+/* --- Applying log entries --- */
 
+/* Assigns a call that has no response yet to `owner`, or releases it if `owner` is 0. Updates our calls that wait for
+ * it. */
 static void set_owner(struct kap_replog *d, struct response *r, uint64_t owner, int64_t timeout_ns)
 {
     if (r->state != RESPONSE_AWAITED)
@@ -54,6 +68,7 @@ void calls_on_owner(struct kap_replog *d, struct reader *in)
         set_owner(d, get_response(d, key), owner, timeout_ns);
 }
 
+/* Encodes a response, with its data if they are small. Returns the content of the buffer. */
 static struct kap_str put_response(struct kap_buf *b, const struct response *r)
 {
     put_word(b, r->key);
@@ -65,7 +80,8 @@ static struct kap_str put_response(struct kap_buf *b, const struct response *r)
     return kap_buf_str(b);
 }
 
-/* If two members have made the call, the first response in the log counts. NULL: it cannot be read. */
+/* Decodes a response and stores it as logged. If two members have made the call, the first response in the log counts.
+ * Returns the table's item, or NULL if the input cannot be read. */
 static const struct response *apply_response(struct kap_replog *d, struct reader *in)
 {
     const uint64_t key = get_word(in), owner = get_word(in);
@@ -110,8 +126,9 @@ void calls_send_response(struct peer *to, const struct response *r)
     link_add_part(to, PART_RESPONSE, put_response(&b, r));
 }
 
-/* ---- the leader ---- */
+/* --- The leader assigns calls and logs responses --- */
 
+/* Appends the assignment of a call, or its release if `owner` is 0, and applies it here. */
 static void log_owner(struct kap_replog *d, struct response *r, uint64_t owner, int64_t timeout_ns)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -128,7 +145,8 @@ static void log_response(struct kap_replog *d, const struct response *r)
     log_append(d, LOG_RESPONSE, put_response(&b, r));
 }
 
-/* Without a lease it may have been replaced by a leader that has assigned the call too. */
+/* Returns whether this member leads and has a valid lease. Without one, another leader may have taken over, and may
+ * assign the same call. */
 static bool is_sure_to_lead(const struct kap_replog *d)
 {
     return d->view.role == ROLE_LEADER && d->now >= d->passive_until && d->now < kap_replog_lease(d).until_ns;
@@ -140,12 +158,14 @@ static void assign_call(struct kap_replog *d, struct response *r, uint64_t to, i
         log_owner(d, r, to, timeout_ns);
 }
 
+/* Releases a call, if it has no response and is still assigned to `owner`. */
 static void release_call(struct kap_replog *d, struct response *r, uint64_t owner)
 {
     if (r && r->state == RESPONSE_AWAITED && r->owner == owner)
         log_owner(d, r, 0, 0);
 }
 
+/* Handles a follower's request for a call: assigns the call, or sends the response if the log has one. */
 static void on_request(struct kap_replog *d, struct peer *from, struct reader *in)
 {
     const uint64_t key = get_word(in);
@@ -155,10 +175,12 @@ static void on_request(struct kap_replog *d, struct peer *from, struct reader *i
     struct response *r = get_response(d, key);
     if (r->state == RESPONSE_AWAITED)
         assign_call(d, r, from->contact.process, timeout_ns);
-    else if (r->state == RESPONSE_LOGGED) /* A member that joins is not sent the responses with data. */
+    /* The follower may lack the response, as those with data are not sent to a member that joins. */
+    else if (r->state == RESPONSE_LOGGED)
         calls_send_response(from, r);
 }
 
+/* Logs the response to a call that a member has made. */
 static void on_call_made(struct kap_replog *d, struct reader *in)
 {
     const struct response *r = apply_response(d, in);
@@ -166,7 +188,7 @@ static void on_call_made(struct kap_replog *d, struct reader *in)
         log_response(d, r);
 }
 
-/* A response of a joining member. Most of them are known. */
+/* Logs a response that a joining member has sent, unless our log has it. Most of them are known already. */
 static void on_resubmitted(struct kap_replog *d, struct reader *in)
 {
     struct reader key = *in;
@@ -175,7 +197,7 @@ static void on_resubmitted(struct kap_replog *d, struct reader *in)
         on_call_made(d, in);
 }
 
-/* ---- large data ---- */
+/* --- Reading large responses from their owner --- */
 
 static void ask_for_data(struct kap_replog *d, struct kap_replog_call *c, struct peer *owner)
 {
@@ -186,7 +208,7 @@ static void ask_for_data(struct kap_replog *d, struct kap_replog_call *c, struct
     c->read_at = d->now;
 }
 
-/* An empty part says that the data are gone. */
+/* Sends a peer the requested chunk of a response. An empty chunk means that this member no longer has the data. */
 static void on_read(const struct kap_replog *d, struct peer *from, struct reader *in)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -200,6 +222,7 @@ static void on_read(const struct kap_replog *d, struct peer *from, struct reader
     link_add_part(from, PART_DATA, kap_buf_str(&b));
 }
 
+/* Passes the decision to the driver. Without a response, any partly read data are discarded. */
 static void decide_call(struct kap_replog_call *c, bool has_response)
 {
     if (!has_response)
@@ -208,6 +231,7 @@ static void decide_call(struct kap_replog_call *c, bool has_response)
     c->on_decision(c, has_response);
 }
 
+/* Adds a received chunk to the calls that wait for it, and requests the next chunk or decides the call. */
 static void on_data(struct kap_replog *d, struct peer *from, struct reader *in)
 {
     const uint64_t key = get_word(in), offset = get_number(in);
@@ -223,9 +247,10 @@ static void on_data(struct kap_replog *d, struct peer *from, struct reader *in)
     }
 }
 
-/* ---- calls of this member ---- */
+/* --- The calls of this member --- */
 
-/* A replica that cannot get the data makes the call itself. */
+/* Gets the response of a call from the table, or begins to read its data from the owner. If the data are not available,
+ * the replica has to make the call itself. */
 static void read_response(struct kap_replog *d, struct kap_replog_call *c, const struct response *r)
 {
     struct peer *owner = view_has(d, r->owner) ? peer_by_process(d, r->owner) : NULL;
@@ -240,7 +265,8 @@ static void read_response(struct kap_replog *d, struct kap_replog_call *c, const
     }
 }
 
-/* It also asks for a call that is in progress, as it may have missed the end while it was in no view. */
+/* Asks the leader for the call when that is due. It does so even if the call is in progress elsewhere, as this member
+ * may have missed the end while it was in no view. */
 static void ask_leader(struct kap_replog *d, struct kap_replog_call *c, const struct response *r)
 {
     struct peer *leader = view_leader(d);
@@ -253,6 +279,7 @@ static void ask_leader(struct kap_replog *d, struct kap_replog_call *c, const st
     c->request_at = d->now + ASK_AGAIN_NS;
 }
 
+/* Decides a call of kap_replog_confirm_call() once the log has a response, or at once on a single server. */
 static void confirm_response(const struct kap_replog *d, struct kap_replog_call *c, const struct response *r)
 {
     if (r->state == RESPONSE_LOGGED)
@@ -261,6 +288,7 @@ static void confirm_response(const struct kap_replog *d, struct kap_replog_call 
         decide_call(c, true);
 }
 
+/* Takes the next step for an undecided call: uses the response, makes the call here, or asks the leader. */
 static void advance_call(struct kap_replog *d, struct kap_replog_call *c)
 {
     struct response *r = get_response(d, c->key);
@@ -276,7 +304,7 @@ static void advance_call(struct kap_replog *d, struct kap_replog_call *c)
     if (d->now < c->yields_until && d->view.n > 1)
         return;
     c->yields_until = 0;
-    /* After a suspension the assignment may be out of date. */
+    /* The assignment may be out of date after a suspension of this process, or outside of a view. */
     c->is_assigned &= d->view.role != ROLE_OUTSIDE && d->now >= d->passive_until;
     if (!c->is_assigned && d->view.role == ROLE_LEADER)
         assign_call(d, r, d->process, c->timeout_ns);
@@ -286,7 +314,8 @@ static void advance_call(struct kap_replog *d, struct kap_replog_call *c)
         ask_leader(d, c, r);
 }
 
-/* Equal calls of one caller are different calls: two equal points in a write are posted twice. */
+/* Returns the call's key combined with the number of its repetitions by the same caller. That makes them different
+ * calls: two equal points in a write have to be posted twice. */
 static uint64_t make_numbered_key(struct kap_replog *d, const struct kap_replog_call *c)
 {
     struct response *first = get_response(d, c->key);
@@ -312,7 +341,8 @@ void kap_replog_begin_call(struct kap_replog *d, struct kap_replog_call *call)
     advance_call(d, call);
 }
 
-/* Sends the end of a call to the leader of each view. True: the log has it. */
+/* Reports the outcome of a call to the leader, once in each view, or logs it if this member leads. Returns true if it
+ * need not be reported any more. */
 static bool report_outcome(struct kap_replog *d, struct ended_call *e)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -334,6 +364,7 @@ static bool report_outcome(struct kap_replog *d, struct ended_call *e)
     return e->view && r->owner != d->process;
 }
 
+/* Records that a call has succeeded or failed here. Keeps the outcome for calls_tick() if the log lacks it yet. */
 static void note_outcome(struct kap_replog *d, struct kap_replog_call *call, bool was_made)
 {
     struct response *r = get_response(d, call->key);
@@ -361,7 +392,8 @@ void kap_replog_confirm_call(struct kap_replog *d, struct kap_replog_call *call)
     call->is_decided = false;
 }
 
-/* The wait is in proportion to the attempt, so that a task without other replicas is not slowed much. */
+/* The wait for another member grows with the duration of the failed attempt, so that a task without other replicas is
+ * not slowed much. */
 void kap_replog_release_call(struct kap_replog *d, struct kap_replog_call *call, int64_t took_ns)
 {
     replog_enter_with_work(d);
@@ -383,7 +415,7 @@ void kap_replog_end_call(struct kap_replog *d, struct kap_replog_call *call, boo
     note_outcome(d, call, was_made);
 }
 
-/* ---- messages and time ---- */
+/* --- Messages and timers --- */
 
 void calls_on_part(struct kap_replog *d, struct peer *from, enum part part, struct reader *in)
 {

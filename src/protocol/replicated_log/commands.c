@@ -1,7 +1,12 @@
-/* Requests of any member to the driver of the leader. A member keeps each one until a leader has executed it. */
+/* Commands: opaque requests of any member to the driver (the code around the replicated log) on the leader, such as to
+ * end an alert. replog.h declares the interface.
+ *
+ * A member keeps each command until a leader confirms its execution, and sends the remaining ones again in each new
+ * view (list of members). The leader queues the commands that it receives, and its driver fetches them one by one. The
+ * confirmation follows the log entries that the command has caused, so the sender has applied these by then. */
 #include "protocol/replicated_log/impl.h"
 
-enum { COMMANDS_MAX = 100000 }; /* pending ones of this member */
+enum { COMMANDS_MAX = 100000 }; /* Most commands of this member that may wait for their execution. */
 
 static struct command *enqueue_command(struct command_queue *q, uint64_t process, uint64_t number, struct kap_str bytes)
 {
@@ -31,6 +36,7 @@ static void drop_all(struct command_queue *q)
         drop_first(q);
 }
 
+/* Drops this member's commands up to `number`, which the leader has executed, and notifies the driver. */
 static void finish_own_commands(struct kap_replog *d, uint64_t number)
 {
     while (d->commands.own.first && d->commands.own.first->number <= number) {
@@ -53,7 +59,8 @@ uint64_t kap_replog_send_command(struct kap_replog *d, struct kap_str command)
     return c->number;
 }
 
-/* The leader of a new view may not have the commands: it is another member, or has stopped leading in between. */
+/* All waiting commands are sent again in a new view. Its leader may lack them, as it is another member or has stopped
+ * leading in between. */
 void commands_tick(struct kap_replog *d)
 {
     struct peer *leader = view_leader(d);
@@ -76,7 +83,8 @@ void commands_tick(struct kap_replog *d)
 void commands_on_command(struct kap_replog *d, const struct peer *from, struct reader *r)
 {
     const uint64_t number = get_number(r), view = get_number(r);
-    /* A command from before this member led would overtake earlier ones, which are all sent again. */
+    /* Ignore a command that was sent before this member began to lead. Its sender repeats all commands, and this one
+     * would overtake earlier ones. */
     if (!r->bad && d->view.role == ROLE_LEADER && view >= d->view.leads_from)
         (void)enqueue_command(&d->commands.received, from->contact.process, number, r->in);
 }
@@ -88,6 +96,7 @@ void commands_on_executed(struct kap_replog *d, struct reader *r)
         finish_own_commands(d, number);
 }
 
+/* Returns the next command for the leader to execute, its own before those of others, or NULL. */
 static const struct command *first_command(const struct kap_replog *d)
 {
     return d->commands.own.first ? d->commands.own.first : d->commands.received.first;
@@ -96,7 +105,8 @@ static const struct command *first_command(const struct kap_replog *d)
 bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret)
 {
     const struct command *c;
-    while ((c = first_command(d)) && c->n == 0 && d->view.role == ROLE_LEADER) /* see kap_replog_flush() */
+    /* Empty commands are markers of kap_replog_flush(), which are only confirmed. */
+    while ((c = first_command(d)) && c->n == 0 && d->view.role == ROLE_LEADER)
         kap_replog_command_done(d);
     if (!c || !kap_replog_may_decide(d))
         return false;

@@ -1,25 +1,57 @@
-/* What the files of src/protocol/replicated_log share:
- *   record     the IDs of outputs, by which the log takes each event once
- *   proposals  events of this member's replicas that are not accepted yet
- *   log        the entries that the leader writes and all members apply
- *   pending    accepted events that are not delivered to all their handlers
- *   lead       what the leader does: accepts events, starts deliveries
- *   commands   requests of any member to the driver of the leader
- *   route      which member reaches the endpoint of a handler
- *   view       the members that reach each other; leader and followers
- *   join       how a member joins a view
- *   weight     the points by which the sides of a partition are compared
- *   apart      what the losing side retracts when it joins
- *   sync       sends a joining member the changes that it lacks
- *   input      the writes of all members, as entries of the log
- *   calls      calls of replicas to external systems, and their responses, as entries of the log
- *   responses  the table of recent calls
- *   link       numbered messages between two processes
- *   relay      messages by way of a third member
- *   sources    the records of all series
+/* Internal header of the replicated log: the state of one member, the types of messages and log entries, and the
+ * functions that the files of this folder call in each other. The public interface is replog.h. The reasons for the
+ * protocol are in docs/internals/protocol.md.
  *
- * Each part of struct kap_replog and of struct peer is written by the file of its name alone, `contact` by link.c, and
- * what belongs to no part by replog.c. scripts/check-layers enforces this. */
+ * The replicas of a task run on several members (servers) of a cluster. The replicated log gives them the same input,
+ * and has each of their alert events delivered once and in order. It is a state machine without I/O. Its *driver* (the
+ * server or a simulator) supplies messages, the clock and storage, from one thread at a time, so there are no locks.
+ *
+ * Terms for members:
+ * - A *view* is a numbered list of members that reach each other. The first one is the *leader*, which appends the log
+ *   entries, and the *followers* apply them in order. There is no quorum: in a partition each side has its own view.
+ *   Afterwards the members of the weaker view *join* the stronger one.
+ * - A *peer* is another member. It is *listed* while it belongs to the cluster, and *missing* if it is outside of our
+ *   view but may be running.
+ * - A *process* is a random number that identifies one run of a member, so it changes at each restart.
+ * - The *lease* is the time until which a leader may send events, as no follower can have taken over yet.
+ *
+ * Terms for alerts:
+ * - A *source* is one series with one event ID, in one run of an alert node. All replicas give an event of a source the
+ *   same *output ID*, and the *source record* has the latest accepted one. That is how duplicates are recognized.
+ * - An event is a *proposal* until the leader *accepts* it into the log. It is then *pending* until its *deliveries*,
+ *   one for each handler, have ended.
+ * - An *alert queue* has the pending events of one topic and event ID. The *state* of that alert is the driver's row in
+ *   the alert table, which the log copies and stores as opaque bytes.
+ *
+ * Terms for numbers: an *index* is the number of a log entry, and a *position* is the increasing time that orders the
+ * entries with input. Fields that end in `_at`, `_since` or `_until` are nanoseconds of this member's monotonic clock.
+ * The *cluster's clock* is a wall clock that the leader keeps and the followers copy from its entries.
+ *
+ * The files:
+ *   replog.c      the entry points, and the dispatch of messages and ticks
+ *   view.c        views: failure of members, failover, choice between two views
+ *   weight.c      counts the points by which two views are compared
+ *   join.c        the steps by which a member joins a view
+ *   sync.c        sends the changes that the other side of a join lacks
+ *   retraction.c  which changes the losing side of a partition withdraws
+ *   log.c         writes, keeps and applies log entries
+ *   output_id.c   computes and compares output IDs
+ *   sources.c     the table of sources
+ *   proposals.c   events of this member's replicas that are not accepted yet
+ *   lead.c        the leader accepts events and starts deliveries
+ *   pending.c     pending events and alert queues, in memory and on disk
+ *   route.c       finds a member that reaches the endpoint of a handler
+ *   commands.c    requests of any member to the driver of the leader
+ *   input.c       writes of points as log entries, and the cluster's clock
+ *   calls.c       requests to external systems that one replica makes for all
+ *   responses.c   the table of recent such calls
+ *   link.c        reliable, ordered messages between two processes
+ *   relay.c       forwards messages through a third member
+ *   invariants.c  consistency checks for builds with assertions
+ *
+ * A field of struct kap_replog or struct peer that is named like a file is written only by that file, and `contact`
+ * only by link.c. The other fields of struct kap_replog, except `stats` and `named`, are assigned only by replog.c.
+ * scripts/check-layers enforces this. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_IMPL_H
 #define KAP_PROTOCOL_REPLICATED_LOG_IMPL_H
 
@@ -37,31 +69,51 @@
 #include "protocol/replicated_log/wire.h"
 #include <stdio.h>
 
-#define OFFER_AFTER_NS (50 * KAP_MS)         /* the leader's replica has usually raised the event by then */
-#define STORE_AFTER_NS (5 * KAP_MS)          /* an event that is delivered sooner is not written to the disk.. */
-#define STORE_SHARED_AFTER_NS (200 * KAP_MS) /* ..and this long if another member has it too */
-#define SAVE_EVERY_NS (50 * KAP_MS)          /* states and the position in the log */
+/* How long a follower waits before it offers an event to the leader. Another replica has usually got the same event
+ * into the log by then. */
+#define OFFER_AFTER_NS (50 * KAP_MS)
+/* Age at which a pending event is written to disk. An event that is delivered sooner is never written. */
+#define STORE_AFTER_NS (5 * KAP_MS)
+/* Replaces STORE_AFTER_NS for an event that another member has too, and SAVE_EVERY_NS on followers. */
+#define STORE_SHARED_AFTER_NS (200 * KAP_MS)
+/* Interval at which changed alert states and the progress of the log are written to disk. */
+#define SAVE_EVERY_NS (50 * KAP_MS)
 
 enum {
+    /* Number of recent terms (struct term) that a log remembers. */
     TERMS_MAX = 64,
-    SIGNIFICANT_SECONDS = 10, /* more than two sides with data can differ by after a takeover */
-    LOG_SAMPLES = 64,         /* one a second */
-    DECODED_MAX = 16384,      /* pending events that stay decoded; the others are decoded when they are sent */
-    HANDLERS_MAX = 256,       /* of one event */
-    META_VERSION = 0xd1 - 256 /* earlier versions stored a protobuf message, which never begins with this byte */
+    /* A number of seconds that is significant when views are compared, as the length of a partition or as a lead in
+     * `data_seconds`. Two sides that both get data differ by less after a failover. */
+    SIGNIFICANT_SECONDS = 10,
+    /* Size of the ring `samples` of struct log, which gets one sample a second. */
+    LOG_SAMPLES = 64,
+    /* Most pending events that stay decoded. The others are decoded when they are sent. */
+    DECODED_MAX = 16384,
+    /* Most handlers of one event. */
+    HANDLERS_MAX = 256,
+    /* First byte of the metadata of a stored event. Earlier releases stored a protobuf message there, which never
+     * begins with this byte. */
+    META_VERSION = 0xd1 - 256
 };
 
-/* ---- members ---- */
+/* --- Members and the links to them --- */
 
+/* The role of a member in its view. */
 enum role {
-    ROLE_OUTSIDE, /* in no view: asks to join one, or begins one */
+    /* In no view. The member asks to join one, or begins its own. */
+    ROLE_OUTSIDE,
+    /* Applies the entries of the leader. */
     ROLE_FOLLOWER,
-    ROLE_CANDIDATE, /* the leader is gone: collects from the others what they have of its log */
+    /* The leader is gone. The member claims the lead, and collects the entries that it lacks from the others. */
+    ROLE_CANDIDATE,
+    /* Appends entries and starts deliveries. */
     ROLE_LEADER,
 };
 
+/* A packet is closed when its parts reach this size. */
 enum { PACKET_BYTES = 64 << 10 };
 
+/* A numbered batch of parts (enum part) for one peer. It is kept until the peer acknowledges it. */
 struct packet {
     struct packet *next;
     uint64_t number;
@@ -69,108 +121,188 @@ struct packet {
     char bytes[];
 };
 
-/* Messages between two processes. Each arrives once and in order, also when the connection breaks. */
+/* The reliable channel to one peer. A message has a header and at most one packet. Each packet arrives once and in
+ * order, even if the connection breaks in between. */
 struct link {
-    struct kap_buf out;                    /* parts of the next packet */
-    struct packet *first, **last;          /* not acknowledged */
-    struct packet *unsent;                 /* the first one that was not sent; NULL: all were sent */
-    size_t in_flight_bytes, unacked_bytes; /* bytes: sent and not acknowledged; all that are not acknowledged */
-    uint64_t stream, number;               /* of this process; a new stream drops the packets of the old one */
-    uint64_t in_stream, in_number;         /* of the other process: the last packet that was read */
+    /* Parts that are collected for the next packet. */
+    struct kap_buf out;
+    /* Queue of the packets that are not acknowledged. */
+    struct packet *first, **last;
+    /* First packet that was never sent, or NULL if all were sent. */
+    struct packet *unsent;
+    /* Bytes of the queued packets that were sent, and of all queued packets. */
+    size_t in_flight_bytes, unacked_bytes;
+    /* The outgoing stream, and the number of its latest packet. A reset drops all packets and begins a new stream. */
+    uint64_t stream, number;
+    /* The peer's stream, and the number of the last packet that was read from it. */
+    uint64_t in_stream, in_number;
+    /* `resent_at` is the start of the current wait for an acknowledgement, and `sent_at` the time of the latest
+     * message. */
     int64_t resent_at, sent_at;
-    int64_t packet_sent_at; /* the latest message that had a packet */
-    bool has_gap;           /* a packet from the other process is missing */
-    bool is_header_due;     /* a message is to be sent, if only its header */
+    /* When the latest message with a packet was sent. */
+    int64_t packet_sent_at;
+    /* A packet from the peer is missing, so the peer has to resend. */
+    bool has_gap;
+    /* A message has to be sent, even if it has only a header. */
+    bool is_header_due;
 };
 
-/* sends a member the changes that it lacks: the leader to a joining member, and a joining member to the leader */
+/* Progress of a *sync*, which sends a peer the changes that it lacks. A join has two: first from the joining member to
+ * the leader, and then in the other direction. */
 struct sync {
+    /* What is being sent. The steps run in this order, and SYNC_NONE means that no sync is running. */
     enum { SYNC_NONE, SYNC_EVENTS, SYNC_RECORDS, SYNC_STATES, SYNC_RESPONSES, SYNC_END } step;
-    bool is_from_leader; /* the leader sends, and adds the member to the view at the end */
-    uint64_t common_index,
-        upto; /* the last log entry that both have; the last one of this member when the sync began */
-    const struct pending_event *event; /* the next one to send */
-    size_t slot, rebuilds;             /* position in a table, and how often the table had been rebuilt then */
+    /* This member is the leader, and adds the peer to the view at the end. */
+    bool is_from_leader;
+    /* `common_index` is the last entry that both logs have. Pending events are sent up to the entry `upto`: on the
+     * leader its last entry when the sync began, and on a joining member UINT64_MAX. */
+    uint64_t common_index, upto;
+    /* Next pending event to send. */
+    const struct pending_event *event;
+    /* Next slot of the hash table that is being sent, and that table's count of rebuilds, which invalidate the slot. */
+    size_t slot, rebuilds;
 };
 
+/* How much data a view has received since it last had all members. It decides which view wins a partition. */
 struct weight {
+    /* Number of points in that time. */
     uint64_t points;
-    bool is_known; /* The member has begun to count points. */
-    bool is_long;  /* Members have been missing for SIGNIFICANT_SECONDS, in which most clients write at least once. */
+    /* The member has begun to count points. */
+    bool is_known;
+    /* Members have been absent for SIGNIFICANT_SECONDS, in which most clients write at least once. */
+    bool is_long;
 };
 
-struct contact {                      /* what the messages of a member show */
-    int64_t received_at, direct_at;   /* by any path; without a relay */
-    int64_t echoed_at;                /* our time in the latest header that it answered */
-    int64_t min_rtt_ns, last_rtt_ns;  /* duration of its fastest answer, 0: none yet; and of the latest one */
-    uint64_t clock;                   /* of its latest header, to be returned in the answer */
-    uint64_t process, former_process; /* 0: never heard */
-    struct status {                   /* in the header of its latest message */
+/* What the messages of a peer show about it. Each header carries the sender's clock, and *echoes* the latest clock
+ * value that the sender has received from the other side. */
+struct contact {
+    /* When its latest message arrived by any path, and without a relay. */
+    int64_t received_at, direct_at;
+    /* Our latest clock value that the peer has echoed while it was in our view or joining it. Leases count from this
+     * time. */
+    int64_t echoed_at;
+    /* Shortest and latest round-trip time. Both are 0 until one is measured. */
+    int64_t min_rtt_ns, last_rtt_ns;
+    /* The peer's latest clock value, which our headers echo. */
+    uint64_t clock;
+    /* Its current process, and the one before its latest restart. Each is 0 if it is not known. */
+    uint64_t process, former_process;
+    /* The peer's own state, from the header of its latest message. */
+    struct status {
+        /* A header has arrived that was addressed to our current process. Until then all fields are zero. */
         bool is_known;
         enum role role;
+        /* The number of its view, the process of its leader, and its last log entry. */
         uint64_t view_number, leader, last_index;
-        size_t view_size;      /* members of its view that the leader hears */
-        uint64_t data_seconds; /* these two: see struct input */
+        /* Number of members of its view that respond to the leader, including the leader. */
+        size_t view_size;
+        /* Number of seconds in which its log got points. */
+        uint64_t data_seconds;
+        /* Position of its latest points while it is in no view, and otherwise 0. */
         int64_t latest_points_ns;
         struct weight weight;
+        /* `is_ready_to_leave`: the peer is leaving, and has passed on what the others need. `is_incomplete`: its log
+         * may lack events or points. */
         bool is_ready_to_leave, is_incomplete;
-        bool awaits_commit, is_full; /* it has writes that wait for their answer; see kap_replog_set_full() */
-        bool is_resubmitting;        /* see input_is_resubmitting() */
+        /* `awaits_commit`: the peer has writes that are not committed. `is_full`: too many input entries wait for its
+         * tasks. */
+        bool awaits_commit, is_full;
+        /* The peer has points from another view that our log still lacks. */
+        bool is_resubmitting;
     } status;
-    bool has_left_cleanly; /* it left its view before its restart, and has delivered nothing since */
+    /* The peer left its view in an orderly way before its restart, and has delivered nothing since. */
+    bool has_left_cleanly;
 };
 
+/* What relay.c knows about a peer. */
 struct peer_relay {
-    unsigned __int128 reached_peers; /* the peers that it hears, one bit each, by their position in peers[] */
-    int64_t stalled_at;              /* when its connection seemed to stall; 0: never */
+    /* The members that this peer reaches directly, with one bit for each index of our array `peers`. */
+    unsigned __int128 reached_peers;
+    /* When the direct connection last seemed to stall, or 0 if it never has. */
+    int64_t stalled_at;
 };
 
+/* What view.c knows about a peer. A *claim* is a candidate's request to follow it in a new view. */
 struct peer_view {
-    int64_t confirmed_at;                    /* the last time that it was heard as a member of our view */
-    int64_t slow_since;                      /* since when its answers are slow; 0: they are not */
-    uint64_t sent_claim;                     /* the number of the view for which it was asked for its end of the log */
-    uint64_t accepted_claim, accepted_index; /* the claim that it answered, and its last log entry then */
-    uint64_t received_claim, received_index; /* the view that it claims, until it is answered, and its last log entry */
+    /* When a message last showed that the peer is in our view. */
+    int64_t confirmed_at;
+    /* Since when the peer echoes our headers late, or 0 if it does not. */
+    int64_t slow_since;
+    /* View number of the latest claim that we have sent to the peer. */
+    uint64_t sent_claim;
+    /* View number of our latest claim that the peer has accepted, and its last log entry at that time. */
+    uint64_t accepted_claim, accepted_index;
+    /* View number of a claim of the peer that we have not processed yet (0 if there is none), and its last log
+     * entry. */
+    uint64_t received_claim, received_index;
 };
 
-struct peer_join {         /* on the leader, while the member joins */
-    uint64_t round;        /* number of its latest request */
-    uint64_t common_index; /* the last log entry that we have in common.. */
-    uint64_t
-        agreed_index; /* ..and the entry up to which its log was the same as ours; its disk may lack some of these */
-    uint64_t admission_index; /* the log entry that added it to the view, until it has that; 0: it has */
-    uint64_t overlap_index;   /* deliveries that ended here after this entry arrived after all of its deliveries */
-    int64_t position_ns;      /* of its latest input */
-    bool has_kept_running;    /* it was not restarted: an event that is not pending there was delivered */
-    bool has_stored_all;      /* it was restarted, and its disk had all undelivered events up to its last log entry */
-    bool is_incomplete;       /* an event that is not pending there may not have been delivered: see struct log */
-    bool has_unknown_events;  /* some events were accepted and delivered there, and not here */
-    struct kap_map *progress; /* of each source there */
-    struct kap_map *pending_keys; /* keys of events that are pending there too */
+/* What the leader knows about a peer that is joining its view. */
+struct peer_join {
+    /* Number of the peer's latest request to join. */
+    uint64_t round;
+    /* Last log entry that both members have. */
+    uint64_t common_index;
+    /* Last entry up to which the peer's log was the same as ours. It may be after `common_index`, as the disk of a
+     * restarted peer may lack the latest entries. */
+    uint64_t agreed_index;
+    /* The entry that added the peer to the view. It is reset to 0 when the peer has that entry. */
+    uint64_t admission_index;
+    /* Our deliveries that ended after this entry arrived later than all of the peer's, as the peer was down by then.
+     * UINT64_MAX means that this is known of none. */
+    uint64_t overlap_index;
+    /* Position of the peer's latest input. */
+    int64_t position_ns;
+    /* The peer has neither restarted nor dropped events. So an accepted event that is not pending there was
+     * delivered. */
+    bool has_kept_running;
+    /* The peer has restarted, and its disk had all undelivered events up to its last log entry. */
+    bool has_stored_all;
+    /* The peer's log may lack events. So an event that is not pending there may still be undelivered. */
+    bool is_incomplete;
+    /* The peer's side has accepted and delivered events that our log does not have. */
+    bool has_unknown_events;
+    /* Maps the key of a source to how far the peer has got in it (struct progress in join.c). */
+    struct kap_map *progress;
+    /* Set of the keys of our pending events that the peer has not delivered either. */
+    struct kap_map *pending_keys;
 };
 
-struct received_write { /* of another member, on the leader */
+/* A follower's write of points, which waits on the leader until it is appended to the log. */
+struct received_write {
     struct received_write *next;
+    /* Hash of the bytes, by which equal writes are recognized. */
     uint64_t digest;
-    int64_t arrived_ns; /* at that member, by the cluster's clock; 0: it is brought */
-    uint32_t points;    /* see struct kap_replog_write */
-    bool is_in_log;     /* the log has it, and its bytes were not copied */
+    /* When the write arrived at the follower, by the cluster's clock. It is 0 for points that are resubmitted after a
+     * partition. */
+    int64_t arrived_ns;
+    /* Number of points that came from outside the server. */
+    uint32_t points;
+    /* The log already has an equal write, so the bytes were not copied. */
+    bool is_in_log;
     size_t n;
     char bytes[];
 };
 
+/* What input.c knows about a peer. */
 struct peer_input {
-    struct received_write *first, *last; /* not in the log yet */
-    int64_t full_since;                  /* since when it is full; 0: it is not */
-    int64_t accounted_for_at;            /* the last time that it was in our view, or in none */
+    /* Queue of the peer's writes that are not in the log yet. */
+    struct received_write *first, *last;
+    /* Since when too many entries wait for the peer's tasks, or 0 if they do not. */
+    int64_t full_since;
+    /* When the peer was last known not to be in another view: it was in ours, in none, leaving or down. */
+    int64_t accounted_for_at;
 };
 
-struct peer { /* another member */
-    /* as the membership reports it */
+/* Another member of the cluster. */
+struct peer {
+    /* The fields up to `failure` come from the driver's member list (kap_replog_set_members()). */
     char id[KAP_REPLOG_ID];
     uint64_t id_hash;
+    /* Whether the peer is in the member list, and whether an RPC connection to it is up. */
     bool is_listed, is_connected;
     int64_t listed_at;
+    /* Whether gossip or the connection show that the peer is gone. */
     struct kap_failure_report failure;
 
     struct link link;
@@ -182,79 +314,127 @@ struct peer { /* another member */
     struct peer_input input;
 };
 
-struct view_member { /* of the view */
+/* A member as a view lists it. After a restart it has another process, and has to join again. */
+struct view_member {
     char id[KAP_REPLOG_ID];
     uint64_t process;
 };
 
-struct term { /* the time of one view, in the log: it begins with the entry `from` */
+/* The part of the log that was written in one view: the view's number, the process of its leader, and its first entry.
+ * Two logs with the same term have the same entries in it, so terms show where two logs diverge. */
+struct term {
     uint64_t number, leader, first_index;
 };
 
-/* ---- events ---- */
+/* --- Alert events --- */
 
-struct proposal {                   /* an event that a replica of this member raised, and that is not accepted yet */
-    struct proposal *next;          /* of its source */
-    struct proposal *last;          /* of the source, in its first proposal */
-    struct proposal *older, *newer; /* of all sources */
+/* An event that a replica on this member has raised, and that the leader has not accepted yet. */
+struct proposal {
+    /* Next proposal of the same source. */
+    struct proposal *next;
+    /* Last proposal of the source. Valid only in its first proposal. */
+    struct proposal *last;
+    /* Neighbours in the list of the proposals of all sources. */
+    struct proposal *older, *newer;
     struct source *source;
-    struct kap_replog_event ev; /* topic and ID belong to the form */
+    /* The event. Its `topic` and `id` point into its decoded event. */
+    struct kap_replog_event ev;
+    /* The output ID and the other facts by which duplicates are recognized. */
     struct event_report report;
     int64_t submitted_at;
-    uint64_t serial; /* of its offer to the leader; 0: not offered */
+    /* Number of its offer to the current leader, or 0 if it was not offered. */
+    uint64_t serial;
 };
 
-struct source { /* a series in one run of an alert node; there may be hundreds of thousands */
+/* One series with one event ID, in one run of an alert node. There may be hundreds of thousands. */
+struct source {
     struct kap_replog_key key;
+    /* Oldest proposal of the source, or NULL. */
     struct proposal *first;
+    /* Numbers the events of this member's replica. */
     struct output_counter counter;
+    /* The latest accepted event. */
     struct source_record record;
 };
 
-struct pending_delivery {          /* an event that is to be delivered to one handler */
-    struct pending_delivery *next; /* for the same event ID and handler */
+/* The delivery of one pending event to one handler. */
+struct pending_delivery {
+    /* Next delivery for the same alert and handler. */
+    struct pending_delivery *next;
     struct pending_event *event;
-    const char *handler;   /* interned */
-    int64_t waiting_since; /* when the delivery was due: members of another view may deliver first */
-    uint64_t
-        peer_process; /* DELIVERY_IN_PROGRESS: the process that was asked to deliver it, or that asked this one; 0: neither */
-    uint32_t failures;         /* attempts of this member */
-    bool replaces_earlier;     /* earlier events, which the endpoint did not accept */
-    bool was_alert_sent;       /* then: the endpoint had accepted a problem before them */
-    bool has_ended;            /* the delivery that the leader asked for has ended; the log does not have that yet */
-    bool was_given_up;         /* then: the endpoint has refused it */
-    bool is_sent_elsewhere;    /* DELIVERY_IN_PROGRESS, and delivered by another member: there is no other attempt */
-    bool was_sent_before_view; /* DELIVERY_IN_PROGRESS, and sent before the present view began */
+    /* Name from intern_handler(), so it can be compared by address. */
+    const char *handler;
+    /* Start of the wait for missing members, which may deliver the event first. */
+    int64_t waiting_since;
+    /* The other process involved in a delegated delivery that is in progress: on the leader the follower that makes it,
+     * and on that follower the leader. It is 0 if the delivery is not delegated. */
+    uint64_t peer_process;
+    /* Number of failed attempts on this member. */
+    uint32_t failures;
+    /* Earlier events that the endpoint did not accept were dropped in favour of this one. */
+    bool replaces_earlier;
+    /* With `replaces_earlier`: the endpoint had been sent the open alert before those events. */
+    bool was_alert_sent;
+    /* This follower has finished the delegated delivery, but the log does not have the result yet. */
+    bool has_ended;
+    /* With `has_ended`: the endpoint has refused the event for good. */
+    bool was_given_up;
+    /* Another member has delivered the event while our attempt is in progress, so no further attempt is made. */
+    bool is_sent_elsewhere;
+    /* The attempt in progress was sent before the current view began. */
+    bool was_sent_before_view;
     enum { DELIVERY_WAITING, DELIVERY_IN_PROGRESS, DELIVERY_DONE } state;
 };
 
-struct delivery_queue { /* the targets of an event ID with one handler, in the order of their events */
+/* The unfinished deliveries of one alert to one handler, in the order of their events. Only the first one may be
+ * attempted. */
+struct delivery_queue {
     const char *handler;
     struct pending_delivery *first, **last;
 };
 
+/* The delivery queues of one alert, one for each handler. */
 struct delivery_queues {
-    uint32_t npending; /* events */
+    uint32_t npending; /* Number of pending events of the alert. */
     uint32_t n;
     struct delivery_queue v[];
 };
 
-struct alert_queue {                /* the events of one event ID; there may be hundreds of thousands */
-    struct delivery_queues *queues; /* NULL: none is pending */
+/* What the log keeps for one alert (a topic and an event ID): its pending deliveries, and when its state changed. The
+ * state itself belongs to the driver. There may be hundreds of thousands, hence the bit fields. */
+struct alert_queue {
+    /* The pending deliveries, or NULL if there are none. */
+    struct delivery_queues *queues;
+    /* Data time of the event that has set the state. */
     int64_t time_ns;
-    uint64_t index : 48;           /* of the log entry that changed its state */
-    bool is_dirty : 1;             /* its state is to be stored */
-    bool was_sent_before_view : 1; /* the latest delivery was sent before the view in which it ended */
-    bool was_sent_late : 1;        /* see kap_replog_note_late(); until the next join */
-    bool needs_repetition : 1;     /* this member and a joining one delivered events independently */
-    bool is_muted : 1;             /* a silence held its latest event back, so no handler was sent it */
-    bool was_sent_partitioned : 1; /* an event has left this machine since the view last had all members */
-    bool is_retracted : 1;         /* see retraction_covers_state() */
-    bool is_group : 1;             /* see kap_replog_note_grouped() */
-    uint64_t delivered_index : 48; /* the log entry at which the latest delivery ended.. */
-    uint32_t delivered_key;        /* ..and the event that it delivered */
-    struct output_id output_id;    /* see struct latest_event_state */
-    uint32_t topic;                /* ID of a symbol */
+    /* Log entry that last changed the state. */
+    uint64_t index : 48;
+    /* The state has to be written to disk. */
+    bool is_dirty : 1;
+    /* The deliveries that ended in the current view were sent before it began. So they do not count as independent
+     * deliveries of this side of a partition. */
+    bool was_sent_before_view : 1;
+    /* An event may have been sent after the end of the lease (kap_replog_note_late()). The next join clears this. */
+    bool was_sent_late : 1;
+    /* This member and a joining one have delivered events independently, so the newest event has to be sent again. */
+    bool needs_repetition : 1;
+    /* A silence muted the latest event, so no handler was sent it. */
+    bool is_muted : 1;
+    /* An event has been sent to an external endpoint since the view last had all members. */
+    bool was_sent_partitioned : 1;
+    /* This member withdraws its changes of the alert in the current join. Read it with retraction_covers_state(). */
+    bool is_retracted : 1;
+    /* The ID is that of a grouped notification, and has no state (kap_replog_note_grouped()). */
+    bool is_group : 1;
+    /* Log entry at which the latest delivery ended. */
+    uint64_t delivered_index : 48;
+    /* Lowest 32 bits of the key of the event that was delivered last. */
+    uint32_t delivered_key;
+    /* Output ID of the event that has set the state. */
+    struct output_id output_id;
+    /* Number of the topic's symbol (base/sym.h). */
+    uint32_t topic;
+    /* Length of the event ID, which follows without a terminating zero. */
     uint32_t id_n;
     char id[];
 };
@@ -269,7 +449,8 @@ static inline struct kap_str alert_queue_id(const struct alert_queue *aq)
     return kap_strn(aq->id, aq->id_n);
 }
 
-/* The event that has set the state of a chain. Data times may repeat or go back, so only output IDs show which of two is later. */
+/* Identifies the event that has set the state of an alert. Data times may repeat or go back, so only the output IDs
+ * show which of two events is later. */
 struct latest_event_state {
     int64_t time_ns;
     struct output_id output_id;
@@ -280,195 +461,310 @@ static inline struct latest_event_state alert_queue_latest(const struct alert_qu
     return (struct latest_event_state){ aq->time_ns, aq->output_id };
 }
 
-/* For a change without an output ID, such as a repetition or a command. */
+/* Returns the latest event after a change that has only a data time and no output ID, such as a repetition or a
+ * command. The alert keeps its output ID if the time is unchanged. */
 static inline struct latest_event_state alert_queue_latest_at(const struct alert_queue *aq, int64_t time_ns)
 {
     return time_ns == aq->time_ns ? alert_queue_latest(aq) : (struct latest_event_state){ time_ns, { time_ns, 1 } };
 }
 
-struct pending_event {          /* an accepted event that is not delivered to all its handlers */
-    struct kap_replog_event ev; /* topic and ID belong to the chain */
+/* An accepted event with at least one delivery that has not ended. */
+struct pending_event {
+    /* The event. Its `topic` and `id` point into the alert queue. */
+    struct kap_replog_event ev;
     struct alert_queue *alert_queue;
-    struct pending_event *prev, *next; /* in the order of the log */
+    /* Neighbours among all pending events, in the order of the log. */
+    struct pending_event *prev, *next;
+    /* Log entry of the event. */
     uint64_t index;
     struct event_report report;
     int64_t accepted_at;
+    /* Number of all deliveries, and of those that have not ended. */
     size_t ndeliveries, nremaining;
+    /* The event has been passed to the driver for writing to disk. */
     bool is_stored;
-    struct pending_delivery deliveries[]; /* followed by the binary form of the event */
+    /* One for each handler. The encoded event follows in the same allocation. */
+    struct pending_delivery deliveries[];
 };
 
+/* Collects the driver's decision about an event during the callback `accept`. */
 struct kap_replog_handlers {
     struct kap_replog *d;
+    /* Interned names of the handlers that get the event. */
     const char **v;
     size_t n, cap;
+    /* A silence mutes the event. */
     bool is_muted;
+    /* Bytes with which the drivers of the followers apply the same decision. */
     struct kap_buf note;
 };
 
-struct log_block { /* consecutive entries of the log */
+/* Consecutive log entries in memory. */
+struct log_block {
     struct log_block *next;
-    uint64_t last; /* the index of its last entry */
+    /* Index of the last entry in the block. */
+    uint64_t last;
+    /* The entries, each preceded by its length. */
     struct kap_buf entries;
 };
 
-struct scheduled_check { /* the deliveries of a chain may start when all members have the log up to `index` */
+/* A note for the leader to check whether deliveries of an alert can start, once the entry `index` is committed. */
+struct scheduled_check {
     uint64_t index;
     struct alert_queue *alert_queue;
     int64_t scheduled_at;
 };
 
+/* A first-in, first-out queue of such checks. The waiting ones are `v[head]` to `v[n - 1]`. */
 struct check_queue {
     struct scheduled_check *v;
     size_t head, n, cap;
 };
 
+/* A deleted topic and the log entry of its deletion, kept for members that join later. */
 struct dropped_topic {
     char *name;
     uint64_t index;
 };
 
-/* ---- the state of a member ---- */
+/* --- The state of this member, one struct for each file --- */
 
+/* This member's view and its role in it (view.c). */
 struct view {
     enum role role;
+    /* The members in the order in which they joined, the leader first. */
     struct view_member members[KAP_MEMBERS_MAX];
+    /* Number of members, which is 0 outside of a view. */
     size_t n;
-    uint64_t number, leader; /* outside: the number of the latest view */
-    uint64_t leads_from;     /* the view with which this member began to lead */
-    uint64_t
-        confirmed_leader; /* the leader whose view was received. A member that only claims the lead accepts no offers */
-    int64_t changed_at;   /* the view, or which other members are heard */
-    int64_t
-        observing_since; /* since then it could have heard all members of the view: none was added, and it has not paused */
-    int64_t rival_since;    /* since when a member of another view is heard; 0: none is heard */
-    int64_t stronger_since; /* since when there is a stronger view; 0: there is none */
-    int64_t abandoned_ns;   /* the cluster's clock in the log that it has last given up for that of a stronger view */
+    /* The number of the view, and the process that leads it or claims to. Outside of a view, `number` is that of the
+     * latest view and `leader` is 0. */
+    uint64_t number, leader;
+    /* Number of the view in which this member began to lead. Requests that were sent in earlier views are ignored. */
+    uint64_t leads_from;
+    /* The leader named by the latest view entry. It differs from `leader` while this member follows a candidate, which
+     * accepts no requests yet. */
+    uint64_t confirmed_leader;
+    /* When the view or the leader last changed. Timeouts count from here, so a suspension of this process advances it
+     * too. */
+    int64_t changed_at;
+    /* Since when this member could have received messages from all members of the view: none was added, and this
+     * process was not suspended. */
+    int64_t observing_since;
+    /* Since when this leader receives messages from a *rival*, a member of another view. It is 0 if there is none. */
+    int64_t rival_since;
+    /* Since when a stronger view is known, or 0 if none is. */
+    int64_t stronger_since;
+    /* The cluster's clock when this member last abandoned its view and log for a stronger view. */
+    int64_t abandoned_ns;
+    /* `is_leaving`: kap_replog_leave() was called, at `leaving_at`. `has_left`: the others have taken over, or there is
+     * no member to wait for. */
     bool is_leaving, has_left;
     int64_t leaving_at;
 };
 
+/* This member's copy of the log (log.c). */
 struct log {
-    struct log_block *oldest, *newest; /* the blocks with entries that not all members have */
-    struct kap_buf entry;              /* the one that is being written */
+    /* List of the blocks with entries that some member may still lack. */
+    struct log_block *oldest, *newest;
+    /* Buffer for the entry that the leader is writing. */
+    struct kap_buf entry;
+    /* Index of the last entry. */
     uint64_t last;
+    /* The latest terms, the oldest first. */
     struct term terms[TERMS_MAX];
     size_t nterms;
-    bool is_restarted; /* this member was in no view since its start: all that it knows is from the disk */
-    /* Some events or points may be missing here: joining or the merge was interrupted, or others continued when this member
-     * stopped. */
+    /* This member has not been in a view since its start, so all that it knows comes from its disk. */
+    bool is_restarted;
+    /* Events or points may be missing here: a join or the merge of the input after it was interrupted, or the others
+     * continued when this member stopped. An incomplete view loses against a complete one. */
     bool is_incomplete;
-    uint64_t lacks_from; /* the first entry whose event was dropped when this member left; 0: none was */
-    int64_t stopped_ns;  /* restarted: when its position was stored last, by the wall clock; 0: not known */
-    struct log_sample {  /* a ring: the last entry at some times */
+    /* First entry whose pending event was dropped when this member left, or 0 if none was. */
+    uint64_t lacks_from;
+    /* After a restart: the wall clock when the previous process last stored its progress, or 0 if that is not known. */
+    int64_t stopped_ns;
+    /* A ring of samples of the log's last index, which show roughly when an entry was written. */
+    struct log_sample {
         int64_t at;
         uint64_t last;
     } samples[LOG_SAMPLES];
+    /* Number of samples taken, including overwritten ones. */
     size_t nsamples;
     struct dropped_topic *dropped;
     size_t ndropped, dropped_cap;
 };
 
+/* The scheduling of deliveries (lead.c). */
 struct lead {
-    uint64_t stable_index,
-        committed_index; /* all members have the log up to here; as many as an event needs before it is sent */
-    struct check_queue after_commit,
-        after_delivery;         /* deliveries of new events; and those that follow a delivery that has ended */
-    struct check_queue backlog; /* events of the former leader: new events do not wait for all of them */
-    struct
-        late_result { /* deliveries that ended after this member had stopped leading, and that no leader knows of yet */
+    /* All members of the view have the log up to `stable_index`. Enough of them have it up to `committed_index` that
+     * its events may be sent. */
+    uint64_t stable_index, committed_index;
+    /* Alerts to check: those with a new event or a delivery to retry, and those whose previous delivery has just
+     * ended. */
+    struct check_queue after_commit, after_delivery;
+    /* Alerts with events from before this member led or lost members. They have their own queue, so that new events do
+     * not wait for all of them. */
+    struct check_queue backlog;
+    /* Results of deliveries that ended here while this member did not lead, and that no leader has received yet. */
+    struct late_result {
         struct kap_replog_key key;
         const char *handler;
         bool was_given_up;
     } * late;
     size_t nlate, late_cap;
-    const char *const *only_handlers; /* handlers that the event being accepted may be delivered to; NULL: all */
+    /* During lead_accept_for(), the only handlers that may get the event. Otherwise NULL. */
+    const char *const *only_handlers;
     size_t nonly;
 };
 
-struct join {              /* of this member */
-    uint64_t asked_leader; /* the process that was asked to let it join */
-    uint64_t round;        /* number of these requests */
+/* This member's attempt to join a view (join.c). */
+struct join {
+    /* Process of the leader that was asked, or 0 if none is. */
+    uint64_t asked_leader;
+    /* Number of the latest request. */
+    uint64_t round;
+    /* When the request was sent, or the join last made progress. */
     int64_t asked_at;
-    bool is_welcomed;             /* that leader is sending what it has */
-    struct term terms[TERMS_MAX]; /* of its log, which are ours when all of it has arrived */
+    /* The leader has received our changes, and is sending its own. */
+    bool is_welcomed;
+    /* The terms of the leader's log. They become ours when all of its changes have arrived. */
+    struct term terms[TERMS_MAX];
     size_t nterms;
 };
 
+/* The count of points behind the weight of this view (weight.c). */
 struct weight_count {
-    struct weight reported; /* to the other members */
-    int64_t recent[4];      /* a ring: the points of the latest seconds, up to `second` */
+    /* The weight that our headers report. */
+    struct weight reported;
+    /* A ring with the points of the latest seconds, which do not count yet. */
+    int64_t recent[4];
+    /* Newest second in the ring, by the monotonic clock. */
     int64_t second;
-    int64_t complete_at; /* when the view last had all members */
+    /* When the view last had all members. */
+    int64_t complete_at;
 };
 
+/* What this member withdraws after it has lost a partition, as the winner computes it again (retraction.c). */
 struct retraction {
-    bool has_sent;         /* some chains and records have `was_sent_partitioned` */
-    bool is_active;        /* from the leader's request for the changes until the tasks have stopped for the merge */
-    uint64_t common_index; /* the last log entry that both sides have */
-    int64_t until_ns;      /* the time of the last input in the former log */
-    bool lacks_events;     /* Its tasks are past the retracted events, and the log may not have these again yet. */
+    /* Some alert queues and source records have `was_sent_partitioned` set. */
+    bool has_sent;
+    /* Changes are being retracted. This lasts from the leader's request for our changes until our tasks have stopped to
+     * merge their input with the winner's. */
+    bool is_active;
+    /* Last log entry that both sides have. */
+    uint64_t common_index;
+    /* The cluster's clock at the last input of the abandoned log. */
+    int64_t until_ns;
+    /* Our tasks are already past the retracted events, and the winner may not have raised these again yet. */
+    bool lacks_events;
     struct kap_replog_partition_start partition_start;
 };
 
+/* Writes of points, and the cluster's clock (input.c). */
 struct input {
+    /* The driver's callbacks, which get the entries. */
     struct kap_replog_reader reader;
-    /* Writes of this member until their answer; the first one that the log lacks, and that the leader was not sent. */
+    /* Queue of this member's writes that are neither committed nor refused. `unlogged` is the first one that the log
+     * lacks, and `unsent` the first one that was not sent to the leader. */
     struct kap_replog_write *first, *last, *unlogged, *unsent;
-    uint64_t view;                                 /* in which they were sent */
-    uint64_t committed_index;                      /* the log entry up to which writes are answered */
-    struct kap_map *newer_digests, *older_digests; /* digests of the latest entries */
+    /* Number of the view in which the writes were sent. They are sent again in each new view. */
+    uint64_t view;
+    /* Writes up to this log entry may be acknowledged to their clients. */
+    uint64_t committed_index;
+    /* Two generations of the set of digests of recent writes in the log. */
+    struct kap_map *newer_digests, *older_digests;
+    /* When the generations were last rotated, and when the writes were last checked for timeouts. */
     int64_t rotated_at, checked_at;
-    bool has_news;                 /* a message may let a write be appended or answered, so a tick is due */
-    int64_t position_ns, clock_ns; /* of the latest entry */
-    int64_t latest_points_ns;      /* the position of the latest entry with points, also from before the start */
-    int64_t ahead_ns, slewed_at;   /* see struct kap_replog_entry */
-    int64_t wall_ahead_ns;         /* on the leader: its wall clock less its monotonic one, at the latest entry */
-    int64_t behind_since;   /* on the leader: since when the cluster's clock is far behind its own; 0: it is not */
-    int64_t resubmitted_ns; /* on the leader: the time of the latest entry with brought points */
-    int64_t leader_ns; /* the cluster's clock when the leader sent the latest entry; 0: none has come in this view */
-    uint64_t data_seconds;  /* seconds in which the log got data */
-    int64_t counted_at;     /* when that number last changed; 0: it has not */
-    int64_t counted_second; /* the latest of them that this member has counted, by the cluster's clock */
-    uint64_t counted_index; /* the first entry that has this number */
-    int64_t isolated_since; /* since when it misses as many members as are with it; 0: it does not */
-    int64_t expects_until;  /* a leader that has its majority again waits until then for the other members */
-    int64_t first_data_at;  /* when the first data arrived after that; 0: none have */
-    bool is_minority;       /* it misses more */
-    int64_t gathers_until;  /* the leader waits for older writes of the others */
-    int64_t yields_until;   /* and for those that joining members bring */
-    int64_t full_since;     /* see struct peer_input */
-    bool is_merging;        /* it has joined a view, and has not got that view's earlier input */
-    bool was_partitioned;   /* it may have entries that the others lack, and has joined no view since */
-    int64_t delays_until;   /* see kap_replog_end_resubmission(); 0: writes do not wait */
-    struct kap_replog_write *last_resubmitted; /* meanwhile; NULL: none waits for its answer */
+    /* A message has arrived that may let a write be appended or committed, so a tick is due. */
+    bool has_news;
+    /* Position of the latest input entry, and its time by the cluster's clock. */
+    int64_t position_ns, clock_ns;
+    /* Position of the latest entry with points, which may be from before this member's start. */
+    int64_t latest_points_ns;
+    /* How far the cluster's clock is ahead of our monotonic clock, and when that offset was last adjusted. */
+    int64_t ahead_ns, slewed_at;
+    /* On the leader: its wall clock minus its monotonic clock at the latest entry. A change shows that the clock was
+     * set. */
+    int64_t wall_ahead_ns;
+    /* On the leader: since when the cluster's clock is far behind its wall clock, or 0 if it is not. */
+    int64_t behind_since;
+    /* On the leader: the cluster's clock at the latest entry with points that were resubmitted after a partition. */
+    int64_t resubmitted_ns;
+    /* The cluster's clock when the leader sent the latest entry, or 0 if none has arrived since this member joined. */
+    int64_t leader_ns;
+    /* Number of seconds in which the log got points. It is one of the criteria by which views are compared. */
+    uint64_t data_seconds;
+    /* When `data_seconds` last rose because of new points, or 0 if it never has. */
+    int64_t counted_at;
+    /* Latest second of the cluster's clock that this member has counted in `data_seconds`. */
+    int64_t counted_second;
+    /* First entry that carries the current value of `data_seconds`. */
+    uint64_t counted_index;
+    /* Since when this member may be cut off, as at least as many members are unreachable as are with it. Otherwise
+     * 0. */
+    int64_t isolated_since;
+    /* A leader that has regained its majority waits until this time for the remaining members. */
+    int64_t expects_until;
+    /* When the first points arrived after `isolated_since`, or 0 if none have. They show that our own network works. */
+    int64_t first_data_at;
+    /* More members are unreachable than are with this one. */
+    bool is_minority;
+    /* Until this time the leader appends no writes, so that the followers can send their older ones first. */
+    int64_t gathers_until;
+    /* Until this time the leader lets the resubmitted points of joining members go first. */
+    int64_t yields_until;
+    /* Since when too many entries wait for this member's tasks, or 0 if they do not. */
+    int64_t full_since;
+    /* This member has joined a view, and does not have that view's earlier input yet. */
+    bool is_merging;
+    /* This member may have input that the others lack, and has not joined a view since. */
+    bool was_partitioned;
+    /* After a join, this member's new writes wait until this time or kap_replog_end_resubmission(), so that its
+     * resubmitted points go first. It is 0 if writes do not wait. */
+    int64_t delays_until;
+    /* During that wait, the latest resubmitted write in the queue, or NULL. */
+    struct kap_replog_write *last_resubmitted;
 };
 
+/* All proposals of this member (proposals.c). */
 struct proposals {
+    /* The list of proposals, the oldest first. */
     struct proposal *first, *last;
-    struct proposal *unsent; /* the first one that was not offered; NULL: none */
-    uint64_t serial;         /* of the latest offer */
-    int64_t check_at;        /* of the next pass through all of them */
-    int64_t matched_at,
-        matched_submitted_at; /* when the log last got one from another replica, and since when that one had waited */
+    /* First proposal that was not offered to the leader, or NULL. */
+    struct proposal *unsent;
+    /* Number of the latest offer. */
+    uint64_t serial;
+    /* When all proposals are next checked. */
+    int64_t check_at;
+    /* When the log last got an event from another replica that was waiting here as a proposal, and when that proposal
+     * had been submitted. Together they show whether the other replica is making progress. */
+    int64_t matched_at, matched_submitted_at;
     struct kap_free_list free_list;
 };
 
+/* All pending events and alert queues (pending.c). */
 struct pending_events {
+    /* The pending events by their key, and the alert queues by topic and event ID. */
     struct kap_table by_key, alert_queues;
+    /* The list of pending events. All those before `unstored` are on disk, and NULL means that all are. */
     struct pending_event *oldest, *newest, *unstored;
+    /* Number of pending events that are not on disk. */
     size_t nunstored;
-    size_t ndecoded;     /* events that are decoded */
-    size_t nin_progress; /* deliveries that the driver or another member has */
+    /* Number of pending events that are kept decoded. */
+    size_t ndecoded;
+    /* Number of deliveries that the driver or another member is attempting. */
+    size_t nin_progress;
     struct kap_free_list free_list;
-    struct alert_queue **dirty; /* chains whose states are to be stored */
+    /* The alerts whose states have to be written to disk. */
+    struct alert_queue **dirty;
     size_t ndirty, dirty_cap;
+    /* When the states and the progress of the log are next written, or INT64_MAX if no write is due. */
     int64_t save_at;
 };
 
+/* An opaque request to the driver of the leader, such as to end an alert. */
 struct command {
     struct command *next;
-    uint64_t process, number; /* who has sent it, and its number there */
+    uint64_t process, number; /* The process that has sent the command, and its number in that process. */
     size_t n;
     char bytes[];
 };
@@ -478,48 +774,70 @@ struct command_queue {
     size_t n;
 };
 
+/* The commands that wait for their execution (commands.c). */
 struct commands {
-    struct command_queue own;      /* not executed yet */
-    struct command_queue received; /* by the leader, from other members */
-    const struct command *unsent;  /* the first own one that the leader was not sent; NULL: none */
-    uint64_t number;               /* of the latest own one */
-    uint64_t view;                 /* in which the own ones were sent */
+    struct command_queue own;      /* Commands of this member that no leader has executed yet. */
+    struct command_queue received; /* On the leader: commands of other members. */
+    const struct command *unsent;  /* First command in `counter` that was not sent to the leader, or NULL. */
+    uint64_t number;               /* Number of this member's latest command. */
+    uint64_t view; /* Number of the view in which `counter` was sent. The commands are sent again in each new view. */
 };
 
-struct ended_call { /* of this member; the log lacks its end */
+/* A shared call that has succeeded or failed on this member, and whose outcome the log lacks yet. */
+struct ended_call {
     uint64_t key;
-    uint64_t view; /* in which it was sent to the leader; 0: in none */
+    uint64_t view; /* Number of the view in which the outcome was sent to the leader, or 0 if it was not sent. */
 };
 
+/* This member's *shared calls*: requests to external systems that one replica makes for all (calls.c). */
 struct calls {
+    /* List of the calls that the driver has begun and not ended. */
     struct kap_replog_call *first;
     struct ended_call *ended;
     size_t nended, ended_cap;
+    /* `has_news`: a call may be able to advance, so a tick is due. `has_made_latest`: this member itself made the call
+     * that ended last. */
     bool has_news, has_made_latest;
-    bool is_yielding; /* see kap_replog_release_call() */
-    uint64_t leader;  /* the latest one under which a call began */
+    /* This member could not reach an external system, so it lets other members take its next calls first. */
+    bool is_yielding;
+    /* Process of the latest leader under which a call began. */
+    uint64_t leader;
 };
 
+/* The table of all sources (sources.c). */
 struct sources {
     struct kap_table by_key;
-    int64_t sweep_at; /* when sources without events are looked for next */
-    uint8_t sweeps;   /* how often that was done */
+    int64_t sweep_at; /* When the table is next searched for unused sources. */
+    uint8_t sweeps;   /* Number of these searches, modulo 256. It is the coarse clock by which sources age. */
 };
 
+/* One member of the replicated log. The code calls it `d` throughout. */
 struct kap_replog {
     struct kap_replog_config config;
+    /* The callbacks of the driver. */
     struct kap_replog_io io;
+    /* This member's ID. */
     char self[KAP_REPLOG_ID];
+    /* The random number that identifies this run of the member. It is never 0. */
     uint64_t process;
+    /* When the driver last called in, when the previous tick ran, and when this object was created. */
     int64_t now, ticked_at, started_at;
+    /* When the free lists of events are next emptied. */
     int64_t trim_free_lists_at;
-    int64_t passive_until; /* after a suspension or a cut: it appends no input, and its driver does not act on states */
-    bool has_definitions;  /* the definitions of handlers are known */
-    bool is_tick_due;      /* there were inputs since the last tick */
+    /* After a suspension or a network cut, the others may have continued without this member. Until this time it waits
+     * for their messages: it appends no input, and its driver does not act on alert states. */
+    int64_t passive_until;
+    /* The driver has the definitions of the handlers. */
+    bool has_definitions;
+    /* The driver has passed in work that is not processed yet, so a tick is due at once. */
+    bool is_tick_due;
     struct peer peers[KAP_MEMBERS_MAX];
+    /* Number of used slots in `peers`, and of the peers that are listed. A single server has no listed peer. */
     size_t npeers, nlisted;
+    /* The interned names of handlers, and the routes to their endpoints (struct route in route.c). */
     struct kap_map *handlers, *routes;
-    const char *latest_handler; /* the latest one that was looked up: the next one is often the same */
+    /* The name that was interned last, cached because the next one is often the same. */
+    const char *latest_handler;
 
     struct view view;
     struct log log;
@@ -535,375 +853,575 @@ struct kap_replog {
     struct calls calls;
     struct responses responses;
 
-    /* for all files */
+    /* All files may write the remaining fields. */
     struct kap_replog_stats stats;
     struct kap_random random;
+    /* The handlers that the driver has named for the event that is being accepted. */
     struct kap_replog_handlers named;
+    /* Reusable buffers: one for encoded events, states and writes, and one for messages and the keys of routes. */
     struct kap_buf scratch, message_scratch;
 };
 
+/* Returns whether a rule of the protocol is enabled. Only tests disable rules. */
 static inline bool has_rule(const struct kap_replog *d, enum kap_replog_rule rule)
 {
     return !(d->config.disabled_rules >> rule & 1);
 }
 
+/* The first byte of a message: it comes from its sender, or is wrapped for a third member to forward. */
 enum message { MESSAGE_DIRECT = 1, MESSAGE_RELAYED };
 
-/* The parts of a message. */
+/* The types of the parts of a packet. The values are sent to other members, so their order must not change. */
 enum part {
-    PART_LOG_ENTRY = 1,  /* from the leader */
-    PART_OFFER,          /* an event, to the leader */
-    PART_OFFER_REJECTED, /* the answer: the event is not accepted, it is old */
+    /* A log entry, from the leader, or from a follower to a candidate. */
+    PART_LOG_ENTRY = 1,
+    /* A follower offers an event to the leader. */
+    PART_OFFER,
+    /* Response to PART_OFFER: the event is a duplicate or out of date. */
+    PART_OFFER_REJECTED,
+    /* A candidate asks a member to follow it. */
     PART_CLAIM,
-    PART_CLAIM_ACCEPTED, /* the answer: the last log entry of this member */
+    /* Response to PART_CLAIM: the member follows, and this is the index of its last entry. */
+    PART_CLAIM_ACCEPTED,
+    /* A member asks the leader to let it join. */
     PART_JOIN,
-    PART_SEND_CHANGES, /* the answer to PART_JOIN: asks for the changes since this log entry */
-    PART_PENDING,      /* keys of events up to that entry that are still pending at the joining member */
-    PART_EVENT,        /* a pending event that the other member may lack */
+    /* Response to PART_JOIN: asks for the changes since the last entry that both have. */
+    PART_SEND_CHANGES,
+    /* Keys of events up to that entry that are still pending at the joining member. */
+    PART_PENDING,
+    /* In a join: a pending event that the other side may lack. */
+    PART_EVENT,
+    /* In a join: a source record. */
     PART_RECORD,
+    /* In a join: the state of an alert. */
     PART_STATE,
+    /* The joining member has sent all of its changes. */
     PART_CHANGES_SENT,
-    PART_WELCOME,         /* the leader begins to send what it has */
-    PART_TOPIC,           /* the topic was deleted */
-    PART_DELIVERED,       /* a delivery has ended, from a member that does not lead */
-    PART_DELIVER,         /* the leader asks this member to deliver an event */
-    PART_DELIVERY_FAILED, /* the answer when the delivery failed */
-    PART_COLLECTED,       /* an event that an internal handler of the leader has collected */
-    PART_COMMAND,         /* to the leader */
-    PART_WRITE,           /* to the leader */
-    PART_WRITE_IN_LOG,    /* the answer if the log has an equal one */
-    PART_EXECUTED,        /* the answer, which follows the log entries that the command has caused */
-    PART_CALL,            /* asks the leader to assign an external call to the sender */
-    PART_RESPONSE,        /* the answer if the log has its response; also a response that the other member may lack */
-    PART_CALL_MADE,       /* the response, to the leader */
-    PART_CALL_FAILED,     /* to the leader */
-    PART_READ,            /* asks the member that has made a call for a part of its data */
-    PART_DATA,            /* the answer */
-    PART_LEADER_TRANSFER, /* the entry with which a leader has left, from a follower to the next leader */
-    PART_SELECT,          /* No member sends this part. It keeps the numbers of the later ones. */
-    PART_RETRACTED,       /* a joining member needs the leader's state of this event ID */
+    /* Response to PART_CHANGES_SENT: the leader begins to send its own changes. */
+    PART_WELCOME,
+    /* To a joining member: a topic was deleted. */
+    PART_TOPIC,
+    /* To the leader: a delivery has ended on this member. */
+    PART_DELIVERED,
+    /* The leader delegates a delivery to a follower. */
+    PART_DELIVER,
+    /* Response to PART_DELIVER: the attempt has failed. */
+    PART_DELIVERY_FAILED,
+    /* To a joining member: an event that an internal handler of the leader, such as `aggregate`, has collected. */
+    PART_COLLECTED,
+    /* A command for the driver of the leader. */
+    PART_COMMAND,
+    /* A write of points, for the leader to append. */
+    PART_WRITE,
+    /* Response to PART_WRITE: the log already has an equal write. */
+    PART_WRITE_IN_LOG,
+    /* Response to PART_COMMAND. It follows the log entries that the command has caused. */
+    PART_EXECUTED,
+    /* Asks the leader to assign a shared call to the sender. */
+    PART_CALL,
+    /* The logged response of a shared call, after PART_CALL or in a join. */
+    PART_RESPONSE,
+    /* To the leader: the sender has made a call, and this is the response. */
+    PART_CALL_MADE,
+    /* To the leader: the sender releases a call that it could not make. */
+    PART_CALL_FAILED,
+    /* Asks the member that has made a call for a chunk of its large response. */
+    PART_READ,
+    /* Response to PART_READ: the chunk. */
+    PART_DATA,
+    /* The entry with which a leader has left, forwarded by a follower to the next leader. */
+    PART_LEADER_TRANSFER,
+    /* Unused. It reserves its number, so that the later parts keep theirs. */
+    PART_SELECT,
+    /* A joining member withdraws its changes of an alert, and needs the leader's state of it. */
+    PART_RETRACTED,
 };
 
+/* The types of log entries. The values are sent to other members, so their order must not change. */
 enum log_kind {
+    /* An accepted event, with the handlers that get it. */
     LOG_EVENT = 1,
+    /* A delivery has ended. */
     LOG_DELIVERED,
+    /* A new view with its members. */
     LOG_VIEW,
+    /* A topic was deleted. */
     LOG_TOPIC,
+    /* The state of an alert has changed without an event. */
     LOG_STATE,
+    /* A source record that the leader has taken from a joining member. */
     LOG_RECORD,
+    /* A write of points, or an empty one that only advances time. */
     LOG_INPUT,
+    /* A shared call is assigned to a member, or released. */
     LOG_CALL,
+    /* The response of a shared call. */
     LOG_RESPONSE,
 };
 
-/* replog.c */
+/* --- replog.c: entry points. In all files, a function X_on_Y() handles the message part or log entry Y --- */
+/* Passes a notice, such as a change of the leader, to the driver. */
 void replog_send_notice(struct kap_replog *d, enum kap_replog_notice_kind kind, struct kap_str member,
                         const char *text);
-void replog_enter(struct kap_replog *d);           /* each input begins here */
-void replog_enter_with_work(struct kap_replog *d); /* the same for one that makes a tick due */
+/* Runs first whenever the driver calls in: updates `now`, and detects whether this process was suspended. */
+void replog_enter(struct kap_replog *d);
+void replog_enter_with_work(struct kap_replog *d); /* Does the same as replog_enter(), and makes a tick due at once. */
+/* Returns the only copy of a handler's name, which lives as long as `d` and can be compared by address. */
 const char *intern_handler(struct kap_replog *d, struct kap_str name);
 
-/* sources.c */
+/* --- sources.c: the table of sources --- */
 void sources_init(struct kap_replog *d);
 void sources_done(struct kap_replog *d);
-/* Whether the first event of a replica that is not accepted yet is old. */
+/* Returns whether an event is a duplicate or out of date, by its output ID or because the source already has its level.
+ * Use it only for the oldest event of a replica that is not accepted yet. */
 bool source_is_event_old(const struct kap_replog *d, const struct source *s, const struct kap_replog_event *ev,
                          const struct event_report *report);
+/* Returns the source with this key, which is created if necessary, and marks it as used. */
 struct source *source_get(struct kap_replog *d, struct kap_replog_key key);
+/* Is called for each accepted event. If that is a recovery which the driver has raised on behalf of a source, resets
+ * the level in the record of that source. */
 void sources_note_recovery(struct kap_replog *d, const struct kap_replog_event *ev, const struct event_report *report,
                            uint64_t index);
+/* Periodically deletes the sources that are OK and have had no event for the configured time. */
 void sources_expire(struct kap_replog *d);
-/* Numbers the next event of this member's replica. */
+/* Assigns the output ID to the next event of this member's replica, and returns the event's report. */
 struct event_report source_make_report(const struct kap_replog *d, struct source *s, const struct kap_replog_event *ev);
-void source_set_record(struct source *s, const struct source_record *record,
-                       uint64_t index); /* of another log, or of the disk */
+/* Replaces the record of a source by one from another member or from the disk, as of the log entry `index`. */
+void source_set_record(struct source *s, const struct source_record *record, uint64_t index);
 
-/* invariants.c */
+/* --- invariants.c --- */
+/* Asserts that the state is consistent. It does nothing in release builds. */
 void replog_check_invariants(const struct kap_replog *d);
 
-/* link.c */
-struct peer *peer_by_id(struct kap_replog *d, struct kap_str id);     /* NULL: there is none */
-struct peer *peer_by_process(struct kap_replog *d, uint64_t process); /* NULL: there is none */
+/* --- link.c: reliable messages --- */
+struct peer *peer_by_id(struct kap_replog *d, struct kap_str id); /* Returns the peer with this member ID, or NULL. */
+/* Returns the peer that currently runs as this process, or NULL. This member is not a peer. */
+struct peer *peer_by_process(struct kap_replog *d, uint64_t process);
+/* Queues a copy of `bytes` as a part for the peer. It is sent by link_flush(). */
 void link_add_part(struct peer *p, enum part part, struct kap_str bytes);
-void link_reset(struct link *l); /* drops all packets */
+void link_reset(struct link *l); /* Drops all queued packets, and begins a new stream. It also initializes a link. */
 void link_free(struct link *l);
-void link_schedule_header(struct peer *p); /* a message is sent at the next tick */
+/* Makes the next tick send the peer a message with our status, even if no part is queued. */
+void link_schedule_header(struct peer *p);
+/* Sends the queued parts and scheduled headers to all listed peers, as far as flow control allows. */
 void link_flush(struct kap_replog *d);
+/* Resends overdue packets, and schedules heartbeats. */
 void link_tick(struct kap_replog *d);
+/* Returns whether so few bytes are unacknowledged that bulk data may be added. */
 bool link_has_capacity(const struct peer *p);
-bool link_is_busy(const struct kap_replog *d); /* a running member has not acknowledged all messages */
+bool link_is_busy(const struct kap_replog *d); /* Returns whether a running peer has not acknowledged all parts yet. */
+/* Returns when this file next needs a tick, or INT64_MAX if it needs none. So do the other X_deadline() functions. */
 int64_t link_deadline(const struct kap_replog *d);
+/* Processes a message of a peer: its header, and then its parts. `direct` is false if it came through a relay. */
 void link_receive(struct kap_replog *d, struct peer *p, struct kap_str bytes, bool direct);
+/* Passes one received part to the file that handles it. It is defined in replog.c. */
 void replog_dispatch_part(struct kap_replog *d, struct peer *from, enum part part, struct kap_str bytes);
 
-/* relay.c: messages between two members that do not reach each other, or not in time, go through a third one */
-/* `was_sent`: the message was sent directly, and there was no answer in time. */
+/* --- relay.c: forwarding through a third member --- */
+/* Sends a message to a peer, and a copy through a third member if the direct connection is down or stalls. With
+ * `was_sent`, the packet has been sent directly before and is overdue, so only the copy is sent. */
 void relay_send(struct kap_replog *d, struct peer *to, struct kap_str bytes, bool was_sent);
+/* Appends to a header the list of the peers that this member reaches directly. */
 void relay_put_reached(const struct kap_replog *d, struct kap_buf *b);
+/* Reads that list from the header of a peer. */
 void relay_get_reached(struct kap_replog *d, struct peer *p, struct reader *r);
+/* Processes a message of the type MESSAGE_RELAYED: reads it if it is for this member, and otherwise forwards it. */
 void relay_receive(struct kap_replog *d, struct kap_str bytes);
+/* Notes that the direct connection to the peer stalls, so that messages are relayed for a while. */
 void relay_note_stall(struct kap_replog *d, struct peer *p);
 
-/* view.c */
+/* --- view.c: views and leadership --- */
+/* Returns whether the process is a member of our view. */
 bool view_has(const struct kap_replog *d, uint64_t process);
-/* the leader, if it accepts offers and outcomes now; NULL: it does not */
+/* Returns the leader if this member follows one that accepts requests. Returns NULL on the leader itself, outside of a
+ * view, and while a candidate is still collecting entries. */
 struct peer *view_leader(struct kap_replog *d);
-bool view_is_peer_lagging(const struct kap_replog *d,
-                          const struct peer *p); /* the others do not wait for its answers */
-/* it does not take the lead before this time without asking us */
+/* Returns whether the peer responds slowly while another member does not. Commits do not wait for such a peer. */
+bool view_is_peer_lagging(const struct kap_replog *d, const struct peer *p);
+/* Returns the end of the lease that this follower grants. Before that time it does not take the lead without our
+ * consent. */
 int64_t view_lease_until(const struct kap_replog *d, const struct peer *p);
-/* it may be running, and may have delivered events */
+/* Returns whether this member leads and the peer is missing: outside of the view, but possibly running and
+ * delivering. */
 bool view_is_peer_missing(const struct kap_replog *d, const struct peer *p);
-bool view_has_missing_peers(const struct kap_replog *d); /* members outside of the view may deliver too */
-bool view_is_cut_off(const struct kap_replog *d);        /* most others are missed: this member may be cut off */
+/* Returns whether any peer is missing, whatever this member's role is. */
+bool view_has_missing_peers(const struct kap_replog *d);
+/* Returns whether peers are missing and the view has at most half of the members, so that this side may be cut off. */
+bool view_is_cut_off(const struct kap_replog *d);
+/* Updates `rival_since`, which shows whether this leader receives messages from another view. */
 void view_check_rivals(struct kap_replog *d);
-bool view_awaits_rival(const struct kap_replog *d); /* another view is heard, and one of both will end in a moment */
-/* this member leaves, and the others know what it knows, or its view does */
+/* Returns whether another view was discovered a moment ago, so that one of the two is about to end. */
+bool view_awaits_rival(const struct kap_replog *d);
+/* Returns whether this member is leaving and no longer needed, because the others have all that it knows. */
 bool view_is_ready_to_leave(const struct kap_replog *d);
-/* How long an event waits before its delivery starts, in case a member of another view delivers it. INT64_MAX: such
- * a member is heard. */
+/* Returns how long a delivery waits before it starts, in case a member of another view makes it. Returns INT64_MAX if
+ * no delivery may start, because two views are about to merge. */
 int64_t view_delivery_delay_ns(const struct kap_replog *d);
-size_t view_size(const struct kap_replog *d); /* the number of members that hear each other */
+/* Returns the number of members of the view that respond to the leader, including the leader. */
+size_t view_size(const struct kap_replog *d);
+/* Detects failed members and stronger views, and advances claims, joins and leadership transfers. */
 void view_tick(struct kap_replog *d);
 int64_t view_deadline(const struct kap_replog *d);
-size_t view_list_without(const struct kap_replog *d, const char *id, struct view_member *ret); /* the other members */
-void view_remove(struct kap_replog *d, const struct peer *p); /* on the leader; it need not be in the view */
+/* Copies the members of the view except `id` to `ret`, and returns their number. */
+size_t view_list_without(const struct kap_replog *d, const char *id, struct view_member *ret);
+/* On the leader: appends a view without the peer. It does nothing if the peer is not in the view. */
+void view_remove(struct kap_replog *d, const struct peer *p);
+/* Takes this member out of its view, after which it joins or begins another one. `why` is for the server's log. */
 void view_abandon(struct kap_replog *d, const char *why);
-void view_append(struct kap_replog *d, const struct view_member *members, size_t n); /* as the leader */
+/* On the leader: appends the next view to the log, and applies it. */
+void view_append(struct kap_replog *d, const struct view_member *members, size_t n);
+/* Applies the view that begins at the log entry `index`, and takes the role that this member has in it. */
 void view_set(struct kap_replog *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index);
+/* The next two functions handle a candidate's claim, and a member's acceptance of our claim. */
 void view_on_claim(struct kap_replog *d, struct peer *from, struct reader *r);
 void view_on_claim_accepted(struct kap_replog *d, struct peer *from, struct reader *r);
 void view_init(struct kap_replog *d);
-void view_restore(struct kap_replog *d, uint64_t number); /* of the latest view before the start */
+/* Sets the number of the latest view before the restart, as it was read from disk. */
+void view_restore(struct kap_replog *d, uint64_t number);
+/* The next two functions implement kap_replog_leave() and kap_replog_cancel_leave(). */
 void view_begin_leaving(struct kap_replog *d);
 void view_cancel_leaving(struct kap_replog *d);
-void view_confirm(struct kap_replog *d, struct peer *p); /* it is a member of this view, as of now */
-void view_forget(struct peer *p);                        /* it was restarted */
+/* Notes that a message has just shown the peer to be in our view. */
+void view_confirm(struct kap_replog *d, struct peer *p);
+void view_forget(struct peer *p); /* Forgets the claims and confirmations of a peer that has restarted. */
 
-/* log.c */
+/* --- log.c: log entries --- */
 void log_done(struct kap_replog *d);
-void log_skip(struct kap_replog *d);                      /* an entry that no other member reads */
-void log_restart_at(struct kap_replog *d, uint64_t last); /* an empty log after this entry, without terms */
+/* Uses up one index without writing an entry, when no other member reads the log. */
+void log_skip(struct kap_replog *d);
+/* Discards all entries and terms. The next entry follows the index `last`. */
+void log_restart_at(struct kap_replog *d, uint64_t last);
+/* Replaces the terms by those from the disk or from the leader, and sets `is_incomplete`. */
 void log_set_terms(struct kap_replog *d, const struct term *terms, size_t n, bool incomplete);
 void log_set_incomplete(struct kap_replog *d, bool incomplete);
+/* Adds the term of a view that has just begun. */
 void log_begin_term(struct kap_replog *d, struct term term);
+/* Notes that this member's state was loaded from disk. */
 void log_note_restart(struct kap_replog *d);
+/* Notes the wall-clock time at which the previous process last stored its progress. */
 void log_note_stop(struct kap_replog *d, int64_t wall_ns);
+/* Samples the last index once a second, for log_last_at(). */
 void log_tick(struct kap_replog *d);
-/* Entries after this one were written after that time. UINT64_MAX: that is known of none. */
+/* Returns an index such that all later entries were written after the time `at`, or UINT64_MAX if none is known. */
 uint64_t log_last_at(const struct kap_replog *d, int64_t at);
-void log_drop_pending(struct kap_replog *d); /* the other members have these events, and deliver them */
+/* Drops all pending events when this member leaves. The other members have them, and deliver them. */
+void log_drop_pending(struct kap_replog *d);
+/* Appends a term to an array of TERMS_MAX terms. If that is full, the oldest term is dropped. */
 void terms_add(struct term *terms, size_t *n, struct term term);
+/* Encodes the terms of our log. */
 void put_terms(const struct kap_replog *d, struct kap_buf *b);
+/* Decodes at most TERMS_MAX terms into `ret`, and returns their number. */
 size_t get_terms(struct reader *r, struct term *ret);
-/* as the leader: writes and sends the entry, does not apply it */
+/* On the leader: appends an entry, and queues it for the followers. The caller has to apply the change on this
+ * member. */
 void log_append(struct kap_replog *d, enum log_kind kind, struct kap_str body);
-/* The same in two steps: the caller adds the body to the buffer. NULL: no member reads the log; the entry is complete. */
+/* Does the same as log_append() in two steps. The caller adds the body to the returned buffer, and calls
+ * log_end_entry(). Returns NULL if no other member reads the log. The entry has its index then, and the caller skips
+ * both. */
 struct kap_buf *log_begin_entry(struct kap_replog *d, enum log_kind kind);
 void log_end_entry(struct kap_replog *d);
+/* Queues for a peer all entries after `index` that are still in memory. */
 void log_send_after(struct kap_replog *d, struct peer *to, enum part part, uint64_t index);
+/* Applies a received entry if its sender is entitled to send entries to this member. */
 void log_on_entry(struct kap_replog *d, const struct peer *from, struct kap_str log_entry);
+/* Applies the entry of a leadership transfer that another follower has forwarded. */
 void log_on_leader_transfer(struct kap_replog *d, struct reader *r);
+/* Frees the blocks that have no entry after `upto`. */
 void log_trim(struct kap_replog *d, uint64_t upto);
-size_t get_handlers(struct kap_replog *d, struct reader *r, const char **ret); /* room for HANDLERS_MAX */
+/* Decodes a list of handlers into `ret`, which must have space for HANDLERS_MAX interned names. Returns their
+ * number. */
+size_t get_handlers(struct kap_replog *d, struct reader *r, const char **ret);
+/* The next four functions encode and decode their structs. The strings of a decoded struct point into the reader's
+ * input. */
 void put_latest(struct kap_buf *b, struct latest_event_state latest);
 struct latest_event_state get_latest(struct reader *r);
 void put_event(struct kap_buf *b, const struct kap_replog_event *ev, const struct event_report *report);
 void get_event(struct reader *r, struct kap_replog_event *ev, struct event_report *report);
+/* Applies the deletion of a topic at the log entry `index`. `is_ours` means that our driver has deleted it already. */
 void log_drop_topic(struct kap_replog *d, struct kap_str topic, uint64_t index, bool is_ours);
 
-/* pending.c */
+/* --- pending.c: pending events, alert queues and the disk --- */
 void pending_init(struct kap_replog *d);
 void pending_done(struct kap_replog *d);
-bool pending_decode(struct kap_replog *d, struct pending_event *e); /* false: it cannot be read */
-void delivery_start(struct kap_replog *d, struct pending_delivery *delivery,
-                    uint64_t peer_process);                                  /* `by`: see struct pending_delivery */
-void delivery_stop(struct kap_replog *d, struct pending_delivery *delivery); /* it waits again */
-/* `c`: the chain of the event; NULL: it is looked up. */
+/* Makes sure that the event is decoded. Returns false if it cannot be read. */
+bool pending_decode(struct kap_replog *d, struct pending_event *e);
+/* Marks a delivery as in progress. `peer_process` is the follower to which it is delegated, or 0. */
+void delivery_start(struct kap_replog *d, struct pending_delivery *delivery, uint64_t peer_process);
+/* Marks a delivery that was in progress as waiting again. */
+void delivery_stop(struct kap_replog *d, struct pending_delivery *delivery);
+/* Makes an event pending, with a delivery for each of the interned `handlers`. `aq` is its alert queue, or NULL to look
+ * it up. Always takes ownership of the decoded event. Returns NULL if there are no handlers or the event is pending
+ * already. */
 struct pending_event *pending_new(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
                                   const struct event_report *report, uint64_t index, const char *const *handlers,
                                   size_t nhandlers);
-/* The same for an event that is certainly new. */
+/* Does the same as pending_new() for an event that is certainly not pending. `aq` must not be NULL. */
 struct pending_event *pending_add(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
                                   const struct event_report *report, uint64_t index, const char *const *handlers,
                                   size_t nhandlers);
+/* Applies the end of a delivery at the log entry `index`. Frees the event if that was its last delivery. */
 void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const char *handler, uint64_t index,
                           enum kap_delivery_verdict verdict, int64_t wall_ns);
+/* Removes an event from memory, but not from the disk. */
 void pending_free(struct kap_replog *d, struct pending_event *e);
+/* Notes that the event is on disk. */
 void pending_mark_stored(struct kap_replog *d, struct pending_event *e);
+/* The next two functions return NULL if the event is not pending. `handler` must be interned. */
 struct pending_delivery *delivery_find(const struct kap_replog *d, struct kap_replog_key key, const char *handler);
 struct pending_event *pending_find(const struct kap_replog *d, struct kap_replog_key key);
-void pending_drop(struct kap_replog *d, struct pending_event *e); /* also from the disk */
-/* Prefetches where its source, key and chain are looked up, so that the processor waits for all of them at once. */
+void pending_drop(struct kap_replog *d, struct pending_event *e); /* Removes an event from memory and from the disk. */
+/* Prefetches the table slots of the event's source, key and alert queue, so that their cache misses overlap. */
 void pending_prefetch(const struct kap_replog *d, const struct kap_replog_event *ev);
-/* NULL: there is none */
+/* Returns the alert queue of a topic and event ID, or NULL if there is none. */
 struct alert_queue *alert_queue_find(const struct kap_replog *d, struct kap_str topic, struct kap_str id);
+/* Returns the alert queue of a topic and event ID, which is created if necessary. */
 struct alert_queue *alert_queue_get(struct kap_replog *d, struct kap_str topic, struct kap_str id);
 void alert_queue_free(struct kap_replog *d, struct alert_queue *aq);
-void alert_queues_shrink(struct kap_replog *d); /* returns the memory of freed ones */
+void alert_queues_shrink(struct kap_replog *d); /* Shrinks the table after alert queues were freed. */
+/* Notes that the entry `index` has changed the alert's state. Clears `is_muted`, and schedules the state for
+ * storing. */
 void alert_queue_note_change(struct kap_replog *d, struct alert_queue *aq, uint64_t index,
                              struct latest_event_state latest);
-void alert_queue_mark_dirty(struct kap_replog *d, struct alert_queue *aq); /* its state, with the next ones */
-void store_through(struct kap_replog *d, const struct pending_event *e);   /* this event and earlier ones, now */
+/* Schedules the alert's state for the next write to disk. */
+void alert_queue_mark_dirty(struct kap_replog *d, struct alert_queue *aq);
+/* Stores this event and all earlier ones at once. */
+void store_through(struct kap_replog *d, const struct pending_event *e);
+/* Stores the progress of the log: the entry up to which the disk has all undelivered events, and the terms. */
 void store_progress(struct kap_replog *d);
-void store_soon(struct kap_replog *d); /* states and position, at the next tick */
+void store_soon(struct kap_replog *d); /* Makes the next tick store the changed states and the progress of the log. */
+/* Stores the events and states whose time has come. */
 void store_tick(struct kap_replog *d);
 int64_t store_deadline(const struct kap_replog *d);
 
-/* lead.c */
+/* --- lead.c: accepting and delivering events --- */
 void lead_done(struct kap_replog *d);
-/* An event of a joining member, which is delivered to these handlers at most. */
+/* Accepts an event of a joining member, for no other handlers than the given ones. */
 void lead_accept_for(struct kap_replog *d, struct source *s, struct kap_replog_event *ev,
                      const struct event_report *report, const char *const *handlers, size_t n);
+/* On the leader: has the driver choose the handlers of an event, appends it to the log, and schedules its deliveries.
+ * Takes ownership of the decoded event. `from` and `serial` identify a follower's offer, and are 0 for other events. */
 void lead_accept(struct kap_replog *d, struct source *s, struct kap_replog_event *ev, const struct event_report *report,
                  uint64_t from, uint64_t serial);
+/* Returns the key of an event: a hash of its source, data time, level and `nth`. */
 struct kap_replog_key event_key(const struct kap_replog_event *ev);
+/* Takes over all pending events and proposals when this member begins to lead. */
 void lead_begin(struct kap_replog *d);
-void lead_pause(struct kap_replog *d); /* withdraws deliveries that were not sent yet */
-void lead_split(
-    struct kap_replog
-        *d); /* continues without members that may be running, and may deliver the events that are sent from now on */
+void lead_pause(struct kap_replog *d); /* Withdraws from the driver all deliveries that it has not sent yet. */
+/* Is called when the leader continues without members that may be running and delivering too. Withdraws and reschedules
+ * the deliveries that were not sent yet, and marks the others as sent before this view. */
+void lead_split(struct kap_replog *d);
+/* Stops all deliveries of this member when it gives up the lead or its view. */
 void lead_end(struct kap_replog *d);
-void lead_commit(struct kap_replog *d);           /* starts deliveries of events that enough members have */
-bool lead_has_checks(const struct kap_replog *d); /* some chains are to be looked at */
+/* On the leader: computes how far the log is committed, trims it, and starts the deliveries that this allows. */
+void lead_commit(struct kap_replog *d);
+/* Returns whether checks of alert queues are scheduled. No alert queue may be freed meanwhile. */
+bool lead_has_checks(const struct kap_replog *d);
 int64_t lead_deadline(const struct kap_replog *d);
+/* Accepts an event that a follower offers, or rejects it as old. */
 void lead_on_offer(struct kap_replog *d, struct peer *from, struct reader *r);
+/* Handles a follower's report that it has finished a delivery. */
 void lead_on_delivered(struct kap_replog *d, const struct peer *from, struct reader *r);
+/* Implements kap_replog_report_outcome(), on leaders and followers. */
 bool lead_handle_outcome(struct kap_replog *d, struct kap_replog_key key, const char *handler,
                          enum kap_delivery_verdict verdict);
-/* False: the event cannot be decoded. It stays for a later version that can. */
+/* Passes a delivery to this member's driver. Returns false if the event cannot be decoded. It then stays pending, for a
+ * later release that can read it. */
 bool lead_deliver(struct kap_replog *d, struct pending_delivery *delivery);
-bool lead_withdraw(struct kap_replog *d,
-                   struct pending_delivery *delivery); /* false: it was sent already, or not started */
-void lead_take_back(struct kap_replog *d,
-                    struct pending_delivery *delivery); /* the delivery, from the member that was asked for it */
-void lead_repeat(struct kap_replog *d, struct alert_queue *aq); /* delivers its latest event again */
+/* Takes a delivery back from the driver, so that it waits again. Returns false if it is not in progress on this member,
+ * or has been sent already. */
+bool lead_withdraw(struct kap_replog *d, struct pending_delivery *delivery);
+/* Takes a delegated delivery back from the follower, and schedules it again. */
+void lead_take_back(struct kap_replog *d, struct pending_delivery *delivery);
+/* Delivers the latest event of an alert once more, so that it is the last one to arrive. */
+void lead_repeat(struct kap_replog *d, struct alert_queue *aq);
+/* Implements kap_replog_notify(). */
 void lead_notify(struct kap_replog *d, const struct kap_replog_event *given, const struct kap_str *handlers, size_t n);
-void lead_log_state(struct kap_replog *d, struct alert_queue *aq,
-                    struct latest_event_state latest); /* as the driver has it now */
-/* The event was delivered elsewhere, except to the handlers in `but`. */
+/* Appends the driver's current state of an alert to the log. */
+void lead_log_state(struct kap_replog *d, struct alert_queue *aq, struct latest_event_state latest);
+/* Ends the deliveries of an event that the other side of a partition has made, which are all but those to the handlers
+ * in `but`. An attempt that has been sent already is not retried. */
 void lead_mark_delivered(struct kap_replog *d, struct pending_event *e, const char *const *but, size_t n);
-void lead_report_late(struct kap_replog *d); /* to a new leader: deliveries that ended here */
-void lead_save_late(struct kap_replog *d);   /* for lead_report_late(), before pending events are dropped */
+/* Reports to a new leader the deliveries that have ended here, and whose results the log lacks. */
+void lead_report_late(struct kap_replog *d);
+/* Saves the results of such deliveries for lead_report_late(). Call it before pending events are dropped. */
+void lead_save_late(struct kap_replog *d);
 
-/* commands.c */
+/* --- commands.c: requests to the driver of the leader --- */
+/* Sends this member's commands to the leader, and sends them again in each new view. */
 void commands_tick(struct kap_replog *d);
 void commands_on_command(struct kap_replog *d, const struct peer *from, struct reader *r);
 void commands_on_executed(struct kap_replog *d, struct reader *r);
 void commands_done(struct kap_replog *d);
 
-/* calls.c */
+/* --- calls.c: shared calls --- */
+/* Applies a LOG_CALL entry, which assigns or releases a call. */
 void calls_on_owner(struct kap_replog *d, struct reader *in);
+/* Applies a LOG_RESPONSE entry, or a PART_RESPONSE from the leader. */
 void calls_on_response(struct kap_replog *d, struct reader *in);
+/* Queues a PART_RESPONSE for a peer. */
 void calls_send_response(struct peer *to, const struct response *r);
+/* Handles any part that is about shared calls. */
 void calls_on_part(struct kap_replog *d, struct peer *from, enum part part, struct reader *in);
+/* Expires old responses, reports finished calls to the leader, and advances the waiting ones. */
 void calls_tick(struct kap_replog *d);
 int64_t calls_deadline(const struct kap_replog *d);
 void calls_done(struct kap_replog *d);
 
-/* route.c */
-/* asks the member that reaches the endpoint; false: this member does */
+/* --- route.c: delegating deliveries to followers --- */
+/* Delegates a delivery if a follower is known to reach its endpoint. Returns false if the leader has to deliver it. */
 bool route_delegate(struct kap_replog *d, struct pending_delivery *delivery);
-void route_note_failure(struct kap_replog *d, struct pending_delivery *delivery,
-                        bool is_unreached); /* of this member, which leads */
+/* Counts a failed attempt of the leader, and delegates the delivery after several. `is_unreached` means that the
+ * attempt has waited in vain for a connection, which is enough by itself. */
+void route_note_failure(struct kap_replog *d, struct pending_delivery *delivery, bool is_unreached);
+/* Notes that the leader has reached the endpoint itself. */
 void route_note_reached(struct kap_replog *d, const struct pending_delivery *delivery);
+/* Notes that a follower has finished a delegated delivery, so that it gets the next ones too. */
 void route_note_peer_reached(struct kap_replog *d, const struct peer *from, const struct pending_delivery *delivery);
+/* On a follower: returns a delegated delivery to the leader after a failed attempt. */
 void route_return_to_leader(struct kap_replog *d, struct pending_delivery *delivery);
+/* The next two functions handle PART_DELIVER on a follower, and PART_DELIVERY_FAILED on the leader. */
 void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r);
 void route_on_failed(struct kap_replog *d, const struct peer *from, struct reader *r);
+/* Takes back the deliveries of followers that are no longer in the view. */
 void route_members_changed(struct kap_replog *d);
+/* Takes back the deliveries of a member that has joined again, as it has forgotten them. */
 void route_member_joined(struct kap_replog *d, const struct peer *p);
 
-/* proposals.c */
+/* --- proposals.c: events that are not accepted yet --- */
+/* Takes an event of this member's replica, with its decoded event. The event is dropped if it is old, accepted if this
+ * member leads, and otherwise kept as a proposal. */
 void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replog_event *ev,
                   const struct event_report *report);
-void proposals_resolve(struct kap_replog *d, struct source *s); /* after a change of its record */
-void proposals_offer_again(struct kap_replog *d);               /* after a change of the leader */
+/* Checks the proposals of a source again, after its record has changed. */
+void proposals_resolve(struct kap_replog *d, struct source *s);
+/* Offers all proposals again after a change of the leader, or accepts them if this member is the new one. */
+void proposals_offer_again(struct kap_replog *d);
+/* Periodically drops the proposals that are old, and offers those that have waited long enough. */
 void proposals_tick(struct kap_replog *d);
-void proposals_flush(struct kap_replog *d); /* offers all of them now */
+/* Offers all proposals that were not offered yet, without the usual wait. */
+void proposals_flush(struct kap_replog *d);
 int64_t proposals_deadline(const struct kap_replog *d);
+/* Removes the proposal whose offer `serial` the leader has accepted or rejected. */
 void proposals_remove_offered(struct kap_replog *d, const struct source *s, uint64_t serial);
 void proposal_free(struct kap_replog *d, struct proposal *p);
-/* The event was accepted, from the offer of a process or else (0) from the leader's replica. Removes its proposal, and returns
- * its form. NULL: there is none. */
+/* Removes the proposal that equals an event in the log, and returns its decoded event, which the caller owns. Returns
+ * NULL if there is no such proposal. `from` is the process that has offered the event, or 0 for the leader's own
+ * replica. */
 void *proposals_take(struct kap_replog *d, struct source *s, const struct event_report *report, uint64_t from);
 
-/* sync.c */
-void sync_begin(struct kap_replog *d, struct peer *to, uint64_t common_index); /* the changes since that log entry */
+/* --- sync.c: sending changes during a join --- */
+/* Begins to send a peer our changes after the log entry `common_index`. */
+void sync_begin(struct kap_replog *d, struct peer *to, uint64_t common_index);
+/* Sends the next portion of each running sync. */
 void sync_tick(struct kap_replog *d);
 void sync_cancel(struct peer *p);
 int64_t sync_deadline(const struct kap_replog *d);
+/* Returns the first entry of the first view that began here after `common_index`, which is where our side of a
+ * partition began. Returns UINT64_MAX if there is no such view. */
 uint64_t sync_partition_index(const struct kap_replog *d, uint64_t common_index);
-bool sync_is_running(const struct kap_replog *d); /* a sync is running: nothing may be forgotten meanwhile */
-bool sync_receives_log(const struct peer *p);     /* it gets new log entries, as the members of the view do */
-uint64_t sync_limit_trim(const struct kap_replog *d, uint64_t index); /* log entries after this one are needed */
-void sync_skip(struct kap_replog *d, const struct pending_event *e);  /* the event is about to be removed */
+/* Returns whether a sync is running. Sources and alert queues must not be freed meanwhile. */
+bool sync_is_running(const struct kap_replog *d);
+/* Returns whether a joining peer is far enough to get new log entries, as the members of the view do. */
+bool sync_receives_log(const struct peer *p);
+/* Lowers the index up to which the log may be trimmed, so that the entries stay which a sync has still to send. */
+uint64_t sync_limit_trim(const struct kap_replog *d, uint64_t index);
+/* Moves the syncs past an event that is about to be freed. */
+void sync_skip(struct kap_replog *d, const struct pending_event *e);
 
-/* weight.c */
+/* --- weight.c: how much data a view has received --- */
+/* On the leader: counts points of the log, which have arrived at the given time. */
 void weight_add(struct kap_replog *d, uint32_t points, int64_t arrived_at);
+/* Resets the weight while the view has all members. Otherwise updates it, or copies it from the leader. */
 void weight_tick(struct kap_replog *d);
 
-/* retraction.c */
-void retraction_note_sent(struct kap_replog *d,
-                          const struct pending_delivery *delivery); /* The event has arrived, or still may. */
+/* --- retraction.c: what the losing side of a partition withdraws --- */
+/* Notes that an event has reached its endpoint, or still may. If that was in a partition, its alert cannot be
+ * retracted. */
+void retraction_note_sent(struct kap_replog *d, const struct pending_delivery *delivery);
+/* Is called for each new view. Forgets what was sent in a partition once the view has all members. */
 void retraction_note_view(struct kap_replog *d);
-/* Decides what this member retracts. `judges_after_ns`: the leader's kap_replog_reader.evaluates_after. */
+/* Decides what this member retracts in its join. `evaluates_after_ns` is the position after which the leader's tasks
+ * will evaluate our resubmitted points, or 0 if some of them do not run. */
 void retraction_begin(struct kap_replog *d, const struct peer *leader, uint64_t common_index,
                       int64_t evaluates_after_ns);
+/* The next four functions return whether an item is retracted, so that it must not be sent to the leader. */
 bool retraction_covers_state(const struct kap_replog *d, const struct alert_queue *aq);
 bool retraction_covers_event(const struct kap_replog *d, const struct pending_event *e);
 bool retraction_covers_record(const struct kap_replog *d, const struct source_record *r);
 bool retraction_covers_proposal(const struct kap_replog *d, const struct kap_replog_event *ev);
+/* Ends the retraction, when our tasks no longer raise events from the abandoned log. */
 void retraction_end(struct kap_replog *d);
+/* Clears `lacks_events` once the retracted events must be in the log again. */
 void retraction_tick(struct kap_replog *d);
 
-/* input.c */
+/* --- input.c: writes of points --- */
 void input_init(struct kap_replog *d);
 void input_done(struct kap_replog *d);
+/* Sends, appends, commits or refuses the waiting writes. */
 void input_tick(struct kap_replog *d);
 int64_t input_deadline(const struct kap_replog *d);
-void input_note_rows(struct kap_replog *d);             /* The log has the result of a query. */
-void input_note_partitioned(struct kap_replog *d);      /* its log has entries that the leader's lacks */
-bool input_is_resubmitting(const struct kap_replog *d); /* points from another view, which the log lacks yet */
+/* Notes that the log has got the result of a query, which counts as data like a write. */
+void input_note_rows(struct kap_replog *d);
+/* Notes that our log has entries that the log of the leader which we join lacks. */
+void input_note_partitioned(struct kap_replog *d);
+/* Returns whether this member has points from another view that it has still to get into the log. */
+bool input_is_resubmitting(const struct kap_replog *d);
+/* Adjusts the writes when this member begins, joins or leaves a view, and notifies the driver. */
 void input_note_step(struct kap_replog *d, enum kap_replog_step step);
+/* Prepares the clock and the wait for older writes when this member begins to lead. */
 void input_begin_leading(struct kap_replog *d);
-void input_admit(struct kap_replog *d,
-                 int64_t position_ns); /* after a member with input up to there was added to the view */
-void input_forget(struct peer *p);     /* its writes that are not in the log */
-void input_note_status(struct kap_replog *d, struct peer *p, uint64_t committed); /* after the header of a message */
+/* On the leader: appends the first input entry for a member that has just joined, and whose own input ends at
+ * `position_ns`. */
+void input_admit(struct kap_replog *d, int64_t position_ns);
+void input_forget(struct peer *p); /* Drops the peer's writes that are not in the log. */
+/* Processes the header of a peer's message. `committed` is the entry up to which that peer considers writes
+ * committed. */
+void input_note_status(struct kap_replog *d, struct peer *p, uint64_t committed);
+/* The next three functions handle LOG_INPUT, PART_WRITE and PART_WRITE_IN_LOG. */
 void input_on_entry(struct kap_replog *d, struct reader *r);
 void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r);
 void input_on_write_in_log(struct kap_replog *d, const struct peer *from, struct reader *r);
 
-/* join.c */
-/* False: we are still joining, and this view does not contain us. */
+/* --- join.c: joining a view --- */
+/* Is called for each view entry, and completes our join if the view includes this member. Returns false if the entry
+ * must not be applied, because this member is still joining and the view does not include it. */
 bool join_may_follow(struct kap_replog *d, uint64_t number, const struct view_member *members, size_t n,
                      uint64_t index);
-void join_admit(struct kap_replog *d, struct peer *to); /* it has received all changes */
+/* On the leader: adds a peer to the view, after all changes have been sent to it. */
+void join_admit(struct kap_replog *d, struct peer *to);
+/* Asks a leader to let this member join its view. */
 void join_ask(struct kap_replog *d, struct peer *leader);
 void join_cancel(struct kap_replog *d);
-void join_note_progress(struct kap_replog *d);        /* the request need not be repeated yet */
-void join_note_index(struct peer *p, uint64_t index); /* the last log entry that it has */
+/* Notes that our join makes progress, so that the request is not repeated yet. */
+void join_note_progress(struct kap_replog *d);
+/* Notes the last log entry that a peer has, which ends its admission if that entry added it to the view. */
+void join_note_index(struct peer *p, uint64_t index);
 void join_on_request(struct kap_replog *d, struct peer *from, struct reader *r);
 void join_on_send_changes(struct kap_replog *d, struct peer *from, struct reader *r);
+/* Encodes the key and the record of a source. */
 void put_record(struct kap_buf *b, const struct source *s);
-struct source *get_record(struct kap_replog *d, struct reader *r,
-                          struct source_record *ret); /* NULL: it cannot be read */
-bool join_is_receiving(const struct kap_replog *d);   /* changes of a joining member */
-void join_forget(struct peer *p);                     /* the state of its join */
+/* Decodes a record into `ret`, and returns its source, which is created if necessary. Returns NULL if the input is
+ * damaged. */
+struct source *get_record(struct kap_replog *d, struct reader *r, struct source_record *ret);
+/* Returns whether this leader has received only a part of the changes of a joining member. */
+bool join_is_receiving(const struct kap_replog *d);
+void join_forget(struct peer *p); /* Frees what was collected about a peer's join, and cancels the sync to it. */
+/* Handles the parts that carry the changes of a join, on the leader and on the joining member. */
 void join_on_item(struct kap_replog *d, struct peer *from, enum part part, struct reader *r);
 
+/* Returns how certain it is that the peer is alive or down (base/liveness.h). */
 static inline enum kap_liveness peer_liveness(const struct kap_replog *d, const struct peer *p)
 {
     return kap_liveness_of(&p->failure, p->contact.received_at, d->now);
 }
 
-/* The last entry of this leader's log that the member has. */
+/* On the leader: returns the last entry of our log that the peer has, or 0 if it does not follow this member. */
 static inline uint64_t peer_last_index(const struct kap_replog *d, const struct peer *p)
 {
     return p->contact.status.leader == d->process ? p->contact.status.last_index : 0;
 }
 
+/* Returns the bytes of a key, for use in a map or a message. */
 static inline struct kap_str key_as_str(const struct kap_replog_key *key)
 {
     return kap_strn((const char *)key, sizeof *key);

@@ -1,29 +1,48 @@
+/* Implements input.h: gets the writes of points into the replicated log, so that all members read them in one order.
+ *
+ * Each member queues its own writes and sends them to the leader. The leader appends the oldest write first, and equal
+ * ones (by their *digest*, a hash) once. It *commits* them when the members of the view have the entries. An entry gets
+ * a *position*, which is an always increasing time, and a time of the *cluster's clock*. The leader keeps that clock as
+ * an offset from its monotonic clock, and the followers copy it from the entries.
+ *
+ * A member is *isolated* while it does not reach enough of the others. It may then have lost its network, and its
+ * `deadman` nodes would raise false alerts if time passed for them without points. So an isolated leader delays the
+ * writes until arriving points show that its network works. After a partition, the members of the losing side
+ * *resubmit* the points that only they have, and these go ahead of newer writes. The fields are explained at struct
+ * input in impl.h. */
 #include "protocol/replicated_log/impl.h"
 
 #include <stdlib.h>
 
-/* After data arrive again, the other members are heard within this time, as a connection is tried every 2 s. A client may have
- * waited 5 s for another member before, as Telegraf does, and the pause must stay within 8 s. */
+/* How long an isolated member waits for the others after points arrive again. Connections are retried every 2 s, so
+ * running members are reached by then. It cannot be longer: a client such as Telegraf may have waited 5 s for another
+ * member before, and its whole pause must stay within 8 s. */
 #define RECONNECT_NS (2750 * KAP_MS)
-#define GATHER_NS (100 * KAP_MS)     /* in which the members send a leader the writes that they have kept */
-#define REFUSE_NS (600 * KAP_MS)     /* after a member has found itself in a minority */
-#define RESUBMIT_WAIT_NS (2 * KAP_S) /* see kap_replog_end_resubmission() */
-#define CHECK_EVERY_NS (50 * KAP_MS) /* between two looks at writes that wait */
-#define REMEMBERED_NS (20 * KAP_S)   /* a digest is known for at least this long.. */
-#define CLOCK_JUMPS_NS KAP_MINUTE    /* a smaller difference between the cluster's clock and the leader's is slewed */
+/* Time in which the followers send their waiting writes to a new or reconnected leader, so that it can order them by
+ * age. */
+#define GATHER_NS (100 * KAP_MS)
+/* How long a member is in a minority before it refuses the writes whose clients can turn to another member. */
+#define REFUSE_NS (600 * KAP_MS)
+#define RESUBMIT_WAIT_NS (2 * KAP_S) /* Longest time that newer writes wait for resubmitted points. */
+#define CHECK_EVERY_NS (50 * KAP_MS) /* Interval at which waiting writes are checked for timeouts. */
+/* The digest of a write is remembered for at least this long, unless DIGESTS further entries come sooner. */
+#define REMEMBERED_NS (20 * KAP_S)
+/* If the cluster's clock and the leader's differ by more than this, it jumps. A smaller difference is slewed. */
+#define CLOCK_JUMPS_NS KAP_MINUTE
 enum {
-    DIGESTS = 16384,      /* ..or for this many entries */
-    SLEW = 20,            /* the cluster's clock runs faster or slower by one part in so many */
-    LINK_BYTES = 4 << 20, /* not acknowledged by a member; then the leader adds no entries */
+    DIGESTS = 16384,      /* Most digests in one of the two generations. */
+    SLEW = 20,            /* While it is slewed, the cluster's clock runs faster or slower by one part in this many. */
+    LINK_BYTES = 4 << 20, /* The leader appends no writes while a follower has not acknowledged this many bytes. */
 };
 
-/* ---- writes that the log has ---- */
+/* --- Digests of the writes in the log --- */
 
 static struct kap_str digest_as_str(const uint64_t *digest)
 {
     return kap_strn((const char *)digest, sizeof *digest);
 }
 
+/* Drops the older generation of digests, and begins a new one. */
 static void rotate_digests(struct kap_replog *d)
 {
     kap_map_free(d->input.older_digests);
@@ -44,6 +63,7 @@ static bool is_in_log(struct kap_replog *d, uint64_t digest)
            kap_map_get(d->input.older_digests, digest_as_str(&digest));
 }
 
+/* Advances `unlogged` past those of this member's writes that the log has, and notes their index. */
 static void note_logged(struct kap_replog *d)
 {
     for (; d->input.unlogged && is_in_log(d, d->input.unlogged->digest); d->input.unlogged = d->input.unlogged->next) {
@@ -61,8 +81,9 @@ static void remember_digest(struct kap_replog *d, uint64_t digest)
     note_logged(d);
 }
 
-/* ---- entries ---- */
+/* --- Reading and appending entries --- */
 
+/* Passes the latest entry to the driver, on the leader and on followers. */
 static void read_entry(struct kap_replog *d, uint64_t digest, struct kap_str bytes)
 {
     const struct kap_replog_entry e = { bytes, d->input.position_ns, d->input.clock_ns, d->input.ahead_ns, digest };
@@ -75,8 +96,11 @@ static void read_entry(struct kap_replog *d, uint64_t digest, struct kap_str byt
     d->input.reader.on_entry(d->input.reader.ctx, &e);
 }
 
-/* An entry that is read late, as after a suspension, must not set the cluster's clock back here. The writes that have waited in the
- * sockets, in no order, would seem older than those of the other members. */
+/* Updates a follower's offset of the cluster's clock from `leader_ns`, the time at which the leader sent an entry.
+ *
+ * The offset falls no faster than the leader can slew, unless the leader's clock itself went back. Otherwise an entry
+ * that is read late, as after a suspension, would set the clock back here. The writes that have waited in our sockets,
+ * in no order, would then seem older than those of the other members. */
 static void follow_clock(struct kap_replog *d, int64_t leader_ns)
 {
     const int64_t ahead_ns = leader_ns - d->now, before_ns = d->input.leader_ns;
@@ -102,8 +126,9 @@ void input_on_entry(struct kap_replog *d, struct reader *r)
     read_entry(d, digest, r->in);
 }
 
-/* A write counts for the second of its entry, which is that of its arrival, as the sides of a partition hold writes for different
- * times. The number stands still while two views compare their strength. */
+/* Counts the second of the new entry in `data_seconds`, by which views are compared. That is the second in which the
+ * write arrived, because the sides of a partition delay writes for different times. The count stands still while two
+ * views are being compared. */
 static void count_data_second(struct kap_replog *d)
 {
     if (d->input.clock_ns / KAP_S != d->input.counted_second && !d->view.rival_since) {
@@ -114,17 +139,20 @@ static void count_data_second(struct kap_replog *d)
     }
 }
 
+/* On the leader: gives a write its position and time, appends it, and reads it here. `arrived_ns` is when the write
+ * arrived, by the cluster's clock. */
 static void append_write(struct kap_replog *d, uint64_t digest, int64_t arrived_ns, struct kap_str bytes,
                          uint32_t points)
 {
     const int64_t now_ns = d->now + d->input.ahead_ns;
     const int64_t clock_ns = KAP_MAX(KAP_MIN(arrived_ns, now_ns), d->input.clock_ns);
-    /* A position that lies in the future keeps moving, a little slower than the clock, as positions also measure spans of time.
-     * One that a joining member has only raised to the present waits for the clock. */
+    /* A position that is far in the future keeps advancing, a little slower than the clock, because positions also
+     * measure spans of time. One that a joining member has only raised to the present waits for the clock. */
     const bool is_ahead = d->input.position_ns - now_ns > KAP_POSITION_AHEAD_NS;
     const int64_t passed_ns = is_ahead ? KAP_MIN(clock_ns - d->input.clock_ns, CLOCK_JUMPS_NS) : 0;
     d->input.position_ns = KAP_MAX(d->input.position_ns + 1 + passed_ns - passed_ns / SLEW, clock_ns);
-    /* So no two entries have the same time, and a recovery knows their times from the positions in the input log. */
+    /* Normally the time equals the position. So no two entries have the same time, and crash recovery can derive the
+     * times from the positions in the input log. */
     d->input.clock_ns = d->input.position_ns - clock_ns <= KAP_POSITION_AHEAD_NS ? d->input.position_ns : clock_ns;
     if (points)
         count_data_second(d);
@@ -142,15 +170,16 @@ static void append_write(struct kap_replog *d, uint64_t digest, int64_t arrived_
     read_entry(d, digest, bytes);
 }
 
-/* An entry by which no time passes. */
+/* Appends an entry without points, by which no time passes. */
 static void append_empty(struct kap_replog *d)
 {
     append_write(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""), 0);
 }
 
-/* ---- the cluster's clock, on the leader ---- */
+/* --- The cluster's clock, on the leader --- */
 
-/* The other members outvote a clock that is far off. The median is too unsteady for timers otherwise. */
+/* Returns how far the wall clock is ahead of the monotonic one. The median of the members' clocks replaces our wall
+ * clock only if that is far off, as the median is too unsteady for timers. */
 static int64_t read_wall_ahead(const struct kap_replog *d)
 {
     const int64_t own_ns = kap_clock_wall(d->config.clock);
@@ -158,8 +187,8 @@ static int64_t read_wall_ahead(const struct kap_replog *d)
     return (llabs(own_ns - median_ns) > CLOCK_JUMPS_NS ? median_ns : own_ns) - kap_clock_mono(d->config.clock);
 }
 
-/* Positions cannot go back, so they would stay in the future after a clock that was wrong for a moment. A leap beyond them waits
- * until it has lasted. */
+/* Returns whether a large forward jump of the wall clock is ignored for now. It applies only after it has lasted for
+ * CLOCK_JUMPS_NS. Positions cannot go back, so a clock that is wrong for a moment would leave them in the future. */
 static bool should_defer_jump(struct kap_replog *d, int64_t ahead_ns)
 {
     const bool leaps = ahead_ns - KAP_MAX(d->input.ahead_ns, d->input.position_ns - d->now) > CLOCK_JUMPS_NS;
@@ -167,8 +196,8 @@ static bool should_defer_jump(struct kap_replog *d, int64_t ahead_ns)
     return leaps && d->now - d->input.behind_since < CLOCK_JUMPS_NS;
 }
 
-/* A step of the leader's own clock applies at once, as on a single server. The difference from a former leader is slewed, as a
- * jump would shorten an interval of `deadman`. */
+/* Moves the cluster's clock toward the leader's wall clock. If that was set, the step applies at once, as on a single
+ * server. The difference from a former leader's clock is slewed, as a jump would shorten an interval of `deadman`. */
 static void adjust_clock(struct kap_replog *d)
 {
     const int64_t wall_ahead_ns = read_wall_ahead(d), off_ns = wall_ahead_ns - d->input.ahead_ns;
@@ -182,16 +211,18 @@ static void adjust_clock(struct kap_replog *d)
         d->input.ahead_ns += KAP_MAX(KAP_MIN(off_ns, max_slew_ns), -max_slew_ns);
         return;
     }
-    if (off_ns < 0) /* Followers see a step back only between two entries: see follow_clock(). */
+    /* Followers recognize a step back only by comparing two entries (follow_clock()), so send one before the step. */
+    if (off_ns < 0)
         append_empty(d);
     d->input.ahead_ns += off_ns;
     d->input.clock_ns = d->now + d->input.ahead_ns;
 }
 
-/* ---- whether the leader adds entries ---- */
+/* --- When the leader may append writes --- */
 
-/* After a cut a leader may hear a follower long before that one hears it, and before it hears the next leader. Its tasks would
- * then run ahead without the writes of the others. So the follower has to answer, and must not have a later view. */
+/* Returns whether a follower may have moved on to another leader: it has a later view, or has not responded since we
+ * became isolated. After a cut, its messages may arrive here long before ours reach it, and before those of the next
+ * leader arrive. If they ended our isolation, our tasks would run ahead without the writes of the others. */
 static bool may_have_left(const struct kap_replog *d, const struct peer *p)
 {
     const struct status *s = &p->contact.status;
@@ -200,8 +231,9 @@ static bool may_have_left(const struct kap_replog *d, const struct peer *p)
     return d->view.role == ROLE_LEADER && (has_later_view || p->contact.echoed_at < d->input.isolated_since);
 }
 
-/* A member that does not reach the others may have lost its network. Without their data its `deadman` nodes would raise
- * alerts, and afterwards its own data come late and in no order. */
+/* Counts the members that are with this one and those that may be in another view, and updates `isolated_since` and
+ * `is_minority`. A member that does not reach the others may have lost its network. Without their points its `deadman`
+ * nodes would raise alerts, and afterwards its own points would arrive late and in no order. */
 static void count_members(struct kap_replog *d)
 {
     size_t with_us = 1, unreachable = 0;
@@ -209,7 +241,8 @@ static void count_members(struct kap_replog *d)
         struct peer *p = &d->peers[i];
         const bool is_live = p->contact.process && d->now - p->contact.received_at < KAP_SILENCE_NS;
         const bool is_with_us = is_live && view_has(d, p->contact.process) && !may_have_left(d, p);
-        /* A process that has not stated its role yet has just started, unless it was missed: then it may lead another view. */
+        /* A peer that has not stated its role yet has just started. But if we are isolated, it may lead another
+         * view. */
         const bool is_outside = p->contact.status.is_known ? p->contact.status.role == ROLE_OUTSIDE
                                                            : !d->input.isolated_since;
         const bool has_no_view = peer_liveness(d, p) == KAP_DOWN || p->contact.status.is_ready_to_leave ||
@@ -220,7 +253,8 @@ static void count_members(struct kap_replog *d)
         unreachable += p->is_listed && d->now - KAP_MAX(p->input.accounted_for_at, p->listed_at) < KAP_CUT_OFF_NS &&
                        !is_with_us && !has_no_view;
     }
-    /* A member that has just started or returned may complete the majority, while only the missed ones have the earlier points. */
+    /* A leader that regains its majority waits a little for the rest. The member that completes the majority may have
+     * just started or returned, while only the unreachable ones have the earlier points. */
     if (unreachable >= with_us)
         d->input.expects_until = d->now + RECONNECT_NS;
     const bool lacks_points = unreachable >= with_us ||
@@ -233,25 +267,28 @@ static void count_members(struct kap_replog *d)
         d->input.yields_until = d->now + RESUBMIT_WAIT_NS;
     }
     d->input.isolated_since = !is_isolated ? 0 : d->input.isolated_since ? d->input.isolated_since : d->now;
-    if (!is_isolated || d->now - d->ticked_at > KAP_SILENCE_NS) /* After a suspension earlier data show nothing. */
+    /* Points from before a suspension do not show that the network works now. */
+    if (!is_isolated || d->now - d->ticked_at > KAP_SILENCE_NS)
         d->input.first_data_at = 0;
     d->input.is_minority = unreachable > with_us;
 }
 
-/* A minority refuses a balanced write, so that one shows nothing. */
+/* Returns whether a write shows that this member gets points from outside. A write that it will refuse does not. */
 static bool counts_as_data(const struct kap_replog *d, const struct kap_replog_write *w)
 {
     return w->points && !(w->is_load_balanced && d->input.is_minority);
 }
 
-/* Data that keep arriving show that the others are down or in another partition. */
+/* Notes the first points that arrive during isolation. If the others stay unreachable although points arrive, they are
+ * down or in another partition. */
 static void note_data(struct kap_replog *d)
 {
     if (d->input.isolated_since && !d->input.first_data_at)
         d->input.first_data_at = d->now;
 }
 
-/* Rows do not make up for writes that have stopped with the other members: a `deadman` on these would alert. */
+/* The result of a query shows that the network works only if the cluster has had no recent writes. Otherwise those may
+ * have stopped with the other members, and a `deadman` on them would raise an alert. */
 void input_note_rows(struct kap_replog *d)
 {
     if (!d->input.counted_at || d->now - d->input.counted_at > KAP_CUT_OFF_NS)
@@ -264,7 +301,8 @@ static bool is_live_follower(const struct kap_replog *d, const struct peer *p)
     return view_has(d, p->contact.process) && d->now - p->contact.received_at < KAP_SILENCE_NS;
 }
 
-/* A member that has been full for long is stuck. It misses entries, unless no member works. */
+/* Returns whether the leader has to pause, because a link is congested or too many entries wait at a member. A member
+ * that has been full for long is stuck, and is ignored as long as another one works. It may then lose entries. */
 static bool is_any_full(const struct kap_replog *d)
 {
     int64_t latest_at = d->input.full_since;
@@ -281,6 +319,7 @@ static bool is_any_full(const struct kap_replog *d)
     return latest_at && (!some_work || d->now - latest_at < KAP_TAKEOVER_NS);
 }
 
+/* Returns whether points began to arrive so long ago that running members would have been reached since. */
 static bool has_network(const struct kap_replog *d)
 {
     return d->input.first_data_at && d->now - d->input.first_data_at >= RECONNECT_NS;
@@ -291,8 +330,9 @@ static bool should_delay_writes(const struct kap_replog *d)
     return d->input.isolated_since && !has_network(d);
 }
 
-/* A write from before the members were missed does not wait for further data, as its client may send none for a long time. If this
- * member had led then, it would have appended the write at once. The same applies to the points that tasks loop back. */
+/* Returns whether a write from before the isolation is waiting. It is not delayed until further points arrive, as its
+ * client may send none for a long time, and this member would have appended it at once if it had led then. The same
+ * applies to points that tasks loop back. */
 static bool has_early_data(const struct kap_replog *d)
 {
     for (const struct kap_replog_write *w = d->input.unlogged; w && w->is_before_isolation; w = w->next)
@@ -308,7 +348,7 @@ static bool may_append(const struct kap_replog *d)
            d->now >= KAP_MAX(d->input.gathers_until, d->passive_until) && !is_any_full(d);
 }
 
-/* ---- the leader ---- */
+/* --- The leader appends and commits writes --- */
 
 static void drop_received(struct peer *p)
 {
@@ -328,8 +368,9 @@ void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r)
     const uint64_t view = get_number(r), digest = get_word(r);
     const int64_t arrived_ns = (int64_t)get_word(r);
     const uint32_t points = (uint32_t)get_number(r);
-    /* A write from before this member led would overtake earlier ones, which are all sent again. One from a member
-     * that has left the view may have waited in the network, while that member has processed it. It comes with the merge. */
+    /* Ignore a write that was sent before this member began to lead: its sender repeats all writes, and this one would
+     * overtake earlier ones. Also ignore one from a member that has left the view. It may have waited in the network
+     * while that member processed it, and is resubmitted when the member joins again. */
     if (r->bad || d->view.role != ROLE_LEADER || view < d->view.leads_from || !view_has(d, from->contact.process))
         return;
     const size_t n = is_in_log(d, digest) ? 0 : r->in.n;
@@ -344,8 +385,9 @@ void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r)
         note_data(d);
 }
 
-/* Writes are answered that a member lacks. If that member begins a view and gets no data, this one must be the stronger:
- * their clients' next writes would overtake them otherwise. */
+/* Raises `data_seconds` when writes are committed that the silent half of the view lacks. `silent_index` is the last
+ * entry of that half. If it begins its own view and gets no points, ours must be the stronger one. Otherwise the
+ * clients' next writes would overtake the committed ones. */
 static void outweigh_silent_half(struct kap_replog *d, uint64_t silent_index)
 {
     if (silent_index >= d->input.counted_index && !d->view.rival_since) {
@@ -354,7 +396,7 @@ static void outweigh_silent_half(struct kap_replog *d, uint64_t silent_index)
     }
 }
 
-/* The member whose first write is the oldest one; NULL: there is none. */
+/* Returns the peer whose first waiting write is the oldest, or NULL if no write of a peer waits. */
 static struct peer *find_oldest_writer(struct kap_replog *d)
 {
     struct peer *first = NULL;
@@ -367,7 +409,8 @@ static struct peer *find_oldest_writer(struct kap_replog *d)
 static void append_received(struct kap_replog *d, struct peer *from)
 {
     const struct received_write *w = from->input.first;
-    if (w->is_in_log || is_in_log(d, w->digest)) { /* The sender may have joined after that entry. */
+    /* The sender may have joined after the equal entry, so it has to be notified. */
+    if (w->is_in_log || is_in_log(d, w->digest)) {
         link_add_part(from, PART_WRITE_IN_LOG, digest_as_str(&w->digest));
     } else {
         append_write(d, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n), w->points);
@@ -377,7 +420,8 @@ static void append_received(struct kap_replog *d, struct peer *from)
     drop_received(from);
 }
 
-/* The writes that this member has held may be a backlog in no order. A member that was apart has had these points in order. */
+/* Returns whether the leader waits for points that a joining member is about to resubmit. That member has had the
+ * points in order, while the writes that were delayed here may be a backlog of the same points in no order. */
 static bool yields_to_resubmitted(const struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers && d->now < d->input.yields_until; i++)
@@ -386,7 +430,8 @@ static bool yields_to_resubmitted(const struct kap_replog *d)
     return false;
 }
 
-/* The oldest write comes first: a member that was cut off lacks the points before its own. */
+/* Appends the waiting writes of all members, the oldest first. A member that was cut off lacks the points that precede
+ * its own, so these have to come before them. */
 static void append_all(struct kap_replog *d)
 {
     for (bool is_adjusted = false; may_append(d); is_adjusted = true) {
@@ -404,8 +449,11 @@ static void append_all(struct kap_replog *d)
     }
 }
 
-/* A write does not wait for a member that hangs, as long as half of the members have it. Those outside the view count if
- * they run: with the silent ones they may form a larger view, in which the write would come after its client's next ones. */
+/* Advances `committed_index` to the last entry that the members have, and notifies the followers that wait for it.
+ *
+ * A silent or lagging member is not waited for, as long as half of the members have the entry. Running members outside
+ * of the view count too. Together with the silent ones they could form a larger view, in which the write would come
+ * after its client's next ones. */
 static void commit_writes(struct kap_replog *d)
 {
     uint64_t index = d->log.last, silent_index = 0;
@@ -437,8 +485,9 @@ static void commit_writes(struct kap_replog *d)
             link_schedule_header(&d->peers[i]);
 }
 
-/* ---- writes of this member ---- */
+/* --- The writes of this member --- */
 
+/* Sends the leader the writes that the log lacks, as far as the link has capacity. A new view gets them all again. */
 static void send_writes(struct kap_replog *d, struct peer *leader)
 {
     if (d->input.view != d->view.number)
@@ -463,7 +512,8 @@ void input_on_write_in_log(struct kap_replog *d, const struct peer *from, struct
         remember_digest(d, digest);
 }
 
-/* `before`: the write in front of it; NULL: it is the first one. */
+/* Removes the write after `before` from the queue, or the first one if `before` is NULL, and returns it to the driver
+ * as committed or refused. */
 static void finish_write(struct kap_replog *d, struct kap_replog_write *before, bool is_committed)
 {
     struct kap_replog_write *w = before ? before->next : d->input.first;
@@ -479,6 +529,8 @@ static void finish_write(struct kap_replog *d, struct kap_replog_write *before, 
     d->input.reader.on_write_done(d->input.reader.ctx, w, is_committed);
 }
 
+/* Refuses the writes that have timed out, that another member can take while we are in a minority, or that were only
+ * valid in the view which we have left. */
 static void refuse_overdue(struct kap_replog *d)
 {
     const bool is_cut_off = d->input.is_minority && d->input.isolated_since &&
@@ -507,6 +559,7 @@ static void add_last(struct kap_replog *d, struct kap_replog_write *w)
         d->input.unsent = w;
 }
 
+/* Inserts a write into the queue at the link `at`. */
 static void insert_write(struct kap_replog *d, struct kap_replog_write **at, struct kap_replog_write *w)
 {
     w->next = *at;
@@ -517,6 +570,7 @@ static void insert_write(struct kap_replog *d, struct kap_replog_write **at, str
         d->input.unlogged = d->input.unsent = w;
 }
 
+/* Returns the link that points to the first write that the log lacks. */
 static struct kap_replog_write **find_unlogged_link(struct kap_replog *d)
 {
     struct kap_replog_write **at = &d->input.first;
@@ -525,7 +579,8 @@ static struct kap_replog_write **find_unlogged_link(struct kap_replog *d)
     return at;
 }
 
-/* It goes behind those that were brought before, and in front of the others that the log lacks. None of them was sent. */
+/* Queues a resubmitted write behind the earlier resubmitted ones, and ahead of all other writes that the log lacks.
+ * None of those has been sent to the leader yet. */
 static void add_resubmitted(struct kap_replog *d, struct kap_replog_write *w)
 {
     struct kap_replog_write *before = d->input.last_resubmitted;
@@ -533,8 +588,8 @@ static void add_resubmitted(struct kap_replog *d, struct kap_replog_write *w)
     d->input.last_resubmitted = w;
 }
 
-/* A looped write belongs to an entry that the log has, so it passes the writes that a leader holds. It gets the time of the latest
- * entry, as the time of the tasks must stand still. */
+/* Queues points that a task has looped back on an isolated leader. They belong to an entry that the log already has, so
+ * they pass the delayed writes. They get the time of the latest entry, because time must stand still for the tasks. */
 static void add_looped(struct kap_replog *d, struct kap_replog_write *w)
 {
     struct kap_replog_write **at = find_unlogged_link(d);
@@ -560,7 +615,8 @@ bool input_is_resubmitting(const struct kap_replog *d)
 void kap_replog_end_resubmission(struct kap_replog *d)
 {
     replog_enter_with_work(d);
-    d->input.is_merging &= d->view.role == ROLE_OUTSIDE; /* A merge that ends outside of its view has failed. */
+    /* If this member has lost its view meanwhile, the merge of the input has failed, and the flag stays set. */
+    d->input.is_merging &= d->view.role == ROLE_OUTSIDE;
     if (d->view.role != ROLE_OUTSIDE)
         retraction_end(d);
     d->input.delays_until = 0;
@@ -582,7 +638,9 @@ void kap_replog_propose(struct kap_replog *d, struct kap_replog_write *w)
         add_last(d, w);
     if (counts_as_data(d, w))
         note_data(d);
-    if (view_leader(d)) /* A write that the log has already is not sent, but needs to hear of its commit. */
+    /* If the log already has an equal write, ours is not sent. The header then lets the leader know that we await the
+     * commit. */
+    if (view_leader(d))
         link_schedule_header(view_leader(d));
 }
 
@@ -592,16 +650,17 @@ void kap_replog_refuse_writes(struct kap_replog *d)
         finish_write(d, NULL, false);
 }
 
+/* Returns the committed writes to the driver. */
 static void finish_committed(struct kap_replog *d)
 {
     while (d->input.first && d->input.first->index && d->input.first->index <= d->input.committed_index) {
-        /* Its entry may be from before this member missed the others, and they may lack it all the same. */
+        /* The entry may be from before the isolation, but the unreachable members may lack it all the same. */
         d->input.was_partitioned |= d->input.isolated_since && d->input.first->bytes.n;
         finish_write(d, NULL, true);
     }
 }
 
-/* ---- messages and views ---- */
+/* --- Messages and changes of the view --- */
 
 static bool is_commit_awaited(const struct kap_replog *d)
 {
@@ -625,7 +684,8 @@ void input_note_status(struct kap_replog *d, struct peer *p, uint64_t committed)
 
 void input_note_step(struct kap_replog *d, enum kap_replog_step step)
 {
-    if (step == KAP_REPLOG_LEFT) { /* The next log has other indexes, and may lack these writes. */
+    /* The next log has other indexes and may lack our writes, so all of them are proposed again. */
+    if (step == KAP_REPLOG_LEFT) {
         for (struct kap_replog_write *w = d->input.first; w; w = w->next)
             w->index = 0;
         d->input.unlogged = d->input.unsent = d->input.first;
@@ -646,15 +706,16 @@ void input_begin_leading(struct kap_replog *d)
     d->input.wall_ahead_ns = read_wall_ahead(d);
     d->input.behind_since = 0;
     d->input.gathers_until = d->view.n > 1 ? d->now + GATHER_NS : 0;
-    /* Its tasks or its events have a gap, and must not replace those of another view. */
+    /* A member that is left alone before it has merged its input, or before its retracted events were raised again, has
+     * a gap in its tasks or events. Marking the log as incomplete keeps them from replacing those of another view. */
     if ((d->input.is_merging || d->retraction.lacks_events) && d->view.n == 1) {
         d->input.is_merging = false;
         log_set_incomplete(d, true);
     }
 }
 
-/* The entry tells the member from which position on it has the input. That position is after all of its own, with room for
- * the entries that it has missed. */
+/* The empty entry shows the new member from which position on it has the input. That position is after all of its own,
+ * with space in between for the entries that it has missed. */
 void input_admit(struct kap_replog *d, int64_t position_ns)
 {
     if (!d->input.reader.on_entry)
@@ -691,7 +752,7 @@ int64_t input_deadline(const struct kap_replog *d)
     return d->input.gathers_until > d->ticked_at ? KAP_MIN(at, d->input.gathers_until) : at;
 }
 
-/* ---- life ---- */
+/* --- Setup and cleanup --- */
 
 void kap_replog_set_reader(struct kap_replog *d, const struct kap_replog_reader *reader)
 {

@@ -1,78 +1,113 @@
-/* The input of a cluster, as entries of the delivery log (replog.h). A member proposes each write to the leader until the
- * log has it. All members of the view read the entries in one order, each with a position and a time.
+/* Passes the writes of points through the replicated log (replog.h), so that the tasks on all members get the same
+ * input in the same order. The *driver* of this interface is src/cluster/input.
  *
- * The log does not interpret a write. It may have one twice, so its reader has to recognise points that it knows.
- * Threads and time: as in replog.h. */
+ * The member that receives a write *proposes* it to the leader, and to each new leader, until the log has it. All
+ * members of the view (those that reach each other) then read it as an *entry*. The write is *committed* when they have
+ * that entry. Each entry has a *position*, an always increasing time, and a time of the *cluster's clock*, which the
+ * leader keeps.
+ *
+ * The log does not interpret the bytes of a write. It may contain a write twice, so the reader has to drop points that
+ * it has seen. All functions and callbacks run on the thread of the replicated log. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_INPUT_H
 #define KAP_PROTOCOL_REPLICATED_LOG_INPUT_H
 
 #include "base/timeouts.h"
 #include "protocol/replicated_log/replog.h"
 
-struct kap_replog_write { /* belongs to the driver, which keeps it until it is answered */
-    struct kap_str bytes; /* "": a tick, which only makes time pass */
-    uint64_t digest; /* equal for equal bytes: the log has such writes once, if they arrive at about the same time */
-    uint32_t points; /* from outside, which show that this member has a network; 0: the server has made the write */
-    bool
-        is_bound_to_view; /* it reports what this member could not reach, so it is refused when the member leaves its view */
-    bool is_load_balanced; /* its client can use another member, so a minority refuses it */
-    bool is_resubmitted;   /* its points are from the former view of this member: see kap_replog_end_resubmission() */
-    bool is_looped;        /* a task has made its points from those of an earlier entry */
-    int64_t timeout_ns;    /* it is refused if it is not committed in this time; 0: never */
+/* A proposed write. The driver owns it, and keeps it alive until the callback `on_write_done`. */
+struct kap_replog_write {
+    /* The content. An empty write is a *tick*, which only advances the time of the tasks. */
+    struct kap_str bytes;
+    /* Hash of the bytes. Writes with equal digests that arrive at about the same time become one entry. */
+    uint64_t digest;
+    /* Number of points from outside, which show that this member's network works. It is 0 if the server made the write
+     * itself. */
+    uint32_t points;
+    /* The write reports what this member could not reach, such as a failed scrape. It is refused when the member leaves
+     * its view, as the other side may have reached that target. */
+    bool is_bound_to_view;
+    /* The client can turn to another member, so a member in a minority refuses the write. */
+    bool is_load_balanced;
+    /* The points are from this member's former view, and the view that it has joined lacks them. */
+    bool is_resubmitted;
+    /* A task has made the points from those of an earlier entry. */
+    bool is_looped;
+    /* The write is refused if it is not committed within this time. The value 0 means no limit. */
+    int64_t timeout_ns;
 
-    struct kap_replog_write *next; /* This and the rest belong to the protocol. */
+    /* This field and the following ones are private to the log. */
+    struct kap_replog_write *next;
+    /* When the write was proposed, by the monotonic clock. */
     int64_t arrived_at;
-    bool is_before_isolation; /* This member had no sign then that it was cut off. */
-    uint64_t index;           /* the log has it up to this entry; 0: it does not */
+    /* The write arrived before this member had any sign of being cut off. */
+    bool is_before_isolation;
+    /* The write is in this log entry or an earlier one. It is 0 while the log lacks the write. */
+    uint64_t index;
 };
 
+/* A write as all members read it from the log. */
 struct kap_replog_entry {
     struct kap_str bytes;
-    int64_t position_ns; /* increases with each entry, at about the pace of the clock */
-    int64_t clock_ns;    /* when the write arrived, by the cluster's clock. It goes back only if a clock is set */
-    int64_t ahead_ns;    /* how far the cluster's clock is ahead of this member's monotonic one */
-    uint64_t digest;     /* of the write */
+    int64_t position_ns; /* Increases with each entry, at about the pace of the clock. */
+    int64_t clock_ns;    /* When the write arrived, by the cluster's clock. It goes back only if a clock is set. */
+    int64_t ahead_ns;    /* How far the cluster's clock is ahead of this member's monotonic clock. */
+    uint64_t digest;     /* The `digest` of the write. */
 };
 
+/* The changes of this member's view that affect the continuity of its input. */
 enum kap_replog_step {
-    KAP_REPLOG_BEGAN,  /* a view of this member alone: the next entries continue those that it has read */
-    KAP_REPLOG_JOINED, /* the view of others: it lacks some of their entries, and they may lack some of its own */
+    /* It has begun a view alone. The next entries continue those that it has read. */
+    KAP_REPLOG_BEGAN,
+    /* It has joined the view of others. It lacks some of their entries, and they may lack some of its own. */
+    KAP_REPLOG_JOINED,
+    /* It is in no view, and gets no entries. */
     KAP_REPLOG_LEFT,
 };
 
+/* The callbacks through which the driver reads the input. Each gets `ctx` as its first argument. */
 struct kap_replog_reader {
+    /* Is called for each entry in the order of the log. The entry is borrowed during the call. */
     void (*on_entry)(void *ctx, const struct kap_replog_entry *e);
     void (*on_step)(void *ctx, enum kap_replog_step step);
-    /* A write that is not committed may still be in the log, or reach it later. */
+    /* Is called once for each proposed write, when it is committed or refused. A refused write may still be in the log,
+     * or reach it later. */
     void (*on_write_done)(void *ctx, struct kap_replog_write *w, bool is_committed);
-    void (*on_tick)(void *ctx);                                 /* after each kap_replog_tick(); may be NULL */
-    void (*on_response)(void *ctx, uint64_t key, int64_t code); /* each one without data (calls.h); may be NULL */
+    /* Is called after each kap_replog_tick(). May be NULL. */
+    void (*on_tick)(void *ctx);
+    /* Is called for each response of a shared call (calls.h) that has no data, so that the driver can store it. May be
+     * NULL. */
+    void (*on_response)(void *ctx, uint64_t key, int64_t code);
     void *ctx;
-    /* For the end of a partition; both may be NULL. On the winner's leader: its tasks will judge the points that a member brings
-     * from after this position. 0: some tasks do not run. */
+    /* Is called on the winning leader at the end of a partition. Returns the position after which its tasks will
+     * evaluate the points that a joining member resubmits, or 0 if some tasks do not run. May be NULL. */
     int64_t (*evaluates_after)(void *ctx);
-    /* On a loser: it brings its points after this position; INT64_MAX: none. 0: the winner, which has lacked `outside` members
-     * for `apart_ns`, may not run all tasks. */
+    /* Is called on a losing member at the end of a partition. Returns the position after which it can resubmit its
+     * points, or INT64_MAX if it can resubmit none. Returns 0 if the winner may not run all tasks, given that it has
+     * lacked `outside` members for `partitioned_ns`. May be NULL. */
     int64_t (*resubmits_after)(void *ctx, size_t outside, int64_t partitioned_ns);
-    const struct kap_clock *median_clock; /* of the members; may be NULL */
+    /* The median of the members' clocks, which overrules a leader's clock that is far off. May be NULL. */
+    const struct kap_clock *median_clock;
 };
 
-/* Before the first input. */
+/* Sets the callbacks, which are copied. Call it before the first input. */
 void kap_replog_set_reader(struct kap_replog *d, const struct kap_replog_reader *reader);
-/* This member has had input up to that position outside of the log. Later entries have higher ones. If it runs
- * tasks, a member without any joins its view. */
+/* Notes that this member has had input up to `position_ns` without the log, as a single server. Later entries get
+ * higher positions. With `runs_tasks`, its view wins against that of a member without tasks. */
 void kap_replog_note_local_input(struct kap_replog *d, int64_t position_ns, bool runs_tasks);
-/* After a start: the position of the latest points on this member's disk. Of members that start together, the one with the latest
- * points leads. Otherwise newer writes would overtake those that only it has. */
+/* Sets, after a start, the position of the latest points on this member's disk. Of members that start together, the one
+ * with the latest points leads. Otherwise newer writes would overtake the points that only it has. */
 void kap_replog_load_input(struct kap_replog *d, int64_t position_ns);
+/* Returns the position of the latest entry. */
 int64_t kap_replog_position(const struct kap_replog *d);
 
+/* Queues a write for the log. The callback `on_write_done` reports the outcome. */
 void kap_replog_propose(struct kap_replog *d, struct kap_replog_write *w);
-/* A member that has had input apart from the view that it joins proposes those points again. Its other writes are newer, and wait
- * until this call, 2 s at most. */
+/* Notes that this member has proposed again all points that it got in a partition. Its other writes are newer, so after
+ * the join they wait until this call, but for 2 s at most. */
 void kap_replog_end_resubmission(struct kap_replog *d);
-void kap_replog_refuse_writes(struct kap_replog *d); /* all that wait for their answer */
-/* The reader has too many entries waiting. The leader then adds none, unless only this member is stuck. */
+void kap_replog_refuse_writes(struct kap_replog *d); /* Refuses all writes that are not committed yet. */
+/* Sets whether too many entries are waiting for this member's tasks. The leader then appends none, unless this member
+ * stays full for long while others work. */
 void kap_replog_set_full(struct kap_replog *d, bool is_full);
 
 #endif

@@ -1,11 +1,14 @@
-/* What holds after each tick. Builds with assertions check it; release builds do not. */
+/* Checks after each tick that the state of the replicated log (impl.h) is consistent: the member's role, its log and
+ * its undelivered events. Only builds with assertions do this. */
 #include "protocol/replicated_log/impl.h"
 
 #include <assert.h>
 
 #ifndef NDEBUG
-enum { CHECKED_EVENTS_MAX = 500 }; /* pending events: checking all of them would slow down long tests */
+/* With more pending events than this they are not checked, as that would slow down long tests. */
+enum { CHECKED_EVENTS_MAX = 500 };
 
+/* Checks that this member's role agrees with the members and the leader of its view. */
 static void check_view(const struct kap_replog *d)
 {
     const bool is_first = d->view.n > 0 && d->view.members[0].process == d->process;
@@ -17,7 +20,8 @@ static void check_view(const struct kap_replog *d)
     }
 }
 
-/* Two logs with the same term have the same entries in it, so terms must never go backwards. */
+/* Checks that the terms (the parts of the log that each view wrote) are in order, as joins find the last common entry
+ * by them. Also checks that the leader has committed nothing beyond its log. */
 static void check_log(const struct kap_replog *d)
 {
     for (size_t i = 1; i < d->log.nterms; i++)
@@ -26,7 +30,7 @@ static void check_log(const struct kap_replog *d)
         assert(d->lead.committed_index <= d->log.last && d->lead.stable_index <= d->log.last);
 }
 
-/* Every pending event has at least one delivery that has not ended. */
+/* Checks that each pending event has a delivery that has not ended, and that the counters agree with the list. */
 static void check_pending(const struct kap_replog *d)
 {
     size_t n = 0, in_progress = 0;

@@ -1,17 +1,34 @@
-/* A member joins a view after a start, after it was cut off, or when its own view ends. The member and the leader
- * find the last log entry that they have in common. The member sends the leader its changes since then, and the
- * leader sends its own. */
+/* How a member joins a *view* (the members that share one leader and log): after its start, after it was cut off, or
+ * when its own view has lost against another. Both sides may have accepted and delivered alert events meanwhile, so
+ * they merge:
+ *
+ * 1. The member sends PART_JOIN. The leader finds the last log entry that both have, and responds with
+ *    PART_SEND_CHANGES.
+ * 2. The member sends its later changes (sync.c): pending events, source records and states of alerts.
+ * 3. The leader accepts the new events, drops those that the member has delivered, and merges the states. Where both
+ *    sides have delivered events of one alert, it sends the newest again, so that this arrives last.
+ * 4. The leader sends PART_WELCOME and its own changes, which replace the member's pending events.
+ * 5. The leader appends a view that includes the member.
+ *
+ * A *pending* event is accepted but not yet delivered to all its handlers. A *source record* (output_id.h) describes
+ * the latest accepted event of one series, and an *alert queue* has the pending events of one alert. impl.h has the
+ * other terms. */
 #include "protocol/replicated_log/impl.h"
 
-#define IN_FLIGHT_NS (3 * KAP_S) /* what a member has sent arrives within this time after its stop */
+/* An event that a member has sent arrives at most this long after the member stopped. */
+#define IN_FLIGHT_NS (3 * KAP_S)
 
-/* ---- the last log entry in common ---- */
+/* --- Finding the last common log entry --- */
 
+/* Returns the last entry of term `i`, in a log with `n` terms that ends at `last`. A term is the part that one view
+ * wrote. */
 static uint64_t term_end(const struct term *v, size_t n, size_t i, uint64_t last)
 {
     return i + 1 < n ? v[i + 1].first_index - 1 : last;
 }
 
+/* Returns the last entry that our log shares with one that has the terms `v` and ends at `last`, or 0 if there is
+ * none. */
 static uint64_t find_common_index(const struct kap_replog *d, const struct term *v, size_t n, uint64_t last)
 {
     for (size_t i = d->log.nterms; i-- > 0;)
@@ -21,7 +38,7 @@ static uint64_t find_common_index(const struct kap_replog *d, const struct term 
     return 0;
 }
 
-/* ---- items ---- */
+/* --- Encoding source records --- */
 
 void put_record(struct kap_buf *b, const struct source *s)
 {
@@ -52,11 +69,13 @@ struct source *get_record(struct kap_replog *d, struct reader *r, struct source_
     return r->bad ? NULL : source_get(d, key);
 }
 
-/* ---- the joining member ----
- * A member that gets no answer in time asks again, so two answers may arrive. Both sides use only the latest
- * request; its number is in all messages that follow from it. */
+/* --- The joining member ---
+ *
+ * A member that gets no response in time asks again, so two responses may arrive. Both sides use only the latest
+ * request. Its number, the `round`, is in the messages that follow from it. */
 
-/* For how long this member has delivered nothing, as it was down; 0: that is not known. */
+/* Returns for how many milliseconds this member has delivered nothing because it was down, or 0 if that is not
+ * known. */
 static uint64_t downtime_ms(const struct kap_replog *d)
 {
     const int64_t down_ns = kap_clock_wall(d->config.clock) - d->log.stopped_ns;
@@ -97,14 +116,16 @@ void join_on_send_changes(struct kap_replog *d, struct peer *from, struct reader
         d->join.asked_leader != from->contact.process)
         return;
     d->join.asked_at = d->now;
-    /* A member may have been on a side of its own without knowing it, as it took silent members for ones without a view. */
+    /* Entries that the leader lacks show that this member was on its own side of a partition. It may not have noticed
+     * that, if it took the silent members for ones without a view. */
     if (d->log.last > common_index && !d->log.is_restarted)
         input_note_partitioned(d);
     retraction_begin(d, from, common_index, get_signed(r));
     sync_begin(d, from, common_index);
 }
 
-/* Positions in our former log have no meaning in the log of the new leader. */
+/* Adapts the indexes in alert queues and source records to the new leader's log, which ends at `last`, as those of our
+ * former log mean nothing there. Also clears the records that this member has retracted. */
 static void rebase_indexes(struct kap_replog *d, uint64_t last)
 {
     size_t i = 0;
@@ -121,7 +142,8 @@ static void rebase_indexes(struct kap_replog *d, uint64_t last)
     }
 }
 
-/* Events that were pending here are pending there, or were delivered. */
+/* Discards our log and pending events when the leader begins to send its own. It has merged our changes, so each of
+ * these events is pending there or was delivered. */
 static void on_welcome(struct kap_replog *d, struct reader *r)
 {
     struct term terms[TERMS_MAX];
@@ -132,11 +154,14 @@ static void on_welcome(struct kap_replog *d, struct reader *r)
     lead_save_late(d);
     log_set_incomplete(d, true);
     if (d->config.persist_states)
-        store_progress(d); /* the disk must not show that the events are delivered */
+        /* Store the flag first. After a crash, the dropped events must not look as if they had been delivered. */
+        store_progress(d);
     while (d->pending.oldest)
         pending_drop(d, d->pending.oldest);
     rebase_indexes(d, last);
-    log_restart_at(d, last); /* until all of it has arrived, nothing is known to be in common with others */
+    /* The log has no terms until all changes have arrived, so an interrupted join leaves nothing in common with
+     * others. */
+    log_restart_at(d, last);
     memcpy(d->join.terms, terms, n * sizeof *terms);
     d->join.nterms = n;
     d->join.is_welcomed = true;
@@ -158,6 +183,7 @@ bool join_may_follow(struct kap_replog *d, uint64_t number, const struct view_me
     return false;
 }
 
+/* Adds a pending event of the leader. The next two functions likewise apply its records and states. */
 static void receive_event(struct kap_replog *d, struct reader *r)
 {
     struct kap_replog_event ev;
@@ -190,7 +216,7 @@ static void receive_state(struct kap_replog *d, struct reader *r)
     alert_queue_note_change(d, aq, d->log.last, latest);
 }
 
-/* ---- the leader ---- */
+/* --- The leader --- */
 
 void join_on_request(struct kap_replog *d, struct peer *from, struct reader *r)
 {
@@ -217,16 +243,20 @@ void join_on_request(struct kap_replog *d, struct peer *from, struct reader *r)
     link_add_part(from, PART_SEND_CHANGES, kap_buf_str(&b));
 }
 
-/* The progress of a joining member in a source. An event up to that position that is pending here, and not there,
- * was delivered there. */
+/* How far a joining member has got in one source. An event that is pending here, that the member's record covers, and
+ * that is not pending there, was delivered there. */
 struct progress {
-    struct source_record record; /* known = false: the member sent none */
-    struct event_report
-        first_pending; /* the first of its pending events that is not known here; at.n 0: there is none */
-    struct pending_event
-        *maybe_same; /* the last pending event here before that one: it may be the same, seen at another data time */
+    /* The member's record. Its `has_event` is false if the member sent none. */
+    struct source_record record;
+    /* The member's first pending event that is old for our record, but not pending here under the same key. Its
+     * `output_id.n` is 0 if there is none. */
+    struct event_report first_pending;
+    /* Our last pending event before that one, if it has the same level. It may be the same event, seen at another data
+     * time. */
+    struct pending_event *maybe_same;
 };
 
+/* Returns the peer's progress in a source, which is created if necessary. */
 static struct progress *get_progress(struct peer *from, struct kap_replog_key source)
 {
     if (!from->join.progress)
@@ -239,6 +269,7 @@ static struct progress *get_progress(struct peer *from, struct kap_replog_key so
     return progress;
 }
 
+/* Notes that the peer has not delivered the event with this key either. */
 static void note_undelivered(struct peer *from, struct kap_replog_key key)
 {
     if (!from->join.pending_keys)
@@ -270,16 +301,19 @@ bool join_is_receiving(const struct kap_replog *d)
     return false;
 }
 
-/* An accepted event that is not pending there was delivered. The disk of Kapacitor 0.1.0 may lack such events. */
+/* Returns whether an accepted event that is not pending at the peer must have been delivered. That does not hold after
+ * every restart: the disk of Kapacitor 0.1.0, for example, may lack undelivered events. */
 static bool knows_deliveries(const struct peer *p)
 {
     return p->join.has_kept_running || p->join.has_stored_all;
 }
 
-/* The last event before the first pending one there may be the same event, unless its level differs. */
+/* Ends the deliveries of one of our pending events if the joining member has made them. Call it in the order of the
+ * log. The last event before the member's first pending one stays if both have the same level, as they may be the same
+ * event. */
 static void drop_if_delivered(struct kap_replog *d, struct peer *from, struct pending_event *e, uint64_t common_index)
 {
-    /* The newest state is pending, was delivered there, or is held back. */
+    /* This repetition is out of date. The alert's newer state is pending, was delivered by the member, or is muted. */
     if (e->ev.is_repetition && e->ev.time_ns < e->alert_queue->time_ns) {
         lead_mark_delivered(d, e, NULL, 0);
         return;
@@ -305,6 +339,7 @@ static void drop_if_delivered(struct kap_replog *d, struct peer *from, struct pe
         lead_mark_delivered(d, e, NULL, 0);
 }
 
+/* Ends all deliveries that the joining member has made. Nothing can be concluded from an incomplete log. */
 static void drop_delivered(struct kap_replog *d, struct peer *from, uint64_t common_index)
 {
     for (struct pending_event *e = has_rule(d, KAP_REPLOG_SETTLED) && !from->join.is_incomplete ? d->pending.oldest
@@ -316,17 +351,20 @@ static void drop_delivered(struct kap_replog *d, struct peer *from, uint64_t com
     }
 }
 
+/* Reads keys of events that both sides know, and that the joining member has not delivered. */
 static void merge_pending(struct peer *from, struct reader *r)
 {
     while (r->in.n && !r->bad)
         note_undelivered(from, get_key(r));
 }
 
+/* Merges a pending event of the joining member, which lists the handlers that still need it. The event is accepted only
+ * if it is new here. */
 static void merge_event(struct kap_replog *d, struct peer *from, struct reader *r)
 {
     struct kap_replog_event ev;
     struct event_report report;
-    get_number(r); /* its position in the other log */
+    get_number(r); /* Skip the event's index in the other log. */
     get_event(r, &ev, &report);
     const char *handlers[HANDLERS_MAX];
     const size_t n = get_handlers(d, r, handlers);
@@ -339,7 +377,9 @@ static void merge_event(struct kap_replog *d, struct peer *from, struct reader *
         return;
     if (ev.is_repetition) {
         struct alert_queue *aq = alert_queue_get(d, ev.topic, ev.id);
-        /* Both sides have queued the same notification, such as the end of a silence, and it has arrived from this one. */
+        /* A repetition is not accepted as it is: the alert's newest event is sent again at the end of the join. That is
+         * not needed if both sides had queued the same notification, such as the end of a silence, and ours has been
+         * delivered. */
         const bool has_arrived = aq->delivered_index >= sync_partition_index(d, from->join.common_index) &&
                                  ev.time_ns == aq->time_ns;
         aq->needs_repetition |= !ev.stays_due && !has_arrived;
@@ -352,14 +392,16 @@ static void merge_event(struct kap_replog *d, struct peer *from, struct reader *
             progress->first_pending = report;
         return;
     }
-    if (d->io.is_superseded && d->io.is_superseded(d->io.ctx, &ev, true)) /* Only one side has changed the task. */
+    /* Drop an event of an outdated run of the task, which only one side has changed. */
+    if (d->io.is_superseded && d->io.is_superseded(d->io.ctx, &ev, true))
         return;
-    lead_accept_for(d, s, &ev, &report, handlers, n); /* the deliveries to the other handlers have ended */
+    lead_accept_for(d, s, &ev, &report, handlers, n); /* The member's deliveries to all other handlers have ended. */
     if ((known = pending_find(d, ev.key)))
         note_undelivered(from, known->ev.key);
     proposals_resolve(d, s);
 }
 
+/* Merges a source record of the joining member. If it is further than ours, it is logged for the followers too. */
 static void merge_record(struct kap_replog *d, struct peer *from, struct reader *r)
 {
     struct source_record theirs;
@@ -382,7 +424,8 @@ static void merge_record(struct kap_replog *d, struct peer *from, struct reader 
     proposals_resolve(d, s);
 }
 
-/* A silence held the latest event back there. It is pending here, so it was delivered nowhere. */
+/* Keeps our pending events from `time_ns` on from counting as delivered. A silence muted the alert's latest event on
+ * the joining member, so it is not pending there although it was never sent. */
 static void note_muted(struct peer *from, const struct alert_queue *aq, int64_t time_ns)
 {
     for (uint32_t i = 0; aq->queues && i < aq->queues->n; i++)
@@ -391,9 +434,11 @@ static void note_muted(struct peer *from, const struct alert_queue *aq, int64_t 
                 note_undelivered(from, delivery->event->ev.key);
 }
 
-/* The state of the later event is kept. If hosts with different clocks share an ID, data times do not show which
- * one is later. But if the event, or all events of the other member, were accepted here, the one accepted last is
- * also delivered last. */
+/* Merges the joining member's state of an alert, and notes whether both sides have delivered its events.
+ *
+ * The state with the later event is kept. If hosts with different clocks share an event ID, data times do not show
+ * which is later. So ours is also kept if all events of the member were accepted here, as the one accepted last is
+ * delivered last. */
 static void merge_state(struct kap_replog *d, struct peer *from, struct reader *r)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
@@ -432,7 +477,8 @@ static void merge_state(struct kap_replog *d, struct peer *from, struct reader *
         lead_log_state(d, aq, how.is_newer ? latest : alert_queue_latest(aq));
 }
 
-/* The state, or its absence, becomes a change that the joining member lacks. */
+/* Handles a joining member's retraction of its changes of an alert. Logs our state, or its absence, again, so that it
+ * is among the changes which the member is sent. */
 static void restore_retracted(struct kap_replog *d, const struct peer *from, struct reader *r)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
@@ -441,6 +487,7 @@ static void restore_retracted(struct kap_replog *d, const struct peer *from, str
         lead_log_state(d, aq, alert_queue_latest(aq));
 }
 
+/* Repeats the newest event of each alert for which both sides have delivered events, so that it arrives last. */
 static void send_newest_again(struct kap_replog *d)
 {
     size_t i = 0;
@@ -451,7 +498,7 @@ static void send_newest_again(struct kap_replog *d)
     }
 }
 
-/* The joining member has sent its changes: the leader sends its own. */
+/* Completes the merge when the joining member has sent all its changes, and begins to send the leader's own. */
 static void on_changes_sent(struct kap_replog *d, struct peer *to, struct reader *r)
 {
     const uint64_t common_index = get_number(r);
@@ -460,7 +507,8 @@ static void on_changes_sent(struct kap_replog *d, struct peer *to, struct reader
     drop_delivered(d, to, common_index);
     send_newest_again(d);
     join_forget(to);
-    /* The member may have left the view unnoticed. It would take the next entry of a view for its admission, and lack the changes. */
+    /* The member may have left our view unnoticed, so remove it. Otherwise it would mistake the next view entry for its
+     * admission, and lack the changes. */
     view_remove(d, to);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, d->log.last);

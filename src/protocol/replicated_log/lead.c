@@ -1,4 +1,14 @@
-/* What the leader does: it accepts events and starts their deliveries. */
+/* The leader's work on alert events: it *accepts* an event by appending it to the replicated log, and starts a
+ * *delivery* for each handler through the driver, which does the I/O. The end of a delivery is a log entry too.
+ *
+ * A delivery starts only when two entries are *committed*, which means that enough members have them: that of its
+ * event, and the end of the alert's previous delivery. So a new leader neither sends an event twice nor an old one
+ * after a newer one, except for an attempt that was in progress. Until then the *alert queue* (the undelivered events
+ * of one topic and event ID) waits in a queue of scheduled checks, which lead_commit() works through.
+ *
+ * A *repetition* sends the current state of an alert to handlers again. A *late result* is the end of a delivery on a
+ * member that does not lead, which it reports to the leader. impl.h has the other terms, and describes the lead_*()
+ * functions. */
 #include "protocol/replicated_log/impl.h"
 
 #define XXH_INLINE_ALL
@@ -27,10 +37,13 @@ struct kap_replog_key event_key(const struct kap_replog_event *ev)
     return (struct kap_replog_key){ hash.high64, hash.low64 };
 }
 
-/* ---- attempts ---- */
+/* --- Starting and ending deliveries --- */
 
+/* Most alerts of the backlog that one call of lead_commit() checks. */
 enum { BACKLOG_BATCH = 256 };
 
+/* Schedules a check of an alert for when the log entry `index` is committed. First reclaims the queue's consumed front
+ * if that has grown large. */
 static void schedule_check(struct check_queue *q, struct alert_queue *aq, uint64_t index, int64_t scheduled_at)
 {
     if (q->head > 1024 && q->head > q->n / 2) {
@@ -54,6 +67,7 @@ bool lead_deliver(struct kap_replog *d, struct pending_delivery *delivery)
     return true;
 }
 
+/* Logs and applies the end of a delivery, and schedules the alert's next one. It may free the event. */
 static void end_pending_delivery(struct kap_replog *d, struct pending_event *e, const char *handler,
                                  enum kap_delivery_verdict verdict)
 {
@@ -68,7 +82,8 @@ static void end_pending_delivery(struct kap_replog *d, struct pending_event *e, 
         log_end_entry(d);
     }
     pending_end_delivery(d, e, handler, d->log.last, verdict, wall_ns);
-    if (aq->queues) /* the next one has waited for missing members as long as this one */
+    /* The next delivery need not wait for missing members again, as it has waited as long as this one. */
+    if (aq->queues)
         schedule_check(&d->lead.after_delivery, aq, d->log.last, d->now);
 }
 
@@ -80,7 +95,8 @@ static void end_delivery(struct kap_replog *d, struct kap_replog_key key, const 
         end_pending_delivery(d, e, handler, verdict);
 }
 
-/* An event for a renamed handler would overtake an older one that is still retried under the former name. */
+/* Returns whether an older event is still pending under the handler's former name. After a rename, the new event would
+ * otherwise overtake one that is being retried. */
 static bool waits_for_former_name(const struct kap_replog *d, const struct alert_queue *aq,
                                   const struct pending_delivery *delivery)
 {
@@ -93,11 +109,12 @@ static bool waits_for_former_name(const struct kap_replog *d, const struct alert
     return false;
 }
 
-/* A delivery starts when the members have the event, and know that the previous delivery has ended. A new leader
- * then repeats only deliveries that were in progress. */
+/* Starts the first delivery of each handler of an alert, if the members have its event and know that the previous
+ * delivery has ended. A new leader then repeats only deliveries that were in progress. `wait_for_others_ns` is the time
+ * that is left to missing members to deliver first. */
 static void begin_attempts(struct kap_replog *d, struct alert_queue *aq, int64_t wait_for_others_ns)
 {
-    bool is_early = false; /* members are missed since a moment ago */
+    bool is_early = false; /* Some delivery still has to wait for missing members. */
     for (size_t i = 0; aq->queues && i < aq->queues->n && !d->view.is_leaving; i++) {
         struct pending_delivery *delivery = aq->queues->v[i].first;
         if (!delivery || delivery->state != DELIVERY_WAITING ||
@@ -110,7 +127,7 @@ static void begin_attempts(struct kap_replog *d, struct alert_queue *aq, int64_t
         }
         if (delivery->is_sent_elsewhere) {
             end_delivery(d, delivery->event->ev.key, delivery->handler, KAP_DELIVERY_DROPPED);
-            return; /* the delivery's end makes this chain due again */
+            return; /* The end of the delivery has scheduled this alert again. */
         }
         if (!waits_for_former_name(d, aq, delivery) && !route_delegate(d, delivery))
             lead_deliver(d, delivery);
@@ -119,7 +136,9 @@ static void begin_attempts(struct kap_replog *d, struct alert_queue *aq, int64_t
         schedule_check(&d->lead.after_commit, aq, d->log.last, d->now);
 }
 
-/* A member that has just joined and is still busy with its start, or that lags, is not waited for. */
+/* Computes up to which entry all followers have the log, and up to which it is committed. A commit does not wait for a
+ * member that has just joined and is still busy with its start, that lags, or that is beyond the configured
+ * redundancy. */
 static void update_committed(struct kap_replog *d)
 {
     const size_t required = d->config.redundancy ? d->config.redundancy : d->view.n;
@@ -136,6 +155,8 @@ static void update_committed(struct kap_replog *d)
     }
 }
 
+/* Runs at most `limit` checks from the front of a queue, as far as their entries are committed and they are at least
+ * `min_age_ns` old. If a test disables `rule`, the commit is not awaited. */
 static void run_checks(struct kap_replog *d, struct check_queue *q, enum kap_replog_rule rule,
                        int64_t wait_for_others_ns, int64_t min_age_ns, size_t limit)
 {
@@ -188,6 +209,7 @@ void lead_commit(struct kap_replog *d)
     run_checks(d, &d->lead.backlog, KAP_REPLOG_COMMIT, wait_for_others_ns, wait_for_others_ns, BACKLOG_BATCH);
 }
 
+/* Returns whether this member leads and has delegated the delivery to a follower. */
 static bool is_delegated(const struct kap_replog *d, const struct pending_delivery *delivery)
 {
     return delivery->peer_process && d->view.role == ROLE_LEADER;
@@ -236,7 +258,8 @@ void lead_end(struct kap_replog *d)
         for (size_t i = 0; i < e->ndeliveries; i++)
             if (e->deliveries[i].state == DELIVERY_IN_PROGRESS) {
                 retraction_note_sent(d, &e->deliveries[i]);
-                delivery_stop(d, &e->deliveries[i]); /* the next leader learns its outcome */
+                /* The attempt may still succeed. Its result is then reported to the next leader. */
+                delivery_stop(d, &e->deliveries[i]);
             }
     clear_checks(d);
 }
@@ -252,13 +275,13 @@ void lead_begin(struct kap_replog *d)
     d->stats.take_overs += d->stats.pending;
     clear_checks(d);
     for (struct pending_event *e = d->pending.oldest; e; e = e->next) {
-        /* after a start, events on the disk may be ahead of the stored position */
+        /* After a start, the events on disk may have indexes beyond the stored end of the log. */
         e->index = KAP_MIN(e->index, d->log.last);
         e->alert_queue->delivered_index = KAP_MIN(e->alert_queue->delivered_index, d->log.last);
         for (size_t i = 0; i < e->ndeliveries; i++) {
             e->deliveries[i].waiting_since = d->now;
-            e->deliveries[i].peer_process =
-                0; /* a delivery that the former leader asked this member for is now its own */
+            /* A delivery that the former leader has delegated to this member becomes its own. */
+            e->deliveries[i].peer_process = 0;
         }
         schedule_check(&d->lead.backlog, e->alert_queue, d->log.last, d->now);
     }
@@ -270,7 +293,8 @@ void lead_begin(struct kap_replog *d)
     d->lead.nlate = 0;
 }
 
-/* A delivery ended after this member had stopped leading: the leader must know. */
+/* Reports a late result to the leader, which would otherwise repeat the delivery. Without a leader, it is kept for the
+ * next. */
 static void report_late_result(struct kap_replog *d, struct kap_replog_key key, const char *handler, bool gave_up)
 {
     struct peer *leader = view_leader(d);
@@ -355,20 +379,22 @@ static struct pending_delivery *first_delivery(const struct alert_queue *aq, con
     return NULL;
 }
 
+/* Returns whether the endpoint was sent the open alert before this delivery's event, as far as the events show. */
 static bool has_sent_open_alert(const struct pending_delivery *delivery)
 {
     return delivery->replaces_earlier ? delivery->was_alert_sent
                                       : delivery->event->ev.is_repetition || delivery->event->report.previous != 0;
 }
 
+/* Returns whether the event is a recovery that an incident handler does not need, as it never got the open alert. */
 static bool is_needless(const struct pending_delivery *delivery, enum kap_delivery_keeps keeps)
 {
     return keeps == KAP_DELIVERY_KEEPS_INCIDENT && !delivery->event->ev.is_repetition &&
            delivery->event->report.level == 0 && !has_sent_open_alert(delivery);
 }
 
-/* After a failed attempt at the first event that is pending for the handler: drops earlier events if the handler is only
- * sent the newest one. An attempt that is running may still succeed; if it fails, this function is called again. */
+/* Drops a handler's older events of an alert, if the first one has failed and the handler only needs the newest. An
+ * attempt that is in progress may still succeed, so it stays. If it fails, this function is called again. */
 static void keep_newest(struct kap_replog *d, struct alert_queue *aq, const char *handler)
 {
     struct pending_delivery *delivery = d->io.keep_policy ? first_delivery(aq, handler) : NULL;
@@ -380,8 +406,8 @@ static void keep_newest(struct kap_replog *d, struct alert_queue *aq, const char
         if (delivery->state != DELIVERY_WAITING && !lead_withdraw(d, delivery))
             return;
         if (delivery->next) {
-            delivery->next->failures = KAP_MAX(
-                delivery->failures, delivery->next->failures); /* its attempts continue those at this event */
+            /* The newer event continues the count of failed attempts. */
+            delivery->next->failures = KAP_MAX(delivery->failures, delivery->next->failures);
             delivery->next->was_alert_sent = has_sent_open_alert(delivery);
             delivery->next->replaces_earlier = true;
         }
@@ -390,16 +416,20 @@ static void keep_newest(struct kap_replog *d, struct alert_queue *aq, const char
     }
 }
 
+/* Handles a failed attempt. The driver retries by itself, unless the delivery is dropped, delegated or withdrawn
+ * here. */
 static void handle_failure(struct kap_replog *d, struct pending_delivery *delivery, bool is_unreached)
 {
     struct alert_queue *aq = delivery->event->alert_queue;
     const char *handler = delivery->handler;
     delivery->failures++;
-    store_through(d, delivery->event); /* it will wait; and the driver learns the end of stored events only */
+    /* Store the event at once: it will be pending for a while, and the driver's callback `store` gets the end of stored
+     * events only. */
+    store_through(d, delivery->event);
     if (d->view.role == ROLE_LEADER && !d->view.is_leaving && !delivery->is_sent_elsewhere)
         keep_newest(d, aq, handler);
     if (first_delivery(aq, handler) != delivery)
-        return; /* it was dropped */
+        return; /* The delivery was dropped, and may have been freed. */
     if (d->view.role != ROLE_LEADER)
         route_return_to_leader(d, delivery);
     else if (!d->view.is_leaving && !delivery->is_sent_elsewhere)
@@ -435,8 +465,9 @@ bool lead_handle_outcome(struct kap_replog *d, struct kap_replog_key key, const 
     return delivery != NULL;
 }
 
-/* ---- events ---- */
+/* --- Accepting events --- */
 
+/* Sets `nth` and the key of an event, such that no pending event has the same key. */
 static void assign_key(const struct kap_replog *d, const struct source_record *r, struct kap_replog_event *ev,
                        const struct event_report *report)
 {
@@ -445,6 +476,8 @@ static void assign_key(const struct kap_replog *d, const struct source_record *r
         ev->nth++;
 }
 
+/* Appends the log entry of an event, with the handlers in `d->named`. `from` and `serial` identify a follower's
+ * offer. */
 static void write_event(struct kap_replog *d, const struct kap_replog_event *ev, const struct event_report *report,
                         uint64_t from, uint64_t serial)
 {
@@ -461,7 +494,7 @@ static void write_event(struct kap_replog *d, const struct kap_replog_event *ev,
     log_end_entry(d);
 }
 
-/* For an event of a joining member that was delivered to some handlers there. */
+/* Removes from `d->named` the handlers to which a joining member has already delivered the event. */
 static void restrict_handlers(struct kap_replog *d)
 {
     size_t n = 0;
@@ -471,7 +504,8 @@ static void restrict_handlers(struct kap_replog *d)
     d->named.n = n;
 }
 
-/* The driver says which handlers get the event, and whether a silence holds it back. */
+/* Has the driver apply an event and decide which handlers get it and whether a silence mutes it. The result is in
+ * `d->named`. */
 static void decide_handlers(struct kap_replog *d, struct kap_replog_event *ev)
 {
     d->named.n = 0;
@@ -499,7 +533,8 @@ void lead_accept(struct kap_replog *d, struct source *s, struct kap_replog_event
     decide_handlers(d, ev);
     if (d->lead.only_handlers)
         restrict_handlers(d);
-    ev->topic = alert_queue_topic(aq); /* the form may have been replaced */
+    /* The driver may have replaced the decoded event, into which the topic and the ID pointed. */
+    ev->topic = alert_queue_topic(aq);
     ev->id = alert_queue_id(aq);
     write_event(d, ev, &accepted, from, serial);
     record_accept(&s->record, &accepted, d->log.last);
@@ -523,7 +558,7 @@ void lead_accept_for(struct kap_replog *d, struct source *s, struct kap_replog_e
     d->lead.only_handlers = NULL;
 }
 
-/* Whether the handler is going to be sent the state of the chain, or a later event. */
+/* Returns whether the handler's last pending delivery has the alert's current state, or a later event. */
 static bool is_latest_pending(const struct alert_queue *aq, const char *handler)
 {
     const struct pending_delivery *delivery = first_delivery(aq, handler);
@@ -536,7 +571,8 @@ static bool is_latest_pending(const struct alert_queue *aq, const char *handler)
                                   : !output_is_before(last->report.output_id, aq->output_id);
 }
 
-/* Gives an event that repeats the state of its chain a key of its own, and its binary form in `blob`. */
+/* Makes an event a repetition of the alert's state: gives it a random source, and so a key of its own, and encodes it
+ * into `encoded`. */
 static void prepare_repetition(struct kap_replog *d, const struct alert_queue *aq, struct kap_replog_event *ev,
                                struct kap_buf *encoded)
 {
@@ -550,7 +586,7 @@ static void prepare_repetition(struct kap_replog *d, const struct alert_queue *a
     ev->encoded = kap_buf_str(encoded);
 }
 
-/* For the handlers in d->named. */
+/* Logs a repetition, and schedules its deliveries to the handlers in `d->named`. */
 static void accept_repetition(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev)
 {
     const struct event_report report = { .output_id = { aq->time_ns, 1 }, .level = ev->level };
@@ -562,8 +598,8 @@ static void accept_repetition(struct kap_replog *d, struct alert_queue *aq, cons
     d->stats.repeated += d->named.n > 0;
 }
 
-/* Two members delivered events of this ID independently, so it is not known which one arrived last. The newest is
- * delivered once more to handlers without a pending event. */
+/* When two members have delivered events of an alert independently, it is not known which one arrived last. Handlers
+ * that still have the newest event pending need no repetition. */
 void lead_repeat(struct kap_replog *d, struct alert_queue *aq)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
@@ -614,8 +650,9 @@ void lead_log_state(struct kap_replog *d, struct alert_queue *aq, struct latest_
     aq->is_muted = is_muted;
 }
 
-/* A member that was suspended while its task was changed reads its backlog with the old script. Another member has got these
- * points meanwhile. The time of the chain spares most offers the lookup of their state. */
+/* Returns whether an offered event is from an outdated run of its task. A member that was suspended while the task was
+ * changed processes its backlog with the old script, although another member has processed these points meanwhile.
+ * Comparing the times first spares most offers the lookup of the state. */
 static bool is_superseded(const struct kap_replog *d, const struct kap_replog_event *ev)
 {
     const struct alert_queue *aq = alert_queue_find(d, ev->topic, ev->id);
@@ -633,7 +670,9 @@ void lead_on_offer(struct kap_replog *d, struct peer *from, struct reader *r)
     if (r->bad || d->view.role != ROLE_LEADER || report.output_id.n == 0)
         return;
     if (view < d->view.leads_from)
-        return; /* this member did not lead then: all events are offered again, in their order */
+        /* The offer was sent before this member began to lead. The follower offers all its events again, in their
+         * order. */
+        return;
     struct source *s = source_get(d, ev.source);
     if (source_is_event_old(d, s, &ev, &report) || is_superseded(d, &ev)) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };

@@ -1,6 +1,17 @@
+/* Reliable, ordered messages between the replicated logs of two members, over a transport that may lose messages.
+ *
+ * The other files queue *parts* (enum part in impl.h). These are batched into numbered *packets*, which are kept and
+ * resent until the peer acknowledges them. A message is a header and at most one packet. The header carries the
+ * acknowledgement and the sender's status, so a bare header is the heartbeat. It also carries the sender's clock and
+ * *echoes* the receiver's, which yields round-trip times and the leader's lease.
+ *
+ * A link connects two *processes*: random numbers that each identify one run of a member. When the peer restarts, the
+ * link is reset and begins a new *stream* of packet numbers. */
 #include "protocol/replicated_log/impl.h"
 
 enum {
+    /* The flags of a header. This one means that a packet is missing. The others mirror fields of struct status in
+     * impl.h. */
     HAS_GAP = 1,
     IS_READY_TO_LEAVE = 2,
     IS_INCOMPLETE = 4,
@@ -9,13 +20,16 @@ enum {
     IS_RESUBMITTING = 32,
     HAS_WEIGHT = 64,
     WEIGHT_IS_LONG = 128,
-    WEIGHT_SHIFT = 16, /* The points share the number of the flags. */
-    /* sent and not acknowledged; more would make the other side work for longer than milliseconds */
+    /* The bits of the flags from this one up contain the points of the view's weight. */
+    WEIGHT_SHIFT = 16,
+    /* Most bytes that are sent and not acknowledged. More would keep the receiver busy for longer than milliseconds. */
     WINDOW_BYTES = 512 << 10
 };
-#define RESEND_NS (20 * KAP_MS) /* at least between two repetitions, and as long as an answer takes */
-#define STALL_NS (250 * KAP_MS) /* an answer that is late by this much.. */
-#define OVERDUE_NS KAP_S        /* nothing was acknowledged for this long although the other member is heard */
+#define RESEND_NS (20 * KAP_MS) /* Shortest time between two resends. A longer round trip extends it. */
+/* A connection counts as stalled when an acknowledgement is this much later than two round trips. */
+#define STALL_NS (250 * KAP_MS)
+/* Packets are resent when none was acknowledged for this long, although messages of the peer arrive. */
+#define OVERDUE_NS KAP_S
 
 struct peer *peer_by_id(struct kap_replog *d, struct kap_str id)
 {
@@ -33,7 +47,7 @@ struct peer *peer_by_process(struct kap_replog *d, uint64_t process)
     return NULL;
 }
 
-/* Completes the packet that parts are added to. */
+/* Turns the collected parts into the next packet, and queues it. */
 static void seal_packet(struct link *l)
 {
     struct packet *packet = kap_alloc(sizeof *packet + l->out.n);
@@ -55,6 +69,7 @@ void link_add_part(struct peer *p, enum part part, struct kap_str bytes)
         seal_packet(&p->link);
 }
 
+/* Frees the oldest packet. */
 static void drop_packet(struct link *l)
 {
     struct packet *packet = l->first;
@@ -85,13 +100,15 @@ void link_free(struct link *l)
     kap_buf_done(&l->out);
 }
 
-/* ---- sending ---- */
+/* --- Sending --- */
 
 static uint64_t pack_weight(struct weight w)
 {
     return (w.is_known ? HAS_WEIGHT : 0) | (w.is_long ? WEIGHT_IS_LONG : 0) | w.points << WEIGHT_SHIFT;
 }
 
+/* Encodes the header for a peer. `number` is that of the packet which follows, or 0. get_header() is the
+ * counterpart. */
 static void put_header(const struct kap_replog *d, const struct peer *p, uint64_t number, struct kap_buf *b)
 {
     kap_buf_addc(b, MESSAGE_DIRECT);
@@ -119,6 +136,7 @@ static void put_header(const struct kap_replog *d, const struct peer *p, uint64_
     relay_put_reached(d, b);
 }
 
+/* Sends one message, which is only a header if `packet` is NULL. With `was_sent` it goes only through a relay. */
 static void transmit_message(struct kap_replog *d, struct peer *p, const struct packet *packet, bool was_sent)
 {
     kap_buf_reset(&d->message_scratch);
@@ -137,6 +155,7 @@ static void transmit(struct kap_replog *d, struct peer *p, const struct packet *
     transmit_message(d, p, packet, false);
 }
 
+/* Returns when the connection counts as stalled if no acknowledgement arrives, or INT64_MAX if none is awaited. */
 static int64_t stalls_at(const struct peer *p)
 {
     return p->link.in_flight_bytes
@@ -144,8 +163,8 @@ static int64_t stalls_at(const struct peer *p)
                : INT64_MAX;
 }
 
-/* A connection that loses packets stalls until the system has sent them again. Meanwhile the messages go through a
- * third member. */
+/* Sends the oldest unacknowledged packets through a third member. A TCP connection that loses data stalls until the
+ * system has sent them again. */
 static void resend_by_relay(struct kap_replog *d, struct peer *p)
 {
     size_t bytes = 0;
@@ -157,6 +176,7 @@ static void resend_by_relay(struct kap_replog *d, struct peer *p)
     }
 }
 
+/* Sends all packets again that were sent and are not acknowledged. */
 static void resend_packets(struct kap_replog *d, struct peer *p)
 {
     p->link.resent_at = d->now;
@@ -165,6 +185,8 @@ static void resend_packets(struct kap_replog *d, struct peer *p)
         transmit(d, p, packet);
 }
 
+/* Sends a peer the new packets that fit into the window, or a bare header if one is due. Packets wait until the peer's
+ * process is known. */
 static void flush_peer(struct kap_replog *d, struct peer *p)
 {
     struct link *l = &p->link;
@@ -194,8 +216,9 @@ void link_flush(struct kap_replog *d)
             flush_peer(d, &d->peers[i]);
 }
 
-/* The longest time without a message to it. A member that holds its writes soon continues alone, so it must not wait for a heartbeat
- * when its connection is back. */
+/* Returns the longest time between two messages to a peer. It is shorter while this member is in no view, misses the
+ * peer, or may be cut off. It will soon continue alone then, so a restored connection must not have to wait for a
+ * normal heartbeat. */
 static int64_t heartbeat_interval(const struct kap_replog *d, const struct peer *p)
 {
     const bool may_continue_alone = d->input.isolated_since && view_has(d, p->contact.process);
@@ -251,17 +274,23 @@ int64_t link_deadline(const struct kap_replog *d)
     return at;
 }
 
-/* ---- receiving ---- */
+/* --- Receiving --- */
 
+/* A decoded header. */
 struct header {
+    /* `from` and `to` are processes. `stream` and `number` identify the packet, where the number 0 means that there is
+     * none. `in_stream` and `in_number` acknowledge our packets. */
     uint64_t from, to, stream, number, in_stream, in_number, flags;
     struct status status;
+    /* The log entry that all members have, and the one up to which writes are committed. Then the sender's clock, and
+     * the latest value of our clock that it has received. */
     uint64_t stable, committed, clock, echo;
 };
 
+/* Decodes a header, except for the list that relay.c reads. Returns false if it is invalid. */
 static bool get_header(struct reader *r, struct header *h)
 {
-    get_number(r); /* the kind of message */
+    get_number(r); /* Skip the type of the message. */
     h->from = get_word(r);
     h->to = get_word(r);
     h->stream = get_number(r);
@@ -291,6 +320,7 @@ static bool get_header(struct reader *r, struct header *h)
     return !r->bad && h->from;
 }
 
+/* Drops the packets that a header acknowledges, and resends the others if it shows that some were lost. */
 static void apply_acknowledgement(struct kap_replog *d, struct peer *p, const struct header *h)
 {
     struct link *l = &p->link;
@@ -301,14 +331,17 @@ static void apply_acknowledgement(struct kap_replog *d, struct peer *p, const st
         drop_packet(l);
     if (has_progress)
         l->resent_at = d->now;
-    const bool has_later_message = (int64_t)h->echo > l->packet_sent_at + RESEND_NS; /* as after a new connection */
+    /* The peer has received a header that we sent after the packets, so these were lost, as when a connection is
+     * replaced. */
+    const bool has_later_message = (int64_t)h->echo > l->packet_sent_at + RESEND_NS;
     const bool has_gap = !has_progress && h->flags & HAS_GAP &&
                          d->now - l->resent_at >= KAP_MAX(p->contact.last_rtt_ns, RESEND_NS);
     if (l->in_flight_bytes && (has_later_message || has_gap))
         resend_packets(d, p);
 }
 
-/* Is this the next packet of its stream? */
+/* Returns whether the message has the next packet of the peer's stream, and counts it as received if so. Schedules an
+ * acknowledgement in any case. */
 static bool accept_packet(struct link *l, const struct header *h)
 {
     if (h->stream > l->in_stream) {
@@ -336,6 +369,7 @@ static void read_parts(struct kap_replog *d, struct peer *p, struct reader *r)
         replog_send_notice(d, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message ends too early");
 }
 
+/* Resets the link and all state about a peer when it has restarted, or is in contact for the first time. */
 static void reset_for_process(struct peer *p, uint64_t process)
 {
     join_forget(p);
@@ -355,7 +389,8 @@ static void reset_for_process(struct peer *p, uint64_t process)
 
 static void note_received(struct kap_replog *d, struct peer *p, const struct header *h, bool direct)
 {
-    /* After a cut it may be about to continue alone, so it must not wait for a heartbeat: see heartbeat_interval(). */
+    /* Respond at once after a silence. The peer may be about to continue alone, and must not have to wait for a
+     * heartbeat. */
     p->link.is_header_due |= d->now - p->contact.received_at >= KAP_SILENCE_NS;
     p->contact.received_at = d->now;
     if (direct)
@@ -363,7 +398,7 @@ static void note_received(struct kap_replog *d, struct peer *p, const struct hea
     p->contact.clock = KAP_MAX(p->contact.clock, h->clock);
 }
 
-/* For headers that are addressed to this process and not to one before its restart. */
+/* Applies the status, the echo and the acknowledgement in a header that is addressed to our current process. */
 static void note_status(struct kap_replog *d, struct peer *p, const struct header *h)
 {
     p->contact.status = h->status;
@@ -374,8 +409,9 @@ static void note_status(struct kap_replog *d, struct peer *p, const struct heade
     }
     p->contact.has_left_cleanly &= h->status.role == ROLE_OUTSIDE;
     const bool is_with_us = h->status.leader == d->view.leader && h->status.role != ROLE_OUTSIDE;
-    if (is_with_us || p->join.admission_index ||
-        sync_receives_log(p)) /* a joining member goes nowhere else as long as it hears us */
+    /* An echo extends the lease only if the peer follows our leader or is joining us. A joining member goes nowhere
+     * else as long as it receives our messages. */
+    if (is_with_us || p->join.admission_index || sync_receives_log(p))
         p->contact.echoed_at = KAP_MAX(p->contact.echoed_at, KAP_MIN((int64_t)h->echo, d->now));
     if (is_with_us && h->status.view_number == d->view.number)
         view_confirm(d, p);
@@ -393,13 +429,14 @@ void link_receive(struct kap_replog *d, struct peer *p, struct kap_str bytes, bo
         return;
     }
     if (h.from == p->contact.former_process)
-        return; /* from before its restart */
+        return; /* The message is from before the peer's restart. */
     if (h.from != p->contact.process)
         reset_for_process(p, h.from);
     note_received(d, p, &h, direct);
     relay_get_reached(d, p, &r);
     if (h.to != d->process) {
-        p->link.is_header_due = true; /* it knows an earlier process of ours, or none */
+        /* The peer knows an earlier process of this member, or none. Our header gives it the current one. */
+        p->link.is_header_due = true;
         return;
     }
     note_status(d, p, &h);

@@ -1,9 +1,13 @@
-/* The log: the leader writes the entries, and all members of the view apply them in the same order. An entry
- * changes records, pending events and the states of event IDs. Members keep an entry until all have it, as the next
- * leader may have to send it. */
+/* The entries of the replicated log. The leader writes them, and the other members of its view apply them in the same
+ * order. An entry is its index, its type (enum log_kind in impl.h) and a body. It may change the source records
+ * (output_id.h), the undelivered events, the states of alerts or the view, or carry input for the tasks.
+ *
+ * Entries are kept only in memory, and only until all members have them, as the next leader may have to send them. What
+ * remains is the list of *terms*: for each recent view, the index at which it began. By these a joining member and a
+ * leader find where their logs diverge. The non-static functions are described in impl.h. */
 #include "protocol/replicated_log/impl.h"
 
-/* ---- the terms of the log ---- */
+/* --- Terms --- */
 
 void terms_add(struct term *terms, size_t *n, struct term term)
 {
@@ -37,8 +41,8 @@ size_t get_terms(struct reader *r, struct term *ret)
 
 void log_begin_term(struct kap_replog *d, struct term term)
 {
-    /* After a start the log ends at the stored position, which may be before the latest terms. These have no entries
-     * here if this member continues the log by itself. */
+    /* After a start, the log ends at the stored index, which may be before the latest terms. If this member continues
+     * the log by itself, those terms have no entries here. */
     for (size_t i = 0; i < d->log.nterms; i++)
         d->log.terms[i].first_index = KAP_MIN(d->log.terms[i].first_index, term.first_index);
     terms_add(d->log.terms, &d->log.nterms, term);
@@ -54,7 +58,7 @@ void log_set_terms(struct kap_replog *d, const struct term *terms, size_t n, boo
     d->log.is_incomplete = incomplete;
 }
 
-/* ---- what this member may lack ---- */
+/* --- What this member may lack --- */
 
 void log_set_incomplete(struct kap_replog *d, bool incomplete)
 {
@@ -73,14 +77,14 @@ void log_note_stop(struct kap_replog *d, int64_t wall_ns)
 
 void log_drop_pending(struct kap_replog *d)
 {
-    lead_end(d); /* a follower may be making an attempt for the leader */
+    lead_end(d); /* Even a follower may be making an attempt, which the leader has delegated to it. */
     if (d->pending.oldest)
         d->log.lacks_from = d->pending.oldest->index;
     while (d->pending.oldest)
         pending_drop(d, d->pending.oldest);
 }
 
-/* ---- when entries were written ---- */
+/* --- When entries were written --- */
 
 void log_tick(struct kap_replog *d)
 {
@@ -98,10 +102,12 @@ uint64_t log_last_at(const struct kap_replog *d, int64_t at)
     return last;
 }
 
-/* ---- entries ---- */
+/* --- Keeping and sending entries --- */
 
+/* Usual size of a block of entries. A larger entry gets a block of its own. */
 enum { BLOCK_BYTES = 16 << 10 };
 
+/* Keeps a copy of an entry in the newest block. */
 static void keep_entry(struct kap_replog *d, uint64_t index, struct kap_str entry)
 {
     struct log_block *b = d->log.newest;
@@ -184,16 +190,18 @@ void log_append(struct kap_replog *d, enum log_kind kind, struct kap_str body)
     log_end_entry(d);
 }
 
-/* ---- what an entry changes ---- */
+/* --- Encoding and applying entries --- */
 
 enum {
+    /* The flags of an encoded event, which mirror fields of struct kap_replog_event and struct event_report_problem.
+     * Kapacitor 0.3.0 also sets the value 64. */
     REPORTS_CHANGES = 1,
     IS_REPETITION = 2,
     IS_OF_BATCH = 4,
     IS_DECIDED = 8,
     IS_MUTED = 16,
     STAYS_DUE = 32
-}; /* Kapacitor 0.3.0 also sets 64. */
+};
 
 void put_latest(struct kap_buf *b, struct latest_event_state latest)
 {
@@ -267,6 +275,8 @@ size_t get_handlers(struct kap_replog *d, struct reader *r, const char **ret)
     return n;
 }
 
+/* Applies an accepted event on a follower: updates its source and the alert's state, makes it pending, and drops our
+ * own proposal of the same event. A repetition only adds deliveries. */
 static void apply_event(struct kap_replog *d, struct reader *r, uint64_t index)
 {
     struct kap_replog_event ev;
@@ -321,8 +331,9 @@ static void apply_delivered(struct kap_replog *d, struct reader *r, uint64_t ind
                              (enum kap_delivery_verdict)KAP_MIN(verdict, (uint64_t)KAP_DELIVERY_DROPPED), wall_ns);
 }
 
-/* The next leader may get the entry later than this member. It would drop what this member sends it until then, and writes, commands and
- * responses are sent to each leader only once. So the entry goes ahead of them. */
+/* Forwards the entry of a leadership transfer to the next leader, which may get the original later than this member.
+ * Until then it would drop our writes, commands and responses, which are sent to each leader only once. The forwarded
+ * entry arrives ahead of them. */
 static void forward_leader_transfer(struct kap_replog *d, uint64_t next_leader, struct kap_str entry)
 {
     struct peer *to = peer_by_process(d, next_leader);
@@ -353,6 +364,7 @@ static void apply_view(struct kap_replog *d, struct reader *r, uint64_t index, s
     view_set(d, number, members, (size_t)n, index);
 }
 
+/* Applies a state that has changed without an event. The alert stays muted if its latest event is still the same. */
 static void apply_state(struct kap_replog *d, struct reader *r, uint64_t index)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
@@ -393,13 +405,15 @@ void log_drop_topic(struct kap_replog *d, struct kap_str topic, uint64_t index, 
     d->io.store(d->io.ctx, &op);
 }
 
+/* Appends a received entry to our log and applies it. After a gap this member has to join again. */
 static void apply_entry(struct kap_replog *d, struct kap_str bytes)
 {
     struct reader r = { .in = bytes };
     const uint64_t index = get_number(&r);
     const struct kap_str kind = get_bytes(&r, 1);
     if (r.bad || index <= d->log.last)
-        return; /* known: a member that claims the lead receives the same entries from several others */
+        /* The entry is a duplicate. A member that claims the lead receives the same entries from several others. */
+        return;
     if (index != d->log.last + 1) {
         view_abandon(d, "log entries are missing");
         return;
@@ -441,7 +455,7 @@ void log_on_leader_transfer(struct kap_replog *d, struct reader *r)
         apply_entry(d, r->in);
 }
 
-/* ---- life ---- */
+/* --- Cleanup --- */
 
 void log_done(struct kap_replog *d)
 {

@@ -1,11 +1,17 @@
+/* Implements output_id.h, which explains output IDs, sources and their records. The first half numbers the events of
+ * this member's replica, and the second compares an event with the latest accepted one of its source. */
 #include "protocol/replicated_log/output_id.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 
-#define MAX_AHEAD_NS (10 * KAP_MINUTE) /* more than the usual difference between clocks */
+/* A data time further in the future than this comes from a wrong clock. It is more than the usual difference between
+ * clocks. */
+#define MAX_AHEAD_NS (10 * KAP_MINUTE)
 
-#define LATE_NTH_BASE (1U << 20) /* more than the events of one data time */
+/* Base of the numbers of events whose data time has gone back. It is more than the number of events with one data
+ * time. */
+#define LATE_NTH_BASE (1U << 20)
 
 static int compare_ids(struct output_id a, struct output_id b)
 {
@@ -19,9 +25,11 @@ bool output_is_before(struct output_id a, struct output_id b)
     return compare_ids(a, b) < 0;
 }
 
-/* ---- the replica of this member ----
- * The ID is not part of a task's state. A replica that has taken a state has the IDs of the others from the first event on
- * whose data time is the highest one. That is usually its first event. */
+/* --- Numbering the events of this member's replica ---
+ *
+ * The counter is not part of a task's state. A replica that has started from a transferred state therefore gets the
+ * same IDs as the others only from its first event with a new highest data time, which is usually its very first.
+ * Before that its IDs may be too low, and record_resume_id() raises them for events that are certainly new. */
 
 struct output_id record_next_id(const struct source_record *r, struct output_counter *counter,
                                 const struct kap_replog_event *ev)
@@ -41,30 +49,35 @@ struct output_id record_next_id(const struct source_record *r, struct output_cou
     return counter->last_id;
 }
 
+/* Returns whether the event was caused by a later input entry of the log than the latest accepted event. */
 static bool is_of_later_entry(const struct source_record *r, const struct kap_replog_event *ev)
 {
     return ev->is_of_entry && r->raised_ns && ev->raised_ns > r->raised_ns;
 }
 
-/* Whether the event comes after the latest accepted one. */
+/* Returns whether the event comes after the latest accepted one, judging by its batch, its predecessor and its time.
+ * Weak evidence is enough if the record `is_idle`, as a replica that only lags would have caught up by then. */
 static bool is_after_record(const struct source_record *r, const struct kap_replog_event *ev, bool is_idle)
 {
     if (r->is_of_batch && ev->batch_ns && ev->batch_ns != r->message_ns)
         return ev->batch_ns > r->message_ns;
     if (!ev->after_ns || ev->after_ns != r->message_ns || ev->previous != r->level)
         return is_of_later_entry(r, ev) ? ev->time_ns >= r->message_ns : is_idle && ev->time_ns > r->message_ns;
-    /* Its previous event looks like the latest accepted one. Of several events with one time, it may be an earlier one. */
+    /* The event's predecessor looks like the latest accepted event. But if several events share that time, it may be an
+     * earlier one. */
     return ev->time_ns != ev->after_ns || is_of_later_entry(r, ev) || (r->newest_id.n == 1 && is_idle);
 }
 
-/* The recovery of a batch has the time at which the next batch begins. */
+/* Returns whether the event changes the level of the latest accepted event, at the same data time. This happens because
+ * the recovery of a batch has the time at which the next batch begins. */
 static bool changes_at_the_same_time(const struct source_record *r, const struct kap_replog_event *ev)
 {
     return r->newest_id.n == 1 && ev->time_ns == r->newest_id.time_ns && ev->previous == r->level &&
            ev->level != r->level;
 }
 
-/* A wrong clock has dated an earlier event, so no data would reach the highest time again. */
+/* Returns whether a wrong clock has dated an earlier event far into the future, while this one has a plausible time. No
+ * data would reach the highest time again, so all events would count as old. */
 static bool is_record_in_future(const struct source_record *r, const struct kap_replog_event *ev, int64_t wall_ns)
 {
     const int64_t ahead_ns = wall_ns + MAX_AHEAD_NS;
@@ -75,7 +88,8 @@ static bool is_record_in_future(const struct source_record *r, const struct kap_
 struct output_id record_resume_id(const struct source_record *r, struct output_counter *counter,
                                   const struct kap_replog_event *ev, const struct record_context *context)
 {
-    /* A log has each point once, but two logs may have the same one. */
+    /* A later entry has new points, as one log has each point once. But the logs of two sides of a partition may have
+     * the same one. */
     const bool has_new_point = is_of_later_entry(r, ev) && !context->is_of_former_log;
     if (context->is_single || has_new_point || changes_at_the_same_time(r, ev) ||
         (counter->state == COUNTER_UNSURE && is_after_record(r, ev, context->is_idle)) ||
@@ -86,7 +100,7 @@ struct output_id record_resume_id(const struct source_record *r, struct output_c
     return counter->last_id;
 }
 
-/* ---- the log ---- */
+/* --- Comparing events with the accepted ones --- */
 
 bool record_has_event(const struct source_record *r, const struct event_report *report)
 {

@@ -1,4 +1,10 @@
-/* Accepted events that are not delivered to all their handlers yet, and the chains of their event IDs. */
+/* The pending events of the replicated log: those that the leader has accepted, and whose *deliveries* (one for each
+ * handler) have not all ended. Every member keeps them, so that it can take over from the leader.
+ *
+ * The *alert queue* of a topic and event ID has a queue of deliveries for each handler, and notes when the alert's
+ * state last changed. This file also decides when events, states and the progress of the log are passed to the driver
+ * for writing to disk. Events are stored after a short delay, so that most are delivered first and never written.
+ * impl.h describes the structs and the non-static functions. */
 #include "protocol/replicated_log/impl.h"
 
 #include "base/small_alloc.h"
@@ -21,6 +27,7 @@ struct pending_delivery *delivery_find(const struct kap_replog *d, struct kap_re
     return NULL;
 }
 
+/* Returns the delivery queue of an interned handler, or NULL. `all` may be NULL. */
 static struct delivery_queue *find_queue(struct delivery_queues *all, const char *handler)
 {
     for (size_t i = 0; all && i < all->n; i++)
@@ -29,6 +36,8 @@ static struct delivery_queue *find_queue(struct delivery_queues *all, const char
     return NULL;
 }
 
+/* Adds an empty delivery queue for a handler. The array is reallocated, so the tail pointers of empty queues, which
+ * point into it, are set again. */
 static struct delivery_queue *add_queue(struct alert_queue *aq, const char *handler)
 {
     const struct delivery_queues *old = aq->queues;
@@ -85,6 +94,7 @@ struct pending_event *pending_new(struct kap_replog *d, struct alert_queue *aq, 
     return NULL;
 }
 
+/* Returns the size of the one allocation that holds an event, its deliveries and its encoding. */
 static size_t event_size(size_t nhandlers, struct kap_str encoded)
 {
     return sizeof(struct pending_event) + nhandlers * sizeof(struct pending_delivery) + encoded.n;
@@ -196,7 +206,8 @@ void pending_drop(struct kap_replog *d, struct pending_event *e)
     pending_free(d, e);
 }
 
-/* The leader has the same states, and stores them sooner. */
+/* Returns the delay before changed states are stored. It is longer on a follower, as the leader has the same states and
+ * stores them sooner. */
 static int64_t save_every_ns(const struct kap_replog *d)
 {
     return d->view.role == ROLE_FOLLOWER ? STORE_SHARED_AFTER_NS : SAVE_EVERY_NS;
@@ -228,7 +239,8 @@ void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const c
                                            (e->alert_queue->was_sent_before_view ||
                                             e->alert_queue->delivered_index < view_from);
     e->alert_queue->delivered_index = index;
-    /* After a restart only the index of the state shows that this view has delivered an event of an earlier one. */
+    /* This side of a partition has delivered an event from an earlier view. Raise the index of the state, because after
+     * a restart only that shows the other side that a delivery was made here. */
     if (d->view.role == ROLE_LEADER && e->alert_queue->index < view_from && !e->alert_queue->was_sent_before_view &&
         view_has_missing_peers(d)) {
         e->alert_queue->index = index;
@@ -239,7 +251,7 @@ void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const c
         d->io.delivery_ended(d->io.ctx, &e->ev, kap_str(handler), verdict, wall_ns);
         alert_queue_mark_dirty(d, e->alert_queue);
     }
-    if (!e->ev.is_repetition) /* else it is the same event as before */
+    if (!e->ev.is_repetition) /* A repetition has a key of its own, but stands for the same event as before. */
         e->alert_queue->delivered_key = (uint32_t)e->ev.key.lo;
     struct kap_replog_store op = {
         .kind = KAP_REPLOG_STORE_DROP, .key = e->ev.key, .handler = kap_str(handler), .is_marked = e->ndeliveries > 1
@@ -252,7 +264,7 @@ void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const c
         pending_free(d, e);
 }
 
-/* ---- event IDs ---- */
+/* --- Alert queues --- */
 
 static uint64_t hash_alert(struct kap_str topic, struct kap_str id)
 {
@@ -325,8 +337,10 @@ void alert_queue_mark_dirty(struct kap_replog *d, struct alert_queue *aq)
     schedule_save(d);
 }
 
-/* ---- the disk ---- */
+/* --- Writing to disk --- */
 
+/* Passes an event to the driver for storing, with its remaining handlers. kap_replog_load_event() reads the
+ * metadata. */
 static void store_event(struct kap_replog *d, struct pending_event *e)
 {
     KAP_AUTO_BUF struct kap_buf meta = { 0 };
@@ -352,10 +366,11 @@ static void store_event(struct kap_replog *d, struct pending_event *e)
     kap_free(handlers);
 }
 
-enum { DIRTY_KEPT = 1024 }; /* the array keeps room for this many */
+/* The array of dirty alerts is freed when it is empty and has a larger capacity than this. */
+enum { DIRTY_KEPT = 1024 };
 
-/* The last log entry up to which the disk has all events that are not delivered. After a start, other members send the
- * events that follow it. */
+/* Returns the last log entry up to which the disk has all undelivered events. After a restart, the other members send
+ * the events that follow it. */
 static uint64_t stored_until(const struct kap_replog *d)
 {
     const uint64_t last = d->pending.unstored ? KAP_MIN(d->log.last, d->pending.unstored->index - 1) : d->log.last;
@@ -373,13 +388,15 @@ void store_progress(struct kap_replog *d)
     d->io.store(d->io.ctx, &op);
 }
 
-/* After a restart an alert node raises no event that the stored state of its ID contains. So a state waits until its
- * events are delivered or stored. */
+/* Returns whether the alert may have pending events that are not on disk. Its state must not be stored before them:
+ * after a restart, an alert node does not raise an event again that the stored state contains, so the event would be
+ * lost. */
 static bool has_unstored_events(const struct kap_replog *d, const struct alert_queue *aq)
 {
     return aq->queues && d->pending.unstored && aq->index >= d->pending.unstored->index;
 }
 
+/* Stores the dirty states that need not wait for their events, and then the progress of the log. */
 static void store_states(struct kap_replog *d)
 {
     size_t nwaiting = 0;
@@ -424,6 +441,7 @@ void kap_replog_save(struct kap_replog *d)
     store_states(d);
 }
 
+/* Returns when an event is due to be stored, which is later if another member has it too. */
 static int64_t store_at(const struct kap_replog *d, const struct pending_event *e)
 {
     const bool is_shared = d->view.role == ROLE_FOLLOWER ||
@@ -453,7 +471,7 @@ int64_t store_deadline(const struct kap_replog *d)
     return KAP_MIN(d->pending.save_at, d->pending.unstored ? store_at(d, d->pending.unstored) : INT64_MAX);
 }
 
-/* ---- life ---- */
+/* --- Setup and cleanup --- */
 
 void pending_init(struct kap_replog *d)
 {

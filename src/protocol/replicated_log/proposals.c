@@ -1,9 +1,17 @@
-/* Events of this member's replicas that are not accepted yet. Either the log shows that they are old, or they are
- * offered to the leader. */
+/* Proposals: alert events that a replica on this member has raised, and that the leader has not accepted into the
+ * replicated log.
+ *
+ * The replicas on other members raise the same events, so a follower waits a moment. Usually the log then gets the
+ * event from another replica, and the proposal is dropped. Otherwise the follower *offers* it to the leader. The leader
+ * accepts its own events at once. Each proposal is in two lists in the order of raising: that of its *source* (one
+ * series with one event ID, see output_id.h) and that of all proposals. impl.h describes the non-static functions. */
 #include "protocol/replicated_log/impl.h"
 
-#define LEADER_LAGS_NS (300 * KAP_MS) /* A leader that has reported a source's previous event has a replica. */
+/* Wait before an offer if the leader's own replica supplied the source's previous event. That replica probably only
+ * lags. */
+#define LEADER_LAGS_NS (300 * KAP_MS)
 
+/* Whose replica supplied the latest accepted event of a source: another follower's, the leader's or ours. */
 enum reporter { BY_ANOTHER, BY_LEADER, BY_THIS_MEMBER };
 
 void proposal_free(struct kap_replog *d, struct proposal *p)
@@ -30,8 +38,9 @@ void proposal_free(struct kap_replog *d, struct proposal *p)
     kap_free_list_give(&d->proposals.free_list, p, sizeof *p);
 }
 
-/* The replica that has reported the previous event of the source is likely to report this one too. Waiting for it only saves
- * messages. */
+/* Returns whether it is time to offer a proposal. The replica that supplied the source's previous event is likely to
+ * supply this one too, so the wait depends on which that was. Waiting only saves messages, and is not needed for
+ * correctness. */
 static bool is_offer_due(const struct kap_replog *d, const struct proposal *p)
 {
     const enum reporter reporter = p->source->counter.reporter;
@@ -40,7 +49,8 @@ static bool is_offer_due(const struct kap_replog *d, const struct proposal *p)
     if (d->view.is_leaving || reporter == BY_THIS_MEMBER)
         return true;
     const int64_t wait_ns = KAP_MIN(reporter == BY_LEADER ? LEADER_LAGS_NS : OFFER_AFTER_NS, d->config.delay_ns);
-    /* A replica that keeps raising earlier events is only behind. Offers would give its member even more work. */
+    /* Another replica that keeps supplying earlier events is only lagging. Offers would give its member even more
+     * work. */
     if (d->now - d->proposals.matched_at < wait_ns && d->proposals.matched_submitted_at < p->submitted_at + wait_ns)
         return false;
     return d->now - p->submitted_at >= wait_ns;
@@ -62,7 +72,8 @@ static void send_offer(struct kap_replog *d, struct proposal *p)
     d->stats.offered++;
 }
 
-/* Events are offered in the order in which they were raised, as several sources may share an event ID. */
+/* Offers the unsent proposals up to `last`, or all if it is NULL. They go in the order in which they were raised,
+ * because several sources may share an event ID. Derived events are skipped, as the leader makes them itself. */
 static void offer_through(struct kap_replog *d, const struct proposal *last)
 {
     for (struct proposal *p; (p = d->proposals.unsent) && view_leader(d);) {
@@ -84,14 +95,16 @@ static void accept_proposal(struct kap_replog *d, struct proposal *p)
     lead_accept(d, s, &ev, &report, 0, 0);
 }
 
-/* While an earlier event is undecided, only the ID shows whether this one is old. */
+/* Returns whether the log already has the event or a later one. The level counts only for a source's first proposal:
+ * while an earlier event is undecided, only the output ID can show that. */
 static bool is_old(const struct kap_replog *d, const struct proposal *p)
 {
     const struct source *s = p->source;
     return p == s->first ? source_is_event_old(d, s, &p->ev, &p->report) : record_has_event(&s->record, &p->report);
 }
 
-/* False: it stays. */
+/* Drops a proposal that is old or retracted, accepts it if this member leads, or offers it if it is due. Returns true
+ * if the proposal was freed, and false if it stays. */
 static bool resolve_proposal(struct kap_replog *d, struct proposal *p)
 {
     if (is_old(d, p) || retraction_covers_proposal(d, &p->ev)) {

@@ -1,7 +1,16 @@
+/* Forwards messages of the replicated log through a third member, when two members do not reach each other or their
+ * connection stalls. One broken connection then does not split the cluster.
+ *
+ * Each header lists the members that its sender reaches directly, and the relay is chosen from these lists. A relayed
+ * message is MESSAGE_RELAYED, the IDs of the recipient and the sender, and the original message. It takes one extra hop
+ * at most. The direct path is used as well, and link.c drops the duplicate. impl.h describes the non-static
+ * functions. */
 #include "protocol/replicated_log/impl.h"
 
-#define REACHABLE_NS (1500 * KAP_MS) /* since the last message that came directly */
-#define STALLED_NS KAP_S             /* a connection that lost packets will probably lose more */
+/* A peer counts as directly reachable for this long after its last direct message. */
+#define REACHABLE_NS (1500 * KAP_MS)
+/* Messages are relayed for this long after a stall, as a connection that has lost packets will probably lose more. */
+#define STALLED_NS KAP_S
 
 static bool is_reachable(const struct kap_replog *d, const struct peer *p)
 {
@@ -18,7 +27,8 @@ static size_t peer_slot(const struct kap_replog *d, const struct peer *p)
     return (size_t)(p - d->peers);
 }
 
-/* A member that both sides hear; NULL: there is none, or none is needed. */
+/* Returns a peer that we reach directly and that reaches `to`. Returns NULL if there is none, or the direct connection
+ * works. */
 static struct peer *find_relay(struct kap_replog *d, const struct peer *to)
 {
     if ((is_reachable(d, to) && !is_stalled(d, to)) || !has_rule(d, KAP_REPLOG_RELAY))
@@ -35,7 +45,7 @@ void relay_send(struct kap_replog *d, struct peer *to, struct kap_str bytes, boo
 {
     const struct peer *via = find_relay(d, to);
     if (!was_sent)
-        /* also if it was not heard, to find out whether it can be reached */
+        /* Send directly even if the peer seems unreachable, to find out when it can be reached again. */
         d->io.send(d->io.ctx, kap_str(to->id), bytes);
     if (!via)
         return;
@@ -63,14 +73,16 @@ void relay_receive(struct kap_replog *d, struct kap_str bytes)
     if (is_ours) {
         const uint64_t clock = p->contact.clock;
         link_receive(d, p, r.in, false);
-        /* The answer uses both paths too if this one was the faster. Otherwise both members would go on doing so forever. */
+        /* If this copy arrived before the direct one, our responses use both paths too. If they did so after every
+         * relayed message, the two members would keep each other relaying forever. */
         if (p->contact.clock != clock)
             relay_note_stall(d, p);
     } else if (is_reachable(d, p))
         d->io.send(d->io.ctx, to, bytes);
 }
 
-/* It names members and not their processes: after a restart, two members that do not reach each other do not know these. */
+/* The list has hashes of member IDs, and not the random numbers that identify a member's current run. After a restart,
+ * two members that do not reach each other do not know those numbers. */
 void relay_put_reached(const struct kap_replog *d, struct kap_buf *b)
 {
     size_t n = 0;

@@ -1,6 +1,12 @@
+/* The entry points of the replicated log, which replog.h explains. Most begin with replog_enter(), which reads the
+ * clock, and pass the work on to another file of this folder. This file also keeps the list of peers (the other
+ * members), dispatches the parts of received messages, runs the tick, computes the lease, and restores the state from
+ * disk. impl.h defines the terms and the state. */
 #include "protocol/replicated_log/impl.h"
 
-#define PASSIVE_NS KAP_S /* in which a member that is back hears of another view */
+/* How long a member stays passive after a suspension or a network cut. Messages of another view arrive within this
+ * time. */
+#define PASSIVE_NS KAP_S
 
 void replog_send_notice(struct kap_replog *d, enum kap_replog_notice_kind kind, struct kap_str member, const char *text)
 {
@@ -24,19 +30,21 @@ const char *intern_handler(struct kap_replog *d, struct kap_str name)
 void replog_enter(struct kap_replog *d)
 {
     d->now = kap_clock_mono(d->config.clock);
-    /* After a suspension the others may have continued without this member. The writes and commands that have waited in its
-     * sockets would then raise events from an old state. */
+    /* A long gap between ticks means that this process was suspended, and the others may have continued without it. The
+     * writes and commands that have waited in its sockets would then raise events from an old state, so it stays
+     * passive for a moment. */
     if (d->view.n > 1 && d->ticked_at && d->now - d->ticked_at > KAP_TAKEOVER_NS - KAP_S)
         d->passive_until = d->now + PASSIVE_NS;
 }
 
+/* Starts the deliveries that the latest events, results and acknowledgements allow. */
 static void commit_events(struct kap_replog *d)
 {
     d->is_tick_due = false;
     lead_commit(d);
 }
 
-/* ---- messages ---- */
+/* --- Messages --- */
 
 void replog_dispatch_part(struct kap_replog *d, struct peer *from, enum part part, struct kap_str bytes)
 {
@@ -48,7 +56,8 @@ void replog_dispatch_part(struct kap_replog *d, struct peer *from, enum part par
     case PART_OFFER_REJECTED: {
         const uint64_t serial = get_number(&r);
         const struct kap_replog_key source = get_key(&r);
-        /* From a former leader the answer means nothing: its log with the event was not received here. */
+        /* Ignore a rejection by a former leader. The entry with which it had accepted the equal event may never have
+         * reached us. */
         if (d->view.role == ROLE_FOLLOWER && d->view.leader == from->contact.process && !r.bad)
             proposals_remove_offered(d, source_get(d, source), serial);
         break;
@@ -92,8 +101,9 @@ void kap_replog_receive(struct kap_replog *d, struct kap_str member, struct kap_
     commit_events(d);
 }
 
-/* ---- events ---- */
+/* --- Events and alert states --- */
 
+/* Numbers a new event of this member, and returns the facts by which the leader decides whether it is a duplicate. */
 static struct event_report number_event(struct kap_replog *d, struct source *s, struct kap_replog_event *ev)
 {
     const struct event_report report = source_make_report(d, s, ev);
@@ -126,7 +136,8 @@ void replog_enter_with_work(struct kap_replog *d)
     d->is_tick_due = true;
 }
 
-/* Begins an input that only a leader takes. */
+/* Begins an entry point that only a leader handles. Returns false on other members, and then releases `decoded` unless
+ * it is NULL. */
 static bool enter_as_leader(struct kap_replog *d, void *decoded)
 {
     replog_enter_with_work(d);
@@ -161,7 +172,7 @@ void kap_replog_state_changed(struct kap_replog *d, struct kap_str topic, struct
     lead_log_state(d, aq, alert_queue_latest_at(aq, time_ns));
 }
 
-/* A leader that hands over leaves the states to its successor. */
+/* A leader that is transferring the lead leaves the states to its successor. */
 bool kap_replog_may_decide(const struct kap_replog *d)
 {
     return d->view.role == ROLE_LEADER && !(d->view.is_leaving && d->view.n > 1) && !join_is_receiving(d) &&
@@ -222,8 +233,9 @@ void kap_replog_drop_topic(struct kap_replog *d, struct kap_str topic)
     log_drop_topic(d, topic, d->log.last, true);
 }
 
-/* ---- members ---- */
+/* --- The list of members --- */
 
+/* Returns an unused slot in `peers`, or else reclaims that of a former member. Returns NULL if all are in use. */
 static struct peer *find_free_slot(struct kap_replog *d)
 {
     if (d->npeers < KAP_COUNT(d->peers))
@@ -238,6 +250,7 @@ static struct peer *find_free_slot(struct kap_replog *d)
     return NULL;
 }
 
+/* Marks a member as listed, and creates its peer if necessary. Returns NULL if there is no slot for it. */
 static struct peer *list_peer(struct kap_replog *d, struct kap_str id)
 {
     struct peer *p = peer_by_id(d, id);
@@ -271,7 +284,9 @@ void kap_replog_set_members(struct kap_replog *d, const struct kap_member_life *
         is_still_listed[p - d->peers] = true;
         d->nlisted++;
         kap_failure_report_update(&p->failure, &members[i], d->now);
-        /* New definitions, such as the end of a silence, may arrive before the first message of the other view. */
+        /* The connection to a missing member is back, so stay passive until its view is known. New definitions, such as
+         * the end of a silence, may arrive before the first message of that view, and the driver would act on outdated
+         * states. */
         if (members[i].linked && !p->is_connected && view_is_peer_missing(d, p) && view_is_cut_off(d) &&
             p->contact.process)
             d->passive_until = d->now + PASSIVE_NS;
@@ -316,9 +331,10 @@ void kap_replog_detach(struct kap_replog *d)
         proposal_free(d, d->proposals.first);
 }
 
-/* ---- time ---- */
+/* --- Ticks, the lease and statistics --- */
 
-/* All members have answered as its followers since it began to listen, so there is no other view. */
+/* Returns whether all members have responded as our followers since this member became passive. There is no other view
+ * then. */
 static bool have_all_responded(const struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers; i++)
@@ -327,7 +343,8 @@ static bool have_all_responded(const struct kap_replog *d)
     return d->view.role == ROLE_LEADER;
 }
 
-/* After a burst the spare events are spread over the heap, and each keeps a page in memory. */
+/* Empties the free lists of events once a second. After a burst their items are spread over the heap, and each keeps a
+ * page in memory. */
 static void trim_free_lists(struct kap_replog *d)
 {
     if (d->now < d->trim_free_lists_at)
@@ -379,10 +396,13 @@ int64_t kap_replog_deadline(const struct kap_replog *d)
     return at;
 }
 
+/* Returns until when this member may send events. On the leader that is the earliest time at which a follower could
+ * take over. Returns 0 if it may send none. */
 static int64_t lease_end(const struct kap_replog *d)
 {
     int64_t until = INT64_MAX;
-    if (d->view.role == ROLE_FOLLOWER) /* for deliveries that the leader asks this member for */
+    /* A follower needs a lease for the deliveries that the leader delegates to it. */
+    if (d->view.role == ROLE_FOLLOWER)
         for (size_t i = 0; i < d->npeers; i++)
             if (d->peers[i].contact.process == d->view.leader)
                 return d->peers[i].contact.echoed_at + KAP_LEASE_NS;
@@ -426,7 +446,7 @@ struct kap_replog_stats kap_replog_stats(const struct kap_replog *d)
     return s;
 }
 
-/* ---- life ---- */
+/* --- Creation, cleanup and loading from disk --- */
 
 struct kap_replog *kap_replog_new(const struct kap_replog_config *config, const struct kap_replog_io *io)
 {
@@ -495,7 +515,8 @@ void kap_replog_load_position(struct kap_replog *d, struct kap_str blob)
     const size_t n = get_terms(&r, terms);
     if (r.bad)
         return;
-    const bool incomplete = r.in.n > 0 && get_number(&r) > 0; /* Kapacitor 0.1.0 stores neither this nor the time */
+    /* Kapacitor 0.1.0 stored neither this flag nor the time that follows it. */
+    const bool incomplete = r.in.n > 0 && get_number(&r) > 0;
     log_note_stop(d, r.in.n > 0 ? get_signed(&r) : 0);
     log_restart_at(d, last);
     log_set_terms(d, terms, n, incomplete);
@@ -503,9 +524,11 @@ void kap_replog_load_position(struct kap_replog *d, struct kap_str blob)
     view_restore(d, n ? terms[n - 1].number : 0);
 }
 
-/* Data that members received while others were down are sent to those again after a restart. If all members were
- * restarted, only the disk shows that these events are old. Events after the stored position may be lost, and are
- * accepted again. */
+/* Restores the record of a source, which says what its latest accepted event is, from the stored state of its alert.
+ *
+ * After a restart, a member is sent the points again that others received while it was down. If all members were
+ * restarted, only the disk shows that the resulting events are old. Events after the stored end of the log may have
+ * been lost, so they get no record, and are accepted again. */
 static void restore_record(struct kap_replog *d, const struct kap_replog_event *latest, uint64_t index)
 {
     if (latest->is_derived || d->log.nterms == 0 || index == 0 || index > d->log.last)
@@ -526,7 +549,7 @@ void kap_replog_load_state(struct kap_replog *d, const struct kap_replog_event *
     restore_record(d, latest, index);
     log_note_restart(d);
     d->io.state_set(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob);
-    aq->index = d->log.nterms ? KAP_MIN(index, d->log.last + 1) : 0; /* earlier formats have no positions in a log */
+    aq->index = d->log.nterms ? KAP_MIN(index, d->log.last + 1) : 0; /* Data of earlier formats have no log indexes. */
     aq->time_ns = latest->time_ns;
     aq->output_id = (struct output_id){ latest->time_ns, 1 };
 }
@@ -559,8 +582,9 @@ void kap_replog_load_event(struct kap_replog *d, const struct kap_replog_event *
         pending_mark_stored(d, e);
 }
 
-/* An event may be on the disk without the state that it led to. An alert node would then raise it again. The record follows
- * the state: with the level before this event, the next one would count as no change. */
+/* An event may be on disk without the state that it led to, and an alert node would then raise it again. So the state
+ * is made from the event. The source's record is updated too: with the level from before this event, the next one would
+ * count as no change. */
 void kap_replog_finish_loading(struct kap_replog *d)
 {
     for (const struct pending_event *e = d->pending.oldest; e && d->config.persist_states && d->io.state_from_event;

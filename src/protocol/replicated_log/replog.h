@@ -1,19 +1,23 @@
-/* Delivery of alert events in a cluster: each event reaches its handlers once, in order, also while members fail. A
- * sans-I/O state machine.
+/* The replicated log, by which a cluster delivers each alert event to its handlers once and in order, even while
+ * members fail. The log also carries the input of the tasks (input.h) and their requests to external systems (calls.h).
  *
- * Members that reach each other share a view: a numbered list, the longest-running member first. The first one
- * leads. It alone accepts events, writes them into a log that all members apply, and has them delivered. An event
- * that a replica of a task raises on another member is a proposal. It is dropped when the log has it; if the log
- * does not get it in time, it is offered to the leader. A delivery starts when the members have the log up to its
- * event, so a new leader knows what was delivered. There is no quorum: a member that is alone continues, and brings its points when it joins the others again.
- * The log also has the input of the tasks (input.h), and their calls to external systems (calls.h).
+ * The members that reach each other share a *view*: a numbered list in the order of joining. Its first member is the
+ * *leader*. Only the leader *accepts* events. It appends them to the log, which the *followers* apply, and starts a
+ * *delivery* for each handler. An event is *pending* until its deliveries have ended. They start only when the members
+ * have the event's entry, so a new leader knows what was delivered.
  *
- * Inputs: kap_replog_submit (from a task of this member), _command, _message, _outcome, _members, _tick. Outputs are calls
- * of struct kap_replog_io while an input is handled; they must not call inputs. Messages are sent by _tick, which
- * is due at once when there are some, so that many events share a message.
- * Time: mono_ns of the injected clock. Ownership: arguments are copied, except forms; what callbacks get is
- * borrowed until they return. Threads: one at a time. Failure: a message that cannot be read is counted and
- * dropped. */
+ * Each replica of a task raises the same events. On a follower an event is a *proposal*: it is dropped when the log
+ * gets it from another replica, and offered to the leader if that does not happen in time. There is no quorum. A member
+ * that is cut off continues alone, and resubmits its points when it joins the others again.
+ *
+ * This is a state machine without I/O. Its *driver* (src/cluster/alerts, or a simulator in tests) passes in events,
+ * messages and results, and calls kap_replog_tick() when kap_replog_deadline() is reached. Output leaves through the
+ * callbacks of struct kap_replog_io, which must not pass new input back in. Messages are sent by the tick, so that many
+ * events share one. The driver owns the *state* of each alert (a topic and event ID), which is opaque here.
+ *
+ * Time: deadlines and leases are nanoseconds of the configured monotonic clock. Ownership: arguments are copied, except
+ * decoded events, and callbacks borrow their arguments until they return. Threads: one at a time, which in the server
+ * is the control loop. Errors: a message that cannot be read is counted and dropped. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_REPLOG_H
 #define KAP_PROTOCOL_REPLICATED_LOG_REPLOG_H
 
@@ -25,72 +29,111 @@
 
 struct kap_replog;
 
-enum { KAP_REPLOG_ID = 64 /* bytes of a member's ID, with its terminating zero */ };
+enum { KAP_REPLOG_ID = 64 /* Size of a member ID with its terminating zero. */ };
 
+/* A 128-bit hash that identifies an event or a source of events. */
 struct kap_replog_key {
     uint64_t hi, lo;
 };
-/* The driver may end the alert of a source without a replica. The source of that event has this bit of `lo` inverted. */
+/* The driver may raise a recovery on behalf of a source, without a replica. The `source` of that event is the key of
+ * the real source with this bit of `lo` inverted. */
 enum { KAP_REPLOG_END_OF = 1 };
 
-/* An event as a replica of a task raises it. */
+/* An alert event. The driver fills in the fields up to `note` when a replica of a task raises it. */
 struct kap_replog_event {
-    /* What raised it: a series of data, in one run of an alert node, with one event ID. */
+    /* Identifies what raised the event: one series of data with one event ID, in one run of an alert node. */
     struct kap_replog_key source;
     struct kap_str topic, id;
-    int64_t time_ns; /* of the data */
-    int64_t batch_ns,
-        after_ns; /* the times of its batch, and of the source's previous event; 0: it has none, or it is not known */
-    int64_t raised_ns; /* by the cluster's clock */
-    bool is_of_entry;  /* that is the time of the input's entry, and so equal on all replicas */
+    /* Time of the data. */
+    int64_t time_ns;
+    /* The time of the event's batch, and of the source's previous event. Each is 0 if there is none or it is not
+     * known. */
+    int64_t batch_ns, after_ns;
+    /* When the event was raised, by the clock that the cluster shares. */
+    int64_t raised_ns;
+    /* `raised_ns` is the time of an input entry of the log, and so is equal on all replicas. */
+    bool is_of_entry;
+    /* The new level and the previous one. The level 0 is OK. */
     int32_t level, previous;
-    uint16_t replica; /* changes when the task starts again on this member */
-    bool is_single;   /* no other member raises it */
-    /* The level depends on this source alone, and each change of it raises an event. Replicas may see the same
-     * change at different data times. */
+    /* Changes when the task starts again on this member. */
+    uint16_t replica;
+    /* No other member raises this event. */
+    bool is_single;
+    /* The level depends on this source alone, and each change of it raises an event. So a change to the level that the
+     * source already has is a duplicate, even if the replicas saw it at different data times. */
     bool reports_changes;
-    bool is_derived;    /* made of accepted events, not of data: every member makes it, and the leader's is enough */
-    bool is_repetition; /* a repetition, as older events may have arrived after it: for handlers only */
-    bool stays_due; /* of a repetition: if a merge drops it, the driver repeats it, and no other handler is concerned */
-    void *decoded;  /* the driver's, which frees it with release(); NULL: there is only the blob */
-    /* Bytes for the driver. Of a submitted event they reach accept() on the leader, and must live as long as the form. On
-     * followers they are those of kap_replog_note_buffer(). */
+    /* The event is made from accepted events and not from data. Every member makes it, so the leader's copy is enough
+     * and followers do not offer theirs. */
+    bool is_derived;
+    /* The event only goes to handlers and does not change the state, as when the latest event is sent again because
+     * older ones may have arrived after it. */
+    bool is_repetition;
+    /* For a repetition: if it is dropped when two views merge, the driver sends it again by itself, and no other
+     * handler is concerned. */
+    bool stays_due;
+    /* The driver's object for the event, which its callback `release` frees. It is NULL if there is only `encoded`. */
+    void *decoded;
+    /* Opaque bytes for the driver. Those of a submitted event reach the callback `accept` on the leader, and must live
+     * as long as `decoded`. On followers they are what the leader wrote to kap_replog_note_buffer(). */
     struct kap_str note;
-    /* Set on followers: the leader has decided whether a silence holds the event back. */
+    /* `is_decided` is set on followers: the leader has decided whether a silence mutes the event, and `is_muted` is the
+     * result. */
     bool is_decided, is_muted;
-    /* Set when it is accepted: */
+    /* The fields from here to `encoded` are set when the event is accepted. `key` identifies the event on all
+     * members. */
     struct kap_replog_key key;
-    uint32_t nth;   /* among otherwise equal events */
-    uint64_t index; /* its position in the log: later events have higher ones */
+    /* Distinguishes events with the same source, time and level. */
+    uint32_t nth;
+    /* Number of its log entry. Later events have higher ones. */
+    uint64_t index;
     struct kap_str encoded;
-    /* Set when it is delivered: */
-    int64_t accepted_ns; /* when it was accepted, by the clock */
-    unsigned failures;   /* attempts of this member */
+    /* The last two fields are set when the event is passed to the callback `deliver`. When it was accepted, by the
+     * monotonic clock. */
+    int64_t accepted_ns;
+    /* Number of this member's failed attempts to deliver it to the handler. */
+    unsigned failures;
 };
 
-/* accept() adds the handlers that are to get the event. */
+/* Collects the decision of the callback `accept`: the handlers that get the event. */
 struct kap_replog_handlers;
 void kap_replog_add_handler(struct kap_replog_handlers *to, struct kap_str handler);
-void kap_replog_mark_muted(struct kap_replog_handlers *to); /* a silence holds the event back */
-/* The buffer for what followers need to apply the leader's decision. NULL: this member follows, or no other reads the log. */
+void kap_replog_mark_muted(struct kap_replog_handlers *to); /* Notes that a silence mutes the event. */
+/* Returns a buffer for what the followers need to apply the leader's decision. Returns NULL if this member does not
+ * lead, or no other member reads the log. */
 struct kap_buf *kap_replog_note_buffer(struct kap_replog_handlers *to);
 
+/* The result of an attempt to deliver an event to a handler. */
 enum kap_delivery_verdict {
-    KAP_DELIVERY_SENT,    /* the endpoint accepted it */
-    KAP_DELIVERY_FAILED,  /* an attempt failed; the driver will make another one */
-    KAP_DELIVERY_GAVE_UP, /* it will never succeed */
-    KAP_DELIVERY_DROPPED, /* for ended() only: a newer event replaces it, or the other side of a partition has sent it */
-    KAP_DELIVERY_UNREACHED, /* as KAP_DELIVERY_FAILED, after a long wait for a connection */
+    /* The endpoint has accepted the event. */
+    KAP_DELIVERY_SENT,
+    /* The attempt has failed, and the driver will make another one. */
+    KAP_DELIVERY_FAILED,
+    /* The delivery will never succeed. */
+    KAP_DELIVERY_GAVE_UP,
+    /* Only for the callback `delivery_ended`: a newer event replaces this one, or the other side of a partition has
+     * sent it. */
+    KAP_DELIVERY_DROPPED,
+    /* Like KAP_DELIVERY_FAILED, but after a long wait for a connection. */
+    KAP_DELIVERY_UNREACHED,
 };
 
+/* The operations on the disk. Each comment names the fields of struct kap_replog_store that are set. */
 enum kap_replog_store_kind {
-    KAP_REPLOG_STORE_EVENT,    /* key, meta, blob, handlers whose deliveries have not ended */
-    KAP_REPLOG_STORE_DONE,     /* key, handler: this delivery has ended */
-    KAP_REPLOG_STORE_DROP,     /* key: all deliveries have ended */
-    KAP_REPLOG_STORE_STATE,    /* topic, id, index, blob */
-    KAP_REPLOG_STORE_TOPIC,    /* topic: its states are deleted */
-    KAP_REPLOG_STORE_POSITION, /* blob; written after all that was stored before */
+    /* Store a pending event: `key`, `meta`, `blob`, and the `handlers` whose deliveries have not ended. */
+    KAP_REPLOG_STORE_EVENT,
+    /* One delivery of an event has ended: `key`, `handler`. */
+    KAP_REPLOG_STORE_DONE,
+    /* Delete an event, as all its deliveries have ended: `key`, `is_marked`. */
+    KAP_REPLOG_STORE_DROP,
+    /* Store the state of an alert: `topic`, `id`, `index`, `blob`. */
+    KAP_REPLOG_STORE_STATE,
+    /* Delete the states of a topic: `topic`. */
+    KAP_REPLOG_STORE_TOPIC,
+    /* Store how far the log has got: `blob`. It must reach the disk after all earlier operations. */
+    KAP_REPLOG_STORE_POSITION,
 };
+
+/* An operation for the callback `store`. The kap_replog_load_*() functions take the data back at a start. */
 struct kap_replog_store {
     enum kap_replog_store_kind kind;
     struct kap_replog_key key;
@@ -98,248 +141,355 @@ struct kap_replog_store {
     const struct kap_str *handlers;
     size_t nhandlers;
     uint64_t index;
-    bool is_marked; /* DROP: some handlers were stored as DONE */
+    bool is_marked; /* Some deliveries of the event may have been stored with KAP_REPLOG_STORE_DONE. */
 };
 
 enum kap_replog_notice_kind {
-    KAP_REPLOG_LEADS,   /* this member leads from now on */
-    KAP_REPLOG_FOLLOWS, /* this member follows `member` */
+    /* This member has become the leader. */
+    KAP_REPLOG_LEADS,
+    /* This member has begun to follow `member`. */
+    KAP_REPLOG_FOLLOWS,
+    /* This member is no longer in its view, and has to join one again. */
     KAP_REPLOG_LEFT_OUT,
 
+    /* A message cannot be read. */
     KAP_REPLOG_BAD_MESSAGE,
 };
+
+/* A report for the server's log. `text` has the details, and may be empty. */
 struct kap_replog_notice {
     enum kap_replog_notice_kind kind;
     struct kap_str member, topic, id;
     const char *text;
 };
 
-/* Which events of an ID a handler is still sent whose endpoint did not accept them, when there is a newer one. */
+/* Which events of an alert a handler still gets when its endpoint has not accepted them, and there is a newer one. */
 enum kap_delivery_keeps {
     KAP_DELIVERY_KEEPS_ALL,
     KAP_DELIVERY_KEEPS_NEWEST,
-    KAP_DELIVERY_KEEPS_INCIDENT, /* the newest; none, if the alert is over and the endpoint was never sent a problem */
+    /* Only the newest, and none if the alert has recovered before the endpoint was sent it. */
+    KAP_DELIVERY_KEEPS_INCIDENT,
 };
 
+/* How a joining member's state of an alert relates to the leader's. */
 struct kap_replog_merge {
-    bool is_newer;      /* the state of the joining member has the later event */
-    bool both_changed;  /* the leader's state has changed too since both had the same log */
-    bool has_delivered; /* the joining member has kept running, and has delivered an event of this ID since then */
+    /* The joining member's state has the later event. */
+    bool is_newer;
+    /* The leader's state has changed too since the two logs diverged. */
+    bool both_changed;
+    /* The joining member has not restarted, and has delivered an event of this alert since the logs diverged. */
+    bool has_delivered;
 };
 
-struct kap_replog_partition_start { /* of a member that has lost a partition */
-    int64_t wall_ns;                /* when it last heard the winner */
-    int64_t resubmitted_after_ns;   /* The winner gets its points after this position. */
+/* The start of a partition, as seen by a member that has lost it. */
+struct kap_replog_partition_start {
+    int64_t wall_ns;              /* When the winner's leader was last in this member's view, by the wall clock. */
+    int64_t resubmitted_after_ns; /* The winner gets this member's points after this position of the input. */
 };
 
+/* The callbacks of the driver. Each gets `ctx` as its first argument. A callback that returns a decoded event passes
+ * its ownership to the log. */
 struct kap_replog_io {
-    void (*send)(void *ctx, struct kap_str member, struct kap_str bytes); /* the message may be lost */
-    /* Appends the binary form of ev->form, including ev->nth. */
+    /* Sends a message to a member. The message may be lost. */
+    void (*send)(void *ctx, struct kap_str member, struct kap_str bytes);
+    /* Appends the encoding of `ev->decoded`, including `ev->nth`, to `ret`. */
     void (*encode)(void *ctx, const struct kap_replog_event *ev, struct kap_buf *ret);
-    /* The event is accepted. Called on each member: updates the topic's state and runs internal handlers. Adds the
-     * external handlers; only the leader's list is used. Returns the form: ev->form, or a new one made of ev->blob;
-     * NULL: it cannot be read. */
+    /* Is called on each member for an accepted event. Updates the alert's state, runs the internal handlers, and adds
+     * the external ones to `ret`, of which only the leader's list is used. Returns `ev->decoded`, or else decodes
+     * `ev->encoded`. Returns NULL if that cannot be read. */
     void *(*accept)(void *ctx, const struct kap_replog_event *ev, struct kap_replog_handlers *ret);
-    /* Writes the previous level that `accept` has given the form into a copy of ev->blob, which outlives the form. May be NULL. */
+    /* Writes the previous level, which `accept` may have changed in the decoded event, into `blob`. That is a copy of
+     * `ev->encoded` which outlives the decoded event. May be NULL. */
     void (*set_previous)(void *ctx, const struct kap_replog_event *ev, char *blob);
-    /* a form made of ev->blob; NULL: it cannot be read */
+    /* Decodes `ev->encoded`. Returns NULL if it cannot be read. */
     void *(*decode)(void *ctx, const struct kap_replog_event *ev);
-    /* the form of the ID's latest event, or NULL */
+    /* Returns the latest event of an alert as a decoded event, or NULL if there is none. */
     void *(*latest_event)(void *ctx, struct kap_str topic, struct kap_str id);
-    bool (*is_open)(void *ctx, struct kap_str topic, struct kap_str id); /* whether the ID has a problem; may be NULL */
-    /* Whether another run of the same task and group has raised the ID's latest event, and is past this one. The runs are
-     * different sources, so their output IDs do not tell. Within one log only a later run is past it, as a new run may get late
-     * points. May be NULL. */
+    /* Returns whether the alert's level is other than OK. May be NULL. */
+    bool (*is_open)(void *ctx, struct kap_str topic, struct kap_str id);
+    /* Returns whether another run of the same task and group has raised the alert's latest event, and is past `ev`.
+     * Runs are different sources, so the log cannot compare their events itself. Within one log only a later run
+     * counts, as a new run may get late points. `is_of_other_log` means that `ev` comes from the other side of a
+     * partition. May be NULL. */
     bool (*is_superseded)(void *ctx, const struct kap_replog_event *ev, bool is_of_other_log);
-    /* Whether the winner of a partition raises this event itself, if it is true. It has a form or a blob. NULL: always. */
+    /* Returns whether the winner of a partition will raise this event itself, if the data justify it. `ev` has
+     * `decoded` or `encoded`. If the callback is NULL, that is assumed of all events. */
     bool (*is_recomputed)(void *ctx, const struct kap_replog_event *ev,
                           const struct kap_replog_partition_start *partition_start);
-    /* Whether the handler also succeeds on a machine without a network. NULL: none does. */
+    /* Returns whether the handler succeeds even on a machine without a network. If the callback is NULL, none does. */
     bool (*is_local)(void *ctx, struct kap_str topic, struct kap_str handler);
-    /* On followers: the leader has accepted the latest event of an ID for these handlers, once more or after it was held
-     * back. May be NULL. */
+    /* Is called on followers when the leader sends the latest event of an alert to these handlers, once more or after
+     * it was muted. May be NULL. */
     void (*accept_repetition)(void *ctx, const struct kap_replog_event *ev, const char *const *handlers, size_t n);
-    /* On each member: a delivery has ended at this time of the leader's wall clock. May be NULL. */
+    /* Is called on each member when a delivery has ended. `wall_ns` is the leader's wall clock at that moment. May be
+     * NULL. */
     void (*delivery_ended)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler,
                            enum kap_delivery_verdict verdict, int64_t wall_ns);
-    /* NULL: all */
+    /* Returns which undelivered events of an alert the handler still gets. If the callback is NULL, it gets all. */
     enum kap_delivery_keeps (*keep_policy)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler);
-    /* Whether `former` was removed and `handler` has its destination. Their events then arrive in one order. May be NULL. */
+    /* Returns whether the handler `former` was removed and `handler` has its destination, as after a rename. Their
+     * events are then delivered in one order. May be NULL. */
     bool (*is_successor)(void *ctx, struct kap_str topic, struct kap_str handler, struct kap_str former);
+    /* Frees a decoded event. */
     void (*release)(void *ctx, void *decoded);
-    /* Makes attempts until one succeeds or the delivery is given up. Each result is passed to
+    /* Begins a delivery. The driver makes attempts until one succeeds or it gives up, and passes each result to
      * kap_replog_report_outcome(). */
     void (*deliver)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler);
-    /* Cancels a delivery, unless the event was already sent. */
+    /* Cancels a delivery. Returns false if the event has been sent already. */
     bool (*withdraw)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler);
-    /* Appends the state of an event ID, for members that lack it and for the disk. False: there is none. */
+    /* Appends the state of an alert to `ret`, for the disk or for members that lack it. Returns false if there is no
+     * state. */
     bool (*state_get)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret);
-    /* An empty blob deletes the state. */
+    /* Replaces the state of an alert. An empty `blob` deletes the state. */
     void (*state_set)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob);
-    /* On the leader: combines the state of a joining member with its own. False: they are equal. If it is NULL, the
-     * newer state counts alone. */
+    /* On the leader: combines a joining member's state of an alert with its own. Returns false if they are equal. If
+     * the callback is NULL, the newer state replaces the other. */
     bool (*state_merge)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob,
                         struct kap_replog_merge how);
-    /* The leader has executed this member's commands up to that number. May be NULL. */
+    /* Is called when the leader has executed this member's commands up to `number`. May be NULL. */
     void (*commands_executed)(void *ctx, uint64_t number);
-    /* Makes the event in ev->blob the state of its ID, without other effects. May be NULL. */
+    /* Makes the event in `ev->encoded` the state of its alert, without other effects. May be NULL. */
     void (*state_from_event)(void *ctx, const struct kap_replog_event *ev);
-    /* The leader lists what its internal handlers have collected, and a joining member takes each item at the same
-     * position of the log. False: the item is damaged. Both may be NULL. */
+    /* On the leader, `each_collected` lists what internal handlers such as `aggregate` have collected. A joining member
+     * passes each item to `receive_collected` at the same point of the log, which returns false for a damaged item.
+     * Both may be NULL. */
     void (*each_collected)(void *ctx, void (*fn)(void *fn_ctx, struct kap_str item), void *fn_ctx);
     bool (*receive_collected)(void *ctx, struct kap_str item);
-    void (*topic_drop)(void *ctx, struct kap_str topic); /* another member deleted it */
+    /* Deletes a topic that another member has deleted. */
+    void (*topic_drop)(void *ctx, struct kap_str topic);
+    /* Queues an operation for the disk. */
     void (*store)(void *ctx, const struct kap_replog_store *op);
     void (*notice)(void *ctx, const struct kap_replog_notice *n);
     void *ctx;
 };
 
-/* Rules of the protocol. Tests disable them one at a time to show that each is needed. */
+/* The rules of the protocol, each with the failure that it prevents. Tests disable one at a time to show that it is
+ * needed. */
 enum kap_replog_rule {
-    KAP_REPLOG_OUTPUT_ID,       /* an event whose ID is not higher than that of the latest accepted one is old */
-    KAP_REPLOG_LEVEL,           /* a change to the level that is already known is old */
-    KAP_REPLOG_RESUME,          /* a replica that has taken a state continues the IDs of the log */
-    KAP_REPLOG_STATE_GAP,       /* a member hands over a state when the log has the events in it */
-    KAP_REPLOG_LATE_DATA,       /* a leader that may be cut off adds no input to the log for a while */
-    KAP_REPLOG_COMMIT,          /* an event is sent when the members have it.. */
-    KAP_REPLOG_IN_ORDER,        /* ..and know that the previous one was delivered */
-    KAP_REPLOG_LEASE,           /* a leader that does not hear the others sends nothing */
-    KAP_REPLOG_WAIT_FOR_OTHERS, /* members that were missed may deliver first */
-    KAP_REPLOG_ONE_VIEW,        /* of two views that hear each other, one ends */
-    KAP_REPLOG_CLAIM_ANSWERS,   /* a member that claims the lead first gets the others' end of the log */
-    KAP_REPLOG_ONE_LEADER,      /* a member that hears its leader follows no other one */
-    KAP_REPLOG_HAND_OVER,       /* a member that leaves waits until the others know all */
-    KAP_REPLOG_SETTLED,         /* events that a joining member has delivered are not delivered again */
-    KAP_REPLOG_NEWEST_AGAIN,    /* if both sides delivered events of an ID, the newest is delivered once more */
-    KAP_REPLOG_LATE_OUTCOME,    /* deliveries that ended after a change of the leader are reported to it */
-    KAP_REPLOG_OTHER_ROUTE,     /* if the leader does not reach an endpoint, other members try */
-    KAP_REPLOG_RELAY,           /* a third member forwards messages */
-    KAP_REPLOG_RESEND,          /* lost messages are sent again */
+    /* An event is dropped unless its output ID (output_id.h) is higher than that of its source's latest accepted event.
+     * Otherwise the event of each replica would be sent. */
+    KAP_REPLOG_OUTPUT_ID,
+    /* A change to the level that the source already has is dropped. Otherwise a change that two replicas saw at
+     * different data times would be sent twice. */
+    KAP_REPLOG_LEVEL,
+    /* A replica that has started from a transferred state continues the output IDs of the log. Otherwise its new events
+     * could count as duplicates. */
+    KAP_REPLOG_RESUME,
+    /* A member transfers a task's state only when the log has the events that led to it. Otherwise the receiver's later
+     * events would overtake them, and they would be dropped as old. */
+    KAP_REPLOG_STATE_GAP,
+    /* A leader that may be cut off appends no input for a while. Otherwise its tasks would run on without the points of
+     * the others, and raise false alerts. */
+    KAP_REPLOG_LATE_DATA,
+    /* An event is sent only when the members have its entry. Otherwise a new leader would accept and send it again. */
+    KAP_REPLOG_COMMIT,
+    /* An event is sent only when the members know that the previous one was delivered. Otherwise a new leader would
+     * repeat the older event after the newer one. */
+    KAP_REPLOG_IN_ORDER,
+    /* A leader sends nothing when its followers have stopped responding. Otherwise it and its successor would both
+     * send. */
+    KAP_REPLOG_LEASE,
+    /* A leader waits before it sends if members are missing, as they may deliver the same event first. */
+    KAP_REPLOG_WAIT_FOR_OTHERS,
+    /* Of two views that reach each other, one ends. Otherwise both would go on sending each event. */
+    KAP_REPLOG_ONE_VIEW,
+    /* A member that claims the lead first collects the entries that the others have. Otherwise it would lack accepted
+     * events and results of deliveries. */
+    KAP_REPLOG_CLAIM_ANSWERS,
+    /* A member that still receives messages from its leader follows no other one. Otherwise two leaders would have a
+     * lease. */
+    KAP_REPLOG_ONE_LEADER,
+    /* A leader that leaves waits until its deliveries have ended and the others have its log. Otherwise its successor
+     * would repeat them. */
+    KAP_REPLOG_HAND_OVER,
+    /* Events that a joining member has delivered are removed. Otherwise the leader would deliver them again. */
+    KAP_REPLOG_SETTLED,
+    /* If both sides of a partition have delivered events of an alert, the newest is sent once more. Otherwise an older
+     * one might be the last to arrive. */
+    KAP_REPLOG_NEWEST_AGAIN,
+    /* Deliveries that end after a change of the leader are reported to the new one. Otherwise it would repeat them. */
+    KAP_REPLOG_LATE_OUTCOME,
+    /* If the leader does not reach an endpoint, other members try. Otherwise a fault of its network would block the
+     * alerts. */
+    KAP_REPLOG_OTHER_ROUTE,
+    /* A third member forwards messages. Otherwise one broken connection would split the view. */
+    KAP_REPLOG_RELAY,
+    /* Lost messages are sent again. Otherwise a link would stall at the first loss. */
+    KAP_REPLOG_RESEND,
+    /* Number of rules. */
     KAP_REPLOG_RULES
 };
 
 struct kap_replog_config {
-    struct kap_str self; /* member ID */
+    /* This member's ID. */
+    struct kap_str self;
     const struct kap_clock *clock;
-    uint64_t seed;     /* must differ at each start */
-    size_t redundancy; /* members that must have an event before it is sent; 0: all */
-    /* delay-per-member: the longest time that a follower waits before it offers an event; 0: 10 s */
+    /* Seed for random numbers. It must differ at each start, as it identifies this run of the member. */
+    uint64_t seed;
+    /* Number of members that must have an event before it is sent. The value 0 means all members of the view. */
+    size_t redundancy;
+    /* The longest time that a follower waits before it offers an event (the setting `delay-per-member`). The value 0
+     * means 10 s. */
     int64_t delay_ns;
-    int64_t forget_ns;  /* event IDs and series that were OK and without events for this long are forgotten; 0: never */
-    size_t max_pending; /* events; 0: 1,000,000 */
-    bool persist_states;     /* [alert] persist-topics */
-    uint32_t disabled_rules; /* disabled rules, a bit for each */
+    /* Sources that are OK and have had no event for this long are forgotten. The value 0 keeps them forever. */
+    int64_t forget_ns;
+    /* Limit of the pending events and proposals together. The value 0 means 1,000,000. */
+    size_t max_pending;
+    /* Whether the states of alerts are stored (the setting `persist-topics` of [alert]). */
+    bool persist_states;
+    /* For tests: one bit for each enum kap_replog_rule that is disabled. */
+    uint32_t disabled_rules;
 };
 
+/* Creates a member that is in no view yet. Copies both structs. The clock must outlive the result. */
 struct kap_replog *kap_replog_new(const struct kap_replog_config *config, const struct kap_replog_io *io);
 void kap_replog_free(struct kap_replog *d);
 
-/* At the start, before any input: what the disk has. The position comes first. */
+/* Loads the `blob` of KAP_REPLOG_STORE_POSITION. The kap_replog_load_*() functions pass in what the disk has. They are
+ * called at the start, before any other input, and this one first. */
 void kap_replog_load_position(struct kap_replog *d, struct kap_str blob);
-/* `latest`: the latest event of the event ID; its form is not taken. */
+/* Loads the state of an alert. `latest` is the event that has set it, whose decoded event stays with the caller. */
 void kap_replog_load_state(struct kap_replog *d, const struct kap_replog_event *latest, uint64_t index,
                            struct kap_str blob);
-/* ev->key as it was stored; meta: "" for events of an earlier format. Takes the form. */
+/* Loads a pending event, and takes ownership of its decoded event. `ev->key` is the stored key. `meta` is empty for
+ * events of an earlier format. */
 void kap_replog_load_event(struct kap_replog *d, const struct kap_replog_event *ev, struct kap_str meta,
                            const struct kap_str *handlers, size_t nhandlers);
-void kap_replog_finish_loading(struct kap_replog *d); /* after all of that */
+/* Ends the loading. Brings the states up to date with the pending events, which may have been stored without them. */
+void kap_replog_finish_loading(struct kap_replog *d);
 
-/* The event and outcomes are processed by the next kap_replog_tick(), which is due at once, so that one call
- * processes many. Takes the form, also on failure. KAP_ELIMIT: too many events are pending. */
+/* Submits an event that a replica on this member has raised. Its deliveries start at a later kap_replog_tick(), so that
+ * one tick handles many events. Takes ownership of the decoded event, even on failure. Returns KAP_ELIMIT if too many
+ * events are pending. */
 enum kap_status kap_replog_submit(struct kap_replog *d, const struct kap_replog_event *ev, struct kap_error *err);
 
-/* For the driver of a leader; they do nothing on other members. kap_replog_accept() is kap_replog_submit() for an event
- * that no replica raises, and accepts it at once. Takes the form. */
+/* Accepts at once an event that the leader's driver has made, and that no replica raises. Takes ownership of the
+ * decoded event. This function and the next two change nothing on a member that does not lead. */
 void kap_replog_accept(struct kap_replog *d, const struct kap_replog_event *ev);
-/* Delivers the state of an ID to these handlers, under a key of its own. Followers get it by accepted_again(). Takes the
- * form. */
+/* Delivers the current state of an alert to these handlers, as a repetition with a key of its own. Followers get it in
+ * their callback `accept_repetition`. Takes ownership of the decoded event. */
 void kap_replog_notify(struct kap_replog *d, const struct kap_replog_event *ev, const struct kap_str *handlers,
                        size_t n);
-/* The driver has changed or deleted a state without an event. `time_ns`: of its latest event. */
+/* Replicates a state that the driver has changed or deleted without an event. `time_ns` is the time of its latest
+ * event. */
 void kap_replog_state_changed(struct kap_replog *d, struct kap_str topic, struct kap_str id, int64_t time_ns);
 
-/* Sends a command to the driver of the leader, and to each later leader until one has executed it. So commands must be
- * idempotent. They keep their order. Returns its number for executed(); 0: too many are pending. */
+/* Sends an opaque command to the driver of the leader, and to each later leader until one has executed it. So commands
+ * must be idempotent. They keep their order. Returns the number that the callback `commands_executed` will report, or 0
+ * if too many commands are waiting. */
 uint64_t kap_replog_send_command(struct kap_replog *d, struct kap_str command);
-/* On the leader: the next command, borrowed until kap_replog_command_done(). False: there is none. */
+/* On the leader: sets `ret` to the next command, which is borrowed until kap_replog_command_done(). Returns false if
+ * there is none, or if the driver may not decide at the moment. */
 bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret);
+/* Removes that command after its execution, and confirms it to its sender. */
 void kap_replog_command_done(struct kap_replog *d);
 
-/* Whether this member leads, has no incomplete changes of a joining member, and is not about to merge with another view. Only
- * then may its driver act on states. */
+/* Returns whether the driver may act on the states of alerts. That requires that this member leads, is not in the
+ * middle of receiving a joining member's changes, and is not about to transfer the lead or merge with another view. */
 bool kap_replog_may_decide(const struct kap_replog *d);
-bool kap_replog_is_replicated(const struct kap_replog *d); /* other members read the log */
+/* Returns whether other members read the log, as followers or in a join. */
+bool kap_replog_is_replicated(const struct kap_replog *d);
+/* Returns whether the alert has deliveries that have not ended. */
 bool kap_replog_has_pending(const struct kap_replog *d, struct kap_str topic, struct kap_str id);
-void kap_replog_store_state(struct kap_replog *d, struct kap_str topic, struct kap_str id); /* with the next ones */
+/* Schedules the state of an alert for the next write to disk. */
+void kap_replog_store_state(struct kap_replog *d, struct kap_str topic, struct kap_str id);
+/* Processes a message from another member. Messages from members that are not listed are ignored. */
 void kap_replog_receive(struct kap_replog *d, struct kap_str member, struct kap_str bytes);
-/* False: other members lead, and this delivery is no longer wanted. The driver makes no other attempt. If
- * it was sent, it may have arrived after later ones. */
+/* Reports the result of an attempt to deliver an event. Returns false if the delivery is no longer this member's, as
+ * after a change of the leader. The driver then makes no further attempt. If the event was sent, it may have arrived
+ * after later ones. */
 bool kap_replog_report_outcome(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler,
                                enum kap_delivery_verdict verdict);
-/* An event of this ID has left after its lease may have ended. If another view has delivered one meanwhile, the newest is sent again. */
+/* Notes that an event of this alert was sent when the lease may have ended. If another view has delivered one
+ * meanwhile, the newest event is sent again when the views merge. */
 void kap_replog_note_late(struct kap_replog *d, struct kap_str topic, struct kap_str id);
-/* During ended(): the delivery of the ID `carrier`, which has no state, counts as one of `id` too. */
+/* Notes that the delivery of a grouped notification, whose ID `group_id` has no state, counts as a delivery of the
+ * alert `id` too. Call it from the callback `delivery_ended`. */
 void kap_replog_note_grouped(struct kap_replog *d, struct kap_str topic, struct kap_str id, struct kap_str group_id);
 
-/* All listed members, after any change. The list may contain this member. Listed as KAP_LIFE_UNKNOWN, this
- * member does not have the definitions of handlers yet; it does not lead until it has them, or for five seconds. */
+/* Sets the list of all members of the cluster, after any change. The list may contain this member. If it has the life
+ * KAP_LIFE_UNKNOWN there, it lacks the definitions of the handlers, and begins no view until it has them or five
+ * seconds have passed. */
 void kap_replog_set_members(struct kap_replog *d, const struct kap_member_life *members, size_t n);
-/* The driver has deleted the state of this ID. */
+/* Frees what the log keeps for an alert whose state the driver has deleted, unless that is still in use. */
 void kap_replog_forget(struct kap_replog *d, struct kap_str topic, struct kap_str id);
-/* The driver has deleted the topic. Only a deletion on the leader reaches the other members. */
+/* Notes that the driver has deleted a topic. Only a deletion on the leader reaches the other members. */
 void kap_replog_drop_topic(struct kap_replog *d, struct kap_str topic);
 
-/* This member leaves: it starts no deliveries and hands over the lead. It has left when kap_replog_stats().busy
- * is 0. */
+/* Begins to leave the view, as before a shutdown: this member starts no more deliveries, and transfers the lead. It has
+ * left when `busy` of kap_replog_stats() is 0. */
 void kap_replog_leave(struct kap_replog *d);
+/* Undoes kap_replog_leave(). */
 void kap_replog_cancel_leave(struct kap_replog *d);
-/* Before the state of a task is handed over: its receiver does not raise the events in it, and its later events would make them old.
- * The log has the events that were submitted so far when executed() has reached the returned number. */
+/* Offers all proposals to the leader at once. The log has the events submitted so far when the callback
+ * `commands_executed` has reached the returned number. Wait for that before a task's state is transferred: the receiver
+ * does not raise these events, and its later ones would make them count as old. */
 uint64_t kap_replog_flush(struct kap_replog *d);
-/* This member was removed from its cluster: pending events belong to the others, as do those that are not accepted yet. */
+/* Drops all pending events and proposals after this member was removed from its cluster. The others deliver them. */
 void kap_replog_detach(struct kap_replog *d);
 
+/* Does all work that is due: runs the timers, starts deliveries, stores data and sends messages. */
 void kap_replog_tick(struct kap_replog *d);
-void kap_replog_save(struct kap_replog *d);              /* writes everything to the disk; before the end */
-int64_t kap_replog_deadline(const struct kap_replog *d); /* mono_ns; INT64_MAX: none */
+/* Passes all unstored events and states to the callback `store`, as before a shutdown. */
+void kap_replog_save(struct kap_replog *d);
+/* Returns the monotonic time at which kap_replog_tick() is next due, or INT64_MAX if it is not. */
+int64_t kap_replog_deadline(const struct kap_replog *d);
 
-/* The driver checks this by itself, also right before an event is sent: a process that was suspended does not know
- * that others have taken over. */
+/* The conditions under which this member may send events. The driver checks them itself right before it sends one, as a
+ * process that was suspended does not know yet that others have taken over. */
 struct kap_replog_lease {
-    int64_t until_ns; /* no event is sent after this time */
-    /* others may have delivered the event, and may be heard again soon: its endpoint must have been reachable for
-     * this long.. */
+    /* No event may be sent after this time. */
+    int64_t until_ns;
+    /* If this is not 0, this member may be cut off, and the others may have delivered the event. Its endpoint must then
+     * have been reachable for this long, which gives their messages time to arrive too. */
     int64_t reachable_ns;
-    int64_t since_ns; /* ..after this time, when the others were missed */
+    /* When the others went missing. Only reachability after this time counts for `reachable_ns`. */
+    int64_t since_ns;
 };
 struct kap_replog_lease kap_replog_lease(const struct kap_replog *d);
 
-/* How this member's side compares with the members that may be running apart from it. */
+/* How the size of this member's side compares with the number of members that may be running in other views. */
 enum kap_replog_side {
     KAP_REPLOG_MAJORITY,
     KAP_REPLOG_HALF,
     KAP_REPLOG_MINORITY,
-    KAP_REPLOG_LOSING, /* to another view, until its tasks have stopped for the merge */
+    /* This side has lost a partition. That lasts until its tasks have stopped to merge their input with the
+     * winner's. */
+    KAP_REPLOG_LOSING,
 };
 enum kap_replog_side kap_replog_get_side(const struct kap_replog *d);
 
-/* IDs of the members of the view, the leader first; borrowed until the next input. */
+/* Writes the IDs of at most `max` members of the view to `ret`, the leader first, and returns their number. The IDs are
+ * borrowed until the next call that changes the log. */
 size_t kap_replog_view(const struct kap_replog *d, struct kap_str *ret, size_t max);
 
+/* Current sizes, and counters since the start. */
 struct kap_replog_stats {
+    /* Pending events and their encoded size; proposals; known sources; known alerts. */
     size_t pending, pending_bytes, proposals, records, states;
-    size_t at_risk;     /* on a member that is alone: pending events that are not on the disk */
-    size_t backlog;     /* with other members: the pending events, and on a follower its proposals too */
-    size_t unconfirmed; /* events that this member has proposed; on the leader, entries that a follower lacks */
-    size_t link_bytes;  /* not acknowledged by other members */
-    size_t busy;        /* deliveries in progress; while leaving: 0 when it has left */
+    /* On a member that is alone in its view: the pending events that are not on disk. */
+    size_t at_risk;
+    /* In a view with other members: the pending events, and on a follower its proposals too. */
+    size_t backlog;
+    /* On the leader, the entries that some follower lacks. On other members, the proposals. */
+    size_t unconfirmed;
+    /* Bytes that other members have not acknowledged. */
+    size_t link_bytes;
+    /* Deliveries in progress, plus one while this member is leaving and has not left yet. */
+    size_t busy;
+    /* This member is the leader. */
     bool leads;
-    bool will_store; /* events, states or the position wait for store() */
-    uint64_t view;   /* number of the view */
-    /* events: of this member, from others, accepted, old, offered to the leader */
+    /* Events, states or the progress of the log are waiting for the callback `store`. */
+    bool will_store;
+    /* Number of the current view. */
+    uint64_t view;
+    /* Events that were submitted here, received in the log, accepted, dropped as old, and offered to the leader. */
     uint64_t submitted, received, counted, old, offered;
-    /* deliveries that succeeded; failed attempts; deliveries given up; delivered by a joining member */
+    /* Deliveries that succeeded, failed attempts, deliveries given up, and deliveries that a joining member had
+     * made. */
     uint64_t delivered, failed, gave_up, settled;
+    /* In this order: repetitions; events refused for `max_pending`; changes of the view; members that this leader has
+     * admitted; pending events taken over, and passed on, with the lead; unreadable messages. */
     uint64_t repeated, refused, views, joins, take_overs, hand_overs, bad_messages;
 };
 struct kap_replog_stats kap_replog_stats(const struct kap_replog *d);

@@ -1,11 +1,16 @@
+/* Implements the table of recent shared calls that responses.h explains. Responses are in a hash table and in a list by
+ * age. Their data expire sooner and have a limit of their own, so they are in a second such list. */
 #include "protocol/replicated_log/responses.h"
 
 #include "base/mem.h"
 #include "base/small_alloc.h"
 
+/* The data of one response, as an item of the list by age. */
 struct response_data {
     struct response_data *newer;
-    struct response *response; /* NULL: the bytes were freed early */
+    /* The response that has these data. It is NULL if the bytes were freed before the item reached the front of the
+     * list. */
+    struct response *response;
     int64_t added_at;
     struct kap_buf bytes;
 };
@@ -32,6 +37,8 @@ struct response *responses_get(struct responses *all, uint64_t key, int64_t now)
     return r;
 }
 
+/* Frees the data of a response, if `r` is not NULL and has some. Their item stays in the list until it is the
+ * oldest. */
 static void free_bytes(struct responses *all, struct response *r)
 {
     struct response_data *data = r ? KAP_STEAL(r->data) : NULL;

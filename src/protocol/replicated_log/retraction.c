@@ -1,9 +1,13 @@
-/* The losing side of a partition brings points, not conclusions. Its tasks may have seen a fraction of the data, and the tasks of the
- * winner are going to judge its points. So a joining member *retracts* the changes of an event ID: it does not send the pending
- * events, the records and the state, and takes the leader's state.
+/* Decides which alerts a member withdraws when it has lost a partition and joins the winning side.
  *
- * An ID is merged instead if this side has sent one of its events, as the receiver must get the end of that alert. So is an ID whose
- * events the winner cannot raise: see kap_replog_io.is_recomputed. */
+ * Its tasks may have seen only a fraction of the data, so their events may be false. The member resubmits its points,
+ * and the winner's tasks evaluate them. So it *retracts* its changes of an alert (a topic and event ID): it does not
+ * send the leader the pending events, the source records (output_id.h) or the state, and takes the leader's state
+ * instead.
+ *
+ * An alert is merged as usual (join.c) if this side has sent one of its events, because the receiver must get the
+ * recovery too. The same holds if the winner cannot raise the events, which the driver's callback `is_recomputed`
+ * decides. impl.h describes struct retraction and the retraction_*() functions. */
 #include "protocol/replicated_log/impl.h"
 
 void retraction_note_sent(struct kap_replog *d, const struct pending_delivery *delivery)
@@ -34,6 +38,7 @@ void retraction_note_view(struct kap_replog *d)
         s->record.was_sent_partitioned = false;
 }
 
+/* Returns whether the winner will raise this event itself, if the data justify it. */
 static bool is_recomputed(const struct kap_replog *d, const struct kap_replog_event *ev)
 {
     return !d->io.is_recomputed || d->io.is_recomputed(d->io.ctx, ev, &d->retraction.partition_start);
@@ -50,7 +55,10 @@ static bool is_latest_recomputed(const struct kap_replog *d, const struct alert_
     return result;
 }
 
-/* A member that has restarted does not know what it has sent. If either side was added since, the leader may lack the tasks. */
+/* Returns whether this member may retract anything, and notes when the partition began. That requires changes after a
+ * common log entry, and a winner that runs all tasks. A member that has restarted may not, as it does not know what it
+ * has sent. Nor may it if either side was added to the cluster since the two last shared a view, as the leader may lack
+ * the tasks. */
 static bool may_retract(struct kap_replog *d, const struct peer *leader, uint64_t common_index,
                         int64_t evaluates_after_ns)
 {
@@ -94,14 +102,16 @@ bool retraction_covers_event(const struct kap_replog *d, const struct pending_ev
     return retraction_covers_state(d, e->alert_queue) && e->index > d->retraction.common_index;
 }
 
-/* The leader makes the record of an event that it accepts, so it needs only those of events that were sent. */
+/* The leader makes the record itself for each event that it accepts. So it only needs the records of events that were
+ * sent. */
 bool retraction_covers_record(const struct kap_replog *d, const struct source_record *r)
 {
     return d->retraction.is_active && !r->was_sent_partitioned &&
            record_index(r, d->log.last) > d->retraction.common_index;
 }
 
-/* Tasks work through the entries of the former log until they stop for the merge. */
+/* Our tasks go on processing entries of the abandoned log until they stop for the merge. Their events are retracted
+ * too. */
 bool retraction_covers_proposal(const struct kap_replog *d, const struct kap_replog_event *ev)
 {
     return d->retraction.is_active && d->view.role == ROLE_FOLLOWER && ev->raised_ns &&
@@ -113,7 +123,8 @@ void retraction_end(struct kap_replog *d)
     d->retraction.is_active = false;
 }
 
-/* A member gives the state of a task only when its events are in the log. Those include the retracted ones. */
+/* A member transfers the state of a task only when the task's events are in the log, including the retracted ones. So
+ * nothing is lacking once all our tasks run again, which is what a result other than 0 from `evaluates_after` means. */
 void retraction_tick(struct kap_replog *d)
 {
     if (d->retraction.lacks_events && !d->retraction.is_active && d->view.role != ROLE_OUTSIDE &&

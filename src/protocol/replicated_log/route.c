@@ -1,18 +1,30 @@
-/* Which member reaches the endpoint of a handler. The leader delivers itself. After several failures in a row, or one long
- * wait for a connection, it asks the other members in turn to make the next attempt, and continues with the one that succeeds. The leader
- * keeps control of order and retries. */
+/* Finds a member that reaches the endpoint of a handler, so that alerts get through when only the leader's network is
+ * at fault.
+ *
+ * Normally the leader of the replicated log delivers each event itself. After several failures in a row, or one long
+ * wait for a connection, it *delegates* the next attempt to each follower in turn, and stays with the one that
+ * succeeds. A follower makes one attempt and reports the result, so the leader keeps control of order and retries.
+ * impl.h describes the non-static functions. */
 #include "protocol/replicated_log/impl.h"
 
+/* Number of the leader's failed attempts in a row after which it asks the followers. */
 enum { FAILURES_MAX = 4 };
-#define ALL_FAILED_NS (15 * KAP_S) /* before the others are asked again */
+#define ALL_FAILED_NS (15 * KAP_S) /* Pause after all followers have been tried, before they are asked again. */
 
-struct route {         /* to a handler of a topic */
-    unsigned failures; /* of this member, in a row */
-    uint64_t member;   /* process that reaches the endpoint; 0: this one, as far as is known */
-    size_t next;       /* position in the view of the member to be asked next */
+/* What the leader knows about reaching one handler of one topic. It is created at the first failure. */
+struct route {
+    /* Failed attempts of this member in a row. */
+    unsigned failures;
+    /* Process (one run of a member) that reaches the endpoint. It is 0 if no follower is known to, and the leader
+     * delivers. */
+    uint64_t member;
+    /* Index in the view of the follower to ask next. The leader has the index 0. */
+    size_t next;
+    /* No follower is asked before this time. */
     int64_t paused_until;
 };
 
+/* Returns the route for a delivery's topic and handler. If there is none, it creates one or returns NULL. */
 static struct route *get_route(struct kap_replog *d, const struct pending_delivery *delivery, bool should_create)
 {
     if (!should_create && kap_map_len(d->routes) == 0)
@@ -31,6 +43,7 @@ static struct route *get_route(struct kap_replog *d, const struct pending_delive
     return route;
 }
 
+/* Sends a part that identifies a delivery by the event's key and the handler. */
 static void send_delivery_id(struct peer *to, enum part part, const struct pending_delivery *delivery)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -45,7 +58,7 @@ static void ask_to_deliver(struct kap_replog *d, struct peer *p, struct pending_
     send_delivery_id(p, PART_DELIVER, delivery);
 }
 
-/* The member that reached the endpoint has failed: all are asked again. */
+/* Restarts the search among the followers, after the one that reached the endpoint has failed or left. */
 static void ask_all_again(struct route *route)
 {
     *route = (struct route){ .failures = FAILURES_MAX, .next = 1 };
@@ -64,6 +77,7 @@ bool route_delegate(struct kap_replog *d, struct pending_delivery *delivery)
     return route->member;
 }
 
+/* Returns the next follower to ask. After the last one it returns NULL, and begins the pause. */
 static struct peer *next_member(struct kap_replog *d, struct route *route)
 {
     while (route->next < d->view.n) {
@@ -95,7 +109,7 @@ void route_note_reached(struct kap_replog *d, const struct pending_delivery *del
         *route = (struct route){ .next = 1 };
 }
 
-/* The leader asks this member to deliver. */
+/* Starts the delivery that the leader has delegated to this member, or responds that it cannot. */
 void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r)
 {
     const struct kap_replog_key key = get_key(r);
@@ -108,7 +122,8 @@ void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r)
         delivery->peer_process = from->contact.process;
         return;
     }
-    if (delivery && delivery->has_ended) { /* the leader did not receive the result */
+    /* This member has already delivered the event, but the leader did not receive the result. */
+    if (delivery && delivery->has_ended) {
         send_delivery_id(from, PART_DELIVERED, delivery);
         return;
     }
@@ -118,7 +133,6 @@ void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r)
     link_add_part(from, PART_DELIVERY_FAILED, kap_buf_str(&b));
 }
 
-/* This member failed to deliver what the leader had asked for. */
 void route_return_to_leader(struct kap_replog *d, struct pending_delivery *delivery)
 {
     struct peer *leader = peer_by_process(d, delivery->peer_process);
@@ -148,6 +162,7 @@ void route_note_peer_reached(struct kap_replog *d, const struct peer *from, cons
         get_route(d, delivery, true)->member = from->contact.process;
 }
 
+/* On the leader: takes back the deliveries that are delegated to `process`, or to members outside of the view. */
 static void take_back_deliveries(struct kap_replog *d, uint64_t process)
 {
     for (struct pending_event *e = d->pending.nin_progress ? d->pending.oldest : NULL; e; e = e->next)
@@ -159,13 +174,11 @@ static void take_back_deliveries(struct kap_replog *d, uint64_t process)
         }
 }
 
-/* Takes back deliveries from members that have left the view. */
 void route_members_changed(struct kap_replog *d)
 {
     take_back_deliveries(d, 0);
 }
 
-/* It has forgotten what it was asked before it left the view. */
 void route_member_joined(struct kap_replog *d, const struct peer *p)
 {
     take_back_deliveries(d, p->contact.process);

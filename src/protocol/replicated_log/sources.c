@@ -1,9 +1,13 @@
-/* The sources of events, each with its record (output_id.h) and its proposals. */
+/* The table of the sources of alert events. A *source* is one series with one event ID, in one run of an alert node.
+ * Each has a *record* of its latest accepted event, and a counter that gives the events of this member's replica their
+ * *output IDs*. By these the replicated log accepts an event once, although all replicas raise it. output_id.h has the
+ * rules, and this file applies them with what the member knows. impl.h describes the non-static functions. */
 #include "protocol/replicated_log/impl.h"
 
 #include "base/small_alloc.h"
 
-#define IDLE_NS (5 * KAP_S) /* see struct record_context */
+/* A record that has not changed for this long is idle. Replicas usually lag behind each other by less. */
+#define IDLE_NS (5 * KAP_S)
 
 static struct source *source_find(const struct kap_replog *d, struct kap_replog_key key)
 {
@@ -14,7 +18,8 @@ static struct source *source_find(const struct kap_replog *d, struct kap_replog_
     return s;
 }
 
-/* The problem may last. A replica then reports a change to the level that the source had, which must not count as old. */
+/* The condition may persist after the driver has ended the alert. A replica then reports a change to the level that the
+ * source had before, which would be dropped as a duplicate if the record still had that level. */
 void sources_note_recovery(struct kap_replog *d, const struct kap_replog_event *ev, const struct event_report *report,
                            uint64_t index)
 {
@@ -26,8 +31,9 @@ void sources_note_recovery(struct kap_replog *d, const struct kap_replog_event *
     }
 }
 
-/* The level of a record counts only if the state of the ID agrees. Another run of the task may have changed that state on the
- * other side of a partition, and after a crash the record may come from a member whose state was older. */
+/* The level in the record counts only if the alert's state agrees with it. Another run of the task may have changed
+ * that state on the other side of a partition, and after a crash the record may come from a member whose state was
+ * older. */
 bool source_is_event_old(const struct kap_replog *d, const struct source *s, const struct kap_replog_event *ev,
                          const struct event_report *report)
 {
@@ -50,7 +56,8 @@ struct event_report source_make_report(const struct kap_replog *d, struct source
                                                       has_rule(d, KAP_REPLOG_LEVEL),
                                    .is_derived = ev->is_derived,
                                    .is_of_batch = ev->batch_ns != 0 };
-    /* A crash may come between storing the events of a query and recording it as made. The next process makes it again. */
+    /* A single server may crash after storing the events of a query, but before recording the query as made. It then
+     * repeats the query. The ID of such an event must not be raised, so that it is dropped as a duplicate. */
     const bool is_same_query = d->nlisted == 0 && !ev->is_single && s->record.is_loaded && ev->raised_ns &&
                                ev->raised_ns == s->record.raised_ns && ev->level == s->record.level;
     if (!record_has_event(&s->record, &report) || (s->counter.state == COUNTER_IN_SYNC && !is_single) ||
@@ -90,9 +97,10 @@ struct source *source_get(struct kap_replog *d, struct kap_replog_key key)
     return s;
 }
 
-enum { SWEEPS = 16 }; /* checks, within the time after which a source is forgotten */
+enum { SWEEPS = 16 }; /* Number of sweeps of the table within the time after which an unused source is deleted. */
 
-/* Sources without events, such as removed hosts. Those whose last level is not OK stay. */
+/* This frees the sources of removed hosts, for example. A source stays while it has proposals or its last level is not
+ * OK. */
 void sources_expire(struct kap_replog *d)
 {
     if (d->now < d->sources.sweep_at || d->config.forget_ns <= 0 || sync_is_running(d))
@@ -108,7 +116,8 @@ void sources_expire(struct kap_replog *d)
     }
     i = 0;
     for (struct alert_queue *aq; (aq = kap_table_next(&d->pending.alert_queues, &i));)
-        if (aq->is_group) /* The driver forgets only the IDs that have a state. */
+        /* Also free the alert queues of grouped notifications. The driver frees only those of IDs that have a state. */
+        if (aq->is_group)
             kap_replog_forget(d, alert_queue_topic(aq), alert_queue_id(aq));
     kap_table_fit(&d->sources.by_key);
     alert_queues_shrink(d);

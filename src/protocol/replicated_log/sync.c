@@ -1,12 +1,17 @@
-/* Sends a member the changes that it lacks, in parts, as the link has room. The other members continue meanwhile.
+/* A *sync* sends a peer the changes that it lacks, during a join (join.c). First the joining member syncs to the
+ * leader, and then the leader to that member. The changes are those after the last log entry that both have. They are
+ * sent in portions as the link has capacity, so the other members continue meanwhile.
  *
- * The leader sends pending events, then the log entries since the sync began, which are followed by new ones as
- * they are written. Between them it sends records, states and responses as they are at that moment. They are never older than
- * the entries before them, so the member has everything after the last part. */
+ * The steps are: pending (undelivered) events, source records (output_id.h), states of alerts, and responses of shared
+ * calls. After the events the leader also sends the log entries written since the sync began, and from then on each new
+ * one. Records, states and responses are sent as they are at that moment. So they are never older than the entries
+ * before them, and the member has everything after the last part. impl.h describes struct sync and the sync_*()
+ * functions. */
 #include "protocol/replicated_log/impl.h"
 
-enum { ITEMS_PER_TICK = 4096 }; /* positions of a table that are examined for one part */
+enum { ITEMS_PER_TICK = 4096 }; /* Most items that one tick examines for one peer. */
 
+/* Returns the number of handlers that still need the event. */
 static size_t count_remaining(const struct pending_event *e)
 {
     size_t n = 0;
@@ -15,6 +20,7 @@ static size_t count_remaining(const struct pending_event *e)
     return n;
 }
 
+/* Sends a pending event with the handlers that still need it. */
 static void send_event(struct peer *to, const struct pending_event *e)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -34,8 +40,8 @@ static void send_record(struct peer *to, const struct source *s)
     link_add_part(to, PART_RECORD, kap_buf_str(&b));
 }
 
-/* The log entry after which both sides had separate views. Deliveries before it were made under a lease, so they
- * arrived before all later ones of other members. */
+/* Deliveries before the returned entry were made under the lease of a common leader. So they arrived before all later
+ * deliveries of other members. */
 uint64_t sync_partition_index(const struct kap_replog *d, uint64_t common_index)
 {
     for (size_t i = 0; i < d->log.nterms; i++)
@@ -44,19 +50,22 @@ uint64_t sync_partition_index(const struct kap_replog *d, uint64_t common_index)
     return UINT64_MAX;
 }
 
+/* Sends the state of an alert if it has changed since the common entry, or if this side has delivered an event of
+ * it. */
 static void send_state(struct kap_replog *d, struct peer *to, const struct alert_queue *aq)
 {
     const uint64_t common_index = to->sync.common_index, partition_index = sync_partition_index(d, common_index);
-    /* Deliveries before a restart are not known: any event of this ID may have been delivered. */
+    /* After a restart the deliveries are not known, so any event that this side logged in the partition may have been
+     * delivered. */
     const bool was_delivered = (aq->delivered_index >= partition_index && !aq->was_sent_before_view) ||
                                (aq->was_sent_late && !to->sync.is_from_leader) ||
                                (d->log.is_restarted && aq->index >= partition_index && aq->index <= d->log.last);
-    const bool has_result = to->sync.is_from_leader && d->io.delivery_ended &&
-                            aq->delivered_index > common_index; /* which is part of the state */
+    /* The result of a delivery is part of the state, so the leader sends the state for that too. */
+    const bool has_result = to->sync.is_from_leader && d->io.delivery_ended && aq->delivered_index > common_index;
     if (aq->index <= common_index && !was_delivered && !has_result && common_index > 0)
         return;
     kap_buf_reset(&d->scratch);
-    /* The leader also sends the deletion of a state, as an empty one. */
+    /* The leader also sends the deletion of a state, as an empty state. */
     if (!d->io.state_get(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), &d->scratch) &&
         !(to->sync.is_from_leader && aq->index > common_index))
         return;
@@ -80,7 +89,7 @@ static void send_retraction(struct peer *to, const struct alert_queue *aq)
     link_add_part(to, PART_RETRACTED, kap_buf_str(&b));
 }
 
-/* ---- one item after the other ---- */
+/* --- The steps, one item at a time --- */
 
 static void next_step(struct sync *cursor)
 {
@@ -88,8 +97,8 @@ static void next_step(struct sync *cursor)
     cursor->slot = cursor->rebuilds = 0;
 }
 
-/* For events that both sides know, the joining member sends only the keys. If some handlers have received the event
- * there, it sends the others' names too. */
+/* Sends the next pending event. For one that both sides know, a joining member sends only the key, unless some handlers
+ * have already received it there. After the last event, the leader sends the log entries written meanwhile. */
 static void send_next_event(struct kap_replog *d, struct peer *p)
 {
     struct sync *cursor = &p->sync;
@@ -107,7 +116,8 @@ static void send_next_event(struct kap_replog *d, struct peer *p)
         send_event(p, e);
 }
 
-/* NULL: there are no more. A table that was rebuilt has its items at other positions, and is read again. */
+/* Returns the next item of a hash table. At the end it returns NULL, and advances to the next step. A table that was
+ * rebuilt meanwhile has its items in other slots, so it is read again from the start. */
 static const void *next_item(const struct kap_table *t, struct sync *cursor)
 {
     if (cursor->rebuilds != t->rebuilt) {
@@ -123,7 +133,8 @@ static const void *next_item(const struct kap_table *t, struct sync *cursor)
 static void send_next_record(struct kap_replog *d, struct peer *p)
 {
     struct sync *cursor = &p->sync;
-    const uint64_t common_index = cursor->is_from_leader ? 0 : cursor->common_index; /* a restarted member has none */
+    /* The leader sends all records, as a restarted member may have none. */
+    const uint64_t common_index = cursor->is_from_leader ? 0 : cursor->common_index;
     const struct source *s = next_item(&d->sources.by_key, cursor);
     if (s && s->record.has_event && (common_index == 0 || record_index(&s->record, d->log.last) > common_index) &&
         !retraction_covers_record(d, &s->record))
@@ -139,7 +150,8 @@ static void send_next_state(struct kap_replog *d, struct peer *p)
         send_state(d, p, aq);
 }
 
-/* Either side may lead later, and would repeat a request whose response it lacks. A query may be repeated, so rows are not sent. */
+/* Sends the next response of a shared call. Either side may lead later, and would repeat a request whose response it
+ * lacks. Responses with data are left out, as a query may safely be repeated. */
 static void send_next_response(struct kap_replog *d, struct peer *p)
 {
     const struct response *r = next_item(&d->responses.by_key, &p->sync);
@@ -152,11 +164,13 @@ static void send_collected(void *to, struct kap_str item)
     link_add_part(to, PART_COLLECTED, item);
 }
 
+/* Ends a sync. The leader adds the peer to the view, and a joining member reports that it has sent all its changes. */
 static void finish_sync(struct kap_replog *d, struct peer *p)
 {
     p->sync.step = SYNC_NONE;
     if (p->sync.is_from_leader) {
-        if (d->io.each_collected) /* at once: the next log entry changes them */
+        /* What internal handlers have collected is sent all at once, as the next log entry may change it. */
+        if (d->io.each_collected)
             d->io.each_collected(d->io.ctx, send_collected, p);
         join_admit(d, p);
         return;
@@ -179,11 +193,12 @@ static void send_next(struct kap_replog *d, struct peer *p)
     }
 }
 
-/* ---- in parts ---- */
+/* --- Starting and running syncs --- */
 
 void sync_begin(struct kap_replog *d, struct peer *to, uint64_t common_index)
 {
-    /* The disk of a member that was killed may have events after the last stored position of its log. */
+    /* A joining member sends all its pending events. If it was killed, its disk may have events beyond the stored end
+     * of its log. */
     to->sync = (struct sync){ .step = SYNC_EVENTS,
                               .is_from_leader = d->view.role == ROLE_LEADER,
                               .common_index = common_index,
@@ -196,6 +211,7 @@ void sync_cancel(struct peer *p)
     p->sync.step = SYNC_NONE;
 }
 
+/* Returns whether the sync should go on: the peer is alive, and this member still has its role in the join. */
 static bool should_continue(const struct kap_replog *d, const struct peer *p)
 {
     if (!p->is_listed || kap_liveness_by_time(p->contact.received_at, d->now) == KAP_SILENT)
@@ -216,7 +232,8 @@ void sync_tick(struct kap_replog *d)
             continue;
         }
         if (!p->sync.is_from_leader)
-            join_note_progress(d); /* the other side has not received everything yet, so it cannot answer */
+            /* The leader cannot respond before it has received everything, so the request to join must not time out. */
+            join_note_progress(d);
         const size_t limit_bytes = p->link.unacked_bytes + PACKET_BYTES;
         for (int n = 0; n < ITEMS_PER_TICK && p->sync.step && link_has_capacity(p) &&
                         p->link.unacked_bytes + p->link.out.n < limit_bytes;
@@ -233,7 +250,7 @@ int64_t sync_deadline(const struct kap_replog *d)
     return INT64_MAX;
 }
 
-/* ---- what other files have to consider ---- */
+/* --- Queries and notifications from the other files --- */
 
 bool sync_is_running(const struct kap_replog *d)
 {

@@ -1,17 +1,34 @@
-/* Leader and followers. The number of a view increases with each change. Its first member leads. When that one is
- * gone, the next member claims the lead and asks the others for their end of the log. When members of two views
- * hear each other, those of the weaker view leave it and join the other. */
+/* Decides who leads the replicated log. A *view* is a numbered list of members that reach each other, and its first
+ * member is the leader. Each change of the list is a log entry, and raises the number.
+ *
+ * - The leader removes the members that are gone. If the leader is gone, the next member becomes a *candidate*: it
+ *   *claims* the lead, collects from the others the entries that it lacks, and then appends the new view.
+ * - The leader sends events only during its *lease*, which its followers extend by responding, and which ends before
+ *   one of them takes over.
+ * - A member outside of a view joins the strongest one (join.c), or begins its own if there is none to wait for.
+ * - There is no quorum, so each side of a partition has a view. A *missing* member is outside of ours but may be
+ *   running, and a *rival* is one whose messages show another view. When views meet, the members of the weaker one join
+ *   the other.
+ * - A leader that leaves transfers the lead with one entry.
+ *
+ * A *process* is a random number that identifies one run of a member. impl.h describes struct view and the view_*()
+ * functions. */
 #include "protocol/replicated_log/impl.h"
 
-#define YIELD_AFTER_NS (300 * KAP_MS) /* the other view must be stronger for this long */
-#define YIELD_BUSY_AFTER_NS \
-    (900 * KAP_MS) /* or this long while deliveries are in progress: the other view would repeat them */
-#define SUCCESSOR_WAIT_NS (8 * KAP_S)   /* how long a leaving member waits for one that is joining */
-#define RIVAL_WAIT_NS (5 * KAP_S)       /* after this time two views that hear each other continue side by side */
-#define SLOW_AFTER_NS (2 * KAP_S)       /* of slow answers */
-#define JOIN_RETRY_NS (3 * KAP_S)       /* without an answer another leader is asked */
-#define FIRST_CONTACT_NS (800 * KAP_MS) /* in which members that were just added are heard */
-#define MISSING_WAIT_NS (200 * KAP_MS)  /* for the larger part of a cluster: the others are probably down */
+/* Another view must be stronger for this long before this member abandons its own. */
+#define YIELD_AFTER_NS (300 * KAP_MS)
+/* Replaces YIELD_AFTER_NS while deliveries are in progress. It lets them finish, as the other view would repeat
+ * them. */
+#define YIELD_BUSY_AFTER_NS (900 * KAP_MS)
+#define SUCCESSOR_WAIT_NS (8 * KAP_S) /* How long a leaving member waits for another one to take over its events. */
+/* Longest time that deliveries wait for two views to merge. After it, the views continue side by side. */
+#define RIVAL_WAIT_NS (5 * KAP_S)
+#define SLOW_AFTER_NS (2 * KAP_S) /* A peer counts as slow when its responses have been late for this long. */
+#define JOIN_RETRY_NS (3 * KAP_S) /* A request to join is repeated after this long without progress. */
+/* Time within which a member that was just added to the cluster sends its first message. */
+#define FIRST_CONTACT_NS (800 * KAP_MS)
+/* How long the larger side delays a delivery while members are missing. It is short, as those are probably down. */
+#define MISSING_WAIT_NS (200 * KAP_MS)
 
 bool view_has(const struct kap_replog *d, uint64_t process)
 {
@@ -28,7 +45,7 @@ struct peer *view_leader(struct kap_replog *d)
                : NULL;
 }
 
-/* ---- changes ---- */
+/* --- Changing the view --- */
 
 static void notify_role(struct kap_replog *d)
 {
@@ -51,11 +68,12 @@ void view_set(struct kap_replog *d, uint64_t number, const struct view_member *m
     d->view.changed_at = d->now;
     d->view.stronger_since = 0;
     d->stats.views++;
-    store_soon(d); /* the disk must show after a restart that this member was in this view */
+    store_soon(d); /* After a restart, the disk must show that this member was in this view. */
     log_begin_term(d, (struct term){ number, d->view.leader, index });
     if (!view_has(d, d->process)) {
         d->view.has_left = d->view.is_leaving;
-        /* the others have them and deliver them; after a start they would be delivered again */
+        /* This member has left as planned. The others have its pending events and deliver them, so after a restart it
+         * must not deliver them again. */
         if (d->view.has_left) {
             log_drop_pending(d);
             log_set_incomplete(d, true);
@@ -94,7 +112,7 @@ void view_append(struct kap_replog *d, const struct view_member *members, size_t
         put_text(&b, kap_str(members[i].id));
         put_word(&b, members[i].process);
     }
-    if (n > d->view.n && n > 0) /* the new member receives the entry too */
+    if (n > d->view.n && n > 0) /* Add the new member before the entry is sent, so that it receives the entry too. */
         d->view.members[d->view.n++] = copy[n - 1];
     log_append(d, LOG_VIEW, kap_buf_str(&b));
     view_set(d, d->view.number + 1, copy, n, d->log.last);
@@ -139,18 +157,19 @@ static struct view_member own_view_member(const struct kap_replog *d)
     return s;
 }
 
-/* A view of this member alone. */
+/* Begins a view of this member alone. */
 static void begin_view(struct kap_replog *d)
 {
     const struct view_member view_member = own_view_member(d);
-    log_skip(d); /* its first log entry has a number of its own */
+    log_skip(d); /* The view gets a log index of its own, although no other member reads the entry. */
     d->view.role = ROLE_CANDIDATE;
     input_note_step(d, KAP_REPLOG_BEGAN);
     view_set(d, d->view.number + 1, &view_member, 1, d->log.last);
 }
 
-/* ---- members that are gone ---- */
+/* --- Members that are gone --- */
 
+/* Returns whether a member of the view has restarted, left or failed, or has been silent for too long. */
 static bool is_gone(const struct kap_replog *d, const struct view_member *s)
 {
     if (s->process == d->process)
@@ -160,12 +179,14 @@ static bool is_gone(const struct kap_replog *d, const struct view_member *s)
         if (strcmp(p->id, s->id) != 0)
             continue;
         if (p->contact.former_process == s->process)
-            /* it was restarted. If not, it or this member has just joined, and they have not heard each other yet */
+            /* The member has restarted. An unknown process would not show that: one of us may have just joined, before
+             * any message between the two. */
             return true;
         if (p->contact.status.is_ready_to_leave && p->contact.status.role == ROLE_FOLLOWER &&
             d->view.role == ROLE_LEADER)
-            return true; /* it has announced that it leaves */
-        /* A member needs time to follow a new view. But the removal of one silent member must not extend the wait for the next. */
+            return true; /* The follower has announced that it leaves. */
+        /* Silence counts from the last change of the view, as a member needs time to follow a new one. But if it sends
+         * nothing at all, the removal of another silent member must not extend the wait. */
         const int64_t silent_since = KAP_MIN(KAP_MAX(p->view.confirmed_at, d->view.changed_at),
                                              KAP_MAX(p->contact.received_at, d->view.observing_since));
         return !p->is_listed || peer_liveness(d, p) >= KAP_FAILED ||
@@ -174,6 +195,7 @@ static bool is_gone(const struct kap_replog *d, const struct view_member *s)
     return true;
 }
 
+/* Copies the members of the view that are not gone to `ret`, and returns their number. */
 static size_t list_remaining(const struct kap_replog *d, struct view_member *ret)
 {
     size_t n = 0;
@@ -191,11 +213,13 @@ static void remove_gone_members(struct kap_replog *d)
         view_append(d, members, n);
 }
 
-/* ---- slow members ----
- * A member that is overloaded or far away answers late. It stays in the view, and the others do not wait for its
- * answers. Before it takes the lead, it must ask them for log entries that it lacks, and a member that hears the
- * leader does not answer. */
+/* --- Slow members ---
+ *
+ * A member that is overloaded or far away responds late. It stays in the view, but the others do not wait for its
+ * responses. That is safe: before it can lead, it must ask them for the entries that it lacks, and a member that still
+ * receives messages from the leader does not respond to that claim. */
 
+/* Updates for each peer since when its messages arrive but echo only old headers of ours. */
 static void update_slow_peers(struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers; i++) {
@@ -226,9 +250,10 @@ int64_t view_lease_until(const struct kap_replog *d, const struct peer *p)
     return p->contact.echoed_at + (is_slow(d, p) ? KAP_SLOW_LEASE_NS : KAP_LEASE_NS);
 }
 
-/* ---- the lead is claimed ---- */
+/* --- Claiming the lead --- */
 
-/* Asks the members that were not asked yet. One that has just joined may have been heard only now. */
+/* Sends our claim to the members that have not been sent it yet. The process of one that has just joined may become
+ * known only after the claim began. */
 static void send_claims(struct kap_replog *d)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -243,6 +268,7 @@ static void send_claims(struct kap_replog *d)
     }
 }
 
+/* Makes this member a candidate, in a view without the members that are gone and with a number above all known ones. */
 static void claim_lead(struct kap_replog *d)
 {
     struct view_member members[KAP_MEMBERS_MAX];
@@ -260,7 +286,8 @@ static void claim_lead(struct kap_replog *d)
     send_claims(d);
 }
 
-/* The leader may still deliver: its lease depends on the answers of this member. */
+/* Returns whether our leader is still sending messages. This member must not follow a candidate then, because the
+ * leader's lease relies on our responses, and it may still be delivering. */
 static bool is_leader_alive(struct kap_replog *d)
 {
     const struct peer *p = d->view.role == ROLE_FOLLOWER ? peer_by_process(d, d->view.leader) : NULL;
@@ -268,11 +295,14 @@ static bool is_leader_alive(struct kap_replog *d)
            d->now - p->contact.received_at < KAP_LEASE_NS && has_rule(d, KAP_REPLOG_ONE_LEADER);
 }
 
+/* Follows a candidate, and sends it the entries that it lacks. An outdated claim is dropped. Of two claims with the
+ * same number, that of the higher process wins. */
 static void follow_claim(struct kap_replog *d, struct peer *from)
 {
     const uint64_t number = from->view.received_claim, last = from->view.received_index;
     from->view.received_claim = 0;
-    const bool is_over = number < from->contact.status.view_number; /* That member has continued without this one. */
+    /* The candidate has moved on to a later view without this member. */
+    const bool is_over = number < from->contact.status.view_number;
     if (d->view.role == ROLE_OUTSIDE || is_over || number < d->view.number ||
         (number == d->view.number && from->contact.process <= d->view.leader) || !view_has(d, from->contact.process))
         return;
@@ -291,6 +321,7 @@ static void follow_claim(struct kap_replog *d, struct peer *from)
     link_add_part(from, PART_CLAIM_ACCEPTED, kap_buf_str(&b));
 }
 
+/* Processes the received claims. They wait as long as our leader is alive. */
 static void process_claims(struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers; i++)
@@ -314,7 +345,8 @@ void view_on_claim_accepted(struct kap_replog *d, struct peer *from, struct read
     from->view.confirmed_at = d->now;
 }
 
-/* The member has heard this one since the claim, and still follows another leader, which this one hears too. So it will not answer. */
+/* Returns whether a peer will not accept our claim: it has received our messages since the claim, and still follows
+ * another leader, which is alive for us too. */
 static bool declines_claim(struct kap_replog *d, const struct peer *p)
 {
     const struct peer *leader = peer_by_process(d, p->contact.status.leader);
@@ -322,7 +354,9 @@ static bool declines_claim(struct kap_replog *d, const struct peer *p)
            leader->contact.status.role == ROLE_LEADER && peer_liveness(d, leader) == KAP_HEARD;
 }
 
-/* A majority does not wait for the members that decline. Their leader gives way only to another leader, so both would stand still. */
+/* Takes the lead when all members have accepted our claim, after sending each the entries that it lacks. A majority
+ * does not wait for members that decline. Their leader yields only to another leader, so both sides would wait
+ * forever. */
 static void lead_if_accepted(struct kap_replog *d)
 {
     struct view_member members[KAP_MEMBERS_MAX];
@@ -349,9 +383,10 @@ static void lead_if_accepted(struct kap_replog *d)
     view_append(d, members, n);
 }
 
-/* ---- outside of a view ---- */
+/* --- Comparing views, and choosing one to join --- */
 
-/* A leader that has joined another view reports the size of that one. With it, its former followers would see no reason to join too. */
+/* A follower reports the size that its leader reports, unless that leader has joined another view. It would then report
+ * the size of the other view, and its former followers would see no reason to join that too. */
 size_t view_size(const struct kap_replog *d)
 {
     for (size_t i = 0; i < d->npeers && d->view.role == ROLE_FOLLOWER; i++)
@@ -364,16 +399,19 @@ size_t view_size(const struct kap_replog *d)
     return n;
 }
 
-/* The tasks of the stronger view continue. A complete view is stronger than an incomplete one, then one with clearly more points,
- * then the larger one, then one that has had data for longer. */
+/* The facts by which two views are compared. The tasks of the stronger view continue, and the members of the other join
+ * it. The criteria are, in this order: a complete log, clearly more points, more members, more seconds with points, and
+ * as tie-breakers the number of the view and the process of its leader. */
 struct strength {
     bool is_incomplete;
     uint64_t size, data_seconds, number, leader;
     struct weight weight;
 };
 
-/* Sides that get all data differ a little, as clients write to them at different moments. After a short partition that may be
- * the whole difference. Many more seconds with data count too, as both weights may be mostly from an earlier absence. */
+/* Returns whether `a` has clearly more data than `b`. Sides that both get all points differ a little, as clients write
+ * to them at different moments. So it takes a quarter more points. After a short partition that noise may be the whole
+ * difference, so it takes twice as many, and views of equal size. Many more seconds with points count too, as both
+ * weights may be mostly from an earlier absence of a member. */
 static bool has_more_data(struct strength a, struct strength b)
 {
     const bool has_more_seconds = a.data_seconds >= b.data_seconds + SIGNIFICANT_SECONDS;
@@ -404,6 +442,7 @@ static struct strength strength_of(const struct peer *p)
                           p->contact.status.view_number,   p->contact.process,          p->contact.status.weight };
 }
 
+/* Returns whether a recent message of the peer has arrived, so that its status is up to date. */
 static bool is_fresh(const struct kap_replog *d, const struct peer *p)
 {
     return p->is_listed && p->contact.process && peer_liveness(d, p) == KAP_HEARD;
@@ -414,6 +453,7 @@ static bool is_other_leader(const struct kap_replog *d, const struct peer *p)
     return is_fresh(d, p) && p->contact.status.role == ROLE_LEADER && p->contact.process != d->view.leader;
 }
 
+/* Returns the leader of the strongest other view, or NULL if none is known. */
 static struct peer *find_best_leader(struct kap_replog *d)
 {
     struct peer *best = NULL;
@@ -425,16 +465,19 @@ static struct peer *find_best_leader(struct kap_replog *d)
     return best;
 }
 
-/* A member that may soon lead, or has a leader that we can join. */
+/* Returns whether this member should wait for a peer instead of beginning a view, because the peer may soon lead or has
+ * a leader that we can join. Of two members outside of a view, the one with a complete log goes first, then the one
+ * with the later points, then the one with the lower ID. */
 static bool should_wait_for(const struct kap_replog *d, const struct peer *p)
 {
     if (!p->is_listed || p->contact.status.is_ready_to_leave)
         return false;
-    if (peer_liveness(d, p) == KAP_DOWN) /* It may be starting as well, with events or points that only it has. */
+    if (peer_liveness(d, p) == KAP_DOWN) /* The peer may be starting as well, with events or points that only it has. */
         return d->now - d->started_at < (d->log.is_incomplete        ? KAP_START_LEAD_NS
                                          : d->input.latest_points_ns ? KAP_START_NS
                                                                      : 0);
-    if (!is_fresh(d, p) || !p->contact.status.is_known) /* It states its role once it knows this process. */
+    /* The peer's role becomes known once it has received a message from our current process. */
+    if (!is_fresh(d, p) || !p->contact.status.is_known)
         return d->now - d->view.changed_at < KAP_START_LEAD_NS;
     if (p->contact.status.role != ROLE_OUTSIDE)
         return d->now - d->view.changed_at < 2 * KAP_START_LEAD_NS;
@@ -445,6 +488,8 @@ static bool should_wait_for(const struct kap_replog *d, const struct peer *p)
     return strcmp(p->id, d->config.self.p) < 0;
 }
 
+/* Outside of a view: asks the strongest leader to let this member join, or else begins a view when there is no reason
+ * to wait any longer. */
 static void join_or_begin(struct kap_replog *d)
 {
     struct peer *leader = find_best_leader(d);
@@ -465,14 +510,15 @@ static void join_or_begin(struct kap_replog *d)
     begin_view(d);
 }
 
-/* ---- another view ---- */
+/* --- Missing members and rival views --- */
 
+/* Returns whether a peer is missing: it is outside of the view, and may deliver events without our knowledge. */
 static bool may_have_delivered(const struct kap_replog *d, const struct peer *p)
 {
     const bool has_sent_all = p->contact.has_left_cleanly ||
                               (p->sync.is_from_leader && p->sync.step && p->contact.status.role == ROLE_OUTSIDE);
-    const bool is_known = p->contact.status.is_ready_to_leave ||
-                          (has_sent_all && is_fresh(d, p)); /* what it delivered */
+    /* We know all that the peer has delivered if it has left in an orderly way, or has sent its changes in a join. */
+    const bool is_known = p->contact.status.is_ready_to_leave || (has_sent_all && is_fresh(d, p));
     return p->is_listed && !view_has(d, p->contact.process) && peer_liveness(d, p) != KAP_DOWN && !is_known;
 }
 
@@ -508,7 +554,8 @@ void view_check_rivals(struct kap_replog *d)
     d->view.rival_since = !found ? 0 : d->view.rival_since ? d->view.rival_since : d->now;
 }
 
-/* Members that were just added will be heard soon. They still lead views of their own. */
+/* Returns whether a member was just added to the cluster and has not reported its status yet. It still leads a view of
+ * its own. */
 static bool awaits_new_member(const struct kap_replog *d)
 {
     bool found = false;
@@ -533,7 +580,7 @@ int64_t view_delivery_delay_ns(const struct kap_replog *d)
     return view_has_missing_peers(d) && !view_is_cut_off(d) ? MISSING_WAIT_NS : 0;
 }
 
-/* ---- time ---- */
+/* --- Yielding, leaving and the tick --- */
 
 static bool leader_is_incomplete(struct kap_replog *d)
 {
@@ -541,16 +588,16 @@ static bool leader_is_incomplete(struct kap_replog *d)
     return leader ? leader->contact.status.is_incomplete : d->log.is_incomplete;
 }
 
-/* A leader whose deliveries hang leaves without handing over, and reports its view until its process ends. A member that joined
- * it would stop its own deliveries for that time. */
+/* Returns whether a leader is shutting down. If its deliveries hang, it exits without a transfer, and reports its view
+ * until its process ends. A member that joined it would stop its own deliveries for that time. */
 static bool is_exiting(const struct peer *p)
 {
     return p->contact.status.is_ready_to_leave && p->failure.is_gone;
 }
 
-/* The leader that this view gives way to; NULL: none. Small differences in points do not count, so strength is not transitive: each
- * of three views may be stronger than the best of the other two. In such a cycle a view gives way only to a leader with a higher
- * process number, so that some views end, but not all. */
+/* Returns the leader of a view that ours has to yield to, or NULL. Small differences in points do not count, so
+ * strength is not transitive: each of three views may be stronger than the best of the other two. In such a cycle a
+ * view yields only to a leader with a higher process number, so that some views end, but not all. */
 static const struct peer *find_stronger_leader(struct kap_replog *d)
 {
     const struct peer *best = find_best_leader(d);
@@ -566,6 +613,8 @@ static const struct peer *find_stronger_leader(struct kap_replog *d)
     return NULL;
 }
 
+/* Returns whether a stronger view has existed for long enough that this member abandons its own. Updates
+ * `stronger_since`. */
 static bool should_yield(struct kap_replog *d)
 {
     const struct peer *p = has_rule(d, KAP_REPLOG_ONE_VIEW) ? find_stronger_leader(d) : NULL;
@@ -575,16 +624,19 @@ static bool should_yield(struct kap_replog *d)
     }
     if (!d->view.stronger_since)
         d->view.stronger_since = d->now;
-    /* The last messages of a former leader that was killed may arrive late, all at once. One that runs sends further ones. */
+    /* The last messages of a former leader that was killed may arrive late, all at once. One that is running sends
+     * further ones. */
     const bool may_be_dead = p->contact.status.view_number < d->view.number &&
                              p->contact.received_at - d->view.stronger_since < YIELD_AFTER_NS / 2;
-    /* A new member that has had no data has nothing to give up, and the deliveries of the cluster wait until it has joined. */
+    /* A new member without data has nothing to lose, so it yields at once. The cluster's deliveries wait until it has
+     * joined. */
     const bool is_new = d->view.n == 1 && !d->input.data_seconds && p->contact.status.data_seconds;
     return !may_be_dead && d->now - d->view.stronger_since >= (d->pending.nin_progress ? YIELD_BUSY_AFTER_NS
                                                                : is_new                ? 0
                                                                                        : YIELD_AFTER_NS);
 }
 
+/* On a follower: claims the lead if all members before this one in the view are gone. */
 static void claim_if_next(struct kap_replog *d)
 {
     for (size_t i = 0; i < d->view.n; i++) {
@@ -597,13 +649,15 @@ static void claim_if_next(struct kap_replog *d)
     }
 }
 
+/* Returns whether this member has pending events or entries in its latest view, which others would have to take
+ * over. */
 static bool has_news_for_successor(const struct kap_replog *d)
 {
     return d->stats.pending > 0 || (d->log.nterms && d->log.last > d->log.terms[d->log.nterms - 1].first_index);
 }
 
-/* Pending events would wait until this member is back, and delivered ones would be delivered again. A member that
- * is joining can take them over. */
+/* Returns whether a leaving leader that is alone should wait for another member to join and take over. Otherwise its
+ * pending events would wait until it is back, and the delivered ones would be delivered again. */
 static bool awaits_successor(const struct kap_replog *d)
 {
     bool found = false;
@@ -618,11 +672,13 @@ static bool awaits_successor(const struct kap_replog *d)
 bool view_is_ready_to_leave(const struct kap_replog *d)
 {
     if (d->view.role == ROLE_FOLLOWER && d->pending.nin_progress)
-        return false; /* the leader would repeat the attempts that it has asked this member to make */
+        return false; /* The leader would repeat the attempts that it has delegated to this member. */
     return d->view.is_leaving && !d->proposals.first &&
            (d->view.has_left || d->view.role == ROLE_FOLLOWER || d->view.n > 1);
 }
 
+/* On a leaving leader: transfers the lead with a view that lacks this member, once its deliveries have ended and all
+ * followers have the whole log. */
 static void transfer_lead(struct kap_replog *d)
 {
     if (d->view.has_left || (d->pending.nin_progress && has_rule(d, KAP_REPLOG_HAND_OVER)))
@@ -636,8 +692,9 @@ static void transfer_lead(struct kap_replog *d)
         d->view.has_left = true;
 }
 
-/* A suspended process hears nobody, so it gives the others time before it removes them. After a long suspension it gives them the
- * whole timeout: they have continued without it, and alone it would repeat all that they have sent meanwhile. */
+/* Extends the timeouts after this process was suspended, as it could not receive messages meanwhile. After a long
+ * suspension the others get the whole timeout: they have continued without this member, which alone would repeat all
+ * that they have sent. */
 static void extend_timeouts(struct kap_replog *d)
 {
     const int64_t grace_ns = d->now - d->ticked_at > KAP_TAKEOVER_NS ? KAP_TAKEOVER_NS : 3 * KAP_HEARTBEAT_NS;
@@ -659,7 +716,7 @@ void view_tick(struct kap_replog *d)
     if (d->view.role == ROLE_LEADER)
         remove_gone_members(d);
     if (d->view.role == ROLE_LEADER && !view_has_missing_peers(d))
-        log_set_incomplete(d, false); /* no other member knows more */
+        log_set_incomplete(d, false); /* No member is missing, so none can have more than this log. */
     if (d->view.role == ROLE_FOLLOWER)
         claim_if_next(d);
     if (d->view.role == ROLE_CANDIDATE)
@@ -679,7 +736,7 @@ int64_t view_deadline(const struct kap_replog *d)
                                : 100 * KAP_MS);
 }
 
-/* ---- life ---- */
+/* --- Setup, and calls from the other files --- */
 
 void view_init(struct kap_replog *d)
 {

@@ -1,10 +1,14 @@
-/* The weight of a view: the points that its log has got since it last had all members. When two views meet, the one with clearly
- * more points continues (view.c). The leader counts, and its followers copy the result.
+/* Counts the *weight* of a view (the members that share one leader and log): the points that its log has got since the
+ * view last had all members of the cluster. When the two sides of a partition meet, the view with clearly more points
+ * continues (view.c), as its tasks have seen more of the data. The leader counts, and its followers copy the result
+ * from its messages.
  *
- * The latest seconds do not count yet. A member whose network returns gets the backlog of its clients before it hears the others,
- * but its tasks have run without these points. */
+ * The latest seconds do not count yet, and wait in a small ring. A member whose network returns gets the backlog of its
+ * clients before it reaches the other members, but its tasks have run without these points. impl.h describes the
+ * structs and the non-static functions. */
 #include "protocol/replicated_log/impl.h"
 
+/* Returns whether all other members of the cluster are in our view, and have recently confirmed that. */
 static bool has_all_members(const struct kap_replog *d)
 {
     size_t confirmed = 0;
@@ -13,7 +17,8 @@ static bool has_all_members(const struct kap_replog *d)
     return confirmed == d->nlisted;
 }
 
-/* A server without members has no regular ticks, so its latest count may be old. */
+/* Returns whether a member was added to the cluster since the count began. The count restarts then: a server that was
+ * alone has no regular ticks, so its count may be old. */
 static bool has_new_member(const struct kap_replog *d)
 {
     for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++)
@@ -22,6 +27,7 @@ static bool has_new_member(const struct kap_replog *d)
     return false;
 }
 
+/* Returns the slot of the ring for a second of the monotonic clock. */
 static int64_t *find_recent(struct kap_replog *d, int64_t second)
 {
     return &d->weight.recent[(uint64_t)second % KAP_COUNT(d->weight.recent)];
@@ -46,8 +52,9 @@ void weight_tick(struct kap_replog *d)
         d->weight = (struct weight_count){ .reported.is_known = true, .complete_at = d->now, .second = second };
     } else if (leader && leader->contact.status.role == ROLE_LEADER) {
         d->weight.reported = leader->contact.status.weight;
-    } else if (d->view.role == ROLE_LEADER &&
-               !d->view.rival_since) { /* The weight stands still while views are compared. */
+    } else if (d->view.role == ROLE_LEADER && !d->view.rival_since) {
+        /* The weight stands still while the messages of another view arrive, so that both sides compare the same
+         * numbers. */
         for (size_t i = 0; i < KAP_COUNT(d->weight.recent) && d->weight.second < second; i++) {
             int64_t *oldest = find_recent(d, ++d->weight.second);
             d->weight.reported.points += (uint64_t)*oldest;

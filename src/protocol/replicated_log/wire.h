@@ -1,12 +1,18 @@
-/* Numbers and texts in messages and on disk: unsigned LEB128 (zigzag for signed numbers); texts follow their
- * length. Data that do not fit set `bad` and return zeros. */
+/* Encoding of numbers and strings for the messages, entries and stored data of the replicated log (replog.h).
+ *
+ * A *number* is unsigned LEB128: seven bits in each byte, the lowest first. Signed numbers are zigzag-encoded before. A
+ * *word* is eight bytes in the machine's byte order. A *text* is its length as a number, followed by its bytes.
+ *
+ * The put_*() functions append to a buffer, and the get_*() functions consume the input of a struct reader. If that
+ * ends too early, they set its flag `bad` and return zero or an empty string, so a caller can read all fields and check
+ * once. Returned strings point into the input. There is no shared state. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_WIRE_H
 #define KAP_PROTOCOL_REPLICATED_LOG_WIRE_H
 
 #include "base/buf.h"
 #include "protocol/replicated_log/replog.h"
 
-enum { NUMBER_BYTES = 10 }; /* at most */
+enum { NUMBER_BYTES = 10 }; /* Largest size of an encoded number. */
 
 static inline void put_number(struct kap_buf *b, uint64_t v)
 {
@@ -23,7 +29,7 @@ static inline void put_signed(struct kap_buf *b, int64_t v)
     put_number(b, ((uint64_t)v << 1) ^ (v < 0 ? UINT64_MAX : 0));
 }
 
-/* Random numbers: always eight bytes. */
+/* Appends eight bytes. For hashes and random values that is shorter than put_number(). */
 static inline void put_word(struct kap_buf *b, uint64_t v)
 {
     kap_buf_addn(b, &v, sizeof v);
@@ -41,8 +47,11 @@ static inline void put_text(struct kap_buf *b, struct kap_str s)
     kap_buf_add(b, s);
 }
 
+/* A cursor over encoded bytes. */
 struct reader {
+    /* The bytes that were not read yet. */
     struct kap_str in;
+    /* The input was truncated or invalid. The flag stays set. */
     bool bad;
 };
 

@@ -1,3 +1,6 @@
+/* Writes the records of the audit (audit.h). It observes changes of definitions, and is called before and after each
+ * HTTP request. A request that has changed definitions normally gets no record of its own, because their records
+ * already describe it. */
 #include "server/audit/audit.h"
 
 #include "server/audit/caller.h"
@@ -17,22 +20,29 @@
 #include <jansson.h>
 #include <unistd.h>
 
-#define JOURNAL_MAX_BYTES (UINT64_C(64) << 20) /* of the journal */
+#define JOURNAL_MAX_BYTES (UINT64_C(64) << 20) /* Maximum size of the journal. */
 enum {
-    DIFFERENCE_BYTES = 16 << 10, /* of a record; longer ones are cut */
+    /* Maximum length of the difference in a record. A longer one is cut. */
+    DIFFERENCE_BYTES = 16 << 10,
+    /* Maximum length of the difference in the server's log. */
     LOGGED_BYTES = 1 << 10,
 };
 
 struct kap_audit {
     struct kap_audit_options opts;
-    struct kap_journal *journal; /* NULL: it cannot be used */
+    /* NULL if the journal could not be opened. */
+    struct kap_journal *journal;
+    /* How the user behind a request is identified. */
     struct kap_caller_options caller;
+    /* The name of this member in records. */
     char *host;
+    /* Copies records to the other members. NULL until kap_audit_connect(). */
     _Atomic(struct kap_records *) records;
 };
 
-static _Thread_local bool has_recorded;       /* during the request that this thread runs */
-static _Thread_local struct kap_buf subjects; /* of that request */
+static _Thread_local bool has_recorded; /* A record was written during this thread's current request. */
+/* Lines that name what this thread's current request has changed, from kap_actor_note_subject(). */
+static _Thread_local struct kap_buf subjects;
 
 static const char *const kind_names[KAP_DEFINITION_KINDS] = {
     [KAP_DEFINITION_TASK] = "task",
@@ -48,6 +58,7 @@ static const char *const kind_names[KAP_DEFINITION_KINDS] = {
 
 /* --- records --- */
 
+/* Writes a record to the journal on disk, and has it sent to the other members. */
 static void append_to_journal(struct kap_audit *a, int64_t time_ns, struct kap_str json)
 {
     struct kap_error err;
@@ -61,12 +72,15 @@ static void append_to_journal(struct kap_audit *a, int64_t time_ns, struct kap_s
     kap_records_wake(atomic_load(&a->records));
 }
 
+/* Returns `s` as a new JSON string, or a placeholder if it is not valid UTF-8. */
 static json_t *to_json(struct kap_str s)
 {
     json_t *v = json_stringn(s.n ? s.p : "", s.n);
     return v ? v : json_string("(no UTF-8)");
 }
 
+/* Writes one record to the server's log and the journal. Its author is the thread's actor, or else the server
+ * itself. */
 static void write_record(struct kap_audit *a, const char *kind, struct kap_str id, const char *change,
                          struct kap_str difference)
 {
@@ -95,7 +109,8 @@ void kap_audit_note(struct kap_audit *a, const char *kind, const char *id, const
     write_record(a, kind, kap_str(id), change, KAP_STR(""));
 }
 
-/* Tokens of subscriptions and logins are among the users, under names that no user can have. */
+/* Returns true if the definition is a token or a login. These are stored among the users, under names that no user can
+ * have. */
 static bool is_internal(enum kap_definition_kind kind, struct kap_str id)
 {
     return kind == KAP_DEFINITION_USER && !kap_user_name_valid(id);
@@ -103,6 +118,7 @@ static bool is_internal(enum kap_definition_kind kind, struct kap_str id)
 
 /* --- definitions --- */
 
+/* Records that a user's API token was created or deleted. Does nothing if `json` is another kind of internal entry. */
 static void record_token(struct kap_audit *a, struct kap_str json, const char *change)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -121,6 +137,8 @@ static void record_token(struct kap_audit *a, struct kap_str json, const char *c
                  kap_buf_str(&details));
 }
 
+/* Records a change of a definition. `before` is empty if it was created, and `after` if it was deleted. An update that
+ * shows no difference is not recorded. */
 static void on_definition_changed(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_str before,
                                   struct kap_str after)
 {
@@ -141,7 +159,8 @@ static void on_definition_changed(void *ctx, enum kap_definition_kind kind, stru
 
 /* --- other requests --- */
 
-/* Links contain a secret. What they change is a definition. */
+/* Returns true if a finished request qualifies for a record: it has succeeded, and may have changed something. Requests
+ * of action links never do, because a link contains a secret, and what it changes is recorded as a definition. */
 static bool should_record_request(const struct kap_request *rq)
 {
     const unsigned never = KAP_ROUTE_NO_AUDIT | KAP_FOR_READERS | KAP_FOR_WRITERS | KAP_FOR_LOGIN | KAP_FOR_LINKS;
@@ -149,7 +168,8 @@ static bool should_record_request(const struct kap_request *rq)
     return rq->route && rq->status / 100 == 2 && !(rq->route->flags & never) && (!reads || rq->route->audit);
 }
 
-/* A line for each of the names, which are separated by blanks, that the parameters have, or else `body`. */
+/* Appends a line "NAME: VALUE" without secrets for each of the blank-separated `names` that has a value. The values
+ * come from the JSON object `body`, or from the query parameters if that is NULL. */
 static void write_values(const struct kap_request *rq, const char *names, const json_t *body, struct kap_buf *out)
 {
     while (names && *names) {
@@ -169,7 +189,8 @@ static void write_values(const struct kap_request *rq, const char *names, const 
     }
 }
 
-/* The kind is the first part of the path, the ID the rest. */
+/* Records a request, with its parameters and the fields of its body that the route lists. The first segment of the path
+ * becomes the kind of the record, and the rest becomes its ID. */
 static void record_request(struct kap_audit *a, const struct kap_request *rq)
 {
     struct kap_str path = kap_request_path(rq);
@@ -190,13 +211,15 @@ static void record_request(struct kap_audit *a, const struct kap_request *rq)
     write_record(a, kind, kap_str(slash ? slash + 1 : ""), rq->method, kap_buf_str(&values));
 }
 
+/* Makes the client of a request the actor of this thread. */
 static void before_request(void *ctx, const struct kap_request *rq)
 {
     has_recorded = false;
     kap_caller_set_actor(&((const struct kap_audit *)ctx)->caller, rq, &subjects);
 }
 
-/* A request with `audit` in its route is recorded also if it has changed definitions on its way. */
+/* Records a finished request, and clears the thread's actor. A request that has already caused records gets one of its
+ * own only if its route sets `audit`. */
 static void after_request(void *ctx, const struct kap_request *rq)
 {
     if (rq && should_record_request(rq) && (!has_recorded || rq->route->audit))
@@ -205,9 +228,11 @@ static void after_request(void *ctx, const struct kap_request *rq)
     kap_buf_done(&subjects);
 }
 
-/* --- life --- */
+/* --- opening and closing --- */
 
-/* Members with equal configurations have the same `hostname`, by default localhost, which names none of them. */
+/* Returns the name of this member for records, which the caller frees. This is the configured `hostname`, unless that
+ * is a loopback name such as the default "localhost", which all members may share. Then it is the machine's name with
+ * the start of the server ID. */
 static char *make_member_name(const struct kap_audit_options *options)
 {
     const struct kap_str name = ((const struct kap_config_root *)kap_config_section(options->config, ""))->hostname;
@@ -233,7 +258,8 @@ struct kap_audit *kap_audit_new(const struct kap_audit_options *options)
     const struct kap_config_http *http = kap_config_section(options->config, "http");
     a->caller.header = http->user_header.p;
     for (size_t i = 0; i < http->trusted_proxies.n; i++)
-        (void)kap_cidrs_add(&a->caller.proxies, http->trusted_proxies.v[i], NULL); /* they were checked */
+        /* The ranges were validated when the configuration was loaded. */
+        (void)kap_cidrs_add(&a->caller.proxies, http->trusted_proxies.v[i], NULL);
     if (kap_journal_open(&journal, &a->journal, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "audit", "the audit is in the log only", kap_kv_s("err", err.msg));
     return a;

@@ -1,10 +1,13 @@
-/* The audit: who changed what, when, and how. Each member records its own changes, in a journal below data_dir and in the
- * log; cluster/records/records.h copies the journal to the others.
+/* The audit records who changed what, when, and how. Each member writes the changes that were made through it to a
+ * journal in DATA_DIR/audit and to the server's log. cluster/records/records.h copies the journal to the other members.
  *
- * A change of a definition is recorded with its difference. Any other request that may have changed something is recorded
- * with its path, unless its route has KAP_ROUTE_NO_AUDIT. Who makes a change is found by base/actor.h. Logins and tokens of
- * subscriptions are no changes.
- * Ownership: options are borrowed. Threads: all but the loop's; a record is written before its change returns. */
+ * A change of a definition (a task, handler, user and so on) is recorded with the difference between its versions. Any
+ * other HTTP request that may have changed something is recorded with its path, unless its route has
+ * KAP_ROUTE_NO_AUDIT. The author of a change is the actor of the calling thread (base/actor.h). Logins and the tokens
+ * of subscriptions are not recorded.
+ *
+ * A record is written to disk on the thread that makes the change, before the change returns. That may be any thread
+ * but the control loop's. */
 #ifndef KAP_SERVER_AUDIT_AUDIT_H
 #define KAP_SERVER_AUDIT_AUDIT_H
 
@@ -12,26 +15,30 @@
 #include "config/definitions/definitions.h"
 
 struct kap_audit;
-struct kap_journal; /* storage/journal.h */
+struct kap_journal; /* Defined in storage/journal.h. */
 
+/* Everything that the options point to is borrowed until kap_audit_free(). */
 struct kap_audit_options {
     const char *data_dir;
     const char *server_id;
     const struct kap_config *config;
     const struct kap_clock *clock;
-    struct kap_definitions *definitions; /* whose changes are recorded; may be NULL */
+    struct kap_definitions *definitions; /* The definitions whose changes are recorded. May be NULL. */
 };
 
+/* Opens the audit. If its journal cannot be opened, records are written only to the server's log. */
 struct kap_audit *kap_audit_new(const struct kap_audit_options *options);
-/* From now on requests are recorded, and `records` is told of each record. */
+/* Begins to record the requests of `httpd`, and to notify `records` of each new record, so that it is copied to other
+ * members. */
 void kap_audit_connect(struct kap_audit *a, struct kap_records *records, struct kap_httpd *httpd);
-void kap_audit_free(struct kap_audit *a); /* NULL is fine */
+void kap_audit_free(struct kap_audit *a); /* Accepts NULL. */
 
-/* Records what is neither a definition nor a request. */
+/* Records a change that is neither a definition nor a request, such as the restore of a backup. */
 void kap_audit_note(struct kap_audit *a, const char *kind, const char *id, const char *change);
-/* Its records are JSON. NULL: it could not be opened. */
+/* Returns the journal, whose records are JSON objects, or NULL if it could not be opened. `a` owns it. */
 struct kap_journal *kap_audit_journal(struct kap_audit *a);
 
+/* The routes at /audit. Their context is a struct kap_api. */
 extern const struct kap_route kap_routes_audit[];
 
 #endif

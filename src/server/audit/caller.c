@@ -1,3 +1,4 @@
+/* Builds the name and address under which the audit records the caller of an HTTP request (caller.h). */
 #include "server/audit/caller.h"
 
 #include "base/actor.h"
@@ -11,9 +12,13 @@ enum { NAME_BYTES = 256 };
 static _Thread_local struct {
     struct kap_actor actor;
     char address[INET6_ADDRSTRLEN], name[NAME_BYTES];
+    /* The actor of this thread's current request, and the storage for its strings. */
 } caller;
 
-/* The name that a proxy gives, beside the user under which the proxy itself is logged in, if it is. */
+/* Returns the name of the caller, which is valid during the request. It has one of these forms:
+ *   ann              the user who is logged in, or whom a trusted proxy names
+ *   ann (token ci)   the user's API token "ci" was used
+ *   ann (by proxy)   a trusted proxy names ann, and is itself logged in as the user "proxy" */
 static struct kap_str format_caller_name(const struct kap_caller_options *o, const struct kap_request *rq)
 {
     const struct kap_login *login = kap_request_get_login(rq);

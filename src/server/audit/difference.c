@@ -1,3 +1,6 @@
+/* Describes the change of a definition for the audit (difference.h). Each version exists twice: the real JSON, which is
+ * compared, and a copy with hidden secrets (hide.h), which is shown. In arrays of two, index 0 is the version before
+ * the change, and 1 the one after it. */
 #include "server/audit/difference.h"
 
 #include "base/diff.h"
@@ -7,23 +10,26 @@
 
 #include <jansson.h>
 
+/* The kind of definition that is compared, and the buffer that receives the text. */
 struct diff_writer {
     enum kap_definition_kind kind;
     struct kap_buf *out;
 };
 
-/* A value before and after the change. The real values are compared, so that the change of a secret is noticed. */
+/* A JSON value before and after the change, each NULL if it is absent. The real values are compared, so that the change
+ * of a secret is noticed although both versions show the same. */
 struct value_pair {
     const json_t *real[2], *shown[2];
 };
 
+/* Returns the versions of the field `key` of a pair of objects. */
 static struct value_pair get_field_pair(const struct value_pair *p, const char *key)
 {
     return (struct value_pair){ { json_object_get(p->real[0], key), json_object_get(p->real[1], key) },
                                 { json_object_get(p->shown[0], key), json_object_get(p->shown[1], key) } };
 }
 
-/* What the server keeps beside a definition. */
+/* Returns true if `key` is a field that the server maintains itself, and that the difference leaves out. */
 static bool is_bookkeeping(const char *key)
 {
     static const char *const names[] = { "id",        "created", "modified", "last-enabled", "run",
@@ -34,6 +40,7 @@ static bool is_bookkeeping(const char *key)
     return false;
 }
 
+/* Appends the names of the permissions in the bit mask `v`, separated by commas. */
 static void write_permissions(const json_t *v, struct kap_buf *out)
 {
     const char *names[KAP_PERMISSIONS];
@@ -42,6 +49,7 @@ static void write_permissions(const json_t *v, struct kap_buf *out)
         kap_buf_addf(out, "%s%s", i ? "," : "", names[i]);
 }
 
+/* Appends the value of the field `key` as text. A string has no quotes, and null or an absent value appends nothing. */
 static void write_value(const struct diff_writer *c, const char *key, const json_t *v, struct kap_buf *out)
 {
     if (!v || json_is_null(v))
@@ -57,7 +65,8 @@ static void write_value(const struct diff_writer *c, const char *key, const json
     }
 }
 
-/* `shown` has the lines of `real` without their secrets. */
+/* Appends a diff of a value that has several lines. The diff is computed on `real`, but each line is printed from the
+ * same line number of `shown`, which has no secrets. */
 static void write_line_diff(const struct diff_writer *c, const char *key, const struct kap_buf real[2],
                             const struct kap_buf shown[2])
 {
@@ -90,7 +99,8 @@ static void write_line_diff(const struct diff_writer *c, const char *key, const 
     }
 }
 
-/* As a pair, since a secret is recognized by the name in front of it. */
+/* Appends "KEY: BEFORE -> AFTER". Each value is redacted in the form "KEY=VALUE", because a secret is recognised by the
+ * name in front of it. */
 static void write_one_line_change(const struct diff_writer *c, const char *key, struct kap_str before,
                                   struct kap_str after)
 {
@@ -116,6 +126,7 @@ static bool is_multiline(const struct kap_buf *text)
     return text->n && memchr(text->p, '\n', text->n);
 }
 
+/* Appends the change of one field, if its real values differ. */
 static void compare_field(const struct diff_writer *c, const char *key, const struct value_pair *p)
 {
     struct kap_buf real[2] = { 0 }, shown[2] = { 0 };
@@ -139,7 +150,8 @@ static void compare_field(const struct diff_writer *c, const char *key, const st
     }
 }
 
-/* Options of handlers and of the configuration are compared one by one. They have no bookkeeping. */
+/* Compares all fields that either version of an object has. The `options` of a handler or configuration override are
+ * compared one by one, in a nested call with `are_options` set. No name among them counts as bookkeeping. */
 static void compare_fields(const struct diff_writer *c, const struct value_pair *p, bool are_options)
 {
     const char *key;

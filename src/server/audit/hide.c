@@ -1,3 +1,5 @@
+/* Removes secrets for the audit (hide.h). In free text they are found by their form. In the JSON of a definition they
+ * are found through the property table of its handler type, configuration section or nodes. */
 #include "server/audit/hide.h"
 
 #include "alerts/handlers/handlers.h"
@@ -14,6 +16,7 @@
 
 /* --- free text --- */
 
+/* Returns the index of the first blank, control character or character of `ends` from `i` on, or the text's length. */
 static size_t find_word_end(struct kap_str text, size_t i, const char *ends)
 {
     while (i < text.n && (unsigned char)text.p[i] > ' ' && !strchr(ends, text.p[i]))
@@ -21,7 +24,8 @@ static size_t find_word_end(struct kap_str text, size_t i, const char *ends)
     return i;
 }
 
-/* `i` is at "://". Brackets and commas end a URL, but not its password. */
+/* Returns the index after the URL whose "://" is at `i`. Closing brackets and commas end a URL, except within its
+ * password. */
 static size_t find_url_end(struct kap_str text, size_t i)
 {
     enum { LOGIN_BYTES = 1024 };
@@ -30,7 +34,7 @@ static size_t find_url_end(struct kap_str text, size_t i)
     return find_word_end(text, url.has_password ? (size_t)(url.address.p - text.p) : i, "'\"`<>)]}\\,");
 }
 
-/* Leaves the host and the harmless parts of the path. */
+/* Appends `text` with each URL reduced to its scheme, its host and the parts of its path that cannot be keys. */
 static void hide_urls(struct kap_str text, struct kap_buf *out)
 {
     size_t from = 0;
@@ -58,7 +62,8 @@ void kap_audit_redact(struct kap_str text, struct kap_buf *out)
 
 /* --- options --- */
 
-/* A table keeps its keys. */
+/* Replaces the value of the field `key` with KAP_AUDIT_HIDDEN, unless it is null or an empty string. If the value is an
+ * object, its keys stay and only their values are replaced. */
 static void hide_field(json_t *object, const char *key)
 {
     json_t *v = json_object_get(object, key);
@@ -70,6 +75,7 @@ static void hide_field(json_t *object, const char *key)
     }
 }
 
+/* Hides those of `options` that the property table `props` marks as secret. */
 static void hide_options(const struct kap_prop *props, json_t *options)
 {
     for (void *it = json_object_iter(options); it; it = json_object_iter_next(options, it))
@@ -78,7 +84,8 @@ static void hide_options(const struct kap_prop *props, json_t *options)
                 hide_field(options, json_object_iter_key(it));
 }
 
-/* The reader of handlers takes the names of members in any letter case, and a contact is stored as it was given. */
+/* Hides the secret options of a handler or an on-call contact, or all options if its kind is unknown. Field names are
+ * compared without case, because the parser of handlers accepts any case, and a contact is stored as it was given. */
 static void hide_handler(json_t *handler)
 {
     const char *key;
@@ -98,7 +105,7 @@ static void hide_handler(json_t *handler)
     }
 }
 
-/* `id`: "SECTION/ELEMENT". */
+/* Hides the secret options of a configuration override. `id` has the form "SECTION/ELEMENT". */
 static void hide_section(const struct kap_config *config, struct kap_str id, json_t *override)
 {
     const char *slash = id.n ? memchr(id.p, '/', id.n) : NULL;
@@ -109,6 +116,7 @@ static void hide_section(const struct kap_config *config, struct kap_str id, jso
             hide_options(s->props, json_object_get(override, "options"));
 }
 
+/* Hides the secret parts of the calendar URL of an on-call schedule. */
 static void hide_calendar(json_t *schedule)
 {
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
@@ -119,6 +127,7 @@ static void hide_calendar(json_t *schedule)
     json_object_set_new(schedule, "calendar", json_stringn(shown.p, shown.n));
 }
 
+/* Hides the secrets in the contacts of an on-call person, which have the form of handlers. */
 static void hide_contacts(const json_t *person)
 {
     const json_t *contacts = json_object_get(person, "contacts");
@@ -128,12 +137,15 @@ static void hide_contacts(const json_t *person)
 
 /* --- scripts --- */
 
+/* Hides the secrets in both versions of a task or template: in the script, and in the values of the variables that
+ * either script uses as secrets. */
 static void hide_scripts(json_t *versions[2])
 {
     const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
     struct kap_map *secret_vars = kap_map_new();
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    /* A var that has become secret is hidden in the earlier script too. */
+    /* Collects the secret variables of the new script first, so that a variable that has become secret is hidden in the
+     * old script too. */
     if (kap_json_get_str(versions[0], "script").n)
         kap_tick_hide_secrets(kap_json_get_str(versions[1], "script"), &registry, secret_vars, &shown);
     for (int i = 0; i < 2; i++) {

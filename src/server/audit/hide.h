@@ -1,4 +1,5 @@
-/* Definitions without their secrets. The descriptors of handlers, nodes and sections say what is secret. Threads: any. */
+/* Removes secrets from definitions and from free text before the audit records them. The property tables of handlers,
+ * nodes and configuration sections say which options are secret. Thread-safe. */
 #ifndef KAP_SERVER_AUDIT_HIDE_H
 #define KAP_SERVER_AUDIT_HIDE_H
 
@@ -7,14 +8,15 @@
 
 #include <jansson.h>
 
+/* The text that replaces a secret. */
 #define KAP_AUDIT_HIDDEN "***"
 
-/* Replaces the secrets in two versions of a stored definition; each may be NULL. What is secret in one version is
- * hidden in both. Scripts keep the number of their lines. */
+/* Replaces the secrets, in place, in the versions of a stored definition before and after a change. Either may be NULL.
+ * What is secret in one version is hidden in both. A script keeps its number of lines. */
 void kap_audit_hide_secrets(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
                             json_t *versions[2]);
-/* For text that no descriptor describes, such as URLs and comments. Appends it without the credentials of its URLs and
- * without values after names such as "token". */
+/* Appends `text` without the credentials in its URLs, and without the values that follow names such as "token". This is
+ * for text that no property table describes, such as URLs and comments. */
 void kap_audit_redact(struct kap_str text, struct kap_buf *out);
 
 #endif

@@ -1,4 +1,5 @@
-/* /audit: who changed what. Each member has its own records and those that it got from the others. */
+/* The HTTP routes of the audit (audit.h), which records who changed what. GET /audit lists the records. Each member has
+ * its own records and copies of those of the other members. The context of the routes is a struct kap_api. */
 #include "server/audit/audit.h"
 
 #include "api/v1/merged_list.h"
@@ -8,22 +9,30 @@
 #include "base/mem.h"
 #include "cluster/records/records.h"
 
+/* The default and the maximum number of records in a response. */
 enum { DEFAULT_ROWS = 100, MAX_ROWS = 10000 };
+
+/* How far back the list reaches if the request has no `from`. */
 #define DEFAULT_PERIOD_NS (7 * 24 * KAP_HOUR)
 
+/* The filters and the result of a GET /audit. */
 struct listing {
+    /* The values that a record must have. An empty one matches all records. */
     struct kap_str user, kind, id;
+    /* The newest matching records, as a JSON array. */
     json_t *list;
+    /* `n` counts all matching records, of which at most `max_listed` are in `list`. */
     size_t n, max_listed;
 };
 
+/* Returns true if `wanted` is empty, or equals the field `key` of the record `o`. */
 static bool matches_field(struct kap_str wanted, const json_t *o, const char *key)
 {
     const char *text = json_string_value(json_object_get(o, key));
     return wanted.n == 0 || (text && kap_str_is(wanted, text));
 }
 
-/* "ann" also finds "ann (token ci)". */
+/* Returns true if the record's user matches. The filter "ann" also matches "ann (token ci)". */
 static bool matches_user(struct kap_str wanted, const json_t *o)
 {
     const char *user = json_string_value(json_object_get(o, "user"));
@@ -31,6 +40,7 @@ static bool matches_user(struct kap_str wanted, const json_t *o)
     return matches_field(wanted, o, "user") || (token && kap_str_eq(wanted, kap_strn(user, (size_t)(token - user))));
 }
 
+/* Counts a record of the journal if it matches, and lists it if there is space. Returns true to continue reading. */
 static bool collect_record(void *ctx, int64_t time_ns, struct kap_str json)
 {
     struct listing *l = ctx;
@@ -42,6 +52,8 @@ static bool collect_record(void *ctx, int64_t time_ns, struct kap_str json)
     return true;
 }
 
+/* Handles GET /audit. It reads the matching records of this member, and has kap_merged_list_merge_page() make the
+ * requested page. */
 static void list_records(void *ctx, struct kap_request *rq)
 {
     static const char *const same[] = { "host", "kind", "id", "change", NULL };
@@ -65,7 +77,8 @@ static void list_records(void *ctx, struct kap_request *rq)
     json_decref(response);
 }
 
-/* This route is part of the published API. Members exchange their records through cluster/records instead. */
+/* Handles POST /audit, with which another member adds a record. The route exists because it is part of the published
+ * API; members exchange their records through cluster/records instead. */
 static void add_record(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -84,7 +97,7 @@ static void add_record(void *ctx, struct kap_request *rq)
     json_decref(o);
 }
 
-/* For admins, as a difference may show what only they may see. */
+/* Only admins may use these routes, because a difference may show what only they may see. */
 const struct kap_route kap_routes_audit[] = {
     { "GET", "/audit", list_records, KAP_ROUTE_WAITS, 0, "from user kind id offset limit" },
     { "POST", "/audit", add_record, 0, 128 << 10 },

@@ -1,3 +1,6 @@
+/* Keeps the list of crashes and the quarantine that follows from it; crashes.h explains the terms. Whenever the list
+ * changes, it is appended to its file, the quarantine is computed again, and the whole list is sent to every connected
+ * member, which merges it into its own. After the start, all of this runs on the control loop. */
 #include "server/crash/crashes.h"
 
 #include "base/duration.h"
@@ -15,33 +18,47 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#define REPORTED_NS KAP_HOUR /* after the next start, a crash is a problem of its server for so long */
+#define REPORTED_NS KAP_HOUR /* A crash is reported as a problem of its server for this time after the next start. */
+/* Timeout for sending the list to a member. */
 #define CALL_NS (5 * KAP_S)
 enum {
     TICK_MS = 1000,
-    /* A definition on which the last process crashed is applied only after this time. Meanwhile the server learns whether
-     * another member has crashed on it too. */
+    /* A definition on which the previous process crashed is applied only after this number of timer ticks. Meanwhile
+     * the server learns whether another member has crashed on it too. */
     POSTPONED_TICKS = 5,
-    /* Reserved in the file, so that a crash can be recorded on a full disk. */
+    /* Space that is reserved at the end of the file, so that a crash can be recorded on a full disk. */
     RESERVED_BYTES = 16384,
 };
 
 struct kap_crashes {
+    /* The previous process of this server ended with a crash. */
     bool has_ended_previous_process;
+    /* The data directory and this server's ID, both borrowed. */
     const char *data_dir, *self;
+    /* Path of the file with the list. */
     char *path;
+    /* All known crashes, in the format of list.h. */
     json_t *list;
-    json_t *quarantined; /* see kap_crash_list_quarantined() */
-    json_t *postponed;   /* an object; its keys are names of work */
-    json_t *informed;    /* an object; its keys are the members that have the present list, or are being sent it */
+    /* A JSON object that maps the name of each quarantined work to its latest crash. */
+    json_t *quarantined;
+    /* A JSON object whose keys name the definitions that are not applied before POSTPONED_TICKS have passed. */
+    json_t *postponed;
+    /* A JSON object whose keys are the members that have the current list, or to which it is being sent. */
+    json_t *informed;
+    /* Number of timer ticks for which definitions have been postponed. */
     unsigned ticks;
     struct kap_loop *loop;
     struct kap_peers *peers;
+    /* Called when the quarantined or postponed work may have changed. */
     void (*changed)(void *ctx);
     void *changed_ctx;
+    /* Fires every TICK_MS once the list is not empty. */
     uv_timer_t timer;
+    /* Wakes the loop from the signal handler of a thread that has crashed. */
     uv_async_t crashed;
+    /* The cluster has other members. The signal handler reads this. */
     _Atomic bool has_others;
+    /* kap_crashes_close() has been called. */
     bool is_closed;
 };
 
@@ -55,6 +72,7 @@ static bool is_own_crash(const struct kap_crashes *c, const json_t *crash)
     return strcmp(kap_crash_get_text(crash, "member"), c->self) == 0;
 }
 
+/* Returns the name of the file if `work` has the form "file/NAME", or else NULL. */
 static const char *get_file_name(const char *work)
 {
     return kap_work_name_is(work, KAP_WORK_FILE) ? strchr(work, '/') + 1 : NULL;
@@ -62,6 +80,7 @@ static const char *get_file_name(const char *work)
 
 /* ---- the file ---- */
 
+/* Merges the records of the file into the list. Returns true if the list has changed. */
 static bool read_file(struct kap_crashes *c)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -69,6 +88,8 @@ static bool read_file(struct kap_crashes *c)
            kap_crash_list_merge(c->list, kap_buf_str(&text));
 }
 
+/* Writes the whole list to `path`, and reserves space after it. `mode` is O_TRUNC or O_APPEND. Returns false on
+ * failure. */
 static bool write_list(const struct kap_crashes *c, const char *path, int mode)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -85,7 +106,8 @@ static bool write_list(const struct kap_crashes *c, const char *path, int mode)
     return is_written;
 }
 
-/* Only at the start. Later the list is appended, because a signal handler may be writing to the file. */
+/* Replaces the file by one that has each crash once. This is done only at the start. Later the list is appended
+ * instead, because a signal handler may be writing to the file. */
 static void replace_file(const struct kap_crashes *c)
 {
     KAP_AUTO_FREE char *next = kap_asprintf("%s.new", c->path);
@@ -93,8 +115,9 @@ static void replace_file(const struct kap_crashes *c)
         (void)unlink(next);
 }
 
-/* ---- notices ---- */
+/* ---- publishing the quarantine and recent crashes ---- */
 
+/* Returns a time as a new JSON string in RFC 3339 format, in whole seconds. */
 static json_t *format_time(int64_t ns)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -102,6 +125,7 @@ static json_t *format_time(int64_t ns)
     return json_stringn(text.p, text.n);
 }
 
+/* Writes a sentence for operators about `crash`, which is the latest of `n` recent crashes. */
 static void describe_crash(const json_t *crash, size_t n, struct kap_crash_notice *ret)
 {
     const char *work = json_string_value(json_array_get(json_object_get(crash, "work"), 0));
@@ -115,6 +139,8 @@ static void describe_crash(const json_t *crash, size_t n, struct kap_crash_notic
     json_decref(time);
 }
 
+/* Publishes the quarantined and postponed work, and this server's recent crashes, to the other modules
+ * (base/quarantine.h). */
 static void publish_notices(const struct kap_crashes *c)
 {
     struct kap_crash_notice *v = KAP_ARRAY(struct kap_crash_notice,
@@ -143,6 +169,7 @@ static void publish_notices(const struct kap_crashes *c)
     kap_crash_notices_set(v, n);
 }
 
+/* Computes the quarantine from the list, logs what has entered or left it, and publishes it. */
 static void update_quarantine(struct kap_crashes *c)
 {
     json_t *before = c->quarantined, *crash;
@@ -164,18 +191,22 @@ static void update_quarantine(struct kap_crashes *c)
 
 /* ---- other members ---- */
 
+/* A call in progress that sends the list to `member`. */
 struct sending {
     struct kap_crashes *c;
     kap_uuid member;
 };
 
+/* If the call has failed, marks the member as not informed, so that the next tick sends the list again. */
 static void on_sent(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *response)
 {
     KAP_AUTO_FREE struct sending *s = ctx;
-    if (status != KAP_OK && status != KAP_EINVAL) /* A member of an earlier release does not know the call. */
+    /* KAP_EINVAL comes from a member of an earlier release that does not know the call, so a repeat would not help. */
+    if (status != KAP_OK && status != KAP_EINVAL)
         json_object_del(s->c->informed, s->member);
 }
 
+/* Sends the list to each connected member that does not have it yet. */
 static void inform_others(struct kap_crashes *c)
 {
     struct kap_peer others[KAP_MEMBERS_MAX];
@@ -198,6 +229,7 @@ static void inform_others(struct kap_crashes *c)
     }
 }
 
+/* Ends the postponement when its time is over, lets reports of old crashes expire, and repeats failed sends. */
 static void on_tick(uv_timer_t *timer)
 {
     struct kap_crashes *c = timer->data;
@@ -210,6 +242,7 @@ static void on_tick(uv_timer_t *timer)
         c->changed(c->changed_ctx);
 }
 
+/* Stores a changed list, updates the quarantine, and notifies the other members and the daemon. */
 static void on_list_changed(struct kap_crashes *c)
 {
     (void)write_list(c, c->path, O_APPEND);
@@ -220,6 +253,7 @@ static void on_list_changed(struct kap_crashes *c)
     c->changed(c->changed_ctx);
 }
 
+/* Merges a list that another member has sent. */
 static void on_list_received(void *ctx, struct kap_str from, Kap__Rpc__PeerCall *call, uint64_t number)
 {
     struct kap_crashes *c = ctx;
@@ -237,8 +271,8 @@ void kap_crashes_members_changed(struct kap_crashes *c)
     inform_others(c);
 }
 
-/* Another thread has crashed, and the process is about to end. The members that take over its work have to know before they
- * try it, so the record is sent now and not after the next start. */
+/* Runs on the loop when another thread has crashed and the process is about to end. Reads the new record and sends it
+ * at once, because the members that take over the work must know of the crash before they try it. */
 static void on_crashed(uv_async_t *async)
 {
     struct kap_crashes *c = async->data;
@@ -246,18 +280,24 @@ static void on_crashed(uv_async_t *async)
     kap_crashes_members_changed(c);
 }
 
+/* Runs in the signal handler after a crash was recorded. If there are other members, wakes the loop to send them the
+ * record, and returns true. */
 static bool wake_loop_after_crash(void *ctx)
 {
     struct kap_crashes *c = ctx;
     return c->has_others && uv_async_send(&c->crashed) == 0;
 }
 
-/* ---- operators ---- */
+/* ---- requests of operators ---- */
 
+/* The arguments and results of an API call that runs on the loop. */
 struct request {
     struct kap_crashes *c;
+    /* The name of the work to retry. */
     const char *work;
+    /* The result of list_on_loop(). */
     json_t *response;
+    /* The work to retry was quarantined. */
     bool is_found;
 };
 
@@ -309,9 +349,10 @@ enum kap_status kap_crashes_retry(struct kap_crashes *c, const char *work, struc
                       : kap_fail(err, KAP_ENOTFOUND, "%s is not quarantined on this server; see crash list", work);
 }
 
-/* ---- life ---- */
+/* ---- starting and stopping ---- */
 
-/* The crash has ended the last process of this server. */
+/* Handles the crash that ended the previous process of this server: stores the time of this restart in it, and logs it.
+ * If the process crashed on a definition, that definition is postponed. */
 static void note_restart(struct kap_crashes *c, json_t *crash)
 {
     const char *work = json_string_value(json_array_get(json_object_get(crash, "work"), 0));

@@ -1,3 +1,6 @@
+/* Moves files of the data directory into and out of its subdirectory quarantine/ (files.h). The state is kept only in
+ * the names of directories: quarantine/NAME is quarantined, and quarantine/NAME.released is put back at the next
+ * start. */
 #include "server/crash/files.h"
 
 #include "base/files.h"
@@ -17,12 +20,15 @@ static void log_failure(const char *path)
             kap_kv_s("err", strerror(errno)));
 }
 
-/* Names come from a file and from other members, so they must not lead out of the directory. */
+/* Returns true if `name` is a simple file name. Names come from a file and from other members, so they must not be able
+ * to lead out of the directory. */
 static bool is_safe_name(const char *name)
 {
     return name[0] && name[0] != '.' && !strchr(name, '/');
 }
 
+/* Moves `name` and all entries that begin with `name` and a dash from the directory `from` to `to`, which is
+ * created. */
 static void move_entries(const char *from, const char *to, const char *name)
 {
     struct kap_error err;
@@ -60,6 +66,7 @@ void kap_quarantine_release_file(const char *data_dir, const char *name)
         log_failure(folder);
 }
 
+/* Puts back the files of `entry`, a directory NAME.released in the quarantine, after moving their replacements away. */
 static void restore_released(const char *data_dir, const char *entry)
 {
     KAP_AUTO_FREE char *name = kap_strndup(entry, strlen(entry) - strlen(RELEASED_SUFFIX));

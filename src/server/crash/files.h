@@ -1,13 +1,16 @@
-/* Stored files in quarantine. The entry NAME of the data directory is moved to quarantine/NAME/, with the files that belong
- * to it (NAME-wal, NAME-redo0), so the server starts as if they did not exist. Call these before any file is opened. */
+/* Quarantines stored files on which the server has crashed twice (crashes.h). The entry NAME of the data directory is
+ * moved to quarantine/NAME/, together with its side files such as NAME-wal and NAME-redo0. The server then starts as if
+ * they did not exist. All functions run on the main thread, and log their failures. */
 #ifndef KAP_SERVER_CRASH_FILES_H
 #define KAP_SERVER_CRASH_FILES_H
 
-/* Does nothing if NAME is in quarantine already: the entry of that name is then a new one. */
+/* Moves NAME into the quarantine. Does nothing if NAME is there already, because the entry in the data directory is
+ * then a new one. Must be called before the server opens its files. */
 void kap_quarantine_file(const char *data_dir, const char *name);
-/* Asks the next start to put NAME back. */
+/* Marks NAME as released, so that the next start puts it back. */
 void kap_quarantine_release_file(const char *data_dir, const char *name);
-/* Puts back what was released. What the server has made in its place is kept in quarantine/NAME.replaced-TIME/. */
+/* Puts all released files back. What the server has created in their place is kept in quarantine/NAME.replaced-TIME/.
+ * Must be called before the server opens its files. */
 void kap_quarantine_restore_files(const char *data_dir);
 
 #endif

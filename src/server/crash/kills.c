@@ -1,3 +1,6 @@
+/* Prevents a loop of out-of-memory kills while tasks restore their states (kills.h). A killed process cannot record
+ * anything, so a timer watches the memory during the restore. As soon as the memory is large, it writes the count of
+ * kills plus one to the file in advance, and after a successful restore it resets the count to zero. */
 #include "server/crash/kills.h"
 
 #include "base/data/binary.h"
@@ -13,25 +16,40 @@
 #include <sys/resource.h>
 
 #define FILE_NAME KAP_STR("running")
-#define CHECK_NS (20 * KAP_MS) /* while memory may be growing, and that is not noted yet */
+/* Minimum time between checks. It is short, because growth must be noted in the file before the process is killed. */
+#define CHECK_NS (20 * KAP_MS)
+/* Time between checks once the growth has been noted. */
 #define SLOW_CHECK_NS (500 * KAP_MS)
-#define SETTLED_NS (5 * KAP_S) /* after all tasks run, in which their first checkpoints need memory too */
-enum { PAUSE_FACTOR = 20 };    /* after a check, which visits all tasks */
+/* The count is reset this long after all tasks run, because their first checkpoints need memory too. */
+#define SETTLED_NS (5 * KAP_S)
+/* The pause after a check, which visits all tasks, is this many times as long as the check itself. */
+enum { PAUSE_FACTOR = 20 };
+/* The version of the file, and the numbers of consecutive kills from which the input log is not replayed and large
+ * checkpoints are discarded. */
 enum { FORMAT = 1, KILLS_TO_SKIP_REPLAY = 2, KILLS_TO_DISCARD = 3 };
-/* With less, the restoring is not what has ended a process. States count only once they are loaded, so the process is watched too. */
+/* A kill is attributed to the restore only if the states of tasks or the growth of the process have reached these
+ * sizes. The growth matters because states are counted only once they are loaded. Checkpoints below
+ * LARGE_CHECKPOINT_BYTES are never discarded. */
 enum { LARGE_STATES_BYTES = 8 << 20, LARGE_GROWTH_KIB = 256 << 10, LARGE_CHECKPOINT_BYTES = 256 << 10 };
 
 struct kap_kills {
     struct kap_kills_options opts;
+    /* Runs watch_restoring(). */
     struct kap_timer timer;
-    uint64_t nkills; /* in a row before this start, during the restoring */
+    /* Number of consecutive earlier processes that were killed during the restore. */
+    uint64_t nkills;
+    /* Peak resident memory of this process before the tasks started. */
     long first_peak_kib;
+    /* kap_kills_note_started() has been called. */
     _Atomic bool has_started;
-    /* The timer's: */
+    /* `is_noted` says that the file already counts a kill of this process, and `is_restored` that all tasks have their
+     * states. Only the timer uses these two fields and `noted_bytes`. */
     bool is_noted, is_restored;
+    /* Size of the states when the file was last written. */
     int64_t noted_bytes;
 };
 
+/* Replaces the file, which has the count of kills and the ID of the largest task. A failure is only logged. */
 static void write_file(const struct kap_kills *k, uint64_t nkills, struct kap_str largest_task)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
@@ -46,9 +64,13 @@ static void write_file(const struct kap_kills *k, uint64_t nkills, struct kap_st
 
 /* --- the previous process --- */
 
+/* The state while the largest checkpoints are discarded. */
 struct discarding {
+    /* The directory of the checkpoints. */
     const char *folder;
+    /* Size of the largest checkpoint. */
     uint64_t largest_bytes;
+    /* Number of checkpoints that were discarded. */
     size_t n;
 };
 
@@ -59,6 +81,7 @@ static void measure_checkpoint(void *discarding, const struct kap_task_input *ta
     d->largest_bytes = KAP_MAX(d->largest_bytes, bytes);
 }
 
+/* Deletes a task's checkpoint if it is large, and at least half the size of the largest one. */
 static void discard_if_large(void *discarding, const struct kap_task_input *task)
 {
     struct discarding *d = discarding;
@@ -71,6 +94,8 @@ static void discard_if_large(void *discarding, const struct kap_task_input *task
     d->n++;
 }
 
+/* Skips the replay of the input log, discards the largest checkpoints if there were enough kills, and reports this as a
+ * problem of the server. */
 static void restore_less(const struct kap_kills *k, struct kap_str largest_task)
 {
     KAP_AUTO_BUF struct kap_buf more = { 0 };
@@ -91,10 +116,11 @@ static void restore_less(const struct kap_kills *k, struct kap_str largest_task)
                       KAP_STR_ARG(kap_buf_str(&more)));
 }
 
+/* Reads the file of the previous process. If it exists and there is no crash report, that process was killed. */
 static void check_previous_process(struct kap_kills *k)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
-    struct kap_error ignored; /* Damage is reported by the reading. */
+    struct kap_error ignored; /* kap_checkpoint_read() reports damage itself. */
     bool is_other_format;
     if (kap_checkpoint_read(k->opts.data_dir, FILE_NAME, FORMAT, &file, &is_other_format, &ignored) != KAP_OK ||
         is_other_format || k->opts.has_crashed)
@@ -116,6 +142,7 @@ static long read_peak_kib(void)
     return getrusage(RUSAGE_SELF, &usage) == 0 ? usage.ru_maxrss : 0;
 }
 
+/* A search for any task that has not finished its start. */
 struct search {
     struct kap_tasks *tasks;
     bool is_found;
@@ -128,6 +155,7 @@ static void find_starting(void *search, const struct kap_task_input *task)
                   kap_tasks_get_replica(s->tasks, task->id).is_starting;
 }
 
+/* Returns true while any task is still starting, waiting for its state, or catching up. */
 static bool is_restoring(const struct kap_kills *k)
 {
     struct search s = { k->opts.tasks, !k->has_started || kap_engine_is_restoring(k->opts.engine) };
@@ -136,7 +164,8 @@ static bool is_restoring(const struct kap_kills *k)
     return s.is_found;
 }
 
-/* The largest task is noted again whenever the states have doubled. */
+/* Counts a kill in the file in advance, once the states or the process have become large. The file is written again
+ * whenever the states have doubled, so that it names the largest task. */
 static void note_growth(struct kap_kills *k)
 {
     KAP_AUTO_BUF struct kap_buf largest = { 0 };
@@ -149,6 +178,7 @@ static void note_growth(struct kap_kills *k)
     k->noted_bytes = bytes;
 }
 
+/* Timer callback: checks the memory until the restore has finished, and in a last run resets the count in the file. */
 static int64_t watch_restoring(void *kills)
 {
     struct kap_kills *k = kills;
@@ -171,8 +201,8 @@ struct kap_kills *kap_kills_new(const struct kap_kills_options *options)
     struct kap_kills *k = KAP_NEW(struct kap_kills);
     *k = (struct kap_kills){ .opts = *options, .first_peak_kib = read_peak_kib() };
     check_previous_process(k);
-    k->nkills = KAP_MIN(k->nkills,
-                        (uint64_t)KILLS_TO_SKIP_REPLAY); /* Only a further end with large states discards more. */
+    /* Caps the count, so that more checkpoints are discarded only after a further kill with large states. */
+    k->nkills = KAP_MIN(k->nkills, (uint64_t)KILLS_TO_SKIP_REPLAY);
     write_file(k, k->nkills, KAP_STR(""));
     kap_timer_start(&k->timer, "restoring", watch_restoring, k, CHECK_NS);
     return k;

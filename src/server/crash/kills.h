@@ -1,24 +1,33 @@
-/* Ends of the process that leave no crash report: SIGKILL, as for lack of memory, and power cuts.
+/* Detects that the previous process ended without a crash report, through SIGKILL (usually for lack of memory) or a
+ * power cut, and prevents an endless loop of such kills.
  *
- * DATA_DIR/running.checkpoint exists while the server runs. It counts the starts in a row that have ended while large states were
- * being restored. A start would repeat whatever has exceeded the memory, so after two such ends it does not replay the input log,
- * and after three it also discards the largest checkpoints.
- * Ownership: the daemon's; options are borrowed. Threads: the main thread. */
+ * The file DATA_DIR/running.checkpoint exists while the server runs. It counts the consecutive starts that were killed
+ * while they restored large task states. Each new start would repeat whatever exceeded the memory. So after two such
+ * kills the server does not replay the input log, and after three it also discards the largest checkpoints.
+ *
+ * The daemon owns the object, and calls these functions on the main thread. */
 #ifndef KAP_SERVER_CRASH_KILLS_H
 #define KAP_SERVER_CRASH_KILLS_H
 
 #include <stdbool.h>
 
+/* Everything that the options point to is borrowed until kap_kills_free(). */
 struct kap_kills_options {
+    /* The data directory, and the directory with the checkpoints of tasks. */
     const char *data_dir, *checkpoints;
     struct kap_engine *engine;
     struct kap_tasks *tasks;
-    struct kap_input_log *log; /* NULL: there is none */
-    bool has_crashed;          /* The previous process has left a crash report. */
+    /* The input log, or NULL if there is none. */
+    struct kap_input_log *log;
+    /* The previous process has left a crash report, so its end does not count as a kill. */
+    bool has_crashed;
 };
 
-struct kap_kills *kap_kills_new(const struct kap_kills_options *options); /* before the tasks start */
-void kap_kills_note_started(struct kap_kills *k);                         /* after that */
-void kap_kills_free(struct kap_kills *k);                                 /* at an orderly end */
+/* Evaluates how the previous process ended, reduces what will be restored if necessary, and begins to watch the
+ * restore. Must be called before the tasks start. */
+struct kap_kills *kap_kills_new(const struct kap_kills_options *options);
+/* Called after the starts of all tasks have been initiated. The restore cannot count as finished before that. */
+void kap_kills_note_started(struct kap_kills *k);
+void kap_kills_free(struct kap_kills *k); /* Deletes the file, which marks an orderly end, and frees the object. */
 
 #endif

@@ -1,8 +1,11 @@
+/* Merges lists of crashes, and derives the quarantine from them. list.h describes the records and the rule. A list is
+ * short, so the rule simply compares every pair of crashes. */
 #include "server/crash/list.h"
 
 #include "base/activity.h"
 #include "base/mem.h"
 
+/* Maximum length of a string field in a record. */
 enum { TEXT_MAX = 300 };
 
 const char *kap_crash_get_text(const json_t *crash, const char *key)
@@ -16,6 +19,7 @@ int64_t kap_crash_get_time(const json_t *crash, const char *key)
     return json_integer_value(json_object_get(crash, key));
 }
 
+/* Returns the crash's work name with index `i`, where 0 is the innermost, or NULL after the last one. */
 static const char *get_work(const json_t *crash, size_t i)
 {
     return json_string_value(json_array_get(json_object_get(crash, "work"), i));
@@ -29,6 +33,7 @@ static bool has_work(const json_t *crash, const char *work)
     return false;
 }
 
+/* Returns true if the crash can contribute to a quarantine: it names some work, and has not been retried. */
 static bool can_cause_quarantine(const json_t *crash)
 {
     return get_work(crash, 0) && !json_is_true(json_object_get(crash, "retried"));
@@ -36,6 +41,7 @@ static bool can_cause_quarantine(const json_t *crash)
 
 /* ---- merging ---- */
 
+/* Returns true if `v` has all required fields of a record, within their limits. */
 static bool is_valid_record(const json_t *v)
 {
     static const char *const texts[] = { "member", "host", "version", "cause" };
@@ -49,12 +55,15 @@ static bool is_valid_record(const json_t *v)
     return json_is_array(work) && json_array_size(work) <= KAP_CRASH_WORK_MAX && kap_crash_get_time(v, "time") > 0;
 }
 
+/* Orders crashes by time, and then by member. Returns 0 for two records of the same crash. */
 static int compare_crashes(const json_t *a, const json_t *b)
 {
     const int64_t x = kap_crash_get_time(a, "time"), y = kap_crash_get_time(b, "time");
     return x != y ? (x < y ? -1 : 1) : strcmp(kap_crash_get_text(a, "member"), kap_crash_get_text(b, "member"));
 }
 
+/* Copies "retried" and a later "restarted" from `crash` to the listed record of the same crash. Returns true if that
+ * changed. */
 static bool merge_later_fields(json_t *listed, const json_t *crash)
 {
     const bool is_retried = json_is_true(json_object_get(crash, "retried")) &&
@@ -67,7 +76,8 @@ static bool merge_later_fields(json_t *listed, const json_t *crash)
     return is_retried || is_restarted;
 }
 
-/* The latest crash always stays, as it has to be reported. */
+/* Returns the index of the crash to drop from a full list: the oldest that cannot cause a quarantine, or else the
+ * oldest of all. The latest crash always stays, because it has to be reported. */
 static size_t choose_crash_to_drop(const json_t *list)
 {
     for (size_t i = 0; i + 1 < json_array_size(list); i++)
@@ -76,6 +86,7 @@ static size_t choose_crash_to_drop(const json_t *list)
     return 0;
 }
 
+/* Inserts a crash in order, or updates its existing record. Returns true if the list has changed. */
 static bool merge_record(json_t *list, json_t *crash)
 {
     size_t at = 0;
@@ -116,6 +127,7 @@ void kap_crash_list_write(const json_t *list, struct kap_buf *out)
 
 /* ---- quarantine ---- */
 
+/* Returns the innermost work of `a` that `b` also has, ignoring HTTP requests, or NULL if there is none. */
 static const char *find_common_work(const json_t *a, const json_t *b)
 {
     for (size_t i = 0; get_work(a, i); i++)
@@ -124,6 +136,7 @@ static const char *find_common_work(const json_t *a, const json_t *b)
     return NULL;
 }
 
+/* Returns true if the field `key` equals `value` in both records. */
 static bool both_have(const json_t *a, const json_t *b, const char *key, const char *value)
 {
     return strcmp(kap_crash_get_text(a, key), value) == 0 && strcmp(kap_crash_get_text(b, key), value) == 0;

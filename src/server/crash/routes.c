@@ -1,8 +1,11 @@
-/* /crashes: the crashes of the cluster, and the end of a quarantine. */
+/* The HTTP routes for crashes (crashes.h). Operators use them to list the crashes of the cluster, and to retry work,
+ * such as a task, that was quarantined because it crashed the server twice. The context of the routes is the struct
+ * kap_crashes. */
 #include "server/crash/crashes.h"
 
 #include "base/mem.h"
 
+/* Handles GET /crashes, which lists the crashes and the names of the quarantined work. */
 static void list_crashes(void *ctx, struct kap_request *rq)
 {
     json_t *response = kap_crashes_json(ctx);
@@ -16,6 +19,7 @@ static void list_crashes(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
+/* Handles POST /crashes/retry, whose body {"work": NAME} names the work to release from the quarantine. */
 static void retry_work(void *ctx, struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
@@ -31,7 +35,7 @@ static void retry_work(void *ctx, struct kap_request *rq)
     json_decref(json);
 }
 
-/* Only admins may retry, because the work may end members again. */
+/* Only admins may retry, because the work may crash members again. */
 const struct kap_route kap_routes_crashes[] = {
     { "GET", "/crashes", list_crashes, KAP_FOR_API, 0 },
     { "POST", "/crashes/retry", retry_work, 0, 4096, NULL, "work", .audit = "work" },

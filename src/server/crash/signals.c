@@ -1,4 +1,7 @@
-/* Nothing here allocates memory or takes a lock, because the thread may have crashed in malloc(). */
+/* The signal handlers that record and log a crash (signals.h). Stacks are read with libbacktrace. To log the stack of
+ * another thread, that thread is sent KAP_SIGNAL_STACK, and logs it in its own handler.
+ *
+ * The handlers allocate no memory and take no lock, because the thread may have crashed in malloc(). */
 #include "server/crash/signals.h"
 
 #include "base/clock.h"
@@ -24,13 +27,19 @@
 #include <unistd.h>
 
 enum {
+    /* Maximum number of frames that are logged of a stack. */
     FRAMES_MAX = 48,
-    SEND_MS = 500,      /* for the record to reach the other members */
-    RESPONSE_MS = 3000, /* for a thread to handle a signal; the first stack has to load the symbols */
-    REPORT_S = 20,      /* after which SIGALRM ends a process whose report does not finish */
+    /* Time for the record of a crash to reach the other members. */
+    SEND_MS = 500,
+    /* Time for a thread to handle a signal. It is long because the first stack has to load the symbols. */
+    RESPONSE_MS = 3000,
+    /* SIGALRM ends the process after this time if its report does not finish. */
+    REPORT_S = 20,
 };
 
 static const int fatal_signals[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT };
+
+/* The actions that `fatal_signals` had before. They are restored after the report. */
 static struct sigaction former_actions[KAP_COUNT(fatal_signals)];
 static struct backtrace_state *symbols;
 static const char *program_version;
@@ -40,22 +49,28 @@ static struct {
     kap_uuid server_id;
     char hostname[256];
     _Atomic bool is_set;
+    /* The file for crash records and the names of this server, valid once `is_set` is true. */
 } record_file;
+/* The function of kap_crash_set_record_hook(), or NULL. */
 static bool (*_Atomic record_hook)(void *ctx);
 static void *_Atomic record_hook_ctx;
 
+/* ID of the first thread that crashed, or 0. Only that thread reports. */
 static _Atomic pid_t crashed_thread;
+/* ID of the thread that last logged its stack on request. */
 static _Atomic pid_t logged_thread;
-static char hang_cause[128]; /* the cause, if the watchdog ends the process */
+static char hang_cause[128]; /* Describes the hang if the watchdog ends the process, and is empty otherwise. */
 
 /* ---- text ---- */
 
+/* A string of `n` bytes in a fixed buffer. */
 struct text {
     size_t n;
     char p[4096];
 };
 
 static void add_text(struct text *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Appends formatted text, and cuts off what does not fit. */
 static void add_text(struct text *t, const char *fmt, ...)
 {
     va_list ap;
@@ -65,7 +80,7 @@ static void add_text(struct text *t, const char *fmt, ...)
     t->n = KAP_MIN(t->n + (size_t)KAP_MAX(n, 0), sizeof t->p - 1);
 }
 
-/* Makes it fit between the quotes of a JSON string. */
+/* Replaces with '?' each character that is not printable ASCII or would need an escape in a JSON string. */
 static void sanitize_for_json(char *s)
 {
     for (; *s; s++)
@@ -73,7 +88,8 @@ static void sanitize_for_json(char *s)
             *s = '?';
 }
 
-/* The names of what this thread works on, the innermost first, each between `quote`s. */
+/* Appends the names of what this thread is working on, the innermost first, each enclosed in `quote`. A name that
+ * repeats the previous one is left out. */
 static void add_work(struct text *t, const char *quote, const char *separator)
 {
     char name[KAP_WORK_NAME_BYTES], before[KAP_WORK_NAME_BYTES] = "";
@@ -88,6 +104,7 @@ static void add_work(struct text *t, const char *quote, const char *separator)
 
 /* ---- stacks ---- */
 
+/* The text of a stack, in the form "callee+0x1f < caller+0x2a", and its number of frames. */
 struct stack {
     struct text text;
     unsigned frames;
@@ -97,6 +114,7 @@ static void ignore_error(void *ctx, const char *msg, int number)
 {
 }
 
+/* Appends a frame as function and offset, or as an address if `name` is NULL. */
 static void add_symbol(void *ctx, uintptr_t pc, const char *name, uintptr_t start, uintptr_t size)
 {
     struct stack *s = ctx;
@@ -106,6 +124,7 @@ static void add_symbol(void *ctx, uintptr_t pc, const char *name, uintptr_t star
         add_text(&s->text, "%s0x%" PRIxPTR, s->text.n ? " < " : "", pc);
 }
 
+/* Callback of libbacktrace for each frame. A result other than 0 ends the walk. */
 static int add_frame(void *ctx, uintptr_t pc)
 {
     struct stack *s = ctx;
@@ -114,7 +133,8 @@ static int add_frame(void *ctx, uintptr_t pc)
     return ++s->frames >= FRAMES_MAX;
 }
 
-/* Called directly by a signal handler: the stack begins below the handler. `cause` NULL: the thread has not crashed. */
+/* Logs the name, work and stack of the calling thread. `cause` is NULL if the thread has not crashed. Must be called
+ * directly by a signal handler, because it skips a fixed number of frames to begin below the handler. */
 static __attribute__((noinline)) void log_thread(const char *msg, const char *cause)
 {
     char thread[17] = "";
@@ -129,6 +149,7 @@ static __attribute__((noinline)) void log_thread(const char *msg, const char *ca
     kap_log_fatal(msg, cause ? fields : fields + 4);
 }
 
+/* The handler of KAP_SIGNAL_STACK. */
 static void on_stack_request(int number)
 {
     const int saved = errno;
@@ -137,7 +158,9 @@ static void on_stack_request(int number)
     errno = saved;
 }
 
-/* A thread that blocks the signal, or waits for a disk, does not respond. */
+/* Makes another thread log its stack, and waits up to *timeout_ms for that. A thread that blocks the signal or waits
+ * for a disk does not respond. Sets *timeout_ms to a shorter time for the next thread, because only the first has to
+ * load the symbols. */
 static void request_stack(pid_t thread, int *timeout_ms)
 {
     if (thread <= 0 || thread == gettid() || tgkill(getpid(), thread, KAP_SIGNAL_STACK) != 0)
@@ -148,6 +171,7 @@ static void request_stack(pid_t thread, int *timeout_ms)
     *timeout_ms = left_ms > 0 ? RESPONSE_MS / 10 : RESPONSE_MS / 50;
 }
 
+/* Makes all other threads of the process log their stacks, one after another. */
 static void log_all_stacks(void)
 {
     _Alignas(struct dirent64) char entries[4096];
@@ -167,7 +191,8 @@ static void log_all_stacks(void)
 
 /* ---- crashes ---- */
 
-/* One write to a file in append mode, so that the line is whole beside those of the control loop. */
+/* Appends the record of this crash to the file. It names the thread's work only if `is_own_fault` is true. A single
+ * write() in append mode keeps the line whole, even if the control loop writes to the file at the same time. */
 static void write_record(const char *cause, bool is_own_fault)
 {
     struct text line = { 0 };
@@ -184,6 +209,7 @@ static void write_record(const char *cause, bool is_own_fault)
         close(fd);
 }
 
+/* Writes the cause of the crash: the hang, the reason given to kap_abort(), or the name of the signal. */
 static void describe_cause(struct text *cause, int number, bool is_own_fault)
 {
     if (hang_cause[0])
@@ -201,11 +227,14 @@ static void restore_actions(void)
         sigaction(fatal_signals[i], &former_actions[i], NULL);
 }
 
+/* The handler of all fatal signals. The first thread that enters it reports the crash. A thread that crashes again
+ * during its report ends the process at once. */
 static void on_fatal_signal(int number, siginfo_t *info, void *context)
 {
     pid_t first = 0;
     if (atomic_compare_exchange_strong(&crashed_thread, &first, gettid())) {
-        /* A signal of another process hits any thread, whose work is then not to blame. */
+        /* A signal from another process hits an arbitrary thread, so the crash must not be attributed to that thread's
+         * work. */
         const bool is_own_fault = info->si_code > 0 || info->si_pid == getpid();
         struct text cause = { 0 };
         alarm(REPORT_S);
@@ -222,7 +251,9 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
             pause();
     }
     restore_actions();
-    if (info->si_code <= 0) /* A fault of an instruction happens again by itself. */
+    /* A signal that was sent has to be raised again. A faulting instruction repeats its fault when the handler
+     * returns. */
+    if (info->si_code <= 0)
         raise(number);
 }
 

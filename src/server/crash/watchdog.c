@@ -1,3 +1,6 @@
+/* The watchdog thread, which ends the process when a watched thread hangs (watchdog.h). base/activity.h counts the
+ * progress of each thread. A timer on the control loop counts as progress too, so that an idle loop is not taken for a
+ * hanging one. */
 #include "server/crash/watchdog.h"
 
 #include "base/activity.h"
@@ -10,23 +13,31 @@
 #include "server/systemd_notify.h"
 
 enum {
+    /* Seconds without progress of the control loop after which the process ends. */
     LOOP_FATAL_S = 30,
-    /* Converting large files of an earlier release takes long. The unit allows five minutes for a start. */
+    /* The same limit during the start, when converting large files of an earlier release may take long. The systemd
+     * unit allows five minutes for a start. */
     START_FATAL_S = 240,
+    /* Interval of the timer that shows the progress of the loop. */
     PROGRESS_INTERVAL_MS = 1000,
 };
 
 struct kap_watchdog {
+    /* The entry of the main thread among the watched threads, in use while `watches_main_thread` is true. */
     struct kap_watched_thread main_thread;
     bool watches_main_thread;
+    /* The timer that shows the progress of the loop. */
     uv_timer_t progress_timer;
+    /* The watchdog's own thread. */
     pthread_t thread;
+    /* Protects `should_stop`, whose change `changed` signals. */
     kap_mutex lock;
     pthread_cond_t changed;
     bool should_stop;
 };
 
-/* The thread that hangs may hold a lock of the log, so the line does not take the usual way. */
+/* Logs that a hang has begun or ended. The arguments name the hanging thread at the previous and the current check, or
+ * are NULL. The beginning is logged without locks, because the hanging thread may hold a lock of the log. */
 static void log_change(const char *before, const char *now)
 {
     if (now && !before)
@@ -36,6 +47,7 @@ static void log_change(const char *before, const char *now)
         kap_log(KAP_LOG_INFO, "run", "all threads make progress again");
 }
 
+/* Checks all watched threads, and ends the process if one has exceeded its limit. */
 static void check_threads(void)
 {
     struct kap_watched_thread hung;
@@ -45,8 +57,9 @@ static void check_threads(void)
     log_change(before, kap_hanging_thread());
 }
 
-/* The service manager ends the process if this thread cannot do it. It expects a report after half of its limit.
- * INT64_MAX: it expects none. */
+/* Returns the interval in nanoseconds for keep-alive messages to the service manager, or INT64_MAX if it expects none.
+ * The interval is half of the limit after which the service manager ends the process, in case the watchdog cannot do
+ * that itself. */
 static int64_t read_report_interval(void)
 {
     int64_t limit_us;
@@ -55,7 +68,8 @@ static int64_t read_report_interval(void)
     return KAP_MIN(limit_us, KAP_HOUR / 1000) * 1000 / 2;
 }
 
-/* Time is counted in waits, so that a suspension of the process is not taken for a hang. */
+/* The watchdog thread: checks the threads once a second, and sends keep-alive messages. It counts time in completed
+ * waits and not by a clock, so that a suspension of the process is not taken for a hang. */
 static void *run_watchdog(void *arg)
 {
     struct kap_watchdog *w = arg;

@@ -1,6 +1,8 @@
-/* The watchdog checks the watched threads (base/activity.h) once a second. It logs when one hangs, and ends the process when
- * that lasts, so that the service manager starts a new one and other members take over.
- * Ownership: the caller's. Threads: the main thread, which it watches from kap_watchdog_new() on; and one of its own. */
+/* The watchdog detects threads that hang. Once a second, on its own thread, it checks whether the watched threads
+ * (base/activity.h) make progress. It logs when one does not, and ends the process if that lasts, so that the service
+ * manager starts a new one and other members take over. It also sends the keep-alive messages for systemd's watchdog.
+ *
+ * The functions are called on the main thread. */
 #ifndef KAP_SERVER_CRASH_WATCHDOG_H
 #define KAP_SERVER_CRASH_WATCHDOG_H
 
@@ -8,9 +10,13 @@
 
 struct kap_watchdog;
 
+/* Starts the watchdog, and has it watch the calling thread with a generous limit for the start of the server. The
+ * caller owns *ret. */
 enum kap_status kap_watchdog_new(struct kap_watchdog **ret, struct kap_error *err);
-/* As kap_loop_run(), with the limit of the control loop. The main thread is not watched afterwards. */
+/* Runs the control loop like kap_loop_run(), and meanwhile watches the main thread with the shorter limit for that
+ * loop. The main thread is not watched afterwards. */
 void kap_watchdog_run_loop(struct kap_watchdog *w, struct kap_loop *loop);
-void kap_watchdog_free(struct kap_watchdog *w); /* after the loop has drained; NULL is fine */
+/* Must be called after the loop has closed all its handles. Accepts NULL. */
+void kap_watchdog_free(struct kap_watchdog *w);
 
 #endif

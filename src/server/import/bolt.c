@@ -1,3 +1,7 @@
+/* Reads BoltDB files (bolt.h) through a memory mapping. A file consists of pages of equal size. Pages 0 and 1 are meta
+ * pages, which name the root page. Each bucket is a B+tree, whose pages have a header and an array of elements: a
+ * branch element names a child page, and a leaf element gives the offset and lengths of a key and its value. Every
+ * offset is checked before it is used. */
 #include "server/import/bolt.h"
 
 #include "base/mem.h"
@@ -13,23 +17,36 @@
 enum {
     MAGIC = (int)0xED0CDAED,
     VERSION = 2,
-    PAGE_HEADER_BYTES = 16, /* id 8, flags 2, count 2, overflow 4 */
-    /* magic, version, page size, flags: 4 each; root, sequence, freelist, pages, transaction, checksum: 8 */
+    /* Size of a page header. Its fields, with their bytes, are: ID 8, flags 2, element count 2, overflow page count
+     * 4. */
+    PAGE_HEADER_BYTES = 16,
+    /* Size of the data of a meta page. Magic, version, page size and flags have 4 bytes each. Root page, sequence, free
+     * list, page count, transaction ID and checksum follow with 8 bytes each. */
     META_BYTES = 64,
+    /* Size of an element. In a branch: key offset 4, key length 4, child page 8. In a leaf: flags, key offset, key
+     * length and value length, 4 each. */
     ELEMENT_BYTES = 16,
-    BUCKET_HEADER_BYTES = 16, /* root 8, sequence 8 */
+    /* Size of the start of a value that is a bucket: root page 8, sequence 8. */
+    BUCKET_HEADER_BYTES = 16,
+    /* The flags in a page header that give the type of the page. */
     BRANCH = 1,
     LEAF = 2,
     META = 4,
+    /* The flag of a leaf element whose value is a bucket. */
     IS_BUCKET = 1,
+    /* A deeper tree counts as damaged. */
     MAX_DEPTH = 64,
 };
 
 struct kap_bolt {
+    /* The contents of the whole file. */
     struct kap_str bytes;
-    void *mapped; /* NULL: the bytes belong to the caller */
+    /* The mapping of the file, or NULL if the bytes belong to the caller. */
+    void *mapped;
+    /* The open file, which holds a shared lock, or -1. */
     int fd;
     uint32_t page_size;
+    /* The root page of the top-level bucket, and the number of pages in the file. */
     uint64_t root, npages;
 };
 
@@ -64,7 +81,7 @@ static uint64_t fnv1a(const char *p, size_t n)
     return h;
 }
 
-/* One of the two descriptions of the file, at `at`; NULL: none, or a damaged one. */
+/* Returns the data of the meta page at the offset `at`, or NULL if there is none or it is damaged. */
 static const char *get_meta(struct kap_str bytes, size_t at)
 {
     if (at + PAGE_HEADER_BYTES + META_BYTES > bytes.n || !(get16(bytes.p + at + 8) & META))
@@ -77,7 +94,8 @@ static const char *get_meta(struct kap_str bytes, size_t at)
     return is_valid ? m : NULL;
 }
 
-/* The newer one counts; a transaction that was cut off damaged the other. */
+/* Takes the page size and the root from the newest valid meta page; an interrupted transaction may have damaged the
+ * other one. The second meta page is searched at every possible page size, because the first one may be unreadable. */
 static enum kap_status read_meta(struct kap_bolt *db, struct kap_error *err)
 {
     const char *best = get_meta(db->bytes, 0);
@@ -107,6 +125,7 @@ enum kap_status kap_bolt_open_bytes(struct kap_str bytes, struct kap_bolt **ret,
     return KAP_OK;
 }
 
+/* Takes a shared lock on the file, and maps it. On success, *ret owns `fd`. */
 static enum kap_status map_file(int fd, const char *path, struct kap_bolt **ret, struct kap_error *err)
 {
     struct stat st;
@@ -148,17 +167,20 @@ void kap_bolt_close(struct kap_bolt *db)
     kap_free(db);
 }
 
-/* --- walking --- */
+/* --- walking a bucket --- */
 
+/* The state of one kap_bolt_each(). */
 struct walk {
     const struct kap_bolt *db;
     bool (*fn)(void *ctx, const struct kap_bolt_item *item);
     void *ctx;
-    uint64_t pages, damaged; /* looked at, of which nothing came */
+    /* Numbers of pages visited, and of pages or entries that could not be read. */
+    uint64_t pages, damaged;
+    /* The callback has returned false. */
     bool is_stopped;
 };
 
-/* A page with those that continue it; false: there is none of that number. */
+/* Gets the page `id` together with its overflow pages. Returns false if the file has no such data page. */
 static bool get_page(const struct kap_bolt *db, uint64_t id, struct kap_str *ret)
 {
     if (id < 2 || id >= db->npages)
@@ -171,7 +193,8 @@ static bool get_page(const struct kap_bolt *db, uint64_t id, struct kap_str *ret
     return true;
 }
 
-/* `n` bytes at `pos` behind an element; false: beyond the page. */
+/* Gets the `n` bytes that begin `pos` bytes after the offset `element`. Returns false if they are not within the
+ * page. */
 static bool get_slice(struct kap_str page, size_t element, uint32_t pos, uint32_t n, struct kap_str *ret)
 {
     const size_t from = element + pos;
@@ -181,6 +204,7 @@ static bool get_slice(struct kap_str page, size_t element, uint32_t pos, uint32_
     return true;
 }
 
+/* Decodes the leaf element at the offset `at`. Returns false if it is damaged. */
 static bool read_leaf_item(const struct kap_bolt *db, struct kap_str page, size_t at, struct kap_bolt_item *ret)
 {
     const char *e = page.p + at;
@@ -200,6 +224,7 @@ static bool read_leaf_item(const struct kap_bolt *db, struct kap_str page, size_
 
 static void walk_page(struct walk *w, struct kap_str page, int depth);
 
+/* Walks the subtree at page `id`. The limits on depth and visited pages end any cycle in a damaged file. */
 static void walk_subtree(struct walk *w, uint64_t id, int depth)
 {
     struct kap_str page;
@@ -209,6 +234,7 @@ static void walk_subtree(struct walk *w, uint64_t id, int depth)
         w->damaged++;
 }
 
+/* Visits the children of a branch page, or passes the items of a leaf page to the callback. */
 static void walk_page(struct walk *w, struct kap_str page, int depth)
 {
     const unsigned flags = page.n < PAGE_HEADER_BYTES ? 0 : get16(page.p + 8);
@@ -247,12 +273,14 @@ enum kap_status kap_bolt_each(const struct kap_bolt_bucket *bucket,
                : kap_fail(err, KAP_EINVAL, "%llu of its pages or entries are damaged", (unsigned long long)w.damaged);
 }
 
+/* A search for a nested bucket by its name. */
 struct bucket_search {
     struct kap_str name;
     struct kap_bolt_bucket *ret;
     bool found;
 };
 
+/* Stores the item if it is the wanted bucket, and then returns false to end the walk. */
 static bool match_bucket(void *ctx, const struct kap_bolt_item *item)
 {
     struct bucket_search *f = ctx;

@@ -1,3 +1,7 @@
+/* Decodes Go's gob encoding to JSON (gob.h) by recursive descent. A stream is a sequence of messages, each with a
+ * length and a type ID. A negative ID begins the definition of a type, and a positive one begins a value. A struct is a
+ * sequence of fields, each preceded by the difference to the previous field number, and ends with a difference of 0.
+ * Type definitions are such structs too. */
 #include "server/import/gob.h"
 
 #include "base/mem.h"
@@ -7,27 +11,35 @@
 
 enum { MAX_DEPTH = 64, MAX_TYPES = 1024, MAX_FIELDS = 4096 };
 
-/* Types that a stream need not define. */
+/* The IDs of predefined types. The types that a stream defines begin at FIRST_USER_TYPE. */
 enum { BOOL = 1, INT, UINT, FLOAT, BYTES, STRING, COMPLEX, INTERFACE, WIRE_TYPE = 16, FIRST_USER_TYPE = 64 };
 
+/* A field of a struct type, with the ID of its type. */
 struct field {
     struct kap_str name;
     int64_t type;
 };
 
+/* A type that the stream has defined. */
 struct type {
     int64_t id;
+    /* The kinds are in the order of the fields of Go's wireType. An OPAQUE type encodes itself as bytes. */
     enum { ARRAY, SLICE, STRUCT, MAP, OPAQUE } kind;
     struct kap_str name;
+    /* The type IDs of the elements of an array, slice or map, and of the keys of a map. */
     int64_t element, key;
+    /* The fields of a struct. */
     struct field *fields;
     size_t nfields;
 };
 
 struct reader {
+    /* The unread part of the input. */
     const char *p, *end;
+    /* The types that have been defined so far. */
     struct type *types;
     size_t ntypes, cap;
+    /* Current nesting depth of values. */
     int depth;
     struct kap_error *err;
 };
@@ -37,8 +49,10 @@ static enum kap_status fail_damaged(struct reader *r, const char *what)
     return kap_fail(r->err, KAP_EINVAL, "is damaged: %s", what);
 }
 
-/* --- numbers and texts --- */
+/* --- numbers and strings --- */
 
+/* Reads an unsigned number. A first byte below 128 is the value. Otherwise it is the negated count of the big-endian
+ * bytes that follow. */
 static enum kap_status read_uint(struct reader *r, uint64_t *ret)
 {
     if (r->p == r->end)
@@ -56,6 +70,7 @@ static enum kap_status read_uint(struct reader *r, uint64_t *ret)
     return KAP_OK;
 }
 
+/* Reads a signed number. Bit 0 says that the remaining bits are complemented. */
 static enum kap_status read_int(struct reader *r, int64_t *ret)
 {
     uint64_t u = 0;
@@ -64,7 +79,8 @@ static enum kap_status read_int(struct reader *r, int64_t *ret)
     return KAP_OK;
 }
 
-/* How many bytes, or elements of at least one byte each, follow. */
+/* Reads a count of bytes or elements. An element has at least one byte, so a count beyond the remaining input is
+ * damage. */
 static enum kap_status read_length(struct reader *r, size_t *ret)
 {
     *ret = 0;
@@ -76,6 +92,7 @@ static enum kap_status read_length(struct reader *r, size_t *ret)
     return KAP_OK;
 }
 
+/* Reads a string with its length. *ret points into the input. */
 static enum kap_status read_text(struct reader *r, struct kap_str *ret)
 {
     size_t n = 0;
@@ -85,9 +102,10 @@ static enum kap_status read_text(struct reader *r, struct kap_str *ret)
     return KAP_OK;
 }
 
-/* --- what a stream says of its types --- */
+/* --- type definitions --- */
 
-/* The next field of a struct that is being read; *number 0: it ends. */
+/* Advances *number to the next field of the struct that is being read, counted from 1. Sets it to 0 at the end of the
+ * struct. */
 static enum kap_status read_field_number(struct reader *r, uint64_t *number)
 {
     uint64_t delta = 0;
@@ -98,7 +116,7 @@ static enum kap_status read_field_number(struct reader *r, uint64_t *number)
     return KAP_OK;
 }
 
-/* Name and number of a type. */
+/* Reads Go's CommonType, which has the name and the ID of a type. Only the name is kept. */
 static enum kap_status read_common_type(struct reader *r, struct type *t)
 {
     int64_t id;
@@ -115,6 +133,7 @@ static enum kap_status read_common_type(struct reader *r, struct type *t)
     }
 }
 
+/* Reads the names and type IDs of the fields of a struct type. */
 static enum kap_status read_fields(struct reader *r, struct type *t)
 {
     size_t n = 0;
@@ -140,7 +159,8 @@ static enum kap_status read_fields(struct reader *r, struct type *t)
     return KAP_OK;
 }
 
-/* The description of one kind of type, of which `kind` is what the stream says. */
+/* Reads the description of a type whose `kind` is already set: its name, and its fields or its key and element
+ * types. */
 static enum kap_status read_type_details(struct reader *r, struct type *t)
 {
     int64_t ignored;
@@ -161,6 +181,8 @@ static enum kap_status read_type_details(struct reader *r, struct type *t)
     }
 }
 
+/* Reads the definition of the type `id`, and adds it to the reader. The definition is Go's wireType, in which the
+ * number of the field that is present gives the kind. */
 static enum kap_status read_type(struct reader *r, int64_t id)
 {
     if (r->ntypes == MAX_TYPES)
@@ -179,6 +201,7 @@ static enum kap_status read_type(struct reader *r, int64_t id)
     }
 }
 
+/* Returns NULL if the stream has not defined the type, as for predefined types. */
 static const struct type *find_type(const struct reader *r, int64_t id)
 {
     for (size_t i = 0; i < r->ntypes; i++)
@@ -187,8 +210,8 @@ static const struct type *find_type(const struct reader *r, int64_t id)
     return NULL;
 }
 
-/* Definitions of types, up to the type of a value. In an interface each of them is a message of its own, with its length in
- * front of what follows it; else each is, with the length in front of itself. */
+/* Reads any type definitions that precede a value, and then the value's type ID. At the top level a message length
+ * precedes each definition and the value. Within an interface, a length follows each definition instead. */
 static enum kap_status read_type_id(struct reader *r, bool is_interface, int64_t *ret)
 {
     uint64_t length;
@@ -210,7 +233,9 @@ static enum kap_status read_type_id(struct reader *r, bool is_interface, int64_t
 
 static enum kap_status read_value(struct reader *r, int64_t type, json_t **ret);
 
-/* The layout of time.Time.MarshalBinary: version, seconds since year 1, nanoseconds, minutes of the zone; big-endian. */
+/* Converts the bytes of time.Time.MarshalBinary to nanoseconds since 1970, or to null if they are invalid or out of
+ * range. The big-endian layout is: version 1 byte, seconds since year 1 in 8, nanoseconds in 4, and the zone's offset
+ * in minutes in 2. */
 static json_t *decode_time(struct kap_str s)
 {
     const int64_t year_1 = INT64_C(-62135596800);
@@ -234,6 +259,7 @@ static json_t *make_json_string(struct kap_str s)
     return json_stringn_nocheck(s.n ? s.p : "", s.n);
 }
 
+/* Reads a value of a predefined type. A float is encoded as an unsigned number with its bytes reversed. */
 static enum kap_status read_basic(struct reader *r, int64_t type, json_t **ret)
 {
     struct kap_str s;
@@ -261,13 +287,15 @@ static enum kap_status read_basic(struct reader *r, int64_t type, json_t **ret)
             bits = bits << 8 | (u & 0xff);
         memcpy(&f, &bits, sizeof f);
         *ret = json_real(f);
-        if (!*ret) /* neither infinity nor "not a number" is JSON */
+        if (!*ret) /* JSON has neither infinity nor NaN. */
             *ret = json_null();
         return KAP_OK;
     default: return fail_damaged(r, "a value of an unknown type");
     }
 }
 
+/* Reads an interface value: the name of its concrete type, which is empty for nil, the type ID, a length and the value.
+ * A value other than a struct is preceded by a zero. */
 static enum kap_status read_interface(struct reader *r, json_t **ret)
 {
     struct kap_str name;
@@ -287,10 +315,12 @@ static enum kap_status read_interface(struct reader *r, json_t **ret)
     return zero ? fail_damaged(r, "a value") : read_value(r, type, ret);
 }
 
+/* Reads the fields of a struct value into the JSON object `into`. */
 static enum kap_status read_struct(struct reader *r, const struct type *t, json_t *into)
 {
     const size_t n = t->nfields;
-    const struct field *fields = t->fields; /* further types may move `t`, not these */
+    /* Reading a field may define more types, which can move `t` in memory, but not this array. */
+    const struct field *fields = t->fields;
     for (uint64_t field = 0;;) {
         json_t *v = NULL;
         KAP_TRY(read_field_number(r, &field));
@@ -307,7 +337,7 @@ static enum kap_status read_struct(struct reader *r, const struct type *t, json_
     }
 }
 
-/* Keys of maps are texts or numbers. */
+/* Adds an entry of a map to `into`, which takes over `v`. The key is a string or a number. */
 static void put_map_entry(json_t *into, const json_t *key, json_t *v)
 {
     char number[32];
@@ -319,6 +349,7 @@ static void put_map_entry(json_t *into, const json_t *key, json_t *v)
     json_object_set_new_nocheck(into, number, v);
 }
 
+/* Reads the elements of an array or slice, or the entries of a map, into `into`. */
 static enum kap_status read_items(struct reader *r, const struct type *t, json_t *into)
 {
     const bool is_map = t->kind == MAP;
@@ -342,7 +373,7 @@ static enum kap_status read_items(struct reader *r, const struct type *t, json_t
     return KAP_OK;
 }
 
-/* What was read of a value that fails is in *ret, for the caller to drop. */
+/* Reads a value of the given type. After a failure, *ret may hold a partial value, which the caller must release. */
 static enum kap_status read_value(struct reader *r, int64_t type, json_t **ret)
 {
     if (type == INTERFACE || type >= FIRST_USER_TYPE) {
@@ -370,6 +401,7 @@ static enum kap_status read_value(struct reader *r, int64_t type, json_t **ret)
     return st;
 }
 
+/* Reads the type definitions and the first value of the stream. A value other than a struct is preceded by a zero. */
 static enum kap_status read_stream(struct reader *r, json_t **ret)
 {
     int64_t type;

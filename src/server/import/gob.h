@@ -1,18 +1,24 @@
-/* Reader of Go's gob encoding (https://pkg.go.dev/encoding/gob): the first value of a stream, as JSON.
+/* Decodes Go's gob encoding (https://pkg.go.dev/encoding/gob) to JSON. The import needs this for the tasks, users and
+ * other records of Kapacitor 1.x. Values are converted as follows:
  *
- * Structs and maps become objects, with the fields that were sent: gob leaves out what is zero. Slices and arrays become
- * lists, []byte a string, an interface its value, a time.Time its nanoseconds since 1970 (null: before 1678 or after 2262,
- * as Go's zero time is). What else writes itself (GobEncoder and its like) becomes the string of its bytes.
- * Without trust: depth, types and lengths are bounded by limits and by the input. Threads: all. */
+ * - Structs and maps become objects. Gob omits fields whose value is zero, so these are missing.
+ * - Slices and arrays become arrays, except that []byte becomes a string.
+ * - An interface becomes the value that it holds.
+ * - A time.Time becomes nanoseconds since 1970, or null if it is before 1678 (as Go's zero time is) or after 2262.
+ * - Any other type that encodes itself, such as a GobEncoder, becomes a string with its bytes.
+ *
+ * The input is not trusted: nesting and the number of types have limits, and lengths are checked against the input.
+ * Thread-safe. */
 #ifndef KAP_SERVER_IMPORT_GOB_H
 #define KAP_SERVER_IMPORT_GOB_H
 
 #include "base/error.h"
 #include "base/str.h"
 
-struct json_t; /* jansson */
+struct json_t; /* Defined by Jansson. */
 
-/* Owned: json_decref(). */
+/* Decodes the first value of the stream `data`. The caller releases *ret with json_decref(). Returns KAP_EINVAL for
+ * damaged input. */
 enum kap_status kap_gob_read(struct kap_str data, struct json_t **ret, struct kap_error *err);
 
 #endif

@@ -1,3 +1,7 @@
+/* Imports the BoltDB file of Kapacitor 1.x (import.h). The table `stores` says where the old file has each kind of
+ * record, and old_records.h converts them. Definitions are written directly to catalog.db, and the states of alerts to
+ * alert.db. Recordings and replays stay in memory until kap_import_replays(). A record that cannot be converted is
+ * logged and skipped. */
 #include "server/import/import.h"
 
 #include "base/clock.h"
@@ -16,30 +20,44 @@
 #include <errno.h>
 #include <unistd.h>
 
+/* The kinds of items that are imported and counted. STATES are the states of event IDs within topics, and LOADED are
+ * the names of definitions that came from the load directory. */
 enum item_kind { TASKS, TEMPLATES, HANDLERS, OVERRIDES, USERS, TOPICS, STATES, RECORDINGS, REPLAYS, LOADED, KINDS };
 
 struct kap_import {
     const struct kap_config *config;
     struct kap_str server_id;
+    /* Paths of the data directory, the old BoltDB file, takeover.part and takeover.json. */
     char *data_dir, *file, *request_path, *done_path;
+    /* catalog.db, while it is open for the import. */
     struct kap_catalog_db *catalog;
+    /* alert.db, while it is open. It stays NULL if [alert] persist-topics is false. */
     struct kap_alert_db *alerts;
-    struct kap_map *existing; /* definitions of this server: "KIND ID" */
+    /* The set of definitions that this server already has, with the keys of make_key(). */
+    struct kap_map *existing;
+    /* Number of definitions that this server had before the import, including deleted ones. */
     size_t ndefinitions;
+    /* Gives imported definitions timestamps that are later than all in the catalog. */
     struct kap_hlc clock;
     struct {
         size_t taken, existing, failed;
+        /* For each kind, the numbers of items that were imported, already existed, or failed. */
     } counts[KINDS];
+    /* Holds the strings of `recordings` and `replays`. */
     struct kap_arena *arena;
     struct kap_recording *recordings;
     struct kap_replay *replays;
     size_t nrecordings, recordings_cap, nreplays, replays_cap;
-    json_t *loaded; /* what came from files of the load directory, as tasks/load.h remembers it */
+    /* The names of the definitions that came from files of the load directory, in the format of load.json
+     * (tasks/load.h). */
+    json_t *loaded;
 };
 
+/* The names of the kinds, for the log and the marker file. */
 static const char *const names[KINDS] = { "task",  "template",    "handler",   "override", "user",
                                           "topic", "event state", "recording", "replay",   "load item" };
 
+/* Counts and logs an item that could not be imported. */
 static void report_failure(struct kap_import *t, enum item_kind what, struct kap_str id, const struct kap_error *err)
 {
     t->counts[what].failed++;
@@ -47,14 +65,16 @@ static void report_failure(struct kap_import *t, enum item_kind what, struct kap
             kap_kv_s("err", err->msg));
 }
 
-/* --- what this server has --- */
+/* --- definitions in this server's catalog --- */
 
+/* Returns the key "KIND ID" for the set `existing`. The caller frees it. */
 static char *make_key(int kind, struct kap_str id)
 {
     return kap_asprintf("%d %.*s", kind, KAP_STR_ARG(id));
 }
 
-/* Members and key rings are no definitions of users. What was deleted is one: it must not come back. */
+/* Notes a row that the catalog already has. Members and key rings do not count in `ndefinitions`, because no user has
+ * defined them. A deleted definition does count, so that an automatic import does not bring it back. */
 static void note_existing_row(void *ctx, const struct kap_catalog_row *row)
 {
     struct kap_import *t = ctx;
@@ -66,6 +86,7 @@ static void note_existing_row(void *ctx, const struct kap_catalog_row *row)
         t->clock.last = row->stamp;
 }
 
+/* Writes a converted definition to the catalog, unless one with that ID exists. `kind` is its kind in the catalog. */
 static void put_definition(struct kap_import *t, enum item_kind what, int kind, struct kap_str id, struct kap_str json)
 {
     KAP_AUTO_FREE char *key = make_key(kind, id);
@@ -88,16 +109,22 @@ static void put_definition(struct kap_import *t, enum item_kind what, int kind, 
     t->counts[what].taken++;
 }
 
-/* --- records --- */
+/* --- reading the old records --- */
 
+/* Says where the old file has one kind of record, and how it is imported. */
 struct old_store {
+    /* The name of the bucket, and the prefix of the keys. The rest of a key is the record's ID. */
     const char *bucket, *prefix;
     enum item_kind what;
+    /* For definitions, their kind in the catalog. */
     enum kap_catalog_kind kind;
-    enum kap_status (*convert)(struct kap_str record, struct kap_buf *out, struct kap_error *err); /* of definitions */
-    void (*import)(struct kap_import *t, struct kap_str id, struct kap_str record);                /* of all else */
+    /* Converts a record to the JSON of a definition. NULL for records that are not definitions. */
+    enum kap_status (*convert)(struct kap_str record, struct kap_buf *out, struct kap_error *err);
+    /* Imports a record that is not a definition. NULL for definitions. */
+    void (*import)(struct kap_import *t, struct kap_str id, struct kap_str record);
 };
 
+/* Writes the state of one event ID of a topic to alert.db. */
 static void import_state(struct kap_import *t, struct kap_str topic, struct kap_str id, const json_t *state)
 {
     struct kap_event *ev;
@@ -108,14 +135,15 @@ static void import_state(struct kap_import *t, struct kap_str topic, struct kap_
     }
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
     kap_alerts_pack_state(ev, &encoded);
-    /* As old as the event, on every member: whatever comes from now on is newer. */
+    /* The stamp is derived from the time of the event, so it is equal on every member, and any later change is
+     * newer. */
     const int64_t ms = KAP_MIN(ev->time_ns, kap_clock_wall(&kap_clock_system)) / 1000000;
     kap_alert_db_put_state(t->alerts, topic, id, (uint64_t)KAP_MAX(ms, 1) << 16, kap_buf_str(&encoded));
     kap_event_unref(ev);
     t->counts[STATES].taken++;
 }
 
-/* Up to 1.6 a topic is one record with all its events. */
+/* Imports a topic of Kapacitor 1.6 or earlier, which is one record with the states of all its events. */
 static void import_topic_record(struct kap_import *t, struct kap_str topic, struct kap_str record)
 {
     struct kap_error err;
@@ -130,12 +158,14 @@ static void import_topic_record(struct kap_import *t, struct kap_str topic, stru
     t->counts[TOPICS].taken++;
 }
 
-/* Later ones have a bucket for each topic, with a record for each event. */
+/* A topic that is being imported from a release after 1.6. Those have a bucket for each topic, with a record for each
+ * event. */
 struct topic {
     struct kap_import *t;
     struct kap_str name;
 };
 
+/* Imports one record of a topic's bucket. Like the other callbacks for kap_bolt_each(), it returns true to continue. */
 static bool import_state_item(void *ctx, const struct kap_bolt_item *item)
 {
     const struct topic *topic = ctx;
@@ -145,6 +175,7 @@ static bool import_state_item(void *ctx, const struct kap_bolt_item *item)
     return true;
 }
 
+/* Imports the bucket of one topic. */
 static bool import_topic_bucket(void *ctx, const struct kap_bolt_item *item)
 {
     struct topic topic = { .t = ctx, .name = item->key };
@@ -182,7 +213,8 @@ static void import_replay(struct kap_import *t, struct kap_str id, struct kap_st
     t->counts[REPLAYS].taken++;
 }
 
-/* "tasks/NAME": loaded from a file, and to be deleted with it. */
+/* Notes that a definition came from the load directory, so that it is deleted when its file is. `id` has the form
+ * "tasks/NAME". */
 static void import_load_item(struct kap_import *t, struct kap_str id, struct kap_str record)
 {
     const char *slash = memchr(id.p, '/', id.n);
@@ -205,11 +237,13 @@ static const struct old_store stores[] = {
     { "load_items", "/load_items/data/", LOADED, 0, NULL, import_load_item },
 };
 
+/* The context of import_record(). */
 struct reading {
     struct kap_import *t;
     const struct old_store *store;
 };
 
+/* Imports one item of a bucket if its key has the prefix of the current store. */
 static bool import_record(void *ctx, const struct kap_bolt_item *item)
 {
     const struct reading *r = ctx;
@@ -230,6 +264,8 @@ static bool import_record(void *ctx, const struct kap_bolt_item *item)
     return true;
 }
 
+/* Calls `fn` for each item of the top-level bucket `name`. Damage is logged, and the readable items are still
+ * imported. */
 static void import_bucket(struct kap_import *t, const struct kap_bolt *old, const char *name,
                           bool (*fn)(void *ctx, const struct kap_bolt_item *item), void *ctx)
 {
@@ -237,7 +273,7 @@ static void import_bucket(struct kap_import *t, const struct kap_bolt *old, cons
     struct kap_bolt_bucket bucket;
     struct kap_error err;
     enum kap_status st = kap_bolt_find(&root, kap_str(name), &bucket, &err);
-    if (st == KAP_ENOTFOUND) /* a version that does not have it, or nothing was ever stored */
+    if (st == KAP_ENOTFOUND) /* The old release does not have this bucket, or has never stored anything in it. */
         return;
     if (st == KAP_OK)
         st = kap_bolt_each(&bucket, fn, ctx, &err);
@@ -257,8 +293,10 @@ static void import_all_buckets(struct kap_import *t, const struct kap_bolt *old)
         import_bucket(t, old, "topic_states_store", import_topic_bucket, t);
 }
 
-/* --- whether, and that it was done --- */
+/* --- marker files and the steps of an import --- */
 
+/* Returns the path of the old file, which the caller frees: [storage] boltdb if that is configured and exists, or else
+ * DATA_DIR/kapacitor.db. */
 static char *find_old_file(const struct kap_config *config, const char *data_dir)
 {
     const struct kap_config_storage *storage = kap_config_section(config, "storage");
@@ -267,6 +305,7 @@ static char *find_old_file(const struct kap_config *config, const char *data_dir
     return kap_asprintf("%s/kapacitor.db", data_dir);
 }
 
+/* Writes takeover.part with the path of the old file and the numbers of items imported so far. */
 static enum kap_status write_marker_file(const struct kap_import *t, struct kap_error *err)
 {
     json_t *mark = json_object();
@@ -281,6 +320,7 @@ static enum kap_status write_marker_file(const struct kap_import *t, struct kap_
     return ok ? KAP_OK : kap_fail(err, KAP_EIO, "cannot write %s: %s", t->request_path, strerror(errno));
 }
 
+/* Writes the names of the definitions from the load directory to load.json, unless that file exists. */
 static void write_load_json(const struct kap_import *t)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/load.json", t->data_dir);
@@ -307,6 +347,7 @@ static void log_summary(const struct kap_import *t)
             kap_kv_i("failed", (int64_t)failed));
 }
 
+/* Opens this server's databases, and notes which definitions it already has. */
 static enum kap_status open_stores(struct kap_import *t, struct kap_error *err)
 {
     const struct kap_config_alert *alert = kap_config_section(t->config, "alert");
@@ -327,6 +368,8 @@ static enum kap_status close_stores(struct kap_import *t, struct kap_error *err)
     return st;
 }
 
+/* Imports all records and sets *ret_done, unless the server has its own definitions and no import was requested. The
+ * marker file is written first, so that the next start repeats an interrupted import. */
 static enum kap_status import_if_allowed(struct kap_import *t, const struct kap_bolt *old, bool *ret_done,
                                          struct kap_error *err)
 {
@@ -345,7 +388,8 @@ static enum kap_status import_if_allowed(struct kap_import *t, const struct kap_
     return KAP_OK;
 }
 
-/* Is there anything to do? Finds the file. */
+/* Determines the path of the old file. Returns true if an import was requested, or if that file exists and no import
+ * was done yet. */
 static bool is_import_due(struct kap_import *t)
 {
     json_t *mark = json_load_file(t->request_path, 0, NULL);
@@ -368,6 +412,8 @@ static struct kap_import *new_import(const struct kap_config *config, const char
     return t;
 }
 
+/* Opens the old file, imports it, and flushes the databases. An unreadable file is only logged, but one in use is an
+ * error. */
 static enum kap_status import_file(struct kap_import *t, bool *ret_done, struct kap_error *err)
 {
     struct kap_bolt *old;

@@ -1,11 +1,15 @@
-/* Imports the BoltDB file of Kapacitor 1.5 to 1.8, once: tasks, templates, topic handlers, topic states,
- * configuration overrides, users, recordings and replays. The file itself is only read.
+/* Imports the BoltDB file of Kapacitor 1.5 to 1.8, once: tasks, templates, topic handlers, topic states, configuration
+ * overrides, users, recordings and replays. The old file is only read, and existing definitions are always kept.
  *
- * This happens before the stores are opened, so the server starts as if it had always had them. `takeover.json` in
- * the data folder shows that it was done. `takeover.part` requests it: after a start that was interrupted, or from
- * `kapacitord import`. Without it, a server that has definitions of its own is not changed: the operator may have
- * moved them, and deleted some since. Existing definitions are always kept.
- * Threads: one at a time, with the data folder locked. */
+ * The import runs during the start, before the server opens its databases, so the server starts as if it had always had
+ * the data. Two marker files in the data directory control it:
+ *
+ * - `takeover.json` shows that the import is done.
+ * - `takeover.part` requests an import. It is written by `kapacitord import`, or left by a start that was interrupted.
+ *   Without it, a server that has definitions of its own imports nothing, because the operator may have migrated them
+ *   by hand and deleted some since.
+ *
+ * Only one thread may use the module, and the data directory must be locked. */
 #ifndef KAP_SERVER_IMPORT_IMPORT_H
 #define KAP_SERVER_IMPORT_IMPORT_H
 
@@ -13,17 +17,20 @@
 #include "tasks/offline/replay/replay.h"
 #include "storage/identity.h"
 
-struct kap_import; /* what waits for kap_import_replays() */
+struct kap_import; /* An import that kap_import_replays() has yet to complete. */
 
-/* Logs what came and what could not. *ret is NULL when there is nothing to do. Fails when another Kapacitor runs on the
- * file, or when nothing can be written. Owned. */
+/* Imports everything except recordings and replays, and logs what was imported and what was not. The caller owns *ret,
+ * which is NULL if there was nothing to do or the old file is unreadable. Fails if another Kapacitor is running on the
+ * file, or if the data cannot be written. */
 enum kap_status kap_import_run(const struct kap_config *config, const struct kap_identity *identity,
                                const char *data_dir, struct kap_import **ret, struct kap_error *err);
-/* Once they can be kept; then it is done. */
+/* Adds the imported recordings and replays to `replays`, which exists only later in the start, and marks the import as
+ * done. */
 void kap_import_replays(struct kap_import *t, struct kap_replays *replays);
-void kap_import_free(struct kap_import *t); /* NULL is fine */
+void kap_import_free(struct kap_import *t); /* Accepts NULL. */
 
-/* The next start takes over `file`; NULL: where the configuration says that the old server had it. */
+/* Makes the next start import `file`, after checking that it can be opened. If `file` is NULL, this is [storage]
+ * boltdb, or else DATA_DIR/kapacitor.db. */
 enum kap_status kap_import_request(const struct kap_config *config, const char *data_dir, const char *file,
                                    struct kap_error *err);
 

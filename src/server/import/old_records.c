@@ -1,3 +1,6 @@
+/* Converts the records of Kapacitor 1.x (old_records.h). Each record is first decoded to a JSON tree, usually called
+ * `from`. Capitalised keys are the names of Go struct fields, and numbers such as the status are Go enum values. The
+ * gob encoding omits zero values, so every field needs a default. */
 #include "server/import/old_records.h"
 
 #include "alerts/notify/spec.h"
@@ -7,8 +10,10 @@
 #include "server/import/gob.h"
 #include "config/definitions/users.h"
 
-/* --- parts --- */
+/* --- helpers --- */
 
+/* Returns a new reference to the field `name`, or `otherwise` if it is missing or null. Takes over `otherwise` in both
+ * cases. */
 static json_t *get_field(const json_t *from, const char *name, json_t *otherwise)
 {
     json_t *v = json_object_get(from, name);
@@ -18,23 +23,27 @@ static json_t *get_field(const json_t *from, const char *name, json_t *otherwise
     return json_incref(v);
 }
 
+/* Returns a new reference to a string field, or "" if it is missing. */
 static json_t *get_text(const json_t *from, const char *name)
 {
     return get_field(from, name, json_string(""));
 }
 
-/* Times before 1678, such as Go's zero time, are "never". */
+/* Returns a new reference to a time field. A missing time or one before 1678, such as Go's zero time, becomes 0, which
+ * means "never". */
 static json_t *get_time(const json_t *from, const char *name)
 {
     return get_field(from, name, json_integer(0));
 }
 
+/* Returns a copy of a string field in `arena`. */
 static struct kap_str copy_text(const json_t *from, const char *name, struct kap_arena *arena)
 {
     return kap_arena_str(arena, kap_json_get_str(from, name));
 }
 
-/* Takes the tree. Readers of the text need UTF-8 without NUL. */
+/* Appends `tree` as text, and releases it. The text is parsed once more as a check, because its readers need UTF-8
+ * without NUL. */
 static enum kap_status write_json(json_t *tree, struct kap_buf *out, struct kap_error *err)
 {
     char *json = json_dumps(tree, JSON_COMPACT);
@@ -47,6 +56,7 @@ static enum kap_status write_json(json_t *tree, struct kap_buf *out, struct kap_
     return again ? KAP_OK : kap_fail(err, KAP_EINVAL, "holds text that is not UTF-8");
 }
 
+/* Decodes a gob record that must be a struct. The caller owns *ret. */
 static enum kap_status read_gob(struct kap_str record, json_t **ret, struct kap_error *err)
 {
     KAP_TRY(kap_gob_read(record, ret, err));
@@ -58,10 +68,13 @@ static enum kap_status read_gob(struct kap_str record, json_t **ret, struct kap_
 
 /* --- tasks and templates --- */
 
+/* The types of template variables, as Kapacitor 1.x numbers them. */
 enum { VAR_UNKNOWN, VAR_BOOL, VAR_INT, VAR_FLOAT, VAR_STRING, VAR_REGEX, VAR_DURATION, VAR_LAMBDA, VAR_LIST, VAR_STAR };
 
 static json_t *convert_var(const json_t *from, int depth);
 
+/* Returns the value of a variable, which the old struct has in a separate field for each type. `depth` limits nested
+ * lists. */
 static json_t *convert_var_value(const json_t *from, int64_t type, int depth)
 {
     json_t *list;
@@ -82,6 +95,7 @@ static json_t *convert_var_value(const json_t *from, int64_t type, int depth)
     }
 }
 
+/* Converts one variable to {"type", "value", "description"}. */
 static json_t *convert_var(const json_t *from, int depth)
 {
     static const char *const types[] = { "unknown", "bool",     "int",    "float", "string",
@@ -114,6 +128,7 @@ static json_t *convert_dbrps(const json_t *from)
     return to;
 }
 
+/* Converts a task or a template, and appends its JSON. */
 static enum kap_status convert_definition(struct kap_str record, bool is_task, struct kap_buf *out,
                                           struct kap_error *err)
 {
@@ -149,6 +164,7 @@ enum kap_status kap_old_convert_template(struct kap_str record, struct kap_buf *
 
 /* --- users: privileges on paths become permissions --- */
 
+/* Returns the permissions that correspond to a privilege on the resource `path`. */
 static unsigned convert_privilege(const char *path)
 {
     static const struct {
@@ -185,9 +201,11 @@ enum kap_status kap_old_convert_user(struct kap_str record, struct kap_buf *out,
 
 /* --- recordings and replays --- */
 
+/* Converts the status of a recording or replay. One that was still running counts as failed. */
 static enum kap_run_status convert_run_status(const json_t *from)
 {
-    const int64_t status = kap_json_get_int(from, "Status"); /* failed, running, finished */
+    /* The old values are 0 for failed, 1 for running and 2 for finished. */
+    const int64_t status = kap_json_get_int(from, "Status");
     return status == 2 ? KAP_RUN_FINISHED : KAP_RUN_FAILED;
 }
 
@@ -231,7 +249,7 @@ enum kap_status kap_old_convert_replay(struct kap_str record, struct kap_arena *
     return KAP_OK;
 }
 
-/* --- what is stored as JSON --- */
+/* --- records that are stored as JSON --- */
 
 enum kap_status kap_old_unwrap_value(struct kap_str record, json_t **ret, struct kap_error *err)
 {
@@ -274,6 +292,7 @@ enum kap_status kap_old_convert_override(struct kap_str record, struct kap_buf *
     return write_json(to, out, err);
 }
 
+/* Parses an alert level, which is stored as a name or as a number. */
 static enum kap_status parse_level(const json_t *v, enum kap_level *ret, struct kap_error *err)
 {
     const int64_t n = json_integer_value(v);
@@ -283,7 +302,8 @@ static enum kap_status parse_level(const json_t *v, enum kap_level *ret, struct 
     return kap_fail(err, KAP_EINVAL, "has an unknown level");
 }
 
-/* "main:TASK:alert2": the topic of a node without one; else neither is known. */
+/* Sets the task and node of an event from its topic, if that is the anonymous topic of an alert node, such as
+ * "main:TASK:alert2". For a named topic both stay unknown. */
 static void set_origin(struct kap_event *ev)
 {
     const char *first = memchr(ev->topic.p, ':', ev->topic.n);

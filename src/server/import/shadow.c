@@ -1,3 +1,5 @@
+/* Separates a server in shadow mode from the server whose data it has copied (shadow.h). It gets new IDs, and loses the
+ * member key and the list of members, so that it cannot act as a member of the original cluster. */
 #include "server/import/shadow.h"
 
 #include "base/log.h"
@@ -18,7 +20,7 @@ static bool has_file(const char *dir, const char *name)
     return access(path, F_OK) == 0;
 }
 
-/* It was the folder of a shadow, and is a normal one from now on. */
+/* Removes the marker file, if there is one, and warns that the server sends notifications from now on. */
 static void remove_marker(const char *data_dir)
 {
     KAP_AUTO_FREE char *mark = kap_asprintf("%s/" MARKER_FILE, data_dir);
@@ -50,6 +52,7 @@ enum kap_status kap_shadow_check_folder(const char *data_dir, struct kap_identit
     return kap_identity_renew(data_dir, MARKER_FILE, id, err);
 }
 
+/* The context while the IDs of all members except `self` are collected from the catalog. */
 struct other_members {
     struct kap_catalog_db *db;
     const struct kap_identity *self;
@@ -58,6 +61,7 @@ struct other_members {
     size_t cap;
 };
 
+/* Adds the ID of a catalog row to the list if the row describes another member. */
 static void collect_other_member(void *ctx, const struct kap_catalog_row *row)
 {
     struct other_members *m = ctx;

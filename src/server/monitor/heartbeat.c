@@ -1,3 +1,6 @@
+/* Sends the heartbeat (heartbeat.h). At each interval every member checks itself, and the healthy ones join a shared
+ * call. The member that runs the call checks the handlers of the whole cluster, and sends the request only if alerts
+ * can be delivered. Otherwise the heartbeat is withheld. A dead letter is an event that a handler has given up on. */
 #include "server/monitor/heartbeat.h"
 
 #include "alerts/state/table.h"
@@ -17,25 +20,35 @@
 
 #include <jansson.h>
 
+/* Timeout of the HTTP request. */
 #define TIMEOUT_NS (5 * KAP_S)
-#define CALL_NS (30 * KAP_S) /* when a member's call takes longer, another one makes it as well */
+#define CALL_NS (30 * KAP_S) /* If one member's turn takes longer than this, another member makes the call as well. */
 
+/* Only the timer changes the fields that are not atomic. */
 struct kap_heartbeat {
     const struct kap_api *api;
     const struct kap_config_heartbeat *config;
     struct kap_shared_calls *shared_calls;
-    const char **headers; /* "Name: value", NULL at the end */
-    int64_t processed_ns; /* when the tasks here had last processed something; monotonic */
+    /* The HTTP headers as lines "Name: value". The array ends with NULL. */
+    const char **headers;
+    /* Monotonic time at which this member's tasks were last seen to process data, or 0 if they never were. */
+    int64_t processed_ns;
+    /* Detects whether tasks process data. */
     struct kap_heartbeat_data *data;
-    bool has_warned;     /* the latest heartbeat was withheld, or failed, and that was logged */
-    _Atomic bool cancel; /* ends the wait for another member */
+    /* The latest heartbeat was withheld or failed, and this was logged. Further failures are not logged. */
+    bool has_warned;
+    /* Set when the heartbeat is freed, to end the wait for another member's call. */
+    _Atomic bool cancel;
+    /* Counters for the statistics. */
     _Atomic int64_t sent, failed, withheld;
     struct kap_timer timer;
-    int64_t slot; /* the next moment, in intervals since 1970; 0: none is planned yet */
+    /* The time of the next heartbeat, in intervals since 1970, or 0 if none is planned yet. */
+    int64_t slot;
 };
 
-/* --- do tasks process data? --- */
+/* --- checking that tasks process data --- */
 
+/* Returns true if this member's tasks have processed data within the data timeout, or if that timeout is 0. */
 static bool is_processing_data(struct kap_heartbeat *h)
 {
     const int64_t now_ns = kap_clock_mono(h->api->clock);
@@ -46,13 +59,17 @@ static bool is_processing_data(struct kap_heartbeat *h)
     return h->processed_ns && now_ns - h->processed_ns < h->config->data_timeout_ns;
 }
 
-/* --- do handlers accept alerts? --- */
+/* --- finding handlers whose deliveries are stuck --- */
 
+/* The result of checking the handlers. */
 struct handler_check {
     const struct kap_heartbeat *h;
+    /* The first reason to withhold the heartbeat. Empty if none was found. */
     struct kap_buf why;
 };
 
+/* Records that a handler has accepted no alerts for `for_ns`, if this reaches the delivery timeout and is the first
+ * reason. */
 static void note_stuck_handler(struct handler_check *check, struct kap_str topic, struct kap_str handler,
                                int64_t for_ns)
 {
@@ -67,7 +84,8 @@ static void note_own_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
     note_stuck_handler(ctx, s->topic, s->handler, s->for_ns);
 }
 
-/* {"handlers": [{"topic", "handler", "since"}]}: api/v1/problems.h */
+/* Checks the stuck handlers in another member's status, which has the form {"handlers": [{"topic", "handler",
+ * "since"}]} (api/v1/problems.h). */
 static void note_peer_stuck_handlers(void *ctx, const json_t *response)
 {
     struct handler_check *check = ctx;
@@ -82,7 +100,8 @@ static void note_peer_stuck_handlers(void *ctx, const json_t *response)
     }
 }
 
-/* Members that do not answer are left out: the others live. */
+/* Requests `path` from the other members, and calls `fn` with each response. A member that does not respond is ignored,
+ * because the remaining ones keep the cluster working. */
 static void query_other_members(const struct handler_check *check, const char *path,
                                 void (*fn)(void *ctx, const json_t *answer), void *ctx)
 {
@@ -92,20 +111,26 @@ static void query_other_members(const struct handler_check *check, const char *p
         fn(ctx, others.v[i].json);
 }
 
-/* --- do handlers refuse alerts? Then nothing waits for them. --- */
+/* --- finding handlers that refuse alerts, which leaves no deliveries waiting --- */
 
+/* The state of the search for handlers that refuse alerts. */
 struct refusal_search {
+    /* Receives the result. */
     struct handler_check *check;
-    json_t
-        *latest; /* by topic and handler: the time of the latest attempt of any member, and since when it fails or 0 */
+    /* A JSON object that maps the key of each handler to two times: that of the latest attempt on any member, and since
+     * when its attempts have failed, or 0 if they succeed. */
+    json_t *latest;
+    /* Some member has reported a handler that fails. */
     bool has_failing_handler;
 };
 
+/* Returns the key of a handler in `latest`. The caller frees it. */
 static char *make_key(struct kap_str topic, struct kap_str handler)
 {
     return kap_asprintf("%.*s\n%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(handler));
 }
 
+/* Stores what one member knows about a handler, if its attempt is the latest so far. */
 static void note_attempt(void *ctx, const struct kap_handler_health *f)
 {
     struct refusal_search *r = ctx;
@@ -116,6 +141,7 @@ static void note_attempt(void *ctx, const struct kap_handler_health *f)
     r->has_failing_handler = r->has_failing_handler || f->failing_since_ns;
 }
 
+/* Calls note_attempt() for each handler in another member's response. */
 static void note_peer_attempts(void *ctx, const json_t *response)
 {
     size_t i;
@@ -131,6 +157,7 @@ static void note_peer_attempts(void *ctx, const json_t *response)
     }
 }
 
+/* Reports each handler that has a dead letter in the response, and whose latest attempt has failed. */
 static void note_dead_letters(void *ctx, const json_t *response)
 {
     const struct refusal_search *r = ctx;
@@ -146,8 +173,9 @@ static void note_dead_letters(void *ctx, const json_t *response)
     }
 }
 
-/* A handler refuses its alerts while it has dead letters and has accepted nothing since. So an operator who has mended it
- * gets the heartbeat back by replaying or deleting them. */
+/* Searches all members for a handler that refuses its alerts, which means that it has dead letters and has accepted
+ * nothing since. An operator who has repaired the handler therefore gets the heartbeat back by replaying or deleting
+ * them. */
 static void find_refusing_handlers(struct handler_check *check)
 {
     const struct kap_api *api = check->h->api;
@@ -167,8 +195,9 @@ static void find_refusing_handlers(struct handler_check *check)
     json_decref(r.latest);
 }
 
-/* --- the call --- */
+/* --- sending the heartbeat --- */
 
+/* Logs a warning, unless one has been logged since the last successful heartbeat. */
 static void warn_once(struct kap_heartbeat *h, const char *text, const char *why)
 {
     if (!h->has_warned)
@@ -176,6 +205,7 @@ static void warn_once(struct kap_heartbeat *h, const char *text, const char *why
     h->has_warned = true;
 }
 
+/* Sends the HTTP request. Returns true if the response has a 2xx status. */
 static bool send_request(struct kap_heartbeat *h)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -199,7 +229,8 @@ static bool send_request(struct kap_heartbeat *h)
     return false;
 }
 
-/* Handlers that refuse alerts are found by their dead letters. An alert that matches no handler is no failure of the server. */
+/* Withholds the heartbeat for open alerts that have reached nobody, with two exceptions. Handlers that refuse alerts
+ * are found by their dead letters instead, and an alert that matches no handler is not a failure of the server. */
 static void note_unreached(void *ctx, const struct kap_unreached_alerts *u)
 {
     struct handler_check *check = ctx;
@@ -207,7 +238,8 @@ static void note_unreached(void *ctx, const struct kap_unreached_alerts *u)
         kap_unreached_write_text(u, &check->why);
 }
 
-/* False: another member tries. */
+/* The body of the shared call: checks the handlers of the cluster, and sends or withholds the heartbeat. Returns false
+ * only if the request has failed, so that another member tries. */
 static bool check_and_send(void *ctx, struct kap_shared_call_result *ret)
 {
     struct kap_heartbeat *h = ctx;
@@ -228,6 +260,8 @@ static bool check_and_send(void *ctx, struct kap_shared_call_result *ret)
     return !works || send_request(h);
 }
 
+/* Takes part in the shared call for the interval `slot`, unless a thread hangs here or this member's tasks process no
+ * data. */
 static void take_part(struct kap_heartbeat *h, int64_t slot)
 {
     KAP_AUTO_FREE char *name = kap_asprintf("%lld", (long long)slot);
@@ -254,9 +288,10 @@ static void take_part(struct kap_heartbeat *h, int64_t slot)
     }
 }
 
-/* --- life --- */
+/* --- starting and stopping --- */
 
-/* All members look at the same moments, by the wall clock, so that each moment is one piece of work. */
+/* Timer callback. All members run it at the same multiples of the interval by the wall clock, so the number of the
+ * interval identifies one shared call for all of them. */
 static int64_t on_timer(void *ctx)
 {
     struct kap_heartbeat *h = ctx;
@@ -267,6 +302,7 @@ static int64_t on_timer(void *ctx)
     return h->slot * h->config->interval_ns - now_ns;
 }
 
+/* Returns the configured headers as an array that ends with NULL. The caller frees the array and its strings. */
 static const char **make_header_lines(const struct kap_config_pairs *pairs)
 {
     const char **lines = KAP_ARRAY(const char *, pairs->n + 1);

@@ -1,9 +1,9 @@
-/* The heartbeat: while the cluster works, one of its members calls a URL at each interval. The service behind it raises an
- * alarm when the calls stay away.
+/* The heartbeat lets an external service detect that alerting has failed. While the cluster works, one of its members
+ * calls a configured URL at each interval, and the service raises an alarm when the calls stop.
  *
- * A member takes part while its tasks process data. One of these members makes the call (base/shared_call.h), and if it fails,
- * another one. There is no call while a handler of any member does not accept its alerts.
- * Ownership: `api` and `config` are borrowed. Threads: one of its own. */
+ * A member takes part only while its tasks process data and none of its threads hangs. The request is a shared call
+ * (base/shared_call.h): one of these members makes it, and if that fails, another one does. No request is sent while a
+ * handler on any member does not accept its alerts. The heartbeat runs on a background timer. */
 #ifndef KAP_SERVER_MONITOR_HEARTBEAT_H
 #define KAP_SERVER_MONITOR_HEARTBEAT_H
 
@@ -13,10 +13,13 @@
 
 struct kap_heartbeat;
 
-/* *ret stays NULL if no URL is configured, and in shadow mode. */
+/* Starts the heartbeat. Leaves *ret unchanged if no URL is configured, and in shadow mode. `api` with its configuration
+ * and `shared_calls` are borrowed until the heartbeat is freed. */
 enum kap_status kap_heartbeat_new(const struct kap_api *api, struct kap_shared_calls *shared_calls,
                                   struct kap_heartbeat **ret, struct kap_error *err);
-void kap_heartbeat_free(struct kap_heartbeat *h);                                   /* NULL is fine */
-void kap_heartbeat_write_stats(struct kap_heartbeat *h, struct kap_stat_writer *w); /* the same */
+/* Stops the heartbeat, and waits for a request in progress. Accepts NULL. */
+void kap_heartbeat_free(struct kap_heartbeat *h);
+/* Writes the counts of sent, failed and withheld heartbeats. Does nothing if `h` is NULL. Any thread. */
+void kap_heartbeat_write_stats(struct kap_heartbeat *h, struct kap_stat_writer *w);
 
 #endif

@@ -1,3 +1,6 @@
+/* Detects whether tasks process data (heartbeat_data.h) by comparing the counters of their nodes with those of the
+ * previous poll. A task processes data if its input has grown, and its graph has a path from a source to a last node
+ * without a failing node. */
 #include "server/monitor/heartbeat_data.h"
 
 #include "base/map.h"
@@ -5,21 +8,33 @@
 #include "stream/engine/engine.h"
 #include "tasks/task.h"
 
-struct node_state { /* when it had last got something */
+/* What is known about one node of a task. */
+struct node_state {
+    /* The task's input count and the node's own counters, at the latest poll that found that the node had received
+     * something. */
     int64_t input, collected, emitted, errors;
+    /* The node has failed for everything that it received between the last two such polls. */
     bool is_failing;
-    bool has_working_path; /* to the end of the task */
+    /* A path without failing nodes leads from this node to a last node of the task. */
+    bool has_working_path;
 };
 
+/* What is known about one task. */
 struct task_state {
-    struct kap_graph *graph; /* owned */
+    /* A reference that this struct owns. */
+    struct kap_graph *graph;
+    /* Number of points that the task had received at the previous poll. */
     int64_t input;
+    /* One entry for each node, by its index in the graph. */
     struct node_state *nodes;
 };
 
 struct kap_heartbeat_data {
     const struct kap_api *api;
+    /* Maps from task ID to struct task_state. A poll moves the running tasks from `previous` to `tasks`, and frees the
+     * rest. */
     struct kap_map *tasks, *previous;
+    /* The current poll has found a task that processed data. */
     bool has_processed;
 };
 
@@ -40,12 +55,13 @@ static void tasks_free(struct kap_map *tasks)
     kap_map_free(tasks);
 }
 
-/* A `stats` node has no parent either. */
+/* Returns true if data enters the task at this node. A `stats` node has no parent either, but is driven by a timer. */
 static bool is_source(const struct kap_graph_node *n)
 {
     return n->nparents == 0 && strcmp(n->type->kind, "stats") != 0;
 }
 
+/* Returns the number of points that a task has received from its stream or its queries. */
 static int64_t count_input(const struct kap_graph *graph, const struct kap_task_stats *st)
 {
     int64_t input = 0;
@@ -58,8 +74,10 @@ static int64_t count_input(const struct kap_graph *graph, const struct kap_task_
     return input;
 }
 
-/* A node that got nothing, as behind a window that is not due, stays what it was. Errors are counted by point and batches
- * as a whole, so the errors in batches are compared with the input of the task. */
+/* Decides from the new counters whether a node fails for everything that it receives. A node that has received nothing,
+ * for example below a window that is not due yet, keeps its state. Errors are counted for each point, but a batch
+ * counts as one received message. So for a node that receives batches, the errors are also compared with the task's
+ * `input`. */
 static void evaluate_node(struct node_state *n, const struct kap_node_stats *now, int64_t input)
 {
     if (now->collected == n->collected)
@@ -71,7 +89,8 @@ static void evaluate_node(struct node_state *n, const struct kap_node_stats *now
     *n = (struct node_state){ input, now->collected, now->emitted, now->errors, fails };
 }
 
-/* A `noop` is added below a node that `stats` watches, and is no part of the script. */
+/* Computes `has_working_path` for all nodes, children first, and returns true if a source has such a path. `noop` nodes
+ * are ignored, because they are not part of the script: one is added below each node that `stats` watches. */
 static bool find_working_paths(struct task_state *t)
 {
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(t->graph);
@@ -91,6 +110,7 @@ static bool find_working_paths(struct task_state *t)
     return has_path;
 }
 
+/* Returns true if the task reads only the database of the server's own statistics. */
 static bool is_internal(const struct kap_task_input *in)
 {
     for (size_t i = 0; i < in->ndbrps; i++)
@@ -99,10 +119,12 @@ static bool is_internal(const struct kap_task_input *in)
     return in->ndbrps > 0;
 }
 
+/* Running this empty function on a task's worker waits until that worker responds. */
 static void do_nothing(struct kap_instance *s, void *ctx)
 {
 }
 
+/* Updates what is known about one task, if it runs here, and sets `has_processed` if it has processed data. */
 static void poll_task(void *ctx, const struct kap_task_input *in)
 {
     struct kap_heartbeat_data *d = ctx;
@@ -114,7 +136,7 @@ static void poll_task(void *ctx, const struct kap_task_input *in)
         return;
     const int64_t input = count_input(graph, &st);
     struct task_state *t = kap_map_del(d->previous, in->id);
-    if (!t || t->graph != graph || input < t->input) { /* it has started anew */
+    if (!t || t->graph != graph || input < t->input) { /* The task is new or has been restarted. */
         task_free(t);
         t = KAP_NEW(struct task_state);
         t->graph = kap_graph_ref(graph);

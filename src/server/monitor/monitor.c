@@ -1,3 +1,6 @@
+/* Keeps an alert open for each problem of the server (monitor.h). A problem has a kind, such as MemberDown, and a
+ * subject, such as the member. In each round the monitor lists the problems, refreshes their alerts, ends the alerts
+ * that were not refreshed, and posts the changes in the Alertmanager format. */
 #include "server/monitor/monitor.h"
 
 #include "api/compat/alertmanager.h"
@@ -9,43 +12,60 @@
 #include "base/timer.h"
 #include "cluster/alerts/alerts.h"
 
+/* Time between rounds. */
 #define ROUND_NS (5 * KAP_S)
 enum {
+    /* An open alert is posted again once in this many rounds. */
     REPEAT_ROUNDS = 3,
-    /* An alert that no member repeats ends after this time. Kinds with a longer delay get that, as a restarted server
-     * also needs longer to find them again. */
+    /* An alert that no member repeats expires after LASTS_S. If its kind has a longer delay before it alerts, of up to
+     * LASTS_MAX_S, that delay is used instead, because a restarted server also needs longer to find the problem
+     * again. */
     LASTS_S = 60,
     LASTS_MAX_S = 300,
-    ALERTS_MAX = 20, /* of one kind; further problems have one common alert */
+    /* Maximum number of separate alerts of one kind. Further problems share one overflow alert. */
+    ALERTS_MAX = 20,
+    /* Maximum number of subjects that an overflow alert names. */
     NAMED_MAX = 5,
 };
 
+/* An open alert that this member has posted. */
 struct alert {
+    /* The labels that identify the alert, as a JSON object. */
     json_t *labels;
+    /* The summary. NULL until the first refresh. */
     char *text;
+    /* Wall-clock time at which this member opened the alert. */
     int64_t starts_ns;
-    uint64_t round; /* the latest in which its problem was open */
+    /* The latest round in which the problem existed. */
+    uint64_t round;
 };
 
 struct kap_monitor {
     const struct kap_api *api;
-    struct kap_map *alerts[KAP_PROBLEM_KINDS]; /* that this member has posted, by subject */
+    /* For each kind of problem, a map from the subject to its struct alert. */
+    struct kap_map *alerts[KAP_PROBLEM_KINDS];
+    /* For each kind, the alert for the problems beyond ALERTS_MAX, or NULL. */
     struct alert *overflow[KAP_PROBLEM_KINDS];
     struct kap_timer timer;
-    /* The present round. */
+    /* Number of the current round. */
     uint64_t round;
+    /* The wall-clock time of the current round, and the difference between the clocks of the members. */
     int64_t now_ns, clock_spread_ns;
+    /* A JSON array of the alerts to post at the end of the current round. */
     json_t *posts;
 };
 
 /* --- labels --- */
 
+/* Returns a new object with the labels that every alert has. */
 static json_t *begin_labels(const char *name, const struct kap_problem_type *type)
 {
     return json_pack("{s:s, s:s, s:s}", "alertname", name, "topic", KAP_TASK_ALERTS_TOPIC, "severity",
                      type->severity == KAP_SEVERITY_CRITICAL ? "critical" : "warning");
 }
 
+/* Returns the labels of a problem's alert. The subject becomes the label that the kind names in `tag`. A `tag` of the
+ * form "a/b" splits the subject "A/B" into two labels. */
 static json_t *make_labels(const struct kap_monitor *m, const struct kap_listed_problem *p)
 {
     const struct kap_problem_type *type = &kap_problem_types[p->kind];
@@ -63,6 +83,7 @@ static json_t *make_labels(const struct kap_monitor *m, const struct kap_listed_
     return labels;
 }
 
+/* Returns the labels of the overflow alert of a kind. */
 static json_t *make_overflow_labels(enum kap_problem_kind kind)
 {
     if (kind == KAP_PROBLEM_TASK_FAILS)
@@ -74,7 +95,7 @@ static json_t *make_overflow_labels(enum kap_problem_kind kind)
 
 /* --- one alert --- */
 
-/* `labels` is taken. */
+/* Creates an alert, which takes over the reference to `labels`. */
 static struct alert *new_alert(json_t *labels, int64_t starts_ns)
 {
     struct alert *a = KAP_NEW(struct alert);
@@ -91,25 +112,29 @@ static void free_alert(struct alert *a)
     kap_free(a);
 }
 
-/* `lasts_ns` 0: the alert ends. */
+/* Adds the alert to this round's posts, to expire after `lasts_ns`. A value of 0 ends the alert. */
 static void post_alert(const struct kap_monitor *m, const struct alert *a, int64_t lasts_ns)
 {
     KAP_AUTO_FREE char *summary = kap_asprintf("%s%s", lasts_ns ? "" : "ended: ", a->text);
     json_t *post = json_pack("{s:O, s:{s:o}}", "labels", a->labels, "annotations", "summary",
                              kap_json_tree_str(kap_str(summary)));
-    kap_json_set_time(post, "startsAt", KAP_MIN(a->starts_ns, m->now_ns)); /* the clock may have been set back */
+    /* The clock may have been set back since the alert began. */
+    kap_json_set_time(post, "startsAt", KAP_MIN(a->starts_ns, m->now_ns));
     kap_json_set_time(post, "endsAt", m->now_ns + lasts_ns);
     json_array_append_new(m->posts, post);
 }
 
-/* The leader compares the end with its own clock, which may be ahead. */
+/* Marks the alert as current in this round and updates its text. Posts it if it is new or due to be repeated. The
+ * expiry is extended by the difference between the clocks, because the leader compares it with its own clock, which may
+ * be ahead. */
 static void refresh_alert(const struct kap_monitor *m, enum kap_problem_kind kind, struct alert *a, const char *text)
 {
     const int delay_s = kap_problem_types[kind].alert_s;
     const int lasts_s = delay_s > LASTS_S && delay_s <= LASTS_MAX_S ? delay_s : LASTS_S;
     const bool is_new = a->text == NULL;
     kap_free(a->text);
-    /* Sentences say "here", except those about the handlers and schedules of a topic. */
+    /* The text of a problem says "here", so it needs the host in front. The exceptions are problems with the handlers
+     * and schedules of a topic, which have the label "of". */
     a->text = json_object_get(a->labels, "of") ? kap_strdup(text)
                                                : kap_asprintf("at %.*s: %s", KAP_STR_ARG(m->api->hostname), text);
     a->round = m->round;
@@ -120,6 +145,7 @@ static void refresh_alert(const struct kap_monitor *m, enum kap_problem_kind kin
         post_alert(m, a, lasts_s * KAP_S + m->clock_spread_ns);
 }
 
+/* Posts the end of an alert, and frees it. */
 static void end_alert(const struct kap_monitor *m, struct alert *a)
 {
     kap_log(KAP_LOG_INFO, "monitor", "a problem has ended",
@@ -130,8 +156,9 @@ static void end_alert(const struct kap_monitor *m, struct alert *a)
 
 /* --- a round --- */
 
-/* An alert that is open is continued without the delay of its kind. Otherwise it would expire after a restart, and begin
- * again. NULL: the problem has no alert of its own. */
+/* Returns the alert of a problem, and creates it if it is due. Returns NULL if the problem has not lasted for the delay
+ * of its kind, or if there are ALERTS_MAX alerts already. The delay does not apply if the topic already has the alert
+ * open, because after a restart the alert would otherwise expire and begin again. */
 static struct alert *find_or_create_alert(const struct kap_monitor *m, const struct kap_listed_problem *p)
 {
     struct alert *a = kap_map_get(m->alerts[p->kind], p->subject);
@@ -147,6 +174,7 @@ static struct alert *find_or_create_alert(const struct kap_monitor *m, const str
     return a;
 }
 
+/* Refreshes the alerts for all listed problems of one kind, including its overflow alert. */
 static void update_kind(struct kap_monitor *m, enum kap_problem_kind kind, struct kap_problem_list list)
 {
     KAP_AUTO_BUF struct kap_buf names = { 0 };
@@ -170,6 +198,7 @@ static void update_kind(struct kap_monitor *m, enum kap_problem_kind kind, struc
     refresh_alert(m, kind, m->overflow[kind], text);
 }
 
+/* Ends the alerts of one kind that were not refreshed in this round. */
 static void end_old_alerts(struct kap_monitor *m, enum kap_problem_kind kind)
 {
     struct kap_str subject;
@@ -197,7 +226,7 @@ void kap_monitor_update_alerts(struct kap_monitor *m)
     json_decref(KAP_STEAL(m->posts));
 }
 
-/* --- life --- */
+/* --- starting and stopping --- */
 
 static int64_t run_round(void *monitor)
 {

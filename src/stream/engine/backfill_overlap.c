@@ -1,10 +1,13 @@
-/* A task whose state was filled from InfluxDB (tasks/backfill.c) has points that may arrive here a moment later, as InfluxDB passes on what
- * is written to it after it has stored that. They are left out for some seconds. */
+/* Keeps a backfilled task from counting points twice. Backfilling (tasks/backfill.c) builds the state of a starting
+ * task from past points in InfluxDB. InfluxDB forwards a write to its subscribers only after storing it, so a point
+ * that backfilling has read may still arrive as live input. The task therefore keeps the set of the points that were
+ * read for some seconds, and its worker skips them. core.h and input_buffer.h declare the functions. */
 #include "stream/engine/core.h"
 
 #include "stream/engine/input_buffer.h"
 #include "stream/runtime/point_set.h"
 
+/* How long a worker keeps these sets after the start of its latest backfilled task. */
 #define OVERLAP_NS INT64_C(15000000000)
 
 void kap_backfill_overlap_begin(struct kap_worker *w, struct kap_task *t, struct kap_point_set *backfilled)
@@ -43,6 +46,7 @@ bool kap_backfill_overlap_has(const struct kap_worker *w, const struct kap_branc
     return kap_point_set_has(b->task->backfilled, kap_point_key(&p));
 }
 
+/* Argument and result of ref_backfilled(), which runs on the worker. */
 struct lookup {
     struct kap_str id;
     struct kap_point_set *backfilled;
@@ -60,7 +64,8 @@ struct kap_point_set *kap_engine_get_backfilled(struct kap_engine *e, struct kap
 {
     struct kap_worker *w = kap_task_find_worker(e, id);
     struct lookup lookup = { id, NULL };
-    if (w && kap_clock_wall(e->clock) <= w->backfilled_until_ns) /* the call waits behind all input of the worker */
+    /* The time is checked first, because a call to the worker waits behind all its queued input. */
+    if (w && kap_clock_wall(e->clock) <= w->backfilled_until_ns)
         kap_worker_call(w, ref_backfilled, &lookup);
     return lookup.backfilled;
 }

@@ -1,8 +1,13 @@
-/* Decides whether a task may have one more group. A task is *full* when it holds its own budget, or when it gains many groups
- * while the process is short of memory. The resident size also counts what no task is charged for, such as series and routes.
+/* Limits the memory of tasks by deciding whether a task may have one more group (a set of series with its own state in
+ * the nodes). The functions run on the task's worker, and core.h declares them.
  *
- * The member that finds a task full publishes a notice, by which all replicas refuse the same groups, whatever their machines
- * are. Only a member that is *exhausted* before the notice arrives refuses by itself. */
+ * A task is *full* when it has used up its own memory budget, or when it gains many groups while the process is short
+ * of memory. The latter uses the resident size, which includes memory that is charged to no task, such as series and
+ * routes.
+ *
+ * The member that finds a task full publishes a control entry (control_entries.h). All replicas of the task refuse new
+ * groups from that entry on, so they keep the same groups however much memory their machines have. A member refuses on
+ * its own only if its memory is *exhausted* before the entry arrives. */
 #include "stream/engine/core.h"
 
 #include "base/data/group_census.h"
@@ -13,14 +18,23 @@
 #include "stream/engine/control_entries.h"
 #include "stream/runtime/silent_groups.h"
 
+/* The shortest interval between two reports that a task refuses groups. */
 #define REPORT_NS (5 * KAP_S)
-#define REPORT_NS_PER_GROUP (KAP_MS / 10) /* A report compares all groups. */
+/* Added to that interval for each group, because a report compares all groups. */
+#define REPORT_NS_PER_GROUP (KAP_MS / 10)
 enum {
-    SHORT_PERCENT = 70, /* of the process's memory; the rest is for windows that fill, checkpoints and requests */
+    /* Share of the process's memory limit from which memory is short. The rest is for growing windows, checkpoints and
+     * requests. */
+    SHORT_PERCENT = 70,
     EXHAUSTED_PERCENT = 85,
-    GROUPS_PER_MEMORY_CHECK = 256, /* of the resident size */
-    SPARE_GROUPS = 100, /* and a hundredth of those it has: ordinary new hosts are watched during a shortage */
+    /* A worker measures the resident size once for this many new groups. */
+    GROUPS_PER_MEMORY_CHECK = 256,
+    /* During a shortage a task may still gain this many groups, plus 1 % of those it has, so that ordinary new hosts
+     * are monitored. */
+    SPARE_GROUPS = 100,
 };
+
+/* How scarce memory is. SHORT makes a member publish that the task is full; EXHAUSTED makes it refuse at once. */
 enum pressure { NONE, SHORT, EXHAUSTED };
 
 static enum pressure get_process_pressure(const struct kap_engine *e)
@@ -42,13 +56,15 @@ void kap_budget_measure_process(struct kap_engine *e)
                           e->resident_bytes >> 20, e->limits.process_bytes >> 20);
 }
 
+/* Compares the task's memory with its own budget. It is exhausted at a quarter above the budget. */
 static enum pressure get_own_pressure(const struct kap_instance *s)
 {
     const int64_t excess = s->budget_bytes ? kap_counter_get(&s->bytes) - s->budget_bytes : -1;
     return excess < 0 ? NONE : excess < s->budget_bytes / 4 ? SHORT : EXHAUSTED;
 }
 
-/* The pressure of the process, once the task has used up its spare groups. */
+/* Returns the pressure of the process if the task has used up its spare groups, otherwise NONE. The first call during a
+ * shortage sets the task's limit. */
 static enum pressure find_shared_pressure(struct kap_task *t)
 {
     const enum pressure pressure = get_process_pressure(t->worker->engine);
@@ -60,7 +76,8 @@ static enum pressure find_shared_pressure(struct kap_task *t)
     return groups > t->budget.max_groups ? pressure : NONE;
 }
 
-/* A majority vote of the refusals, so that an ordinary new host is not blamed for another tag's burst. */
+/* Counts one refusal in a majority vote on which tag causes the new groups. So one ordinary new host does not make
+ * `host` the suspect during a burst of another tag. */
 static void vote_for_tag(struct kap_task_budget *b)
 {
     if (b->votes == 0)
@@ -68,6 +85,8 @@ static void vote_for_tag(struct kap_task_budget *b)
     b->votes = b->tag == b->sampled_tag ? b->votes + 1 : b->votes - 1;
 }
 
+/* Records that the group `g` was refused, and schedules sweeps for silent groups. From time to time it also finds the
+ * tag with the new values, and raises a problem that names it. */
 static void report_refusal(struct kap_task *t, const struct kap_group *g, const char *cause)
 {
     struct kap_task_budget *b = &t->budget;
@@ -95,7 +114,8 @@ bool kap_budget_admit_group(void *task, const struct kap_group *g)
         return true;
     if (t->worker->new_groups++ % GROUPS_PER_MEMORY_CHECK == 0)
         kap_budget_measure_process(e);
-    KAP_AUTO_BUF struct kap_buf run = { 0 }; /* A task that is defined anew does not inherit the notice. */
+    /* The subject of the control entry includes the run, so that a redefined task does not inherit it. */
+    KAP_AUTO_BUF struct kap_buf run = { 0 };
     kap_buf_add(&run, t->id);
     kap_buf_addc(&run, ' ');
     kap_buf_add(&run, t->run);
@@ -111,7 +131,7 @@ bool kap_budget_admit_group(void *task, const struct kap_group *g)
     return false;
 }
 
-/* Of the nodes that emit at intervals, such as windows and queries. */
+/* Returns the longest interval or lookback among the nodes that emit at intervals, such as windows and queries. */
 static int64_t find_longest_period(const struct kap_graph *g)
 {
     int64_t longest_ns = 0;
@@ -128,7 +148,8 @@ static int64_t find_longest_period(const struct kap_graph *g)
     return longest_ns;
 }
 
-/* The steps are so long that no window still covers the points of a deleted group. */
+/* A group is deleted after KAP_SWEEP_STEPS sweeps without data. The sweeps are spaced so that no window still covers
+ * its points by then. */
 void kap_budget_sweep_groups(struct kap_task *t)
 {
     struct kap_task_budget *b = &t->budget;

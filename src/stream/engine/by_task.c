@@ -1,16 +1,19 @@
-/* The points of a batch are grouped by the task that reads them, and each task processes several of them at a time.
- * Its nodes and groups are then loaded into the processor's caches once for all of them, and nodes can process many
- * points in one call (stream/runtime/rows.h).
+/* Sorts the points of a worker's current batch by the task that reads them, and runs each task on up to KAP_ROWS_MAX
+ * points at a time. A task's nodes and groups are then loaded into the processor's caches once for all these points,
+ * and nodes can process many points in one call (stream/runtime/rows.h). Everything runs on the worker; core.h has the
+ * structures and declarations.
  *
- * All points are in one array, and those of a task are linked: there may be thousands of tasks with one or two
- * points each. */
+ * Consecutive points for the same task are collected in the array `latest`. All other queued points share the array
+ * `v`, where those of each task form a linked list, because there may be thousands of tasks with one or two points
+ * each. */
 #include "stream/engine/core.h"
 
 #include "base/mem.h"
 
+/* Marks the end of the free list in `v`. */
 enum { NONE = UINT32_MAX };
 
-/* The latest points join those that wait. */
+/* Moves the points in `latest` to the end of their task's list in `v`. */
 static void move_latest_to_list(struct kap_by_task *q)
 {
     struct kap_task *t = q->current_task;
@@ -35,10 +38,12 @@ static void move_latest_to_list(struct kap_by_task *q)
 
 static void process_points(struct kap_worker *w, struct kap_task *t, const struct kap_rows_entry *v, uint32_t n)
 {
-    if (t->instance && !kap_instance_has_failed(t->instance)) /* it leaves when all is worked off */
+    /* A failed task stays on the worker until all queued points are processed. */
+    if (t->instance && !kap_instance_has_failed(t->instance))
         kap_instance_rows(t->instance, w->batch, v, n);
 }
 
+/* Runs the task on the points of its list in `v`, and puts their slots on the free list. */
 static void process_listed_points(struct kap_worker *w, struct kap_task *t)
 {
     struct kap_by_task *q = &w->by_task;
@@ -52,8 +57,8 @@ static void process_listed_points(struct kap_worker *w, struct kap_task *t)
     process_points(w, t, v, n);
 }
 
-/* With hundreds of tasks, little of each is still in the processor's caches. So the next task is fetched while the present
- * one works. */
+/* Prefetches the next task while the current one runs. With hundreds of tasks, little of each is still in the
+ * processor's caches. */
 static inline void prefetch_task(const struct kap_task *t)
 {
     __builtin_prefetch(t->instance);
@@ -86,13 +91,16 @@ void kap_by_task_run_all(struct kap_worker *w)
     q->last = &q->tasks;
     q->n = 0;
     q->free = NONE;
-    while (failed) { /* routes are made anew then, and what waited knew the old ones */
+    /* Failed tasks are removed last, because that makes the routes stale, and the queued points rely on the old
+     * routes. */
+    while (failed) {
         struct kap_task *t = failed;
         failed = failed->next_by_task;
         kap_worker_end_failed_task(w, t);
     }
 }
 
+/* Makes `t` the task whose points are collected in `latest`, and lists it if this is its first point in the batch. */
 static void switch_task(struct kap_by_task *q, struct kap_task *t)
 {
     move_latest_to_list(q);
@@ -121,7 +129,8 @@ void kap_by_task_run_current(struct kap_worker *w)
         kap_by_task_run_all(w);
 }
 
-/* Another processor has parsed the point, and its task reads it later. */
+/* Prefetches a point that its task will read soon. Another processor has parsed it, so it is not in this one's
+ * caches. */
 static inline void prefetch_point(const struct kap_line_batch *b, const struct kap_line_point *p)
 {
     __builtin_prefetch(p->series);

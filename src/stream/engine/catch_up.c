@@ -1,11 +1,17 @@
-/* A task that starts with a recovery or a hold is *behind*: its worker has it, but passes it no live input and fires none of its timers.
+/* Feeds earlier input to starting tasks until they can take live input. catch_up.h declares the interface.
  *
- * A *pass* reads the earlier input once for all tasks that wait when it begins, and sends it to their workers in chunks. These go on
- * with their other tasks between two chunks. When little is left to read, the workers *follow* the live input: they retain it from
- * a position on, while the pass reads up to that position. Retained input counts as queued, so a pass ends however fast points arrive.
+ * A task that starts with a range of the input log to replay, or with an input buffer, is *lagging*: it has a worker,
+ * but gets no live input, and the worker does not fire its timers by the clock.
  *
- * Passes run in the background. Each queue has one at a time, so that a long replay does not delay a short one, or a reload.
- * A pass needs memory for two chunks, the names of one segment, and 24 bytes for each series. */
+ * A *pass* reads the earlier input once for all tasks that are waiting when it begins, and sends it to their workers in
+ * chunks. Between two chunks the workers continue with their other tasks. When little is left to read, the workers
+ * begin to *follow* the live input: they retain it from a certain position on, while the pass reads up to that
+ * position. Then they feed the retained input and admit the tasks. Retained input counts as queued and so slows down
+ * writers, which lets a pass end however fast points arrive.
+ *
+ * Passes run in the background. Each of three queues runs one pass at a time, so a long replay does not delay a short
+ * one or a reload. A pass needs memory for two chunks, for the names of one log segment, and 24 bytes for each
+ * series. */
 #include "stream/engine/catch_up.h"
 
 #include "base/activity.h"
@@ -17,50 +23,73 @@
 
 #include <assert.h>
 
+/* A chunk ends at the first of these three limits. A batch keeps its memory for the next chunk only up to
+ * REUSED_BATCH_BYTES. */
 enum { CHUNK_ENTRIES = 256, CHUNK_POINTS = 8192, CHUNK_BYTES = 4 << 20, REUSED_BATCH_BYTES = 64 << 10 };
 
-struct point_position { /* of a point */
+struct point_position { /* Locates one point in the input that a pass reads. */
     int64_t position_ns;
-    uint64_t index; /* among the points that are read at this position */
+    uint64_t index; /* Counts the points that are read at this position, from 0. */
 };
 
+/* Tracks whether the replayed points of one series are in the order of their timestamps. */
 struct series_order {
-    int64_t time_ns;                    /* of the latest point */
-    struct point_position stepped_back; /* the last point that is dated before the previous one; zeros: there is none */
+    /* Timestamp of the latest point. */
+    int64_t time_ns;
+    /* The last point whose timestamp is before that of its predecessor. All zero if there is none. */
+    struct point_position stepped_back;
 };
 
+/* Consecutive entries that are sent to the workers together. */
 struct chunk {
     struct kap_past_entry v[CHUNK_ENTRIES];
     size_t n, points;
-    int64_t gap_ns;  /* see struct kap_past_entry */
-    int64_t lost_ns; /* entries up to this position were gone before the pass could read them; 0: none were */
+    int64_t gap_ns;  /* The latest position so far next to which the input log lacks points, or 0. */
+    int64_t lost_ns; /* Entries up to this position were lost before the pass could read them. 0 if none were. */
 };
 
-struct kap_feeder { /* the share of one worker in a pass */
+/* The part of a pass that runs on one worker. The pass sends `msg` to make the worker run `step`. */
+struct kap_feeder {
     struct kap_msg msg;
     void (*step)(struct kap_feeder *f);
     struct pass *pass;
     struct kap_worker *worker;
+    /* The lagging tasks of this worker. NULL if it has no part in the pass. */
     struct kap_lagging_task *tasks;
-    struct kap_index *index; /* of their keys */
+    /* Index of the `keys` of these tasks. */
+    struct kap_index *index;
+    /* The point that is being fed. */
     struct point_position current;
-    uint64_t points; /* that it has looked at */
+    /* Number of points examined so far. */
+    uint64_t points;
+    /* Link in the worker's list `following`. */
     struct kap_feeder *next_following;
+    /* Live inputs that have arrived since follow_input(), each with a reference. */
     struct kap_input **retained;
     size_t nretained, retained_cap;
 };
 
+/* One pass over the earlier input. The background thread owns it; workers read it during a step. */
 struct pass {
     struct kap_engine *engine;
+    /* The set of the measurements that any of the tasks reads. */
     struct kap_map *measurements;
-    int64_t position_ns, replay_until_ns; /* up to which it has read; the latest one of its tasks */
-    struct kap_past_input *input;         /* NULL: there was nothing to read yet */
+    /* The position up to which the pass has read, and the latest `replay_until_ns` of its tasks. */
+    int64_t position_ns, replay_until_ns;
+    /* The reader. NULL while there has been nothing to read. */
+    struct kap_past_input *input;
+    /* Number of points read so far. */
     uint64_t points;
-    struct series_order *series; /* by ID */
+    /* Indexed by the ID of the series. */
+    struct series_order *series;
     size_t nseries;
+    /* One chunk is read while the workers process the other. */
     struct chunk chunks[2];
-    const struct chunk *fed; /* the one that the workers have */
+    /* The chunk that the workers have. */
+    const struct chunk *fed;
+    /* Each worker posts this when it has finished a step. */
     sem_t step_done;
+    /* Number of steps that were sent and not yet awaited. */
     unsigned nsteps_running;
     struct kap_feeder feeders[KAP_WORKERS_MAX];
 };
@@ -70,8 +99,10 @@ static void advance_position(struct point_position *p, int64_t position_ns)
     *p = (struct point_position){ position_ns, p->position_ns == position_ns ? p->index + 1 : 0 };
 }
 
-/* ---- on the workers ---- */
+/* --- Steps that run on the workers --- */
 
+/* The first step: indexes the branches of the tasks, and prepares the tasks for feeding. A task with a stats() node at
+ * its root is indexed without tag values, because that node counts all points of the measurements. */
 static void add_tasks(struct kap_feeder *f)
 {
     f->index = kap_index_new();
@@ -90,6 +121,7 @@ static void add_tasks(struct kap_feeder *f)
     }
 }
 
+/* Returns true if, after the current point, the replay has a point at which the timestamps of this series step back. */
 static bool is_overtaken(const struct kap_feeder *f, uint32_t series_id)
 {
     if (series_id >= f->pass->nseries)
@@ -99,6 +131,7 @@ static bool is_overtaken(const struct kap_feeder *f, uint32_t series_id)
                                                       : f->current.position_ns < back.position_ns;
 }
 
+/* Feeds each point of the entry once to each task that may read it. */
 static void feed_entry(struct kap_feeder *f, const struct kap_past_entry *entry)
 {
     for (size_t i = 0; i < entry->points.n; i++) {
@@ -116,6 +149,7 @@ static void feed_entry(struct kap_feeder *f, const struct kap_past_entry *entry)
     kap_progress_made();
 }
 
+/* A step: reports the gaps that affect each task, and feeds the current chunk. */
 static void feed_chunk(struct kap_feeder *f)
 {
     const struct chunk *c = f->pass->fed;
@@ -130,6 +164,7 @@ static void feed_chunk(struct kap_feeder *f)
         feed_entry(f, &c->v[i]);
 }
 
+/* A step: makes the worker retain all further live input for this pass. */
 static void follow_input(struct kap_feeder *f)
 {
     f->next_following = f->worker->following;
@@ -146,6 +181,7 @@ void kap_catch_up_retain_input(struct kap_worker *w, struct kap_input *in)
     }
 }
 
+/* Stops retaining live input, and feeds and releases what was retained. */
 static void feed_retained(struct kap_feeder *f)
 {
     struct kap_worker *w = f->worker;
@@ -166,6 +202,8 @@ static void feed_retained(struct kap_feeder *f)
     kap_input_wake_writers(w->engine, w);
 }
 
+/* The last step: feeds the retained input, and switches the tasks to live input. A task of kap_engine_recover() is
+ * removed from the worker instead. */
 static void admit_tasks(struct kap_feeder *f)
 {
     struct kap_worker *w = f->worker;
@@ -194,14 +232,16 @@ static void run_step(struct kap_worker *w, struct kap_msg *m)
     sem_post(&f->pass->step_done);
 }
 
-/* ---- a pass ---- */
+/* --- A pass, on its background thread --- */
 
+/* Waits until all workers have finished the step that was sent last. */
 static void await_step(struct pass *p)
 {
     for (; p->nsteps_running > 0; p->nsteps_running--)
         kap_sem_wait(&p->step_done);
 }
 
+/* Sends a step to each worker that has tasks in this pass, without waiting. */
 static void send_step(struct pass *p, void (*step)(struct kap_feeder *f))
 {
     assert(p->nsteps_running == 0);
@@ -215,6 +255,7 @@ static void send_step(struct pass *p, void (*step)(struct kap_feeder *f))
     }
 }
 
+/* Records the point in the `series_order` of its series. */
 static void note_order(struct pass *p, const struct kap_line_point *point, struct point_position position)
 {
     size_t known = p->nseries;
@@ -227,7 +268,9 @@ static void note_order(struct pass *p, const struct kap_line_point *point, struc
     s->time_ns = point->time_ns;
 }
 
-/* See alert_replay_event(): the times of the points before a late one do not show whether their events were sent. */
+/* Reads the range to replay in advance, to find where the timestamps of each series last step back. Alert nodes need
+ * this (alert_replay_event()): for the points before such a late one, the timestamp does not show whether their events
+ * were sent. */
 static void find_steps_back(struct pass *p)
 {
     struct kap_past_input *in = kap_past_input_open(p->engine, p->measurements, p->position_ns);
@@ -243,7 +286,7 @@ static void find_steps_back(struct pass *p)
     kap_past_input_close(in);
 }
 
-/* False: no entries are left up to that position. */
+/* Fills the chunk with the next entries up to `until_ns`. Returns false if no more are left up to that position. */
 static bool read_chunk(struct pass *p, int64_t until_ns, struct chunk *c)
 {
     bool has_more = true;
@@ -266,6 +309,7 @@ static bool read_chunk(struct pass *p, int64_t until_ns, struct chunk *c)
     return has_more;
 }
 
+/* Returns true if any task of the pass has had writes since its input buffer began. */
 static bool has_buffered_input(const struct pass *p)
 {
     for (unsigned i = 0; i < p->engine->nworkers; i++)
@@ -275,7 +319,8 @@ static bool has_buffered_input(const struct pass *p)
     return false;
 }
 
-/* Returns the number of points, when the workers have processed them. */
+/* Reads and feeds all entries up to `until_ns`, and waits until the workers have processed them. Returns the number of
+ * points. */
 static uint64_t feed_until(struct pass *p, int64_t until_ns)
 {
     const uint64_t before = p->points;
@@ -294,12 +339,16 @@ static uint64_t feed_until(struct pass *p, int64_t until_ns)
     return p->points - before;
 }
 
+/* Runs the steps of a pass. After the replay, it feeds the input that has arrived meanwhile in rounds, until a round is
+ * small or no smaller than the previous one. The workers then begin to follow under `order_lock`, so that each entry is
+ * either read by the pass or retained, and never both. */
 static void feed_tasks(struct pass *p)
 {
     struct kap_engine *e = p->engine;
     send_step(p, add_tasks);
     if (p->replay_until_ns) {
-        p->input = kap_past_input_open(e, p->measurements, p->position_ns); /* It keeps the IDs of the series. */
+        /* The reader is opened first, because it pins the series and so keeps their IDs valid. */
+        p->input = kap_past_input_open(e, p->measurements, p->position_ns);
         find_steps_back(p);
         const uint64_t points = feed_until(p, p->replay_until_ns);
         kap_log(KAP_LOG_INFO, "input_log", "read the input log", kap_kv_i("points", (int64_t)points));
@@ -316,6 +365,7 @@ static void feed_tasks(struct pass *p)
     await_step(p);
 }
 
+/* Adds a task to the feeder of its worker, and widens the pass to the task's measurements and positions. */
 static void add_to_pass(struct pass *p, struct kap_lagging_task *b)
 {
     struct kap_feeder *f = &p->feeders[b->task->worker->number];
@@ -331,7 +381,7 @@ static void add_to_pass(struct pass *p, struct kap_lagging_task *b)
     p->replay_until_ns = KAP_MAX(p->replay_until_ns, b->replay_until_ns);
 }
 
-/* Other threads may stop and free the task afterwards. */
+/* Frees the catch-up state of a task, and ends its lagging. Other threads may stop and free the task afterwards. */
 static void release_task(struct kap_engine *e, struct kap_lagging_task *b)
 {
     kap_input_buffer_free(b->buffered.buffer);
@@ -376,8 +426,9 @@ static void run_pass(struct kap_engine *e, struct kap_lagging_task *tasks)
     sem_destroy(&p->step_done);
 }
 
-/* ---- the queues ---- */
+/* --- The queues --- */
 
+/* A background job: runs passes until no task waits in the queue. */
 static void run_passes(void *queue)
 {
     struct kap_catch_up_queue *q = queue;
@@ -435,7 +486,7 @@ void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *buf
         run_passes(q);
 }
 
-/* Under the lock of the tasks. `id` NULL: any task. */
+/* Returns true if the task `id` is lagging, or any task if `id` is NULL. The caller holds `tasks_lock`. */
 static bool has_lagging_task(const struct kap_engine *e, const struct kap_str *id)
 {
     const struct kap_task *t = id ? kap_map_get(e->tasks, *id) : NULL;
@@ -445,6 +496,8 @@ static bool has_lagging_task(const struct kap_engine *e, const struct kap_str *i
     return t && t->is_lagging;
 }
 
+/* Waits up to `limit_ns` until the task `id`, or every task if `id` is NULL, has caught up. Returns false on a
+ * timeout. */
 static bool await_caught_up(struct kap_engine *e, const struct kap_str *id, int64_t limit_ns)
 {
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);

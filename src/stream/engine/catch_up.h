@@ -1,103 +1,146 @@
-/* What the files share that bring a starting task up to the present input. Private to src/stream/engine. */
+/* Declarations shared by the files that bring a starting task up to the current input. Private to src/stream/engine.
+ *
+ * Each write is an *entry* with a *position*, an increasing time. A starting task is *lagging* until it has processed
+ * two ranges of earlier entries:
+ * - It *replays* those that its checkpoint lacks, with restricted output (recovery.h).
+ * - It gets those of its *input buffer*, which arrived while it was waiting to start, as live input (input_buffer.h).
+ *
+ * Both come from the input log on disk. Buffered entries that the log did not take are *kept* in memory. past_input.c
+ * merges the two sources, catch_up.c distributes the points to the workers, and recovery.c decides what each task does
+ * with them. */
 #ifndef KAP_STREAM_ENGINE_CATCH_UP_H
 #define KAP_STREAM_ENGINE_CATCH_UP_H
 
 #include "stream/engine/core.h"
 #include "stream/engine/input_buffer.h"
 
-/* ---- input_buffer.c ---- */
+/* --- Input buffers (input_buffer.c) --- */
 
+/* One measurement of a database and retention policy. */
 struct kap_measurement {
     struct kap_ingress_db *db;
-    const struct kap_sym *name; /* NULL: all */
+    const struct kap_sym *name; /* NULL stands for all measurements. */
 };
 
-struct kap_input_buffer { /* changes under the engine's order lock */
+/* An input buffer. It stores no points itself, only a position and the measurements whose later entries must stay
+ * readable. Changes under the engine's `order_lock`. */
+struct kap_input_buffer {
     struct kap_engine *engine;
+    /* The engine's list of buffers. `link` is the pointer that points to this one. */
     struct kap_input_buffer *next, **link;
+    /* The entries after this position are buffered. */
     int64_t position_ns;
+    /* `is_of_reload`: the buffer is for a task that is being replaced. `has_backpressure`: writers wait while the
+     * memory for kept entries is full. */
     bool is_of_reload, has_backpressure;
-    const struct kap_worker *running_on; /* of a reload, until its task has stopped */
-    int64_t began_ns; /* of a reload: the time of the last entry that the replaced task has had; 0: it had none */
+    /* For a reload: the worker of the old task, until that task has stopped. Otherwise NULL. */
+    const struct kap_worker *running_on;
+    /* For a reload: the cluster's time of the last entry that the old task has processed. 0 if there was none. */
+    int64_t began_ns;
     struct kap_measurement *measurements;
     size_t n;
 };
 
-struct kap_kept_entry { /* what the input log lacks of an entry */
+/* The part of a buffered entry that is kept in memory because the input log lacks it. */
+struct kap_kept_entry {
     struct kap_entry_time at;
     const struct kap_source *source;
-    char *points; /* see base/data/packed.h; NULL: the log lacks only `at` */
+    /* The points in the form of base/data/packed.h. NULL if the log has them, and lacks only the time in `at`. */
+    char *points;
     size_t bytes;
 };
 
-/* A set of measurements is a map that counts the holds of each. */
+/* Adds the buffer's measurements to `set` (`times` is 1), or removes them (-1). A set is a map that counts how many
+ * buffers select each measurement. */
 void kap_measurements_add(struct kap_map *set, const struct kap_input_buffer *h, int times);
+/* Returns true if the set has that measurement, or all measurements of its database. */
 bool kap_measurements_contain(const struct kap_map *set, struct kap_measurement m);
 
-enum { KAP_INPUT_BUFFER_NOW = -1 }; /* in place of a position */
-/* A hold that brakes, for the measurements of the task. Another hold must have the entries after that position so far. */
+enum { KAP_INPUT_BUFFER_NOW = -1 }; /* In place of a position: the buffer begins at the latest entry. */
+/* Creates a buffer with backpressure for the measurements that the task reads. If `position_ns` is in the past, another
+ * buffer must have covered the entries since then. The caller frees the buffer. */
 struct kap_input_buffer *kap_input_buffer_for_task(struct kap_engine *e, const struct kap_task *t, int64_t position_ns);
+/* Returns true if one of the buffer's databases has had a write after the buffer's position. */
 bool kap_input_buffer_has_input(const struct kap_input_buffer *h);
-void kap_input_buffer_begin(struct kap_input_buffer *h,
-                            const struct kap_worker *w); /* on the worker, when the task has left it */
-int64_t
-kap_buffered_input_complete_after(const struct kap_task *t,
-                                  const struct kap_buffered_input *buffered); /* see kap_node_gets_input_since() */
-/* Under the order lock, for each entry of a database that has holds. `is_in_log`: see kap_engine_log.add. */
+/* Moves the start of a reload's buffer to where the old task has stopped. Must be called on that task's worker. */
+void kap_input_buffer_begin(struct kap_input_buffer *h, const struct kap_worker *w);
+/* Returns the time after which the starting task is certain to get all its input, or 0 if there is no such time. Nodes
+ * ask for this through kap_node_gets_input_since(). */
+int64_t kap_buffered_input_complete_after(const struct kap_task *t, const struct kap_buffered_input *buffered);
+/* Keeps in memory what the input log lacks of an entry. `is_in_log` says that the log can be relied on for its points.
+ * Called under `order_lock`, for each entry of a database that has buffers. */
 void kap_buffered_input_add_entry(const struct kap_input *in, bool is_in_log);
-/* Copies the first kept entry between two positions. The caller frees ret->points. False: there is none. */
+/* Copies the first kept entry after `after_ns` and up to `until_ns`. Returns false if there is none. The caller frees
+ * `ret->points`. */
 bool kap_buffered_input_find_entry(struct kap_engine *e, int64_t after_ns, int64_t until_ns,
                                    struct kap_kept_entry *ret);
-int64_t kap_buffered_input_lost_position(struct kap_engine *e); /* Held entries up to this position may be gone. */
+/* Returns the position up to which buffered entries may have been lost, from the input log or from memory. */
+int64_t kap_buffered_input_lost_position(struct kap_engine *e);
 
-/* ---- past_input.c: the entries of the input log and the kept ones, in one sequence ---- */
+/* --- Reading logged and kept entries as one sequence (past_input.c) --- */
 
 struct kap_past_input;
-/* `measurements` is borrowed. Points of others may come too. The series of all points stay valid until it is closed. */
+/* Opens a reader for the entries after `after_ns`. The set `measurements` is borrowed; points of other measurements may
+ * be returned too. The series of all points stay valid until the reader is closed. */
 struct kap_past_input *kap_past_input_open(struct kap_engine *e, const struct kap_map *measurements, int64_t after_ns);
-/* As kap_engine_log.read, and also sets the time of the entry. */
+/* Reads the next entry up to `until_ns`, with its position and time, and reuses the batch in `*ret`. Returns false if
+ * there is none. `ret->gap_ns` is set in both cases. */
 bool kap_past_input_read(struct kap_past_input *in, int64_t until_ns, struct kap_past_entry *ret);
-void kap_past_input_close(struct kap_past_input *in); /* NULL is fine */
-/* Calls fn with each point of the hold's measurements between two positions. */
+void kap_past_input_close(struct kap_past_input *in); /* Accepts NULL. */
+/* Calls `fn` with each point of the buffer's measurements after `after_ns` and up to `until_ns`. */
 void kap_past_input_each_point(const struct kap_input_buffer *h, int64_t after_ns, int64_t until_ns,
                                void (*fn)(void *ctx, const struct kap_point *p), void *ctx);
 
-/* ---- recovery.c ---- */
+/* --- Feeding one lagging task (recovery.c) --- */
 
-struct kap_lagging_task { /* a task that catches up; only its worker changes it while a pass feeds it */
+/* The state of a task that is catching up. While a pass of catch_up.c feeds the task, only its worker changes this. */
+struct kap_lagging_task {
     struct kap_lagging_task *next;
     struct kap_task *task;
-    struct kap_buffered_input buffered; /* with a hold and references of its own */
-    /* It replays the entries after the first position up to the second, and gets those after the third as live ones. */
+    /* The task's earlier input. The buffer and the references belong to this struct. */
+    struct kap_buffered_input buffered;
+    /* The task replays the entries after `replay_after_ns` up to `replay_until_ns`. It gets those after `live_after_ns`
+     * as live input. */
     int64_t replay_after_ns, replay_until_ns, live_after_ns;
-    int64_t started_ns; /* by the engine's clock */
+    /* When the task was started, by the engine's clock. */
+    int64_t started_ns;
+    /* The replay has not ended yet; missing points have been reported. */
     bool is_replaying, has_gap;
-    struct kap_recovery_sink sink; /* zeros: the task runs on afterwards */
-    struct kap_branch *keys;       /* copies of its branches, as these go when it fails */
-    uint64_t last_point;           /* see kap_feeder.points */
+    /* Receives the final state for kap_engine_recover(). All zero if the task keeps running afterwards. */
+    struct kap_recovery_sink sink;
+    /* Copies of the task's branches for the pass's index. The originals are freed if the task fails. */
+    struct kap_branch *keys;
+    /* Serial number of the latest point that was fed, so a point that matches several branches is fed once. */
+    uint64_t last_point;
 };
 
-/* The recovery has all input of the task after this time, up to its held points. 0: that is not known for any time. */
+/* Returns the time after which the replay has all input of the task up to its buffered points, or 0 if no such time is
+ * known. */
 int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_buffered_input *buffered);
+/* Sets `is_replaying` and the range to replay from `buffered`. */
 void kap_lagging_task_plan_replay(struct kap_lagging_task *b);
-/* The rest runs on the worker of the task. */
+/* This function and the following three run on the task's worker. It attaches the task to the worker, reports the gaps
+ * that are known in advance, and feeds the points of kap_recovery_of_missed(). */
 void kap_lagging_task_begin(struct kap_lagging_task *b);
+/* Logs, and raises as a problem, that the task lacks points. Only the first call has an effect. */
 void kap_lagging_task_report_gap(struct kap_lagging_task *b, const char *cause);
-/* Leaves out the point if the task has it. `is_overtaken`: see struct kap_instance. */
+/* Feeds point `i` of the entry to the task as a replayed or live point, unless its state already has it. `is_overtaken`
+ * says that a later replayed point of the same series has an earlier timestamp. */
 void kap_lagging_task_feed_point(struct kap_lagging_task *b, const struct kap_past_entry *entry, size_t i,
                                  bool is_overtaken);
-void kap_lagging_task_fire_timers(struct kap_lagging_task *b,
-                                  int64_t clock_ns); /* before a held entry of that time; ends the replay */
+/* Ends the replay, and fires the task's timers up to `clock_ns`. Called before a buffered entry of that time. */
+void kap_lagging_task_fire_timers(struct kap_lagging_task *b, int64_t clock_ns);
 
-/* ---- catch_up.c ---- */
+/* --- Passes over the earlier input (catch_up.c) --- */
 
-/* `t` is open, and its worker is chosen. `sink`: see kap_engine_recover(); NULL: the task runs on. */
+/* Marks the task as lagging, and queues it for a pass in the background. Its nodes must be open and its worker chosen.
+ * With a `sink`, the task ends after the replay and its state goes to the sink. With NULL it keeps running. */
 void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *buffered,
                         const struct kap_recovery_sink *sink);
-void kap_catch_up_retain_input(struct kap_worker *w,
-                               struct kap_input *in); /* on the worker, while w->following is set */
+/* Keeps a processed input for the passes that are about to finish. Called on the worker while `w->following` is set. */
+void kap_catch_up_retain_input(struct kap_worker *w, struct kap_input *in);
 
-/* tasks.c: passes the state of a task that has left its worker to the sink, and frees the task. */
+/* Passes the state of a task that has left its worker to the sink, and frees the task (tasks.c). */
 void kap_task_end_recovery(struct kap_task *t, const struct kap_recovery_sink *sink, int64_t position_ns);
 
 #endif

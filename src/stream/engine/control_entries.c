@@ -1,44 +1,59 @@
-/* The times at which notices held: see control_entries.h. */
+/* Implements control entries, by which a server announces conditions such as refused writes to all tasks
+ * (control_entries.h). For each kind and subject, a ring holds the latest time spans in which the condition held. */
 #include "stream/engine/control_entries.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 #include "stream/engine/core.h"
 
+/* A server publishes the same entry at most once in this time. */
 #define REPEAT_NS KAP_S
 enum {
-    SPANS = 32,           /* They cover at least five minutes, by which a task may be behind. */
-    SUBJECTS_MAX = 10000, /* of a kind; then the one that came first is forgotten */
+    SPANS = 32,           /* Spans for each subject. They cover at least the five minutes by which a task may lag. */
+    SUBJECTS_MAX = 10000, /* Subjects for each kind. Beyond this number, the one that was added first is forgotten. */
 };
 
+/* How long a condition holds after its entry. */
 static const int64_t lifetimes_ns[KAP_CONTROL_ENTRY_KINDS] = {
-    [KAP_CONTROL_ENTRY_WRITES_REFUSED] = 10 * KAP_S, /* A refused client needs time to come back. */
-    [KAP_CONTROL_ENTRY_TASK_FULL] =
-        2 * KAP_MINUTE, /* Only new groups renew it, and they come with the flushes of clients. */
+    [KAP_CONTROL_ENTRY_WRITES_REFUSED] = 10 * KAP_S, /* A refused client needs time to retry. */
+    /* Only new groups renew the entry, and they arrive only as often as clients flush. */
+    [KAP_CONTROL_ENTRY_TASK_FULL] = 2 * KAP_MINUTE,
     [KAP_CONTROL_ENTRY_INPUT_CURRENT] = 3 * KAP_S,
     [KAP_CONTROL_ENTRY_INPUT_SET] = 15 * KAP_S,
 };
 
+/* The times at which one condition held for one subject. */
 struct history {
-    int64_t repeat_at_ns; /* monotonic */
+    /* Monotonic time from which this server may publish the entry again. */
+    int64_t repeat_at_ns;
     struct span {
         int64_t after_ns, until_ns;
-    } spans[SPANS]; /* a ring */
+        /* A ring. */
+    } spans[SPANS];
+    /* Index of the newest span. */
     unsigned latest;
 };
 
+/* The arguments of one call of kap_engine_expect_input(). */
 struct expected_input {
     char *db, *name, *settings;
 };
 
 struct kap_control_entries {
+    /* Does not change once tasks run, so it needs no lock. */
     struct expected_input *inputs;
     size_t ninputs, inputs_cap;
+    /* Sends an entry to the cluster. May be NULL. */
     void (*propose)(void *ctx, struct kap_control_entry control_entry);
+    /* The kind has a history. Otherwise look-ups need not take the lock. */
     _Atomic bool has_any[KAP_CONTROL_ENTRY_KINDS];
-    kap_mutex lock;                                     /* Protects the rest. */
-    struct kap_map *histories[KAP_CONTROL_ENTRY_KINDS]; /* by hash_subject() */
-    struct kap_buf missing_input;                       /* the latest settings that are not among `inputs` */
+    /* Protects the following fields. */
+    kap_mutex lock;
+    /* For each kind, maps hash_subject() to a `history`. */
+    struct kap_map *histories[KAP_CONTROL_ENTRY_KINDS];
+    /* The latest announced settings that match none of `inputs`. */
+    struct kap_buf missing_input;
+    /* When that announcement expires. */
     int64_t missing_until_ns;
 };
 
@@ -70,7 +85,8 @@ void kap_control_entries_free(struct kap_control_entries *all)
     kap_free(all);
 }
 
-/* Clients of InfluxDB 2 and 3 append the retention policy to the database, after a slash. */
+/* Hashes a subject up to its first slash. Clients of InfluxDB 2 and 3 append a slash and the retention policy to the
+ * database. */
 static uint64_t hash_subject(struct kap_str subject)
 {
     const char *slash = memchr(subject.p, '/', subject.n);
@@ -88,7 +104,8 @@ static void forget_first(struct kap_map *histories)
     kap_free(history);
 }
 
-/* Under the lock. NULL: there is none, and `adds` is false. */
+/* Returns the history of the entry's kind and subject. If there is none, creates it with `may_create`, and otherwise
+ * returns NULL. The caller holds the lock. */
 static struct history *find_history(struct kap_control_entries *all, struct kap_control_entry entry, bool may_create)
 {
     const uint64_t hash = hash_subject(entry.subject);
@@ -127,7 +144,7 @@ bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_e
     return is_due;
 }
 
-/* Under the lock. */
+/* Remembers the announced settings as missing if this server has no such input. The caller holds the lock. */
 static void note_if_input_missing(struct kap_control_entries *all, struct kap_str settings, int64_t until_ns)
 {
     for (size_t i = 0; i < all->ninputs; i++)
@@ -199,7 +216,7 @@ bool kap_engine_find_missing_input(struct kap_engine *e, struct kap_buf *setting
     return is_missing;
 }
 
-/* The latest time up to `until_ns` at which the input was not current. */
+/* Returns the latest time up to `until_ns` at which the input was not reported as current. */
 static int64_t find_lag(struct kap_control_entries *all, const char *input, int64_t until_ns)
 {
     int64_t lag_ns = until_ns;

@@ -1,7 +1,12 @@
-/* A notice tells the tasks of a condition of one server that changes their results. In a cluster it is an entry of the input
- * (stream/engine/ordered_input.h), so it holds between the same two points for all replicas. It expires unless it is repeated.
- * Notices are looked up by time, so a task that is behind finds those that held when its input arrived.
- * Threads: all, also workers. */
+/* Control entries announce a condition of one server that changes the results of tasks, for example that it has refused
+ * writes. In a cluster such an entry passes through the replicated log like a write (stream/engine/ordered_input.h), so
+ * the condition begins between the same two points for all replicas of a task. A single server applies the entry at
+ * once.
+ *
+ * A condition expires unless its entry is repeated. The engine remembers the recent time spans in which each condition
+ * held, so a task that lags finds the conditions from the time of its input.
+ *
+ * Threads: any, including workers. */
 #ifndef KAP_STREAM_ENGINE_CONTROL_ENTRIES_H
 #define KAP_STREAM_ENGINE_CONTROL_ENTRIES_H
 
@@ -10,35 +15,48 @@
 struct kap_engine;
 struct kap_control_entries;
 
-enum kap_control_entry_kind {                                   /* Members exchange these numbers. */
-                              KAP_CONTROL_ENTRY_WRITES_REFUSED, /* for overload; the subject is the database */
-                              KAP_CONTROL_ENTRY_TASK_FULL, /* it is to take no new groups; the subject is the task */
-                              KAP_CONTROL_ENTRY_INPUT_CURRENT, /* the subject is an input: see kap_engine_expect_input() */
-                              KAP_CONTROL_ENTRY_INPUT_SET,     /* a member has an input; the subject is its settings */
-                              KAP_CONTROL_ENTRY_KINDS
+/* Members exchange these numbers, so they must not change. */
+enum kap_control_entry_kind {
+    /* Writes were refused for overload. The subject is the database. */
+    KAP_CONTROL_ENTRY_WRITES_REFUSED,
+    /* A task is to accept no new groups for lack of memory. The subject is the task's ID and
+                               * run. */
+    KAP_CONTROL_ENTRY_TASK_FULL,
+    /* An input such as a Kafka topic has no backlog. The subject is the input's name. */
+    KAP_CONTROL_ENTRY_INPUT_CURRENT,
+    /* A member has such an input configured. The subject is the input's settings. */
+    KAP_CONTROL_ENTRY_INPUT_SET,
+    KAP_CONTROL_ENTRY_KINDS
 };
 
 struct kap_control_entry {
     enum kap_control_entry_kind kind;
+    /* What the condition applies to. Its meaning depends on `kind`. */
     struct kap_str subject;
 };
 
+/* Creates the store of past conditions. Each engine has one. */
 struct kap_control_entries *kap_control_entries_new(void);
 void kap_control_entries_free(struct kap_control_entries *all);
 
-/* Before kap_engine_begin_ordered_input(), whose `ctx` it gets. `propose` must not wait. */
+/* Sets the function that proposes a control entry to the cluster. `propose` must not block, and gets the `ctx` of
+ * kap_engine_begin_ordered_input(), which must be called after this function. */
 void kap_engine_set_control_proposer(struct kap_engine *e,
                                      void (*propose)(void *ctx, struct kap_control_entry control_entry));
-/* Before any task starts. The database lags whenever no KAP_CONTROL_ENTRY_INPUT_CURRENT holds for that input. So it also lags while no
- * member is able to report anything, as after a start, or while the leader hangs. */
+/* Declares that the database `db` is fed by the named input. The database then counts as lagging whenever no
+ * KAP_CONTROL_ENTRY_INPUT_CURRENT holds for that input. So it also lags while no member can report anything, as after a
+ * start or while the leader hangs. Must be called before any task starts. */
 void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input, struct kap_str settings);
-/* Appends the settings of an input that another member has, and this one does not expect. False: there is none. */
+/* Appends the settings of an input that another member has announced and this one does not have. Returns false if there
+ * is none. */
 bool kap_engine_find_missing_input(struct kap_engine *e, struct kap_buf *settings);
-/* Publishes a notice of this server. False: it was published within the last second, which is enough. */
+/* Announces a condition of this server. Returns false, and does nothing, if it was already announced within the last
+ * second. */
 bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_entry entry);
-/* The notice holds after `clock_ns`. */
+/* Records that the condition holds after `clock_ns`, for the lifetime of its kind. Called for each entry from the
+ * cluster. */
 void kap_engine_apply_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t clock_ns);
-/* The latest time up to `until_ns` at which the notice held; 0: there is none. */
+/* Returns the latest time up to `until_ns` at which the condition held, or 0 if there is none. */
 int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t until_ns);
 
 #endif

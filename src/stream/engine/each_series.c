@@ -1,6 +1,9 @@
+/* Implements kap_engine_each_series() of engine.h, which lists the tags of all series in the engine's cache. It locks
+ * the cache for a limited number of series at a time. A pin keeps evicted series in memory until the caller has
+ * finished with their tags. */
 #include "stream/engine/core.h"
 
-enum { SERIES_PER_LOCK = 1000 }; /* new series wait meanwhile */
+enum { SERIES_PER_LOCK = 1000 }; /* Series that are visited under one lock. Writes with new series wait meanwhile. */
 
 void kap_engine_each_series(struct kap_engine *e, void (*fn)(void *ctx, const struct kap_tags *tags),
                             void (*end)(void *ctx), void *ctx)

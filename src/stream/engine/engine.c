@@ -1,3 +1,5 @@
+/* Creates, drains and frees the engine, which runs tasks on worker threads and routes points to them. engine.h explains
+ * the interface, and core.h the structures. */
 #include "stream/engine/core.h"
 
 #include "base/mem.h"
@@ -16,8 +18,9 @@ static const struct kap_engine_limits default_limits = {
     .max_names = 4u << 20,
 };
 
-/* A series with its routes takes about 512 bytes, and the cache may have an eighth of the memory. With 1 GiB it holds the series
- * of 5,000 Telegraf hosts. More of them cost time, and change no result. */
+/* Returns the default size of the series cache, which may take an eighth of the process's memory. A series with its
+ * routes takes about 512 bytes, so with 1 GiB the cache holds the series of 5,000 Telegraf hosts. More series cost
+ * time, but change no result. */
 static size_t choose_max_series(size_t process_bytes)
 {
     return process_bytes ? KAP_MIN(process_bytes / 8 / 512, default_limits.max_series) : default_limits.max_series;
@@ -75,6 +78,7 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
     return KAP_OK;
 }
 
+/* Frees the records of all databases, with the counters of their measurements. */
 static void free_ingress_dbs(struct kap_engine *e)
 {
     for (struct kap_ingress_db *en = e->first_ingress_db, *next; en; en = next) {
@@ -121,12 +125,13 @@ void kap_engine_free(struct kap_engine *e)
     kap_free(e);
 }
 
+/* Calling this on a worker only waits for the worker's earlier messages. */
 static void do_nothing(struct kap_worker *w, void *ctx)
 {
 }
 
-/* Tasks may loop points back while the queue is processed, so this takes several rounds. Tasks that write to each
- * other may never be done. */
+/* Draining may take several rounds, because tasks can loop points back while the queues are processed. Tasks that write
+ * to each other may never finish, so the rounds also end when the server's shutdown is overdue. */
 void kap_engine_drain(struct kap_engine *e)
 {
     (void)kap_engine_await_tasks(e, INT64_MAX);

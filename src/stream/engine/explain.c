@@ -1,3 +1,5 @@
+/* Describes a running task as JSON; explain.h lists the members. The data that only the task's worker may read are
+ * copied there first. The JSON is then written on the calling thread. */
 #include "stream/engine/explain.h"
 
 #include "base/mem.h"
@@ -5,16 +7,21 @@
 
 #include <math.h>
 
+/* The data that are copied on the task's worker. */
 struct gathered {
     struct kap_graph *graph;
     int64_t backfilled_from_ns;
-    struct kap_node_reason (*reasons)[KAP_REASONS_ALL]; /* of each node; texts are copies */
+    /* For each node, its counts of errors, dropped points and late points. The texts are copies. */
+    struct kap_node_reason (*reasons)[KAP_REASONS_ALL];
+    /* NULL if no alert is to be explained. */
     const struct kap_explain *question;
-    struct kap_buf why; /* an object; empty: nothing is known */
+    /* The alert node's explanation as a JSON object. Empty if there is none. */
+    struct kap_buf why;
+    /* What the nodes had emitted at the time in question. */
     struct kap_explanation_values values;
 };
 
-/* The first alert that knows an answer, or the one that is named. */
+/* Gets the explanation from the named alert node, or else from the first one that has any. */
 static void explain_alert(struct kap_instance *s, struct gathered *g)
 {
     const struct kap_str name = g->question->node;
@@ -36,6 +43,7 @@ static void explain_alert(struct kap_instance *s, struct gathered *g)
         kap_buf_reset(&g->why);
 }
 
+/* Fills the `gathered` in `ctx`. Runs on the task's worker. */
 static void gather(struct kap_instance *s, void *ctx)
 {
     struct gathered *g = ctx;
@@ -61,6 +69,7 @@ static void gathered_done(struct gathered *g)
     kap_graph_unref(g->graph);
 }
 
+/* Writes the object {"count":count,name:text}. */
 static void write_count(struct kap_json *j, int64_t count, const char *name, const char *text)
 {
     kap_json_object(j);
@@ -77,6 +86,7 @@ static void write_number(struct kap_json *j, const char *name, int64_t value)
     kap_json_i64(j, value);
 }
 
+/* Writes an object for each of KAP_NODE_REASONS reasons that has occurred. */
 static void write_reasons(struct kap_json *j, const struct kap_node_reason *reasons, const char *name)
 {
     for (size_t k = 0; k < KAP_NODE_REASONS; k++)
@@ -116,7 +126,8 @@ static void write_counters(struct kap_json *j, const struct kap_node_stats *st)
     kap_json_object_end(j);
 }
 
-/* The fields of one kind; `kind` LOWEST: with the highest beside it. */
+/* Writes the node's field values of one `kind` as the member `key`, if there are any. For KAP_EXPLANATION_LOWEST each
+ * field is a pair [lowest,highest]; the highest value is the next item of `values`. */
 static void write_fields(struct kap_json *j, const char *key, const struct kap_graph_node *n,
                          enum kap_explanation_kind kind, const struct kap_explanation_values *values)
 {
@@ -144,7 +155,7 @@ static void write_fields(struct kap_json *j, const char *key, const struct kap_g
         kap_json_object_end(j);
 }
 
-/* What it had passed on at the time that was asked for. */
+/* Writes what the node had emitted at the time in question. */
 static void write_values(struct kap_json *j, const struct kap_graph_node *n,
                          const struct kap_explanation_values *values)
 {
@@ -180,12 +191,13 @@ static void write_node(struct kap_json *j, const struct kap_node_stats *st, cons
     }
     write_values(j, n, values);
     write_number(j, "in", st->collected);
-    write_number(j, "out", st->nedges > 0 ? st->edges[0].processed : 0); /* each child is given the same */
+    write_number(j, "out", st->nedges > 0 ? st->edges[0].processed : 0); /* All children receive the same messages. */
     kap_json_key(j, "dropped");
     kap_json_array(j);
-    /* an end of a chain passes nothing on, whatever comes */
+    /* A node without children emits nothing, which does not count as dropping. */
     int64_t dropped = st->nedges > 0 && run->drop_reason ? st->collected - st->edges[0].processed - st->errors : 0;
-    if (n->nparents && n->parents[0]->edge != KAP_EDGE_BATCH) /* The reasons count points, not batches. */
+    /* Subtract the drops that have their own reason. Those count points, so this does not work for batches. */
+    if (n->nparents && n->parents[0]->edge != KAP_EDGE_BATCH)
         for (size_t k = 0; k < KAP_NODE_REASONS; k++)
             dropped -= reasons[KAP_REASONS_DROPPED + k].count;
     if (dropped > 0)

@@ -1,4 +1,8 @@
-/* When a worker looks for silent groups in its tasks: see stream/runtime/silent_groups.h. */
+/* Schedules a worker's periodic searches for *silent* groups, which no longer get data, such as those of replaced
+ * hosts. stream/runtime/silent_groups.h does the searching. There are two schedules:
+ * - Aging counts or deletes the groups of all tasks that were silent for a long time, measured in KAP_SILENCE_STEPS
+ *   steps.
+ * - Sweeping runs once a minute, and deletes silent groups of tasks that are short of memory (budget.c). */
 #include "stream/engine/core.h"
 
 #include "base/duration.h"
@@ -7,12 +11,14 @@
 
 #define SHORTEST_STEP_NS (100 * KAP_MS)
 
+/* Advances the task's groups by one step. Silent ones are deleted only if `forget_groups_ns` is set. */
 static void age_groups(struct kap_task *t)
 {
     kap_instance_age_groups(t->instance, t->worker->engine->limits.forget_groups_ns > 0);
 }
 
-/* Only this worker removes its tasks, so they stay while it ages them. */
+/* Calls `age` for each task of this worker that gets live input. The calls need no lock, because only this worker
+ * removes its tasks. */
 static void age_tasks(struct kap_worker *w, void (*age)(struct kap_task *t))
 {
     struct kap_engine *e = w->engine;
@@ -34,7 +40,7 @@ static void age_tasks(struct kap_worker *w, void (*age)(struct kap_task *t))
     kap_free((void *)own);
 }
 
-/* A longer pause counts as one step too: the process was suspended, so no group could get data. */
+/* A pause that is longer than a step also counts as one step: the process was suspended, so no group could get data. */
 int64_t kap_worker_age_groups(struct kap_worker *w)
 {
     const int64_t forget_ns = w->engine->limits.forget_groups_ns;

@@ -1,30 +1,42 @@
-/* The index of what tasks want. Branches stand under the measurement that they name, or under "any"; those
- * that ask for a tag value stand under that value, so that a thousand tasks that watch a host each cost a
- * series one look-up. */
+/* An index that finds the *branches* (from() nodes of tasks) that may read a series. Each worker has one, and consults
+ * it when it builds the route of a series. core.h declares the functions.
+ *
+ * Branches are listed under the measurement that they name, or under `any`. Within that, a branch that selects one
+ * value of a tag is listed under that value. So a thousand tasks that each monitor one host cost a series only one
+ * look-up. */
 #include "stream/engine/core.h"
 
 #include "base/mem.h"
 
+/* An unordered array of branches. */
 struct list {
     struct kap_branch **v;
     uint32_t n, cap;
 };
 
+/* The branches that select some value of one tag. */
 struct by_tag {
     const struct kap_sym *tag;
-    struct kap_map *values; /* struct list by value */
-    struct list all;        /* for series without the tag: a field may have that name */
+    /* Maps the tag value to a `list`. */
+    struct kap_map *values;
+    /* All of these branches. They are candidates for a series without the tag, as a field may have that name. */
+    struct list all;
 };
 
+/* The branches of one measurement. */
 struct bucket {
+    /* Branches that select no tag value. */
     struct list plain;
     struct by_tag *tags;
     uint32_t ntags, cap_tags;
 };
 
 struct kap_index {
+    /* Branches that name no measurement. */
     struct bucket any;
-    struct kap_map *by_name; /* struct bucket by address of the name */
+    /* Maps the address of a measurement's interned name to a `bucket`. */
+    struct kap_map *by_name;
+    /* The latest result of kap_index_candidates(). */
     struct list found;
 };
 
@@ -89,11 +101,14 @@ static void list_append(struct list *to, const struct list *from)
         list_add(to, from->v[i]);
 }
 
+/* Returns the bytes of the pointer `*y` as a map key. */
 static struct kap_str pointer_key(const struct kap_sym *const *y)
 {
     return kap_strn((const char *)y, sizeof *y);
 }
 
+/* Returns the bucket of a measurement, or `any` if `name` is NULL. A missing bucket is created with `may_create`;
+ * otherwise the result is NULL. */
 static struct bucket *find_bucket(struct kap_index *ix, const struct kap_sym *name, bool may_create)
 {
     if (!name)
@@ -158,6 +173,7 @@ void kap_index_remove(struct kap_index *ix, struct kap_branch *b)
     }
 }
 
+/* Appends the branches of the bucket that may read the series to `found`. */
 static void collect_candidates(struct list *found, const struct bucket *b, const struct kap_series *s)
 {
     list_append(found, &b->plain);

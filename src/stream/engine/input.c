@@ -1,4 +1,10 @@
-/* The way in: ingress_dbs (database and policy), counters, parsing, and handing batches to workers. */
+/* The engine's entry point for writes. It finds the record of a write's database, parses the body into a `kap_input`,
+ * counts the points, appends them to the input log, and queues them for the workers. If a queue is full, it registers
+ * the writer to be woken. Most of this runs on the thread that received the write. engine.h and messages.h describe the
+ * public functions, and core.h the structures.
+ *
+ * The *readers* of a database are the tasks and taps that read it, and the input buffers of tasks that are about to
+ * start. */
 #include "stream/engine/catch_up.h"
 
 #include "base/log.h"
@@ -12,14 +18,16 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-/* Kept for the next request; few when all is quiet. */
+/* Number of unused inputs that are kept for later writes, normally and after a worker has become idle. */
 enum { POOLED_INPUTS = 32, POOLED_WHEN_IDLE = 1 };
 
+/* An input whose batch is larger than this is freed instead of pooled. */
 #define POOLED_BYTES (8u << 20)
 
+/* Number of measurements in a `batch_counts`. */
 enum { COUNTED_FAMILIES = 16 };
 
-/* ---- ingress_dbs ---- */
+/* --- Databases and retention policies --- */
 
 struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool is_limited)
 {
@@ -57,14 +65,16 @@ void kap_ingress_db_add_users(struct kap_engine *e, struct kap_ingress_db *en, u
     kap_unlock(&e->ingress_dbs_lock);
 }
 
+/* Returns true if a task, tap or input buffer needs the points of the database. */
 static bool has_readers(const struct kap_ingress_db *en)
 {
-    return atomic_load(&en->workers) || atomic_load(&en->nbuffered) ||
-           atomic_load(&en->workers); /* Either may replace the other. */
+    /* `workers` is read twice, because a task may replace a buffer between two reads, or a buffer a task. */
+    return atomic_load(&en->workers) || atomic_load(&en->nbuffered) || atomic_load(&en->workers);
 }
 
-/* ---- counters ---- */
+/* --- Counters --- */
 
+/* Finds or creates the counters of a measurement. Beyond `max_measurements`, new ones share the counters named "". */
 static struct kap_ingress *get_ingress(struct kap_engine *e, struct kap_ingress_db *en, const struct kap_sym *name)
 {
     kap_lock(&e->ingress_lock);
@@ -87,10 +97,12 @@ static struct kap_ingress *get_ingress(struct kap_engine *e, struct kap_ingress_
 
 void kap_input_on_new_family(void *ctx, struct kap_family *f)
 {
-    struct kap_ingress_db *en = (struct kap_ingress_db *)(uintptr_t)f->source; /* its first member */
+    /* The source is the first field of its `kap_ingress_db`. */
+    struct kap_ingress_db *en = (struct kap_ingress_db *)(uintptr_t)f->source;
     f->user = get_ingress((struct kap_engine *)ctx, en, f->name);
 }
 
+/* Counts an interval between two seconds with points, and keeps it if it is one of the two longest. */
 static void note_pause(struct kap_ingress *in, int64_t seconds)
 {
     atomic_fetch_add(&in->npauses, 1);
@@ -100,7 +112,8 @@ static void note_pause(struct kap_ingress *in, int64_t seconds)
         atomic_store(&in->pauses[1], seconds);
 }
 
-/* A second is over, in which so many came. */
+/* Adds the `n` points of the finished `second` to its minute. Begins a new minute if the second `next` lies in another
+ * one. */
 static void add_to_minute(struct kap_ingress *in, int64_t n, int64_t second, int64_t next)
 {
     atomic_fetch_add(&in->in_minute, n);
@@ -110,6 +123,7 @@ static void add_to_minute(struct kap_ingress *in, int64_t n, int64_t second, int
     atomic_store(&in->in_last_minute, next / 60 == second / 60 + 1 ? whole : 0);
 }
 
+/* Counts `n` points that arrived in `second`. The thread that first sees a new second closes the previous one. */
 static void ingress_add(struct kap_ingress *in, int64_t n, int64_t second)
 {
     atomic_fetch_add_explicit(&in->points, n, memory_order_relaxed);
@@ -132,8 +146,8 @@ int64_t kap_ingress_rate(const struct kap_ingress *in, int64_t now_ns)
     return second == counted + 1 ? atomic_load(&in->in_second) : 0;
 }
 
-/* Agents write every ten seconds or every minute, so a rate per second has no meaning. Of the previous minute, the
- * part within the last 60 seconds counts. */
+/* Agents write every ten seconds or every minute, so a rate per second says little. The estimate adds the current
+ * minute and the share of the previous minute that lies within the last 60 seconds. */
 double kap_ingress_per_minute(const struct kap_ingress *in, int64_t now_ns)
 {
     const int64_t second = now_ns / INT64_C(1000000000), minutes = second / 60 - atomic_load(&in->second) / 60;
@@ -144,8 +158,8 @@ double kap_ingress_per_minute(const struct kap_ingress *in, int64_t now_ns)
     return minutes == 1 ? before * now : 0;
 }
 
-/* The points of a batch by measurement. Agents write their measurements in turn, and the shared counters would then be
- * changed atomically for each point. */
+/* Sums up the points of a batch by measurement before they are added to the shared counters. Agents alternate between
+ * their measurements, so otherwise each point would need atomic operations. */
 struct batch_counts {
     struct {
         const struct kap_family *family;
@@ -175,6 +189,7 @@ static void add_count(struct batch_counts *t, const struct kap_family *f, size_t
     t->v[t->n++].points = points;
 }
 
+/* Adds the points of a batch to the counters of their measurements, and to the engine's total. */
 static void count_points(struct kap_engine *e, const struct kap_line_batch *b, int64_t now_ns)
 {
     struct batch_counts counts = { .second = now_ns / INT64_C(1000000000) };
@@ -225,6 +240,7 @@ void kap_engine_each_ingress(struct kap_engine *e,
     kap_free(rows);
 }
 
+/* Returns true if the measurement is among `names`, or if `names` is NULL. */
 static bool is_one_of(const struct kap_ingress *in, const struct kap_sym *const *names, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -233,6 +249,7 @@ static bool is_one_of(const struct kap_ingress *in, const struct kap_sym *const 
     return names == NULL;
 }
 
+/* Returns the latest second in which points of these measurements arrived in the database, or 0. */
 static int64_t find_last_second(struct kap_engine *e, const struct kap_ingress_db *en,
                                 const struct kap_sym *const *names, size_t nnames)
 {
@@ -257,8 +274,9 @@ int64_t kap_engine_last_arrival_ns(struct kap_engine *e, const struct kap_dbrp *
     return last * INT64_C(1000000000);
 }
 
-/* ---- batches ---- */
+/* --- Parsing and submitting writes --- */
 
+/* Takes an input from the pool, or allocates one. */
 static struct kap_input *input_new(struct kap_engine *e)
 {
     kap_lock(&e->pool_lock);
@@ -305,7 +323,6 @@ void kap_input_free(struct kap_input *in)
     kap_input_destroy(in);
 }
 
-/* Nothing came for a while. */
 void kap_input_shrink_pool(struct kap_engine *e)
 {
     kap_lock(&e->pool_lock);
@@ -336,25 +353,30 @@ void kap_input_unref(struct kap_input *in)
     atomic_fetch_sub(&e->inflight, 1);
 }
 
-/* The series cache is gone through once in this time, a second's share at a time. */
+/* Aging visits the whole series cache once in this time, and evicts the series that were unused since the last
+ * visit. */
 #define SERIES_AGE_NS INT64_C(300000000000)
+/* The shortest interval between two steps of aging. */
 #define AGE_STEP_NS INT64_C(1000000000)
+/* Bounds for the number of series in one step. */
 enum { AGE_AT_LEAST = 64, AGE_AT_MOST = 16384 };
 
+/* Ages a share of the series cache that corresponds to the time since the last step. Writers call it, and only one of
+ * them does each step. */
 static void age_series(struct kap_engine *e, int64_t now_ns)
 {
     int64_t last_ns = atomic_load_explicit(&e->aged_ns, memory_order_relaxed);
     const int64_t passed_ns = now_ns - last_ns;
     if ((passed_ns >= 0 && passed_ns < AGE_STEP_NS) || !atomic_compare_exchange_strong(&e->aged_ns, &last_ns, now_ns))
         return;
-    if (passed_ns < 0 || last_ns == 0) /* the clock was moved, or this is the beginning */
+    if (passed_ns < 0 || last_ns == 0) /* The clock was set back, or this is the first call. */
         return;
     const double share = (double)passed_ns / (double)SERIES_AGE_NS;
     const double n = share * (double)kap_series_cache_len(e->cache);
     kap_series_age(e->cache, KAP_MIN((size_t)n + AGE_AT_LEAST, (size_t)AGE_AT_MOST));
 }
 
-/* Any other word means nanoseconds. */
+/* Returns the nanoseconds per unit of the timestamps, or 0 for "auto". An unknown precision means nanoseconds. */
 static int64_t parse_precision(struct kap_str precision)
 {
     const int64_t unit_ns = kap_line_precision(precision);
@@ -363,8 +385,9 @@ static int64_t parse_precision(struct kap_str precision)
     return kap_str_is(precision, kap_line_precision_name(unit_ns)) ? unit_ns : 1;
 }
 
-/* Points without a policy belong to the one that InfluxDB makes with each database. Where a task asks for the empty policy, which was
- * the way to get such points, they remain its own. */
+/* Returns the record of the write's database, or NULL if there are too many. Points without a retention policy go to
+ * "autogen", which InfluxDB creates with each database. They keep the empty policy only if a task reads that, or if
+ * they are packed points of a member. */
 static struct kap_ingress_db *choose_ingress_db(struct kap_engine *e, const struct kap_write *w)
 {
     struct kap_ingress_db *en = kap_ingress_db_get(e, w->db, w->rp, true);
@@ -373,7 +396,8 @@ static struct kap_ingress_db *choose_ingress_db(struct kap_engine *e, const stru
     return kap_ingress_db_get(e, w->db, KAP_STR("autogen"), true);
 }
 
-/* NULL: there are too many databases. */
+/* Prepares an input and the parser's options for a write, and decides whether tasks or the input log need its points.
+ * Returns NULL if there are too many databases. */
 static struct kap_input *begin_input(struct kap_engine *e, const struct kap_write *w, struct kap_line_options *ret_opts,
                                      struct kap_error *err)
 {
@@ -391,7 +415,9 @@ static struct kap_input *begin_input(struct kap_engine *e, const struct kap_writ
     in->bookmark = KAP_STR("");
     in->began_ns = kap_clock_wall(e->clock);
     const bool is_read = has_readers(en);
-    /* They would keep an idle disk busy. A cluster orders them only for a task, and this member may be its standby. */
+    /* The server's own statistics are not logged while no task reads them, as they would keep an idle disk busy. Those
+     * that come through the replicated log are logged: some member has a task for them, which this member may have to
+     * take over. */
     const bool is_unread_statistics = !is_read && w->is_own && !w->is_ordered;
     in->is_for_log = e->log.add && !is_unread_statistics;
     in->is_logged = in->is_for_log && e->log.is_accepting(e->log.ctx, atomic_load(&en->nbuffered) > 0);
@@ -408,6 +434,7 @@ static struct kap_input *begin_input(struct kap_engine *e, const struct kap_writ
     return in;
 }
 
+/* Logs a warning if the parser has had to cap an unsigned integer. */
 static void log_capped(const struct kap_input *in)
 {
     if (in->batch.clamped_field)
@@ -415,6 +442,7 @@ static void log_capped(const struct kap_input *in)
                       kap_kv_s("database", in->db->source.db->s), kap_kv_s("field", in->batch.clamped_field->s));
 }
 
+/* Updates the arrival statistics, and reports points that the input log had no capacity for. */
 static void count_input(const struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
@@ -425,7 +453,8 @@ static void count_input(const struct kap_input *in)
         e->log.leave_out(e->log.ctx, in->batch.n);
 }
 
-/* Sets *ret to `in`, or frees it when nothing of it counts. */
+/* Completes an input after parsing with the status `st`, which it returns. Sets `*ret` to `in`, or frees `in` and sets
+ * NULL if the failure leaves no points to keep. Ordered input is counted later, when its entry is applied. */
 static enum kap_status finish_input(struct kap_input *in, enum kap_status st, const struct kap_write *w,
                                     struct kap_input **ret, size_t *n)
 {
@@ -442,7 +471,7 @@ static enum kap_status finish_input(struct kap_input *in, enum kap_status st, co
         count_input(in);
     *n = in->batch.n;
     in->bytes = sizeof *in + kap_line_batch_used(&in->batch);
-    if (in->is_discarded) /* no task reads them; a task that starts now gets the points that are written later */
+    if (in->is_discarded) /* No task reads the points. A task that starts now gets only later writes. */
         in->batch.n = 0;
     *ret = in;
     return st;
@@ -525,6 +554,8 @@ enum kap_status kap_input_end(struct kap_input **in, size_t *n, struct kap_error
     return finish_input(*in, st, &from_outside, in, n);
 }
 
+/* Returns true if the input has to wait: there is backpressure from an output, the memory of the input buffers that
+ * need it is full, or the queue of a worker in the mask `workers` is full. */
 static bool must_wait(const struct kap_input *in, uint64_t workers)
 {
     const struct kap_engine *e = in->engine;
@@ -544,7 +575,6 @@ void kap_engine_set_backpressure(struct kap_engine *e, const atomic_uint *backpr
     e->backpressure = backpressure;
 }
 
-/* Wakes those who wait for room, when a worker has worked off half of what it may hold. */
 void kap_input_wake_writers(struct kap_engine *e, const struct kap_worker *w)
 {
     if (atomic_load(&e->nwaiters) && atomic_load(&w->queued_bytes) <= e->limits.queue_bytes / 2 &&
@@ -567,8 +597,8 @@ void kap_engine_wake_writers(struct kap_engine *e)
     }
 }
 
-/* Registers first and looks again after, so that room made in between is not missed. False: there is room
- * now. */
+/* Registers `wake`, and returns true if the writer has to wait. The queues are checked again after registering, so that
+ * space that became free in between is not missed. In that case the registration is undone, and the result is false. */
 static bool register_waiter(const struct kap_input *in, uint64_t workers, void (*wake)(void *ctx), void *ctx)
 {
     struct kap_engine *e = in->engine;
@@ -634,15 +664,17 @@ void kap_engine_expect_statistics(struct kap_engine *e, struct kap_str db, struc
     kap_ingress_db_get(e, db, rp, false)->has_statistics = true;
 }
 
-/* Under the order lock. An entry of a cluster advances the position also if the log lacks it, as members compare the positions
- * of their checkpoints. */
+/* Gives the input its position, and adds it to the input log and to the input buffers. `is_read` says that a task reads
+ * its database. An entry of a cluster advances the position even if the log does not take it, because members compare
+ * the positions of their checkpoints. The caller holds `order_lock`. */
 static void write_to_log(struct kap_input *in, bool is_read)
 {
     struct kap_engine *e = in->engine;
     const bool is_buffered = atomic_load(&in->db->nbuffered) > 0;
     const int64_t time_ns = in->at.position_ns || !in->is_logged ? in->at.position_ns : kap_clock_wall(e->clock);
     in->logged_ns = e->logged_ns = KAP_MAX(e->logged_ns + 1, time_ns);
-    if (in->at.position_ns) /* An entry that this member had missed comes after its own ones, also for held input. */
+    /* An entry that this member had missed is placed after the member's own entries, also for the input buffers. */
+    if (in->at.position_ns)
         in->at.position_ns = in->logged_ns;
     atomic_store_explicit(&in->db->logged_ns, in->logged_ns, memory_order_relaxed);
     const bool is_in_log = in->is_logged && e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read || is_buffered,
@@ -651,6 +683,7 @@ static void write_to_log(struct kap_input *in, bool is_read)
         kap_buffered_input_add_entry(in, is_in_log);
 }
 
+/* Queues the input for each worker in the mask `workers`, with one reference for each. */
 static void send_to_workers(struct kap_input *in, uint64_t workers)
 {
     struct kap_engine *e = in->engine;
@@ -664,13 +697,15 @@ static void send_to_workers(struct kap_input *in, uint64_t workers)
             continue;
         workers &= ~(UINT64_C(1) << i);
         atomic_fetch_add(&e->workers[i].queued_bytes, bytes);
-        kap_worker_send(&e->workers[i], &in->msgs[i].msg); /* `in` may be gone after the last one */
+        kap_worker_send(&e->workers[i], &in->msgs[i].msg); /* `in` may be freed as soon as the last worker has it. */
         if (workers == 0)
             break;
     }
 }
 
-/* The workers are chosen under the lock, so a task that catches up gets each entry either from its hold or from its worker. */
+/* Logs the input and queues it for the workers that read its database, or frees it if there are none. The workers are
+ * chosen under `order_lock`, so a task that is catching up gets each entry either from its input buffer or from its
+ * worker. */
 static void dispatch_input(struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
@@ -744,7 +779,7 @@ enum kap_status kap_engine_loop_back(struct kap_engine *e, const struct kap_poin
                                  .is_own = true };
     struct kap_input *in = NULL;
     size_t n = 0;
-    KAP_TRY(kap_engine_parse(e, &w, &in, &n, err)); /* one line: there is nothing else to keep */
+    KAP_TRY(kap_engine_parse(e, &w, &in, &n, err)); /* There is only one line, so a failure leaves no input to free. */
     if (!has_readers(in->db)) {
         kap_input_free(in);
         return KAP_OK;
@@ -754,8 +789,10 @@ enum kap_status kap_engine_loop_back(struct kap_engine *e, const struct kap_poin
     return KAP_OK;
 }
 
-/* ---- series that have left the cache ---- */
+/* --- Series that were evicted from the cache --- */
 
+/* A list of evicted series, with one message for each worker. The series are freed only after all workers have dropped
+ * their routes, because their IDs are then reused. */
 struct eviction {
     struct kap_engine *engine;
     struct kap_series *list;
@@ -766,6 +803,7 @@ struct eviction {
     } msgs[];
 };
 
+/* Drops this worker's routes of the evicted series. The last worker frees the series. */
 static void run_eviction(struct kap_worker *w, struct kap_msg *m)
 {
     struct eviction *f = ((struct eviction_msg *)(void *)m)->eviction;

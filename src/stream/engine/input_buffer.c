@@ -1,11 +1,14 @@
-/* Holds, and the entries that memory keeps for them. The engine's order lock protects both. */
+/* Implements input buffers, which keep the input after a position for a task that is not running yet. input_buffer.h
+ * explains them, and catch_up.h has the structures. The points normally stay in the input log. What the log lacks is
+ * stored in one array of *kept entries*, which all buffers share. The engine's `order_lock` protects the buffers and
+ * that array. */
 #include "stream/engine/catch_up.h"
 
 #include "base/data/packed.h"
 #include "base/mem.h"
 #include "stream/runtime/point_set.h"
 
-/* ---- sets of measurements ---- */
+/* --- Sets of measurements --- */
 
 static struct kap_str make_key(const struct kap_measurement *m)
 {
@@ -29,8 +32,9 @@ bool kap_measurements_contain(const struct kap_map *set, struct kap_measurement 
     return kap_map_get(set, make_key(&m)) || kap_map_get(set, make_key(&(struct kap_measurement){ m.db, NULL }));
 }
 
-/* ---- kept entries ---- */
+/* --- Entries that are kept in memory --- */
 
+/* Frees the oldest kept entry, and compacts the array once half of it is unused. */
 static void drop_oldest(struct kap_input_buffers *all)
 {
     struct kap_kept_entry *oldest = &all->kept[all->first++];
@@ -47,6 +51,8 @@ static void drop_oldest(struct kap_input_buffers *all)
     }
 }
 
+/* Drops the entries that lie before all buffers. While the old task of a reload still runs, its buffer does not need
+ * the entries that its worker has processed. */
 static void drop_unneeded(struct kap_input_buffers *all)
 {
     int64_t earliest_ns = INT64_MAX;
@@ -56,6 +62,8 @@ static void drop_unneeded(struct kap_input_buffers *all)
         drop_oldest(all);
 }
 
+/* Enforces `buffered_bytes`. The oldest entries are lost, unless a buffer applies backpressure; then `is_full` makes
+ * writers wait. */
 static void apply_limit(struct kap_engine *e)
 {
     struct kap_input_buffers *all = &e->buffers;
@@ -68,6 +76,7 @@ static void apply_limit(struct kap_engine *e)
     all->is_full = all->bytes > e->limits.buffered_bytes;
 }
 
+/* Stores in `to` those points of the input that some buffer selects, if there are any. */
 static void pack_buffered_points(const struct kap_input *in, struct kap_kept_entry *to)
 {
     KAP_AUTO_BUF struct kap_buf packed = { 0 };
@@ -86,6 +95,8 @@ static void pack_buffered_points(const struct kap_input *in, struct kap_kept_ent
     to->bytes = packed.n;
 }
 
+/* An entry that is in the log needs a record only if it was resubmitted, or if its time cannot be derived from its
+ * position, because the log stores neither fact. */
 void kap_buffered_input_add_entry(const struct kap_input *in, bool is_in_log)
 {
     struct kap_input_buffers *all = &in->engine->buffers;
@@ -130,9 +141,10 @@ int64_t kap_buffered_input_lost_position(struct kap_engine *e)
     return KAP_MAX(in_log_ns, atomic_load(&e->buffers.lost_ns));
 }
 
-/* ---- holds ---- */
+/* --- Creating and freeing buffers --- */
 
-/* Under the lock. */
+/* Adds the buffer's measurements to the engine's set and counters (`times` is 1), or removes them (-1). The caller
+ * holds the lock. */
 static void count_measurements(const struct kap_input_buffer *h, int times)
 {
     kap_measurements_add(h->engine->buffers.measurements, h, times);
@@ -140,6 +152,7 @@ static void count_measurements(const struct kap_input_buffer *h, int times)
         h->measurements[i].db->nbuffered += times;
 }
 
+/* Allocates a copy of `model`, and registers it with the engine. */
 static struct kap_input_buffer *add_buffer(struct kap_input_buffer model)
 {
     struct kap_engine *e = model.engine;
@@ -162,6 +175,8 @@ static struct kap_input_buffer *add_buffer(struct kap_input_buffer model)
     return h;
 }
 
+/* Creates a buffer for all measurements of these databases, from now on. For a reload, `running_on` is the worker of
+ * the old task; otherwise it is NULL. */
 static struct kap_input_buffer *buffer_databases(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
                                                  const struct kap_worker *running_on)
 {
@@ -260,7 +275,7 @@ void kap_input_buffer_free(struct kap_input_buffer *h)
     kap_free(h);
 }
 
-/* ---- what a hold has ---- */
+/* --- The contents of a buffer --- */
 
 int64_t kap_input_buffer_position(const struct kap_input_buffer *h)
 {
@@ -297,7 +312,8 @@ bool kap_input_buffer_is_complete(const struct kap_buffered_input *buffered)
            kap_buffered_input_lost_position(h->engine) <= KAP_MAX(h->position_ns, buffered->after_ns);
 }
 
-/* A task that was filled skips the points that it has read, and `stats` nodes have not counted those. */
+/* A backfilled task never has complete input: it skips the points that backfilling has read, and stats() nodes have not
+ * counted those. */
 int64_t kap_buffered_input_complete_after(const struct kap_task *t, const struct kap_buffered_input *buffered)
 {
     if (!buffered->buffer || buffered->backfilled)

@@ -1,3 +1,6 @@
+/* Applies the entries of a cluster's replicated log to the engine, and provides the clock that follows them.
+ * ordered_input.h explains entries, ticks and the ordered mode. An entry with points takes the normal path of input.c;
+ * a tick is sent to every worker. */
 #include "stream/engine/ordered_input.h"
 
 #include "base/mem.h"
@@ -5,13 +8,15 @@
 
 #include <stdatomic.h>
 
-/* ---- the clock ---- */
+/* --- The clock --- */
 
 int64_t kap_engine_now(const struct kap_engine *e)
 {
     return kap_engine_is_ordered(e) ? kap_clock_mono(e->clock) + e->ahead_ns : kap_clock_wall(e->clock);
 }
 
+/* Returns the time for nodes. While a thread processes an entry or a timer, that is its time, which is equal on all
+ * replicas. */
 static int64_t read_node_wall_clock(void *engine)
 {
     const int64_t pinned_ns = kap_pinned_time();
@@ -29,8 +34,9 @@ const struct kap_clock *kap_engine_clock(struct kap_engine *e)
     return &e->node_clock;
 }
 
-/* ---- entries ---- */
+/* --- Entries --- */
 
+/* The message that advances the time of one worker. */
 struct tick {
     struct kap_msg msg;
     struct kap_entry_time at;
@@ -70,7 +76,8 @@ void kap_engine_begin_ordered_input(struct kap_engine *e, void (*tick)(void *ctx
 void kap_engine_end_ordered_input(struct kap_engine *e)
 {
     e->is_ordered = false;
-    for (unsigned i = 0; i < e->nworkers; i++) /* They may be waiting for a tick. */
+    /* Wake the workers, which may be waiting for a tick that will not arrive. */
+    for (unsigned i = 0; i < e->nworkers; i++)
         send_tick(&e->workers[i], &(struct kap_entry_time){ 0 });
 }
 
@@ -105,11 +112,14 @@ void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct k
         send_tick(&e->workers[i], at);
 }
 
+/* The arguments of fire_due_timers(). */
 struct firing {
     struct kap_str task;
     int64_t until_ns;
 };
 
+/* Fires the task's timers up to `until_ns`, on its worker. The task is looked up each time, as a timer may make it
+ * fail. */
 static void fire_due_timers(struct kap_worker *w, void *firing)
 {
     const struct firing *f = firing;
@@ -135,7 +145,8 @@ bool kap_engine_is_idle(const struct kap_engine *e)
     return true;
 }
 
-/* In a cluster only entries advance the position, as it has the same meaning on all members. */
+/* On a single server the position follows the wall clock. In a cluster only entries advance it, because it must mean
+ * the same on all members. */
 int64_t kap_engine_position(struct kap_engine *e)
 {
     kap_lock(&e->order_lock);

@@ -1,3 +1,5 @@
+/* Stores the latest results of httpOut nodes in a map under a mutex; outputs.h describes the interface. A refresh is a
+ * message to the task's worker, for which the caller waits only for a limited time. */
 #include "stream/engine/outputs.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -8,11 +10,12 @@
 
 struct kap_outputs {
     kap_mutex lock;
-    struct kap_map *by_key; /* struct output */
+    struct kap_map *by_key; /* Maps "task/endpoint" to an `output`. */
 };
 
 struct output {
     struct kap_buf json;
+    /* False if the result has no JSON form. */
     bool is_valid;
 };
 
@@ -44,7 +47,7 @@ void kap_outputs_free(struct kap_outputs *o)
     kap_free(o);
 }
 
-/* Task IDs hold no slash. */
+/* Builds the key "task/endpoint" in `b`. It is unambiguous because task IDs contain no slash. */
 static struct kap_str make_key(struct kap_buf *b, struct kap_str task, struct kap_str endpoint)
 {
     kap_buf_add(b, task);
@@ -71,13 +74,17 @@ void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_
     kap_unlock(&o->lock);
 }
 
-/* A worker may be held up for long, by an outbox that cannot be written or by its input. */
+/* How long a refresh waits. A worker may be blocked for long, by its input or because alert events cannot be stored. */
 #define REFRESH_WAIT_NS INT64_C(1000000000)
 
-struct refresh { /* may outlive the call that sends it */
+/* The message that asks a worker to publish. The caller and the worker each hold a reference, because the caller may
+ * stop waiting. */
+struct refresh {
     struct kap_msg msg;
-    bool is_done; /* under the worker's published_lock */
+    /* Protected by the worker's `published_lock`. */
+    bool is_done;
     _Atomic unsigned refs;
+    /* The task's ID, stored in `id`. */
     struct kap_str task;
     char id[];
 };
@@ -88,6 +95,7 @@ static void refresh_unref(struct refresh *r)
         kap_free(r);
 }
 
+/* Wakes each httpOut node of the task, which makes it publish its result. Runs on the worker. */
 static void publish_task(struct kap_worker *w, struct kap_str id)
 {
     const struct kap_task *t = kap_worker_find_task(w, id, 0);
@@ -98,6 +106,7 @@ static void publish_task(struct kap_worker *w, struct kap_str id)
     }
 }
 
+/* Handles a `refresh` on the worker, and wakes the waiting caller. */
 static void run_refresh(struct kap_worker *w, struct kap_msg *m)
 {
     struct refresh *r = (struct refresh *)(void *)m;

@@ -1,5 +1,5 @@
-/* The latest results of httpOut nodes, by task and endpoint: nodes publish, the API shows.
- * Ownership: texts are copied. Threads: all. */
+/* Stores the latest JSON result of each httpOut node, by task and endpoint. The nodes publish their results here, and
+ * the HTTP API reads them. All texts are copied. The functions are thread-safe. */
 #ifndef KAP_STREAM_ENGINE_OUTPUTS_H
 #define KAP_STREAM_ENGINE_OUTPUTS_H
 
@@ -9,17 +9,17 @@ struct kap_engine;
 struct kap_outputs;
 
 struct kap_outputs *kap_outputs_new(void);
-void kap_outputs_free(struct kap_outputs *o); /* NULL is fine */
-/* `ok` false: the result has no JSON form (a NaN); it is remembered that there is one. */
+void kap_outputs_free(struct kap_outputs *o); /* Accepts NULL. */
+/* Replaces the result of an endpoint. `is_valid` is false if the result has no JSON form because it contains a NaN;
+ * kap_outputs_get() then fails. */
 void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint, struct kap_str json,
                          bool is_valid);
-/* Has the nodes of a task publish what came of all that was written before. Waits for its worker, a second at most: what is shown
- * then is older. Nothing happens where the task does
- * not execute. */
+/* Makes the task's httpOut nodes publish their results for all input so far. Waits for the task's worker for at most a
+ * second; after that, readers get an older result. Does nothing if the task is not executing. */
 void kap_outputs_refresh(struct kap_engine *e, struct kap_str task);
 void kap_outputs_unpublish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint);
-/* Appends the JSON to `out`. KAP_ENOTFOUND: nothing is published there; KAP_EINTERNAL: "json: unsupported
- * value: NaN". */
+/* Appends the endpoint's JSON to `out`. Returns KAP_ENOTFOUND if nothing is published there, and KAP_EINTERNAL ("json:
+ * unsupported value: NaN") if the result has no JSON form. */
 enum kap_status kap_outputs_get(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint,
                                 struct kap_buf *out, struct kap_error *err);
 

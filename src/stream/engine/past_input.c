@@ -1,4 +1,6 @@
-/* Reads earlier input: the entries of the input log, and between them those that memory keeps for holds. */
+/* Reads earlier input for starting tasks, in the order of the positions; catch_up.h declares the functions. It merges
+ * two sequences: the entries of the input log on disk, and the *kept* entries, which input_buffer.c stores in memory
+ * when the log lacks the points or the time of an entry. One thread at a time uses a reader. */
 #include "stream/engine/catch_up.h"
 
 #include "base/data/packed.h"
@@ -6,18 +8,24 @@
 
 struct kap_past_input {
     struct kap_engine *engine;
+    /* The set of the measurements to read. Borrowed. */
     const struct kap_map *measurements;
+    /* Keeps the series of all points in memory. */
     struct kap_series_pin *pin;
     struct kap_line_parser *parser;
-    void *cursor; /* NULL: there is no log */
-    /* The next entry of each of the two sequences, and the position up to which it is known to have no further one. */
+    /* The cursor in the input log. NULL if there is no log. */
+    void *cursor;
+    /* The next entry of each sequence. It is valid if `has_logged` or `has_kept` is set. */
     struct kap_past_entry logged;
     struct kap_kept_entry kept;
     bool has_logged, has_kept;
+    /* For each sequence, the position up to which it is known to have no further entry. */
     int64_t logged_ns, kept_ns;
-    struct kap_entry_time at; /* of the latest kept entry; the log may have that entry in several parts */
+    /* Position and time of the latest kept entry. They also apply to all parts of that entry in the log. */
+    struct kap_entry_time at;
 };
 
+/* Selects what the log decodes: returns the source of a measurement, or NULL if its points are not needed. */
 static const struct kap_source *find_source(void *input, const struct kap_logged_family *f)
 {
     const struct kap_past_input *in = input;
@@ -50,6 +58,7 @@ void kap_past_input_close(struct kap_past_input *in)
     kap_free(in);
 }
 
+/* Fetches the next entry up to `until_ns` of each sequence that has none pending. */
 static void look_ahead(struct kap_past_input *in, int64_t until_ns)
 {
     if (in->cursor && !in->has_logged && in->logged_ns < until_ns) {
@@ -62,7 +71,8 @@ static void look_ahead(struct kap_past_input *in, int64_t until_ns)
     }
 }
 
-/* False: the entry gives only its time, as the log has its points. */
+/* Consumes the pending kept entry, and parses its points into `ret`. Returns false if it only supplies the time,
+ * because the log has the points. */
 static bool take_kept(struct kap_past_input *in, struct kap_past_entry *ret)
 {
     KAP_AUTO_FREE char *points = KAP_STEAL(in->kept.points);
@@ -78,6 +88,8 @@ static bool take_kept(struct kap_past_input *in, struct kap_past_entry *ret)
     return true;
 }
 
+/* Moves the pending entry of the log to `ret`, and sets its time, which the log does not store. The two batches are
+ * swapped to reuse their memory. */
 static void take_logged(struct kap_past_input *in, struct kap_past_entry *ret)
 {
     const struct kap_line_batch spare = ret->points;

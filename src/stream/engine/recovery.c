@@ -1,4 +1,6 @@
-/* Which of the earlier points a starting task gets, and which outputs it makes for them. */
+/* Decides which earlier points a starting task gets, and which outputs it produces for them. recovery.h explains
+ * positions, replays and recoveries, and catch_up.h the state of a lagging task. catch_up.c reads the points, and calls
+ * this file for each of them on the task's worker. */
 #include "stream/engine/catch_up.h"
 
 #include "base/log.h"
@@ -9,16 +11,19 @@
 #include "stream/runtime/point_set.h"
 #include "stream/runtime/lookback.h"
 
-#define RECENT_NS (2 * KAP_S) /* a task that does not lag has stored the outputs of earlier points */
-#define BACKFILLED_REPLAY_NS \
-    (10 * KAP_MINUTE) /* for older points it is not known whether they were read from InfluxDB */
-/* Older points get no outputs, as their responses may be forgotten before the task asks for them. */
+/* Outputs for the last points before a crash may be lost. A task that did not lag has stored those for points older
+ * than this. */
+#define RECENT_NS (2 * KAP_S)
+/* A backfilled task replays at most this much. For older points it is not known whether backfilling has read them. */
+#define BACKFILLED_REPLAY_NS (10 * KAP_MINUTE)
+/* Points older than this get no outputs, because the cluster may forget the responses to their requests before the task
+ * asks for them. */
 #define OUTPUT_AGE_MAX_NS (KAP_RESPONSE_NS - KAP_MINUTE)
 
 struct kap_recovery {
     _Atomic unsigned refs;
     struct kap_recovery_span span;
-    struct kap_line_batch *missed; /* see kap_recovery_of_missed() */
+    struct kap_line_batch *missed; /* The points of kap_recovery_of_missed(). Each batch is of one database. */
     size_t nmissed, missed_cap;
 };
 
@@ -33,7 +38,7 @@ const struct kap_source *kap_engine_find_source(struct kap_engine *e, struct kap
     return en ? &en->source : NULL;
 }
 
-/* ---- recoveries ---- */
+/* --- Recoveries --- */
 
 struct kap_recovery *kap_recovery_new(const struct kap_recovery_span *span)
 {
@@ -99,13 +104,14 @@ int64_t kap_recovery_complete_after(const struct kap_task *t, const struct kap_b
     return KAP_MAX(buffered->complete_after_ns, skipped_ns);
 }
 
-/* ---- the latest points ---- */
+/* --- The latest timestamp of each series --- */
 
 struct kap_recovered_series {
-    struct kap_map *latest_ns; /* by the key of the series; the times are in the arena */
+    struct kap_map *latest_ns; /* Maps make_series_key() to a timestamp, which is allocated in `arena`. */
     struct kap_arena *arena;
 };
 
+/* Returns a map key for the series of the point: its hash without the timestamp, which is stored in `*ret_key`. */
 static struct kap_str make_series_key(const struct kap_point *p, uint64_t *ret_key)
 {
     struct kap_point timeless = *p;
@@ -153,7 +159,7 @@ void kap_recovered_series_free(struct kap_recovered_series *s)
     kap_free(s);
 }
 
-/* ---- feeding a task ---- */
+/* --- Feeding a lagging task --- */
 
 void kap_lagging_task_plan_replay(struct kap_lagging_task *b)
 {
@@ -195,6 +201,8 @@ void kap_lagging_task_begin(struct kap_lagging_task *b)
         kap_worker_feed(t->worker, t, &r->missed[i]);
 }
 
+/* Returns the phase for a replayed position, which determines the nodes that produce output. The nearer the position is
+ * to the end of the replay, the likelier it is that its outputs were lost. */
 static enum kap_recovery_phase choose_phase(const struct kap_lagging_task *b, int64_t position_ns)
 {
     const struct kap_buffered_input *buffered = &b->buffered;
@@ -213,7 +221,9 @@ static void end_phase(const struct kap_task *t)
         kap_instance_set_recovery(t->instance, KAP_RECOVERY_NONE, false);
 }
 
-/* Only `stats` nodes have timers in the past. Later timers must not fire: a position is ahead of the time after a step of a clock. */
+/* Fires the task's timers up to `until_ns` during the replay, if the task's input is known to be complete. Only stats()
+ * nodes have timers in the past. Timers after the task's start must not fire, although a position can lie in the future
+ * after a clock was set back. */
 static void replay_timers(const struct kap_lagging_task *b, int64_t until_ns)
 {
     struct kap_task *t = b->task;
@@ -227,7 +237,9 @@ static void replay_timers(const struct kap_lagging_task *b, int64_t until_ns)
     }
 }
 
-/* The task sees no ticks and only its own entries. Other replicas have fired each timer in time, unless all entries have paused. */
+/* A lagging task gets no ticks, and only the entries with its own points, so its timers may seem long overdue. The
+ * other replicas have fired each timer on time, so here too it fires with its own time. The exception is a timer from
+ * before a pause of all entries. */
 void kap_lagging_task_fire_timers(struct kap_lagging_task *b, int64_t clock_ns)
 {
     if (b->is_replaying)
@@ -238,6 +250,7 @@ void kap_lagging_task_fire_timers(struct kap_lagging_task *b, int64_t clock_ns)
         kap_worker_fire_timer(t->worker, t, at_ns < t->worker->engine->resumed_ns ? clock_ns : at_ns);
 }
 
+/* Replays the single point in `one`, after the timers that were due before it. */
 static void replay_point(const struct kap_lagging_task *b, int64_t position_ns, const struct kap_line_batch *one,
                          bool is_overtaken)
 {
@@ -245,7 +258,8 @@ static void replay_point(const struct kap_lagging_task *b, int64_t position_ns, 
     replay_timers(b, position_ns);
     if (!t->instance)
         return;
-    /* The input log has the position of an entry, and not its time. It notes a gap where they differ. */
+    /* The input log stores the position of an entry, but not its time. It records a gap where the two differ, so they
+     * are equal after `complete_after_ns`. */
     t->instance->replay.position_ns = position_ns;
     t->instance->replay.is_entry_time = b->buffered.complete_after_ns && position_ns > b->buffered.complete_after_ns;
     kap_instance_set_recovery(t->instance, choose_phase(b, position_ns), is_overtaken);
@@ -253,8 +267,8 @@ static void replay_point(const struct kap_lagging_task *b, int64_t position_ns, 
     end_phase(t);
 }
 
-/* In a cluster the task gets each point at the time of its entry, and its timers fire between the same points as those of
- * the other replicas. */
+/* Feeds one buffered point as live input. In a cluster the task gets the point at the time of its entry, so its timers
+ * fire between the same points as those of the other replicas. */
 static void feed_buffered_point(struct kap_lagging_task *b, const struct kap_entry_time *at,
                                 const struct kap_line_batch *one)
 {

@@ -1,4 +1,10 @@
-/* Starting, stopping and watching tasks. */
+/* Starts and stops the engine's tasks and taps, reports their statistics, and takes their snapshots. engine.h describes
+ * the public functions, and core.h the structures and terms.
+ *
+ * Slow work runs on the calling thread: opening the nodes and loading their state before the task has a worker, and
+ * saving and closing them after it has left the worker. In between, the task's instance is reached through messages to
+ * that worker. While a task is being opened or stopped, it stays in the engine's map in the state KAP_TASK_STOPPING,
+ * which reserves its ID. */
 #include "stream/engine/catch_up.h"
 #include <stdatomic.h>
 
@@ -9,7 +15,8 @@
 
 #include <time.h>
 
-enum { STEADY_PAUSES = 12 }; /* number of pauses that show a regular interval */
+/* After this many intervals between arrivals, the usual interval of a measurement counts as known. */
+enum { STEADY_PAUSES = 12 };
 
 static enum kap_status fail_no_task(struct kap_str id, struct kap_error *err)
 {
@@ -21,10 +28,12 @@ static struct kap_str dup_str(struct kap_str s)
     return kap_strn(kap_strndup(s.p ? s.p : "", s.n), s.n);
 }
 
-/* ---- the counters of a task's root ----
- * The index keeps points from a task that does not want them, yet its stream node has, for the user,
- * collected all points of its databases and of the measurements that its from() nodes name. That is the
- * difference of the engine's own counters between the start of the task and now. */
+/* --- The counters of a task's root ---
+ *
+ * The root is the task's `stream` node. Points are routed directly to the from() nodes that match them, so the root
+ * sees none. For the user, however, the root has collected all points of the task's databases and of the measurements
+ * that its from() nodes name. That number is computed from the engine's own counters, as the difference between now and
+ * the start of the task. */
 
 bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement)
 {
@@ -36,8 +45,8 @@ bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement)
     return false;
 }
 
-/* Counters only ever come behind the ones that are there, so that the first nbases are those seen at the
- * start. */
+/* Stores the current counters of the task's measurements in `start_counts`. New counters are only appended to a
+ * database's list, so later the stored values still belong to the first matching counters. */
 static void record_start_counts(struct kap_engine *e, struct kap_task *t)
 {
     size_t cap = 0;
@@ -53,14 +62,16 @@ static void record_start_counts(struct kap_engine *e, struct kap_task *t)
             t->start_counts[t->nstart_counts++] = atomic_load(&in->points);
             n++;
         }
-        t->start_counts[at] = (int64_t)n; /* how many follow for this db */
+        t->start_counts[at] = (int64_t)n; /* The number of values that follow for this database. */
     }
     kap_unlock(&e->ingress_lock);
     if (t->nstart_counts)
         t->start_counts = kap_realloc(t->start_counts, t->nstart_counts * sizeof *t->start_counts);
 }
 
-/* `st` gets the time  of the latest input. */
+/* Returns the number of points that have arrived for the task since its start. Also sets the rates, the time of the
+ * latest input and the usual pause in `st`. Once the input is steady, the second longest pause is used, because the
+ * longest may have been an outage. */
 static int64_t count_arrivals(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
 {
     int64_t sum = 0, per_second = 0;
@@ -91,12 +102,13 @@ static int64_t count_arrivals(struct kap_engine *e, const struct kap_task *t, st
     return sum;
 }
 
-/* For a stats node at the root, on the task's worker. */
+/* Returns the number of points at the root, for a stats() node. Runs on the task's worker. */
 static int64_t get_root_points(void *ctx)
 {
     return ((const struct kap_task *)ctx)->root_points;
 }
 
+/* Fills in the statistics of the root, of its edges and of the from() nodes. */
 static void fill_root_stats(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
 {
     const int64_t n = count_arrivals(e, t, st);
@@ -116,8 +128,9 @@ static void fill_root_stats(struct kap_engine *e, const struct kap_task *t, stru
     }
 }
 
-/* ---- start ---- */
+/* --- Starting --- */
 
+/* Adds a branch for a from() node, or for a tap if `node` is NULL. */
 static void add_branch(struct kap_task *t, struct kap_node *node)
 {
     struct kap_branch *b = KAP_NEW(struct kap_branch);
@@ -132,12 +145,13 @@ static void add_branch(struct kap_task *t, struct kap_node *node)
     t->branches[t->nbranches++] = b;
 }
 
-/* The children of the stream root, which is how points come into the graph. */
+/* Adds a branch for each child of the task's `stream` node. Points enter the graph at these children. */
 static void find_branches(struct kap_task *t)
 {
     for (size_t i = 0; i < t->instance->n; i++) {
         struct kap_node *root = &t->instance->nodes[i];
-        if (root->gn->nparents || strcmp(root->gn->type->kind, "stream") != 0) /* stats are roots too, but no input */
+        /* A stats() node has no parents either, but gets no input. */
+        if (root->gn->nparents || strcmp(root->gn->type->kind, "stream") != 0)
             continue;
         t->has_root_stats |= root->watch != NULL;
         for (size_t k = 0; k < root->nout; k++)
@@ -145,6 +159,7 @@ static void find_branches(struct kap_task *t)
     }
 }
 
+/* Sets the task's `ingress_dbs`, without duplicates. */
 static void find_ingress_dbs(struct kap_engine *e, struct kap_task *t, const struct kap_dbrp *dbrps, size_t n)
 {
     t->ingress_dbs = KAP_ARRAY(struct kap_ingress_db *, n + 1);
@@ -158,6 +173,7 @@ static void find_ingress_dbs(struct kap_engine *e, struct kap_task *t, const str
     }
 }
 
+/* Returns the worker with the fewest tasks. */
 static struct kap_worker *choose_worker(struct kap_engine *e)
 {
     struct kap_worker *best = &e->workers[0];
@@ -188,6 +204,7 @@ static enum kap_status new_instance(struct kap_engine *e, struct kap_task *t, co
     return kap_instance_new(opts->graph, t->id, e->services, &t->instance, err);
 }
 
+/* Opens the nodes, and notifies them that they lack all earlier data. */
 static enum kap_status open_without_state(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
                                           struct kap_error *err)
 {
@@ -196,6 +213,7 @@ static enum kap_status open_without_state(struct kap_engine *e, struct kap_task 
     return KAP_OK;
 }
 
+/* Loads the snapshot, unless it is in quarantine because it has crashed the server before. */
 static enum kap_status load_snapshot(struct kap_task *t, const struct kap_task_options *opts, struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_STATE, { t->id }, kap_str_hash(opts->snapshot));
@@ -203,7 +221,8 @@ static enum kap_status load_snapshot(struct kap_task *t, const struct kap_task_o
     return kap_instance_load(t->instance, opts->snapshot, opts->snapshot_changed, err);
 }
 
-/* What cannot be used may have been loaded in part: the task begins anew then. */
+/* Opens the nodes and loads the snapshot, if there is one. An unusable snapshot may have been loaded in part, so the
+ * nodes are then opened again without state. */
 static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
                                           struct kap_error *err)
 {
@@ -221,6 +240,8 @@ static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task 
     return open_without_state(e, t, opts, err);
 }
 
+/* Creates the task's instance. With the snapshot of another member, the nodes see the time of that snapshot while they
+ * load. */
 static enum kap_status open_instance(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
                                      struct kap_error *err)
 {
@@ -236,6 +257,7 @@ static enum kap_status open_instance(struct kap_engine *e, struct kap_task *t, c
     return KAP_OK;
 }
 
+/* The message that adds a task to its worker. */
 struct add_msg {
     struct kap_msg msg;
     struct kap_task *t;
@@ -249,12 +271,14 @@ static void run_add(struct kap_worker *w, struct kap_msg *m)
     kap_worker_admit_task(w, a->t);
 }
 
+/* Makes the task's worker receive the writes to the task's databases. */
 static void enter_databases(struct kap_engine *e, const struct kap_task *t)
 {
     for (size_t i = 0; i < t->ningress_dbs; i++)
         kap_ingress_db_add_users(e, t->ingress_dbs[i], t->worker->number, 1);
 }
 
+/* Starts the live input of a task or tap that has no earlier input to process. */
 static void start_live_input(struct kap_engine *e, struct kap_task *t)
 {
     struct add_msg *a = KAP_NEW(struct add_msg);
@@ -263,7 +287,8 @@ static void start_live_input(struct kap_engine *e, struct kap_task *t)
     kap_worker_send(t->worker, &a->msg);
 }
 
-/* Takes the ID, waiting for one that is on its way out; a failed one is replaced. */
+/* Enters the task into the engine's map. If another task with that ID is being opened or stopped, waits for that. A
+ * failed task is replaced, and a running one results in KAP_EEXIST. */
 static enum kap_status reserve_id(struct kap_engine *e, struct kap_task *t, struct kap_error *err)
 {
     kap_lock(&e->tasks_lock);
@@ -288,6 +313,7 @@ static enum kap_status reserve_id(struct kap_engine *e, struct kap_task *t, stru
     return KAP_OK;
 }
 
+/* Removes the task from the engine's map, and wakes the threads that wait for its ID. */
 static void release_id(struct kap_engine *e, struct kap_task *t)
 {
     kap_lock(&e->tasks_lock);
@@ -296,14 +322,15 @@ static void release_id(struct kap_engine *e, struct kap_task *t)
     kap_unlock(&e->tasks_lock);
 }
 
-/* *ret has its ID, and no worker yet. */
+/* Creates a task, reserves its ID and opens its nodes. `*ret` has no worker yet. The callback `opts->opened` may change
+ * `buffered`. */
 static enum kap_status open_task(struct kap_engine *e, const struct kap_task_options *opts,
                                  struct kap_buffered_input *buffered, struct kap_task **ret, struct kap_error *err)
 {
     struct kap_task *t = KAP_NEW(struct kap_task);
     t->id = dup_str(opts->id);
     t->run = dup_str(opts->run);
-    t->state = KAP_TASK_STOPPING; /* for the others: neither here nor gone */
+    t->state = KAP_TASK_STOPPING; /* Reserves the ID, while other threads must not use the task. */
     t->is_opening = true;
     t->timer_index = SIZE_MAX;
     enum kap_status st = reserve_id(e, t, err);
@@ -344,14 +371,16 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
     kap_lock(&e->tasks_lock);
     t->state = KAP_TASK_RUNNING;
     t->is_opening = false;
-    start_live_input(e, t); /* before another thread can stop it */
+    /* Under the lock, so that this message is queued before another thread can stop the task. */
+    start_live_input(e, t);
     pthread_cond_broadcast(&e->tasks_changed);
     kap_unlock(&e->tasks_lock);
     return KAP_OK;
 }
 
-/* ---- stop ---- */
+/* --- Stopping --- */
 
+/* Undoes the task's subscription to its databases, and takes it out of its worker's count. */
 static void leave_databases(struct kap_engine *e, struct kap_task *t)
 {
     for (size_t i = 0; i < t->ningress_dbs && !t->has_left_dbs; i++)
@@ -360,13 +389,16 @@ static void leave_databases(struct kap_engine *e, struct kap_task *t)
     atomic_fetch_sub(&t->worker->ntasks, 1);
 }
 
-/* On its worker: see stream/engine/recovery.h. */
+/* Returns the position in the input up to which the task's state is complete. For a batch task that is the time up to
+ * which it has processed its queries. Must be called on the task's worker. */
 static int64_t get_state_position(const struct kap_task *t)
 {
     return t->instance && t->instance->queried_ns ? t->instance->queried_ns
                                                   : KAP_MAX(t->started_ns, atomic_load(&t->worker->logged_ns));
 }
 
+/* Removes a task from its worker, and records the position at which it stopped. The input buffer of a reload begins
+ * there. */
 static void run_stop(struct kap_worker *w, void *ctx)
 {
     struct kap_task *t = ctx;
@@ -376,9 +408,10 @@ static void run_stop(struct kap_worker *w, void *ctx)
     kap_worker_remove_task(w, t);
 }
 
+/* Where a stop puts the task's final state. */
 struct last_state {
-    struct kap_buf *snapshot; /* NULL: it is not wanted */
-    int64_t *position_ns;     /* likewise */
+    struct kap_buf *snapshot; /* NULL if no snapshot is needed. */
+    int64_t *position_ns;     /* NULL if the position is not needed. */
 };
 
 static enum kap_status fail_no_state(struct kap_str id, struct kap_error *err)
@@ -386,14 +419,16 @@ static enum kap_status fail_no_state(struct kap_str id, struct kap_error *err)
     return kap_fail(err, KAP_ESTATE, "task %.*s has failed: it has no state", KAP_STR_ARG(id));
 }
 
-/* In a cluster a timer may be due and wait for its entry. The state is then that of the moment before. */
+/* Returns the time to record for a snapshot. In a cluster a timer may be due but still wait for its tick. The state is
+ * then that of the moment before this timer. */
 static int64_t get_state_time(const struct kap_engine *e, const struct kap_instance *s)
 {
     const int64_t now_ns = kap_engine_now(e), timer_ns = kap_instance_next_timer(s);
     return timer_ns && kap_engine_is_ordered(e) ? KAP_MIN(now_ns, timer_ns - 1) : now_ns;
 }
 
-/* After it has left the worker, no other thread knows the shard: slow operations are done here. */
+/* Removes a running task from its worker, saves its state if requested, and frees it. After the removal no other thread
+ * uses the instance, so the slow work is done here and does not block the worker. */
 static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool settle, struct last_state ret,
                                  struct kap_error *err)
 {
@@ -418,6 +453,7 @@ static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool 
     return st;
 }
 
+/* Stops the task `id`, after waiting until it has caught up. A failed task is only removed from the map. */
 static enum kap_status stop_by_id(struct kap_engine *e, struct kap_str id, bool settle, struct last_state ret,
                                   struct kap_error *err)
 {
@@ -456,7 +492,7 @@ enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_o
 {
     struct kap_task *t;
     struct kap_task_options alone = *opts;
-    alone.buffered.buffer = NULL; /* Its nodes must not expect the held points. */
+    alone.buffered.buffer = NULL; /* The nodes must not expect buffered points. */
     struct kap_buffered_input buffered = alone.buffered;
     KAP_TRY(open_task(e, &alone, &buffered, &t, err));
     t->worker = choose_worker(e);
@@ -482,7 +518,6 @@ void kap_task_end_recovery(struct kap_task *t, const struct kap_recovery_sink *s
     task_free(t);
 }
 
-/* On the worker: a node has ended its task. One that is being stopped anyway is left to who stops it. */
 void kap_worker_end_failed_task(struct kap_worker *w, struct kap_task *t)
 {
     struct kap_engine *e = w->engine;
@@ -517,7 +552,7 @@ void kap_engine_abandon_opening(struct kap_engine *e)
     kap_unlock(&e->tasks_lock);
 }
 
-/* Under the lock. NULL: there is none. */
+/* Returns a task that the shutdown still has to stop, or NULL. The caller holds `tasks_lock`. */
 static struct kap_task *next_to_stop(struct kap_engine *e)
 {
     size_t i = 0;
@@ -528,7 +563,8 @@ static struct kap_task *next_to_stop(struct kap_engine *e)
     return NULL;
 }
 
-/* One after the other; one that is failing at this moment is waited for. */
+/* Stops one task, or waits for a change if that task is already stopping, failing or being opened. Returns false if no
+ * task is left. */
 static bool stop_next(struct kap_engine *e)
 {
     kap_lock(&e->tasks_lock);
@@ -559,7 +595,7 @@ void kap_tasks_stop_all(struct kap_engine *e)
         kap_engine_untap(e, ((struct kap_task *)t)->tap.handle);
 }
 
-/* ---- what others may know ---- */
+/* --- Queries from other threads --- */
 
 bool kap_engine_is_executing(struct kap_engine *e, struct kap_str id)
 {
@@ -649,21 +685,25 @@ int kap_engine_get_worker_number(struct kap_engine *e, struct kap_str id)
     return w ? (int)w->number : -1;
 }
 
+/* The arguments of kap_engine_with_task(), for the worker. */
 struct task_call {
     struct kap_engine *e;
     struct kap_str id;
     void (*fn)(struct kap_instance *s, void *ctx);
     void *ctx;
+    /* The task was found, and `fn` has run. */
     bool is_done;
 };
 
-/* On the worker no task of its own can go away meanwhile, but it may have since the message was sent. */
+/* A task may have gone since a message was sent, so messages look it up. The result stays valid during the message, as
+ * only this worker can remove the task. */
 struct kap_task *kap_worker_find_task(struct kap_worker *w, struct kap_str id, uint64_t seq)
 {
     struct kap_engine *e = w->engine;
     kap_lock(&e->tasks_lock);
     struct kap_task *t = (struct kap_task *)kap_map_get(e->tasks, id);
-    /* The state comes first: another thread frees the shard of a task that stops, without the lock. */
+    /* `state` must be tested before `instance`: another thread frees the instance of a stopping task without the
+     * lock. */
     const bool here = t && t->worker == w && t->state == KAP_TASK_RUNNING && t->instance && (!seq || t->seq == seq);
     kap_unlock(&e->tasks_lock);
     return here ? t : NULL;
@@ -692,18 +732,27 @@ enum kap_status kap_engine_with_task(struct kap_engine *e, struct kap_str id,
     return c.is_done ? KAP_OK : fail_no_task(id, err);
 }
 
-/* ---- snapshots ---- */
+/* --- Snapshots --- */
 
+/* How long a worker spends on one part of a snapshot. */
 #define SAVE_PART_NS INT64_C(1000000)
+/* The longest pause between two checks whether the nodes are ready to be saved. */
 #define READY_PAUSE_MAX_NS INT64_C(50000000)
 
+/* A snapshot in progress. The calling thread and the task's worker use it in turn. */
 struct save {
     struct kap_engine *e;
     const struct kap_save_sink *sink;
-    const struct kap_instance *instance; /* NULL: not begun */
+    /* The instance that is being saved. NULL before the first part. */
+    const struct kap_instance *instance;
+    /* The instance's count of snapshots when this one began. */
     uint32_t number;
-    int64_t time_ns;                         /* of the state */
-    bool is_complete, is_lost, is_too_early; /* early: a node has to fetch its state first */
+    /* The time of the state. */
+    int64_t time_ns;
+    /* `is_complete`: all parts are saved. `is_lost`: the task has failed or was restarted. `is_too_early`: the task is
+     * lagging, or a node has to fetch its state first. */
+    bool is_complete, is_lost, is_too_early;
+    /* The latest part. */
     struct kap_buf out;
 };
 
@@ -714,6 +763,7 @@ static int64_t read_ns(clockid_t clock)
     return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
 }
 
+/* Atomically raises `*max` to `value`. */
 static void raise_to(_Atomic int64_t *max, int64_t value)
 {
     int64_t seen = atomic_load(max);
@@ -721,6 +771,8 @@ static void raise_to(_Atomic int64_t *max, int64_t value)
         continue;
 }
 
+/* Saves the next part into `out`, on the task's worker. The first part begins the snapshot, and fills in the sink's
+ * results. */
 static void save_part(struct kap_instance *s, void *ctx)
 {
     struct save *sv = ctx;
@@ -742,7 +794,7 @@ static void save_part(struct kap_instance *s, void *ctx)
             *sv->sink->ret_is_between_responses = t->instance->unfinished_responses == 0;
         if (t && sv->sink->ret_at)
             *sv->sink->ret_at = (struct kap_entry_time){ t->worker->at.position_ns, sv->time_ns };
-    } else if (sv->instance != s || !s->saving || sv->number != s->save_count) { /* it was started anew meanwhile */
+    } else if (sv->instance != s || !s->saving || sv->number != s->save_count) { /* The task was restarted meanwhile. */
         sv->is_lost = true;
         return;
     }
@@ -755,6 +807,7 @@ static void save_part(struct kap_instance *s, void *ctx)
     raise_to(&sv->e->save_cpu_max_ns, read_ns(CLOCK_THREAD_CPUTIME_ID) - start_cpu_ns);
 }
 
+/* Abandons an unfinished snapshot, on the task's worker. */
 static void abort_save(struct kap_instance *s, void *ctx)
 {
     const struct save *sv = ctx;
@@ -762,6 +815,7 @@ static void abort_save(struct kap_instance *s, void *ctx)
         kap_instance_save_end(s);
 }
 
+/* Passes all parts to the sink. If the task is not ready, returns KAP_OK with `is_too_early` set. */
 static enum kap_status save_all(struct save *sv, struct kap_str id, struct kap_error *err)
 {
     while (!sv->is_complete) {
@@ -784,12 +838,13 @@ static void check_save_ready(struct kap_instance *s, void *ctx)
     *(bool *)ctx = kap_instance_save_ready(s);
 }
 
-/* Some nodes have to fetch their state, for which they need their worker; other tasks may be saved meanwhile. */
+/* Polls until the task has caught up and all its nodes are ready to be saved. Some nodes (UDFs) have to fetch their
+ * state first, and need their worker for that. `saves_lock` is not held, so other tasks can be saved meanwhile. */
 static enum kap_status await_save_ready(struct kap_engine *e, struct kap_str id, bool limits_udf_wait,
                                         struct kap_error *err)
 {
     int64_t pause_ns = SAVE_PART_NS;
-    enum { LIMITED_TRIES = 10 }; /* a quarter of a second */
+    enum { LIMITED_TRIES = 10 }; /* The pauses add up to about a quarter of a second. */
     for (unsigned tries = 0;; tries++) {
         bool ready = false;
         (void)kap_engine_await_task(e, id, INT64_MAX);
@@ -899,7 +954,7 @@ int64_t kap_engine_find_largest_task(struct kap_engine *e, struct kap_buf *ret_i
     return sum;
 }
 
-/* ---- taps ---- */
+/* --- Taps --- */
 
 static struct kap_str make_tap_key(const uint64_t *handle)
 {

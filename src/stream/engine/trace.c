@@ -1,3 +1,4 @@
+/* Attaches a trace to a running task and detaches it, both on the task's worker. trace.h describes the interface. */
 #include "stream/engine/trace.h"
 
 static void begin_on_worker(struct kap_instance *s, void *ctx)

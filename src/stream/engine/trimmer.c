@@ -1,3 +1,6 @@
+/* Returns free heap memory to the operating system with malloc_trim(); trimmer.h says why. A timer runs a *round* twice
+ * a second. Trimming a large heap takes milliseconds, so a round trims only if enough memory has become free, and trims
+ * are spaced by their cost. A *calm* server, which uses little processor time, trims sooner. */
 #include "stream/engine/trimmer.h"
 
 #include "alerts/state/event.h"
@@ -12,20 +15,29 @@
 
 #define TRIM_ROUND_NS (500 * KAP_MS)
 enum {
-    PAUSE_FACTOR = 1000,    /* times what a trim took: it uses a thousandth of a processor, or runs once a minute.. */
-    ROUNDS_AFTER_BURST = 8, /* ..except for so many rounds after a burst, in which its memory becomes free */
-    CALM_DIVISOR = 20,      /* a calm server uses less than a twentieth of a processor */
+    /* The pause after a trim is this many times its processor time, but between a second and a minute. */
+    PAUSE_FACTOR = 1000,
+    /* The pause is ignored in this many calm rounds after a burst, during which the burst's memory becomes free. */
+    ROUNDS_AFTER_BURST = 8,
+    /* A server is calm while it uses less than 1/20 of a processor. */
+    CALM_DIVISOR = 20,
 };
-/* Free since the last time: a trim of a large heap takes some milliseconds, which only a calm server has to spare. */
+/* How much memory must have become free since the last trim for another one, on a busy and on a calm server. */
 #define BUSY_MIN_BYTES ((size_t)4 << 20)
 #define CALM_MIN_BYTES ((size_t)256 << 10)
 
 struct kap_trimmer {
     struct kap_timer timer;
-    size_t baseline_bytes;  /* free, and in pages that others use as well */
-    int64_t at_ns, used_ns; /* the last time: when, and the processor time of the process, with that of a trim */
-    int64_t next_ns;        /* the end of the pause */
-    unsigned calm_rounds;   /* in a row */
+    /* Free bytes that malloc still reported after the last trim, or the lowest number since. They do not count as newly
+     * freed. */
+    size_t baseline_bytes;
+    /* Monotonic time of the last round, and the processor time of the process by then. The latter includes that round's
+     * trim, so trimming does not count as load. */
+    int64_t at_ns, used_ns;
+    /* Monotonic time at which the pause ends. */
+    int64_t next_ns;
+    /* Number of consecutive calm rounds. */
+    unsigned calm_rounds;
 };
 
 static int64_t read_clock(clockid_t clock)
@@ -35,6 +47,7 @@ static int64_t read_clock(clockid_t clock)
     return now.tv_sec * KAP_S + now.tv_nsec;
 }
 
+/* Returns true if the server was calm since the last round, and begins the next measurement. */
 static bool was_calm(struct kap_trimmer *t)
 {
     const int64_t now_ns = read_clock(CLOCK_MONOTONIC), used_ns = read_clock(CLOCK_PROCESS_CPUTIME_ID);
@@ -44,6 +57,7 @@ static bool was_calm(struct kap_trimmer *t)
     return is_calm;
 }
 
+/* Releases the caches of events and small objects. Then trims the heap if at least `min_bytes` have become free. */
 static void trim(struct kap_trimmer *t, size_t min_bytes)
 {
     kap_events_trim();
@@ -56,6 +70,7 @@ static void trim(struct kap_trimmer *t, size_t min_bytes)
     t->baseline_bytes = mallinfo2().fordblks;
 }
 
+/* The timer's callback. Returns the time until the next round. */
 static int64_t run_round(void *ctx)
 {
     struct kap_trimmer *t = ctx;

@@ -1,11 +1,12 @@
-/* Gives memory back to the system that a burst has left free between what stays: malloc returns only what lies at the end of its
- * heaps. Threads: it runs on a timer. */
+/* The trimmer periodically returns free heap memory to the operating system. After a burst, free memory lies between
+ * blocks that are still in use, and malloc by itself returns only what lies at the end of its heaps. The server has one
+ * trimmer, which runs on a timer in the background from kap_trimmer_new() until kap_trimmer_free(). */
 #ifndef KAP_STREAM_ENGINE_TRIMMER_H
 #define KAP_STREAM_ENGINE_TRIMMER_H
 
 struct kap_trimmer;
 
 struct kap_trimmer *kap_trimmer_new(void);
-void kap_trimmer_free(struct kap_trimmer *t); /* NULL is fine */
+void kap_trimmer_free(struct kap_trimmer *t); /* Accepts NULL. */
 
 #endif

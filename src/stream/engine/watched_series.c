@@ -1,20 +1,29 @@
+/* Counts the groups of a task's alert nodes that match a query; watched_series.h describes the interface. The counting
+ * runs on the task's worker in parts, so that a task with many groups does not block it. */
 #include "stream/engine/watched_series.h"
 
 #include "base/mem.h"
 #include "base/data/group.h"
 #include "stream/runtime/instance.h"
 
+/* Limits: the groups in one part, the selected tag values that are tried, and the tags of a group that can get one
+ * more. */
 enum { GROUPS_AT_A_TIME = 10000, MAX_SELECTED = 8, MAX_TAGS = 64 };
 
+/* The progress of a count, which lasts over several calls on the worker. */
 struct counting {
     const struct kap_watched_query *query;
-    struct kap_tag selected[MAX_SELECTED]; /* by the task's sources */
+    /* The tag values that the task's from() nodes select. */
+    struct kap_tag selected[MAX_SELECTED];
     size_t nselected;
-    size_t node_index, n, max_count; /* the present node, what fits there, and the most that does at one */
-    uint32_t next;                   /* group of that node */
+    /* Index of the current node, its matching groups so far, and the highest count of any node. */
+    size_t node_index, n, max_count;
+    /* Where the iteration over that node's groups continues. */
+    uint32_t next;
     bool is_done;
 };
 
+/* Collects the tag values that the task's from() nodes select. */
 static void find_selected_tags(struct counting *c, const struct kap_instance *s)
 {
     c->nselected = 0;
@@ -28,6 +37,7 @@ static void find_selected_tags(struct counting *c, const struct kap_instance *s)
     }
 }
 
+/* Returns true if the tags lack the key of `more`, and match the query once `more` is added. */
 static bool matches_with_tag(const struct counting *c, const struct kap_tags *tags, const struct kap_tag *more)
 {
     struct kap_tag v[MAX_TAGS + 1];
@@ -41,6 +51,7 @@ static bool matches_with_tag(const struct counting *c, const struct kap_tags *ta
     return is_match;
 }
 
+/* Returns true if the tags match the query, by themselves or with one of the selected tag values. */
 static bool group_matches(const struct counting *c, const struct kap_tags *tags)
 {
     bool is_match = c->query->matches(c->query->ctx, tags);
@@ -49,6 +60,8 @@ static bool group_matches(const struct counting *c, const struct kap_tags *tags)
     return is_match;
 }
 
+/* Counts up to GROUPS_AT_A_TIME further groups, on the task's worker. Alert nodes are recognized by their function
+ * `why`. */
 static void count_part(struct kap_instance *s, void *ctx)
 {
     struct counting *c = ctx;

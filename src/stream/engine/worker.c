@@ -1,3 +1,17 @@
+/* A worker is a thread that runs a share of the engine's tasks. Its loop takes messages from its queue, passes the
+ * points of each write to the tasks that read them, and fires the tasks' timers. core.h has the structures and
+ * describes the exported functions.
+ *
+ * For each series the worker caches a *route*: the list of the *branches* (from() nodes of its tasks) that read the
+ * series, each with the group that the series belongs to there. Adding or removing a task makes all routes stale, and
+ * each is rebuilt at its next point.
+ *
+ * On a single server, timers fire by the wall clock. In a cluster they fire only when an *entry* of the replicated log
+ * advances the time, so that all replicas of a task agree. When a timer is due, the worker requests a *tick*, which is
+ * an entry without points.
+ *
+ * A worker with many tasks gathers small writes before it processes them, which delays a point by up to 0.1 s
+ * (GATHER_NS). */
 #include "stream/engine/catch_up.h"
 
 #include "base/activity.h"
@@ -11,25 +25,44 @@
 #include <stdio.h>
 #include <time.h>
 
-/* How long a worker sleeps at most while timers are set: the wall clock may be moved under it. */
+/* The longest sleep while timers are set, because the wall clock may be changed meanwhile. */
 #define SLEEP_MAX_NS INT64_C(1000000000)
-#define SET_BACK_NS INT64_C(1000000000) /* what is less passes by itself */
-/* The clock of a cluster. */
-#define TICK_AGAIN_NS (20 * KAP_MS)    /* a worker asks for a tick again, unless an entry has come */
-#define ENTRY_SET_BACK_NS (45 * KAP_S) /* entries that a member has missed are not that old */
-/* After this time without a message it is quiet. */
+/* Timers are adjusted only if the wall clock is set back by more than this. A smaller step just delays them briefly. */
+#define SET_BACK_NS INT64_C(1000000000)
+/* --- Constants for the clock of a cluster --- */
+/* A worker repeats its request for a tick after this time, unless an entry has arrived. */
+#define TICK_AGAIN_NS (20 * KAP_MS)
+/* If the time of the entries steps back by more than this, the cluster's clock was set back. Entries that a member had
+ * missed also step back, but are not that old. */
+#define ENTRY_SET_BACK_NS (45 * KAP_S)
+/* A worker counts as idle after this time without a message. */
 #define IDLE_NS INT64_C(1000000000)
 
-/* A worker that makes no progress for so long ends the process. One step of a node may be a fit over a large window. */
+/* The watchdog ends the process if a worker makes no progress for this many seconds. The limit is generous because one
+ * step of a node may fit a model to a large window. */
 enum { FATAL_S = 60 };
+
+/* How many points ahead a batch is prefetched, and for how many series the process's memory is measured once. */
 enum { POINTS_AHEAD = 24, SERIES_PER_MEMORY_CHECK = 4096 };
 
-/* A host's write has a point or two for each task, and to load a task into the processor's caches costs more than these points.
- * So a worker with many tasks sleeps after a write until several more have arrived. Any other message wakes it. */
+/* Small writes are gathered. One host's write has only a point or two for each task, and waking the thread and loading
+ * each task into the processor's caches costs more than processing these points. So after it has processed input, a
+ * worker with GATHER_TASKS tasks or more sleeps for up to GATHER_NS, and new writes do not wake it. This delays a point
+ * by up to 0.1 s.
+ *
+ * The sleep ends early when:
+ * - more than GATHER_WRITES writes are queued, or
+ * - GATHER_BYTES are queued (or half of the queue's limit, if that is less), or
+ * - any other message arrives, such as a tick or a call.
+ *
+ * The worker does not gather while a timer is due within 2 * GATHER_NS (0.2 s).
+ *
+ * One other place gathers writes, and can add another 0.1 s: an HTTP thread with 32 connections or more reads them only
+ * once in 100 ms. api/http/http_thread.c has its exceptions. */
 #define GATHER_NS (100 * KAP_MS)
 enum { GATHER_TASKS = 8, GATHER_WRITES = 24, GATHER_BYTES = 256 << 10 };
 
-/* ---- the queue ---- */
+/* --- The message queue --- */
 
 void kap_worker_send(struct kap_worker *w, struct kap_msg *m)
 {
@@ -48,6 +81,7 @@ void kap_worker_send(struct kap_worker *w, struct kap_msg *m)
         pthread_cond_signal(&w->ready);
 }
 
+/* Returns the monotonic time `wait_ns` from now, as a deadline. */
 static struct timespec make_deadline(int64_t wait_ns)
 {
     struct timespec ts;
@@ -58,7 +92,8 @@ static struct timespec make_deadline(int64_t wait_ns)
     return ts;
 }
 
-/* With the lock held: sleeps until there is a message, or the timer's time, or it is quiet; `wait_ns` at most. */
+/* Sleeps until the worker is woken, but at most for `wait_ns`, until `next_timer_ns` (unless that is 0), or until the
+ * worker would become idle. The caller holds the worker's lock. */
 static void sleep_until(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns)
 {
     if (!w->is_idle)
@@ -75,7 +110,9 @@ static void sleep_until(struct kap_worker *w, int64_t next_timer_ns, int64_t wai
     w->is_sleeping = false;
 }
 
-/* All messages that wait; NULL when the time for a timer may have come, or the end, or when it is quiet. */
+/* Removes and returns the list of all queued messages. If there are none, sleeps first, and with `should_gather` lets
+ * small writes accumulate meanwhile. Returns NULL if the sleep ends without a message. Sets `*quit` once the worker is
+ * to stop and its queue is empty. */
 static struct kap_msg *take_messages(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns, bool should_gather,
                                      bool *quit)
 {
@@ -91,6 +128,7 @@ static struct kap_msg *take_messages(struct kap_worker *w, int64_t next_timer_ns
     return m;
 }
 
+/* The message of kap_worker_call(). It lives on the stack of the caller, who waits for `done`. */
 struct call {
     struct kap_msg msg;
     void (*fn)(struct kap_worker *w, void *ctx);
@@ -114,8 +152,9 @@ void kap_worker_call(struct kap_worker *w, void (*fn)(struct kap_worker *w, void
     sem_destroy(&c.done);
 }
 
-/* ---- timers ---- */
+/* --- Timers --- */
 
+/* Orders tasks by their earliest timer, and at equal times by the order of their starts. */
 static int timer_cmp(const void *a, const void *b)
 {
     const struct kap_task *x = (const struct kap_task *)a, *y = (const struct kap_task *)b;
@@ -125,6 +164,7 @@ static int timer_cmp(const void *a, const void *b)
     return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
+/* Callback of the heap: records the new index of a task. */
 static void on_heap_index_changed(void *item, size_t index)
 {
     ((struct kap_task *)item)->timer_index = index;
@@ -137,14 +177,15 @@ static void remove_from_timer_heap(struct kap_worker *w, struct kap_task *t)
     t->timer_index = SIZE_MAX;
 }
 
-/* The order of the heap must not change under it: a task leaves it before its timers change and comes back
- * after. */
+/* Puts the task into the worker's heap if it gets live input and has a timer. The heap's order depends on the task's
+ * earliest timer, so the task must be taken out and put back whenever that changes. */
 static void add_to_timer_heap(struct kap_worker *w, struct kap_task *t)
 {
     if (t->is_admitted && t->instance && kap_instance_next_timer(t->instance))
         kap_heap_push(&w->timers, t);
 }
 
+/* Callback of the instance: its earliest timer has changed, so the task is sorted into the heap again. */
 static void on_timers_changed(struct kap_instance *s, void *ctx)
 {
     struct kap_task *t = (struct kap_task *)ctx;
@@ -156,13 +197,15 @@ static void on_timers_changed(struct kap_instance *s, void *ctx)
     add_to_timer_heap(w, t);
 }
 
-/* Timers are set by the wall clock: one that is set back by days would hold them up for days. */
+/* Moves the timers of all tasks back after the clock was set back. Otherwise a clock that is set back by days would
+ * delay them for days. */
 static void set_timers_back(struct kap_worker *w, int64_t by_ns)
 {
     for (size_t i = 0; i < w->timers.n; i++)
         kap_instance_clock_set_back(((struct kap_task *)w->timers.items[i])->instance, by_ns);
 }
 
+/* Detects that the wall clock was set back, and adjusts the timers unless they follow a cluster's clock. */
 static void follow_clock(struct kap_worker *w)
 {
     const int64_t ahead_ns = kap_engine_wall_ahead(w->engine), back_ns = w->wall_ahead_ns - ahead_ns;
@@ -171,6 +214,8 @@ static void follow_clock(struct kap_worker *w)
         set_timers_back(w, back_ns);
 }
 
+/* Fires the task's timers that are due at `now_ns`. The task is out of the heap meanwhile, so the instance's callback
+ * is disabled. */
 static void fire_task_timers(struct kap_worker *w, struct kap_task *t, int64_t now_ns)
 {
     remove_from_timer_heap(w, t);
@@ -183,7 +228,8 @@ static void fire_task_timers(struct kap_worker *w, struct kap_task *t, int64_t n
         add_to_timer_heap(w, t);
 }
 
-/* Each timer fires with its own time. So its result depends only on the points before it, not on which ticks there are. */
+/* The timer fires with the time for which it was set, unless it is long overdue. So its result depends only on the
+ * points before it, and not on when ticks happen to arrive. */
 void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
 {
     const int64_t at_ns = kap_instance_next_timer(t->instance);
@@ -204,6 +250,8 @@ void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *a
         kap_worker_fire_timer(w, t, at->clock_ns);
 }
 
+/* Requests a tick from the cluster, unless a recent request is still pending. Returns the time at which to check
+ * again. */
 static int64_t request_tick_once(struct kap_worker *w, int64_t now_ns)
 {
     const int64_t mono_ns = kap_clock_mono(w->engine->clock);
@@ -214,7 +262,8 @@ static int64_t request_tick_once(struct kap_worker *w, int64_t now_ns)
     return now_ns + TICK_AGAIN_NS;
 }
 
-/* Returns when to call it again; 0: there is no timer. */
+/* Fires all timers that are due by the clock, or in a cluster requests a tick for them. Returns the time at which to
+ * call it again, or 0 if there is no timer. */
 static int64_t fire_timers(struct kap_worker *w)
 {
     if (kap_heap_peek(&w->timers))
@@ -230,7 +279,7 @@ static int64_t fire_timers(struct kap_worker *w)
     return 0;
 }
 
-/* ---- routes ---- */
+/* --- Routes --- */
 
 static void branch_unref(struct kap_branch *b)
 {
@@ -238,12 +287,13 @@ static void branch_unref(struct kap_branch *b)
         kap_free(b);
 }
 
+/* Releases the branches and groups of a route, and leaves it empty and stale. */
 static void drop_targets(struct kap_series_route *r)
 {
     const struct kap_target *targets = kap_route_targets(r);
     for (uint32_t i = 0; i < r->one.n; i++) {
         struct kap_branch *b = targets[i].branch;
-        if (!b->is_dead && targets[i].group) /* a dead one took its groups along */
+        if (!b->is_dead && targets[i].group) /* The groups of a dead branch were freed with its task. */
             kap_group_unref(b->instance->groups, targets[i].group);
         branch_unref(b);
     }
@@ -252,6 +302,7 @@ static void drop_targets(struct kap_series_route *r)
     *r = (struct kap_series_route){ 0 };
 }
 
+/* Orders targets by the start of their task and then by node, so that points are delivered in a fixed order. */
 static int target_cmp(const void *a, const void *b)
 {
     const struct kap_branch *x = ((const struct kap_target *)a)->branch, *y = ((const struct kap_target *)b)->branch;
@@ -261,6 +312,7 @@ static int target_cmp(const void *a, const void *b)
     return id_x < id_y ? -1 : id_x > id_y;
 }
 
+/* Returns true if the task reads that database and retention policy. */
 static bool reads_source(const struct kap_task *t, const struct kap_source *source)
 {
     for (size_t i = 0; i < t->ningress_dbs; i++)
@@ -269,6 +321,8 @@ static bool reads_source(const struct kap_task *t, const struct kap_source *sour
     return false;
 }
 
+/* Determines whether the branch takes all, some or none of the points of a series. If the series alone determines the
+ * group, sets `*group` to a new reference. */
 static enum kap_wanted match_series(struct kap_branch *b, const struct kap_series *s, struct kap_group **group)
 {
     const struct kap_source *source = s->family->source;
@@ -285,7 +339,8 @@ static enum kap_wanted match_series(struct kap_branch *b, const struct kap_serie
     return wanted;
 }
 
-/* A refused group is released. */
+/* Returns true if `g` is NULL or the task accepts the group. Otherwise releases the group, for which the task has no
+ * memory. */
 static bool admit_group(const struct kap_branch *b, struct kap_group *g)
 {
     if (!g || kap_node_admit_group(b->node, g))
@@ -294,10 +349,13 @@ static bool admit_group(const struct kap_branch *b, struct kap_group *g)
     return false;
 }
 
-/* The route stays stale if a task refuses its group, so that the next point asks again. */
+/* Builds the route of a series from the index. If a task refuses its group, the route stays stale, so that the next
+ * point tries again. */
 static void make_route(struct kap_worker *w, struct kap_series_route *r, const struct kap_series *s)
 {
-    struct kap_series_route former = *r; /* It keeps its groups known, and points that wait may refer to them. */
+    /* The old route is released last. Until then it keeps its groups alive, so they do not count as new, and queued
+     * points may refer to them. */
+    struct kap_series_route former = *r;
     *r = (struct kap_series_route){ 0 };
     bool is_refused = false;
     struct kap_branch **found;
@@ -336,6 +394,7 @@ void kap_worker_forget_series(struct kap_worker *w, uint32_t id)
         drop_targets(&w->routes[id]);
 }
 
+/* Returns the route of the point's series, and rebuilds it first if it is stale. */
 static struct kap_series_route *get_route(struct kap_worker *w, const struct kap_line_point *p)
 {
     if (p->series_id >= w->nroutes) {
@@ -347,19 +406,22 @@ static struct kap_series_route *get_route(struct kap_worker *w, const struct kap
     struct kap_series_route *r = &w->routes[p->series_id];
     if (r->one.version == w->version)
         return r;
-    if (p->series_id % SERIES_PER_MEMORY_CHECK ==
-        SERIES_PER_MEMORY_CHECK - 1) /* Series take memory without new groups too. */
+    /* Series take memory even if they create no groups. */
+    if (p->series_id % SERIES_PER_MEMORY_CHECK == SERIES_PER_MEMORY_CHECK - 1)
         kap_budget_measure_process(w->engine);
     make_route(w, r, p->series);
     return r;
 }
 
+/* Ends a task that has failed in the middle of a batch. The queued points are processed first, as they may refer to
+ * it. */
 static void end_task_in_batch(struct kap_worker *w, struct kap_task *t)
 {
     kap_by_task_run_all(w);
     kap_worker_end_failed_task(w, t);
 }
 
+/* Passes one point directly to a target's from() node or tap, without queueing it by task. */
 static void deliver_point(struct kap_worker *w, const struct kap_target *to, struct kap_point *p)
 {
     const struct kap_branch *b = to->branch;
@@ -378,7 +440,7 @@ static void deliver_point(struct kap_worker *w, const struct kap_target *to, str
         end_task_in_batch(w, b->task);
 }
 
-/* As the index would have it. */
+/* Returns true if the index would list the branch as a candidate for the series. */
 static bool is_candidate(const struct kap_branch *b, const struct kap_series *s)
 {
     if (b->key.name && b->key.name != s->family->name)
@@ -387,6 +449,7 @@ static bool is_candidate(const struct kap_branch *b, const struct kap_series *s)
     return !value || kap_str_eq(*value, b->key.tag_value);
 }
 
+/* Delivers point `i` of the batch to the branch if that takes it, without using a route. */
 static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct kap_line_batch *batch, size_t i)
 {
     struct kap_target to = { .branch = b };
@@ -405,7 +468,8 @@ static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct
     branch_unref(b);
 }
 
-/* The counters of the engine would be ahead of the task's timers. */
+/* Counts the points of the batch for a stats() node at the task's root. The engine's counters cannot serve for this:
+ * they include points that are still queued, and so would be ahead of the task's timers. */
 static void count_at_root(struct kap_task *t, const struct kap_line_batch *b)
 {
     if (b->n == 0 || !reads_source(t, b->points[0].series->family->source))
@@ -419,10 +483,12 @@ void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_
     if (t->has_root_stats)
         count_at_root(t, b);
     for (size_t i = 0; i < b->n; i++)
-        for (size_t k = 0; k < t->nbranches; k++) /* none are left once it has failed */
+        for (size_t k = 0; k < t->nbranches; k++) /* If the task fails, `nbranches` becomes 0. */
             feed_branch(w, t->branches[k], b, i); /* NOLINT(clang-analyzer-unix.Malloc): then there are none */
 }
 
+/* Queues point `i` of the worker's batch for the target's task. Taps, and all tasks with `one_by_one`, get it at
+ * once. */
 static inline void queue_point(struct kap_worker *w, const struct kap_target *to, size_t i)
 {
     const struct kap_branch *b = to->branch;
@@ -438,17 +504,18 @@ static inline void queue_point(struct kap_worker *w, const struct kap_target *to
     }
 }
 
+/* Returns true if the branch is a live from() node of the task whose points are being collected. */
 static inline bool is_of_current_task(const struct kap_by_task *q, const struct kap_branch *b)
 {
     return b->task == q->current_task && !b->is_dead && b->node;
 }
 
-/* The usual case: the points from the i-th on have one branch each, which is of the task of the latest one. Returns the index
- * after them. */
+/* The fast path for the usual case: queues the points from index `i` on, as long as each has a valid route with one
+ * target in the current task. Returns the index of the first point that it has not queued. */
 static size_t queue_for_current_task(struct kap_worker *w, const struct kap_line_batch *b, size_t i)
 {
     struct kap_by_task *q = &w->by_task;
-    const struct kap_line_point *const points = b->points; /* copies, to be kept in registers */
+    const struct kap_line_point *const points = b->points; /* Local copies, so that they stay in registers. */
     const struct kap_series_route *const routes = w->routes;
     const struct kap_branch *branch = routes[points[i].series_id].one.branch;
     const struct kap_graph_node *node = branch->node->gn;
@@ -465,9 +532,10 @@ static size_t queue_for_current_task(struct kap_worker *w, const struct kap_line
             branch = to->branch;
             node = branch->node->gn;
         }
-        __builtin_prefetch(points[i].series); /* The task reads both when it has enough points. */
+        __builtin_prefetch(points[i].series); /* The task will read the series and the group when it runs. */
         __builtin_prefetch(to->group);
-        __builtin_prefetch(&points[KAP_MIN(i + POINTS_AHEAD, b->n)]); /* Another processor has written them. */
+        /* Another processor has written the points, so they are not in this one's caches. */
+        __builtin_prefetch(&points[KAP_MIN(i + POINTS_AHEAD, b->n)]);
         kap_by_task_set_entry(next++, to, node, (uint32_t)i);
     }
     q->nlatest = (uint32_t)(next - q->latest);
@@ -513,8 +581,10 @@ void kap_worker_process_input(struct kap_worker *w, struct kap_msg *m)
     kap_input_wake_writers(e, w);
 }
 
-/* ---- tasks ---- */
+/* --- Tasks --- */
 
+/* The message that wakes the nodes of a task. It names the task by `seq` and by its ID of `n` bytes, because the task
+ * may be gone when the message runs. */
 struct wake {
     struct kap_msg msg;
     uint64_t seq;
@@ -534,7 +604,8 @@ static void run_wake(struct kap_worker *w, struct kap_msg *m)
         kap_worker_end_failed_task(w, t);
 }
 
-/* A node of the task is called from outside; the task may be gone when the worker comes to it. */
+/* Asks the task's worker to wake its nodes. Other threads call this, for example when a response for a node has
+ * arrived. */
 static void send_wake(void *ctx)
 {
     const struct kap_task *t = ctx;
@@ -562,7 +633,7 @@ void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
     for (size_t i = 0; i < t->nbranches; i++)
         kap_index_add(w->index, t->branches[i]);
     follow_clock(w);
-    /* Another thread has opened its nodes, and the clock may have been set since. */
+    /* Another thread has opened the nodes, and the wall clock may have been set back since then. */
     if (t->instance && t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS && !kap_engine_is_ordered(w->engine))
         kap_instance_clock_set_back(t->instance, t->wall_ahead_ns - w->wall_ahead_ns);
     t->is_admitted = true;
@@ -603,8 +674,9 @@ void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t)
     w->version++;
 }
 
-/* ---- the thread ---- */
+/* --- The thread --- */
 
+/* Marks the beginning or end of a message, so that the alert events of one message can be passed on together. */
 static void bundle_alerts(const struct kap_worker *w, bool open)
 {
     const struct kap_services *s = w->engine->services;
@@ -612,6 +684,7 @@ static void bundle_alerts(const struct kap_worker *w, bool open)
         s->alert_bundle(s->ctx, open);
 }
 
+/* Updates `is_idle`. When the worker becomes idle, the engine's pool of inputs is shrunk. */
 static void update_idle(struct kap_worker *w, bool has_messages)
 {
     if (w->is_idle && !has_messages)
@@ -633,6 +706,7 @@ struct kap_worker *kap_worker_self(void)
     return self;
 }
 
+/* The main loop of a worker thread. */
 static void *run_worker(void *arg)
 {
     struct kap_worker *w = self = (struct kap_worker *)arg;
@@ -641,13 +715,14 @@ static void *run_worker(void *arg)
     for (bool quit = false, had_input = false; !quit;) {
         const int64_t aging_in_ns = kap_worker_age_groups(w);
         const int64_t next_ns = fire_timers(w);
-        /* Points that arrive before a timer is due must not wait for it. */
+        /* Do not gather shortly before a timer is due, so that points that arrive before it are processed before it
+         * fires. */
         const bool should_gather = had_input && atomic_load(&w->ntasks) >= GATHER_TASKS &&
                                    (!next_ns || next_ns - kap_engine_now(w->engine) > 2 * GATHER_NS);
         struct kap_msg *m = take_messages(w, next_ns, aging_in_ns, should_gather, &quit);
         had_input = false;
         update_idle(w, m != NULL);
-        follow_clock(w); /* before a message sets the first timer */
+        follow_clock(w); /* This must happen before a message sets the first timer. */
         while (m) {
             struct kap_msg *next = m->next;
             had_input |= m->run == kap_worker_process_input;

@@ -1,3 +1,6 @@
+/* Implements fillAbsent() of the query nodes, which absent.h explains. Batches pass through unchanged, while the node
+ * records their series as group state. At the end of each response it emits a substitute batch for each series that was
+ * missing. */
 #include "stream/nodes/absent.h"
 
 #include "base/duration.h"
@@ -10,10 +13,12 @@
 #include "stream/runtime/snapshot.h"
 
 #define SNAPSHOT_VERSION 1
+/* A series that has been absent for this long is forgotten. */
 #define FORGET_NS (24 * KAP_HOUR)
+/* The most points in a substitute batch, which has one for each GROUP BY time() bucket. */
 enum { BUCKETS_MAX = 10000 };
 
-/* --- the option --- */
+/* --- Choosing the value of the option --- */
 
 enum kap_status kap_absent_set(void *absent, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                struct kap_error *err)
@@ -31,6 +36,7 @@ enum kap_status kap_absent_set(void *absent, struct kap_arena *arena, const stru
     return KAP_OK;
 }
 
+/* Returns true if the node has children, and all of them are count() nodes. */
 static bool is_counted_below(const struct kap_graph_node *node)
 {
     for (size_t i = 0; i < node->nchildren; i++)
@@ -39,7 +45,8 @@ static bool is_counted_below(const struct kap_graph_node *node)
     return node->nchildren > 0;
 }
 
-/* It waits for exactly these series. */
+/* Returns true if the task has a stats node, as deadman() adds. A deadman exists to detect absent series, so
+ * substitutes must not hide them by default. */
 static bool has_deadman(const struct kap_graph *g)
 {
     for (size_t i = 0; i < g->n; i++)
@@ -65,6 +72,7 @@ struct kap_absent kap_absent_default_for_counts(const struct kap_graph_node *nod
     return absent;
 }
 
+/* Returns the option that is in effect: that of the script, or else the default of the server's configuration. */
 static struct kap_absent get_effective_option(const struct kap_graph_node *node)
 {
     const struct kap_absent given = node->type == &kap_node_query ? ((const struct kap_query *)node->config)->absent
@@ -77,21 +85,30 @@ static struct kap_absent get_effective_option(const struct kap_graph_node *node)
                                                     : (struct kap_absent){ KAP_ABSENT_NONE };
 }
 
-/* --- series --- */
+/* --- Tracking the series --- */
 
+/* Node-wide state. */
 struct state {
     struct kap_absent absent;
-    const struct kap_query *query; /* NULL: Flux or PromQL */
+    /* The configuration of an InfluxQL query node, or NULL for Flux and PromQL. */
+    const struct kap_query *query;
+    /* The parsed text of `query`. Owned. */
     struct kap_influxql *influxql;
 };
 
+/* Group state: a series that a response has contained. */
 struct series {
+    /* The measurement. */
     const struct kap_sym *name;
-    struct kap_field *fields; /* all numeric ones that it has had; only their types count */
+    /* All numeric fields that the series has had. Only their keys and types are used. */
+    struct kap_field *fields;
     uint32_t nfields;
-    bool is_in_response;     /* by the present response */
-    bool is_absent;          /* from the latest one */
-    int64_t absent_since_ns; /* since then */
+    /* The response that is being processed contains the series. */
+    bool is_in_response;
+    /* The latest response lacked the series. */
+    bool is_absent;
+    /* The query time since which the series has been absent. */
+    int64_t absent_since_ns;
 };
 
 static enum kap_status open_query(struct kap_node *n, void *state, struct kap_error *err)
@@ -117,6 +134,7 @@ static void close_series(struct kap_node *n, void *state, void *gs, struct kap_g
     kap_free(s->fields);
 }
 
+/* Adds a numeric field to the series, or updates its type. Other fields are ignored. */
 static void note_field(struct kap_node *n, struct series *s, const struct kap_sym *key, enum kap_type type)
 {
     uint32_t i = 0;
@@ -147,9 +165,10 @@ static void on_batch_point(struct kap_node *n, void *state, void *gs, const stru
     kap_emit_batch_point(n, p);
 }
 
-/* --- the end of a response --- */
+/* --- Emitting substitutes at the end of a response --- */
 
-/* A query without tags has one series, which is known without having been returned. */
+/* Creates the state of the single series of an InfluxQL query that groups by no tags. Its name and fields follow from
+ * the text of the query, so it can be substituted even if no response has ever contained it. */
 static void add_only_series(struct kap_node *n, const struct state *s)
 {
     struct kap_str name;
@@ -166,12 +185,16 @@ static void add_only_series(struct kap_node *n, const struct state *s)
     kap_group_unref(kap_node_groups(n), g);
 }
 
-/* The times that InfluxDB would have given the rows and the batch. */
+/* The times that InfluxDB would have given the points and the batch of a series. */
 struct times {
+    /* The time of the first point, the distance between points, and the time of the batch. */
     int64_t first_ns, step_ns, batch_ns;
+    /* Number of points. */
     uint32_t n;
 };
 
+/* Computes the times for the query whose range ends at `stop_ns`. With GROUP BY time() there is a point for each
+ * bucket, and otherwise a single one. */
 static struct times compute_times(const struct state *s, int64_t stop_ns)
 {
     struct times t = { stop_ns, 0, stop_ns, 1 };
@@ -194,7 +217,8 @@ static struct times compute_times(const struct state *s, int64_t stop_ns)
     return t;
 }
 
-/* A field keeps its type, so that expressions that fit its real values fit this one. */
+/* Converts the fill value to the type of a field, so that expressions that work on its real values work on this one
+ * too. A float that is not a whole number stays a float. */
 static struct kap_value convert_value(struct kap_value v, enum kap_type type)
 {
     if (type == KAP_FLOAT && v.type == KAP_INT)
@@ -203,6 +227,7 @@ static struct kap_value convert_value(struct kap_value v, enum kap_type type)
     return type == KAP_INT && is_whole ? kap_value_i((int64_t)v.f) : v;
 }
 
+/* Emits the substitute batch of an absent series. */
 static void emit_substitute(struct kap_node *n, const struct state *s, const struct series *series, struct kap_group *g,
                             const struct times *t)
 {
@@ -227,6 +252,8 @@ static void emit_substitute(struct kap_node *n, const struct state *s, const str
     kap_emit_end(n, &b);
 }
 
+/* Handles the end of a successful response. Emits a substitute for each series that it lacked, and forgets series with
+ * tags that have been absent for FORGET_NS. */
 static void on_end_response(struct kap_node *n, void *state, int64_t stop_ns)
 {
     const struct state *s = state;
@@ -250,7 +277,7 @@ static void on_end_response(struct kap_node *n, void *state, int64_t stop_ns)
     }
 }
 
-/* --- snapshots --- */
+/* --- Snapshots --- */
 
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {

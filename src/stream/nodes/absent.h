@@ -1,22 +1,35 @@
-/* Series that a query has returned before, and that a successful response lacks: fillAbsent() of the query nodes.
- * Ownership: the node keeps the fields of each series. Threads: the shard's worker. */
+/* The fillAbsent() option of the three query nodes (InfluxQL, Flux and PromQL).
+ *
+ * A series is *absent* if an earlier response to the query had it and a later successful response lacks it. Normally
+ * nothing is emitted for such a series, so its alert would stay open for ever. With this option the node remembers each
+ * series and its numeric fields, and emits a substitute batch while the series is absent.
+ *
+ * Threads: the worker of the task instance. */
 #ifndef KAP_STREAM_NODES_ABSENT_H
 #define KAP_STREAM_NODES_ABSENT_H
 
 #include "stream/runtime/node.h"
 
+/* The value of the option: what is emitted for an absent series. */
 struct kap_absent {
     enum {
-        KAP_ABSENT_UNSET, /* the configuration decides */
+        /* The script has no fillAbsent(), so the server's configuration decides. */
+        KAP_ABSENT_UNSET,
+        /* Nothing is emitted. */
         KAP_ABSENT_NONE,
-        KAP_ABSENT_EMPTY, /* a batch without points */
+        /* A batch without points is emitted. */
+        KAP_ABSENT_EMPTY,
+        /* Points with `value` in each numeric field are emitted. */
         KAP_ABSENT_VALUE,
     } fill;
-    struct kap_value value; /* INT or FLOAT */
+    /* The integer or float for KAP_ABSENT_VALUE. */
+    struct kap_value value;
 };
 
+/* Parses the argument of fillAbsent() into `absent`, which is a struct kap_absent. */
 enum kap_status kap_absent_set(void *absent, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                struct kap_error *err);
+/* The entry for a node's table of properties. `type` is its configuration struct, with a member `absent`. */
 #define KAP_ABSENT_PROP(type) \
     { \
         .kind = KAP_PROP_CALL, .name = "fillAbsent", .signature = "(value string or number)", \
@@ -28,11 +41,15 @@ enum kap_status kap_absent_set(void *absent, struct kap_arena *arena, const stru
             "applies. A series is forgotten after a day." \
     }
 
-/* What [task] fill-absent-counts would do for a query node: it applies to queries that count for alerts. */
+/* Returns the value that the setting [task] fill-absent-counts would give to this query node. The setting applies to
+ * InfluxQL queries whose results are counts that only feed alerts. For other nodes the result is KAP_ABSENT_NONE. */
 struct kap_absent kap_absent_default_for_counts(const struct kap_graph_node *node);
 
-/* For kap_node_run.variant and .load of these nodes. The latter skips a state that was saved while the option was on. */
+/* Implements kap_node_run.variant of the query nodes. Returns the callbacks that track series if the option is on, and
+ * otherwise the node's own callbacks. */
 const struct kap_node_run *kap_absent_variant(const struct kap_graph_node *node);
+/* Implements kap_node_run.load of a query node without the option. Ignores state that was saved while the option was
+ * on. */
 enum kap_status kap_absent_skip_state(struct kap_node *n, void *state, void *gs, struct kap_group *g,
                                       struct kap_str data, struct kap_error *err);
 

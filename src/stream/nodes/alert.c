@@ -1,11 +1,15 @@
-/* alert: determines levels with lambdas, and creates events for points and batches.
+/* Defines the alert node for TICKscript: its properties, their defaults and their checks. The node determines a level
+ * for each point or batch with lambda expressions, and creates events. alert_impl.h lists the files that do this at run
+ * time.
  *
- * The new level is the highest one, not below the present level, whose expression is true. If there is none, and the
- * reset expression of the present level is false, the level does not change. Otherwise it is the highest lower level
- * whose expression is true. A level whose expression fails is skipped; a point for which all fail is OK, or ignored with keepLevelOnError(). The first message of a group gets its initial
- * state from the topic, by its event ID.
+ * The new level is chosen as follows:
+ * - It is the highest level, not below the present one, whose condition is true.
+ * - If there is none, and the reset expression of the present level is false, the level does not change.
+ * - Otherwise it is the highest lower level whose condition is true, or OK.
  *
- * All groups share the state of the expressions (sigma, count, spread), as in the reference. */
+ * A level whose condition fails is skipped. A point for which all conditions fail is OK, or is ignored with
+ * keepLevelOnError(). The first message of a group takes its initial state from the topic, by its event ID. All groups
+ * share the state of the expressions (sigma, count, spread), as in Kapacitor 1.5.7. */
 #include "alerts/notify/event_template.h"
 #include "base/duration.h"
 #include "base/error.h"
@@ -14,7 +18,8 @@
 #include "lang/pipeline/handler.h"
 
 #define DEFAULT_HISTORY 21
-#define ANNOTATION_UPDATE_NS (5 * KAP_MINUTE) /* between the events that only bring new annotations */
+/* Default for fromLabels(): the least time between events that only update annotations. */
+#define ANNOTATION_UPDATE_NS (5 * KAP_MINUTE)
 
 const char alert_default_message[] = "{{ .ID }} is {{ .Level }}", alert_default_details[] = "{{ json . }}";
 
@@ -89,6 +94,7 @@ static enum kap_status set_keep_level(void *config, struct kap_arena *arena, con
     return KAP_OK;
 }
 
+/* Handles fromLabels(), which implies stateChangesOnly(). */
 static enum kap_status set_from_labels(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                        struct kap_error *err)
 {
@@ -199,6 +205,7 @@ void kap_alert_set_filter(struct kap_graph_node *alert, const struct kap_expr *w
     ((struct config *)alert->config)->when = when;
 }
 
+/* Checks that an alert with fromLabels() follows a rule node, and sets no property that the labels replace. */
 static enum kap_status check_from_labels(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
@@ -213,6 +220,7 @@ static enum kap_status check_from_labels(const struct kap_graph_node *node, stru
     return KAP_OK;
 }
 
+/* Rejects a script with invalid options of the node or of its inline handlers. */
 static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     if (((const struct config *)node->config)->from_labels)
@@ -225,7 +233,8 @@ static enum kap_status check_config(const struct kap_graph_node *node, struct ka
     return KAP_OK;
 }
 
-/* Finds handlers of discontinued services, and names in templates that do not exist. */
+/* Finds mistakes that parse but would fail at run time: handlers of discontinued services, invalid handler options, and
+ * names in templates that do not exist. */
 static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;

@@ -1,6 +1,8 @@
-/* Emits data, with the tags and fields that the node adds. */
+/* Passes a point or batch that has raised an event to the children of the alert node. On the way it adds the tags and
+ * fields that the script requests with levelTag(), idField() and similar properties. alert_impl.h explains the node. */
 #include "stream/nodes/alert_impl.h"
 
+/* Returns a new reference to a tag set that has `tags` and the event's level and ID, as far as they are requested. */
 static const struct kap_tags *make_annotated_tags(struct state *s, const struct kap_tags *tags,
                                                   const struct kap_event *ev)
 {
@@ -13,6 +15,8 @@ static const struct kap_tags *make_annotated_tags(struct state *s, const struct 
     return kap_tag_buf_tags(&s->tags);
 }
 
+/* Returns a copy of the point with the requested fields of the event. Its fields are in `s->fields`, and are valid
+ * until the next call. */
 static struct kap_point annotate_fields(struct state *s, const struct kap_point *p, const struct kap_event *ev)
 {
     const struct config *c = s->cfg;
@@ -42,6 +46,7 @@ void alert_pass_point(struct kap_node *n, struct state *s, const struct kap_poin
     kap_tags_unref(q.tags);
 }
 
+/* Emits one point of the batch with the event's tags and fields, as a member of `group`. */
 static void pass_batch_point(struct kap_node *n, struct state *s, const struct kap_point *p, struct kap_group *group,
                              const struct kap_event *ev)
 {

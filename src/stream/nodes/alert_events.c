@@ -1,3 +1,5 @@
+/* Creates the events of the alert node and sends them to their topics. It also caches the rendered event ID of each
+ * group, since rendering the template for each event would be slow. alert_impl.h explains the node and its terms. */
 #include "stream/nodes/alert_impl.h"
 
 #include "base/log.h"
@@ -5,9 +7,9 @@
 #include "stream/runtime/services.h"
 #include "stream/runtime/plan.h"
 
-enum { ID_CACHE_MAX = 1024 }; /* maximum; a power of two */
+enum { ID_CACHE_MAX = 1024 }; /* The most slots in the cache of event IDs. It must be a power of two. */
 
-/* Enlarges the cache of IDs for this number of groups, up to its maximum. */
+/* Enlarges the cache of event IDs for this number of groups, up to ID_CACHE_MAX slots. */
 static void grow_id_cache(struct kap_node *n, struct state *s, uint32_t groups)
 {
     uint32_t want = KAP_MAX(s->id_cache_size, 1U);
@@ -25,7 +27,6 @@ static void grow_id_cache(struct kap_node *n, struct state *s, uint32_t groups)
     s->id_cache_size = want;
 }
 
-/* False: the template failed. *ret is borrowed until the next call. */
 bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret)
 {
     if (s->cfg->from_labels) {
@@ -43,7 +44,6 @@ bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_
     return kap_alert_render_id(n, &s->compiled->texts, &slot->id, sub, ret);
 }
 
-/* Whether the subject has an event ID. Messages without one are ignored. */
 bool alert_select_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                      int64_t time_ns)
 {
@@ -54,13 +54,13 @@ bool alert_select_id(struct kap_node *n, struct state *s, struct group *g, const
     if (!alert_event_id(n, s, sub, &id))
         return false;
     alert_switch_to_id(n, s, g, sub->group, id, time_ns);
-    g->subject_hash = g->is_restored ? 0 : subject; /* see alert_sync_with_topic() */
+    /* The state is not yet compared with the topic, so 0 makes the next message call alert_sync_with_topic() again. */
+    g->subject_hash = g->is_restored ? 0 : subject;
     return true;
 }
 
-/* --- events --- */
+/* --- Events --- */
 
-/* Creates the event of a point, or of the batch that has just ended (p NULL). */
 struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub,
                                    const struct kap_alert_verdict *v, struct kap_str id, const struct kap_point *p)
 {
@@ -69,11 +69,14 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
     ev->category = kap_sym_str(s->compiled->category);
     ev->rule = s->compiled->rule;
     ev->replica = s->compiled->replica;
-    /* A brought point has had an earlier entry on the other side of a partition, so this one does not show that its event is new. */
+    /* The flag says that all replicas raise the event at this entry of the replicated log. That is not true of a
+     * resubmitted point. It had an earlier entry on the other side of a partition, so the present entry does not prove
+     * that its event is new. */
     ev->is_of_entry = kap_pinned_time() != 0 && !kap_points_are_resubmitted() &&
                       !kap_plan(kap_node_graph(n))->is_timing_dependent;
     ev->batch_ns = p ? 0 : s->batch.begin.time_ns;
-    ev->after_ns = ev->reports_all_changes ? v->after_ns : 0; /* else the previous event may have another source */
+    /* Without `tells_changes`, the previous event may have come from another source, so its time is left out. */
+    ev->after_ns = ev->reports_all_changes ? v->after_ns : 0;
     ev->recoverable = !s->cfg->no_recoveries;
     ev->is_quiet = s->cfg->no_recoveries && v->level == KAP_LEVEL_OK;
     ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);
@@ -84,7 +87,8 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
     if (s->id_cache_size == 0)
         return ev;
     struct kap_alert_id *cached = &s->id_cache[sub->group->index & (s->id_cache_size - 1)].id;
-    if (id.p != cached->text) /* the ID of an earlier event of the group */
+    /* The ID is not the cached one but that of an earlier event of the group, so the cached source does not apply. */
+    if (id.p != cached->text)
         return ev;
     if (!cached->source[0])
         kap_event_hash_source(ev, cached->source);
@@ -92,7 +96,7 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
     return ev;
 }
 
-/* Writes the event to the task's log. */
+/* Writes the event to the task's log, at debug level. */
 static void log_event(const struct kap_node *n, const struct kap_event *ev)
 {
     if (!kap_log_enabled(KAP_LOG_DEBUG))
@@ -106,13 +110,14 @@ static void log_event(const struct kap_node *n, const struct kap_event *ev)
             kap_kv_n("event_message", ev->message), kap_kv_n("data", kap_buf_str(&data)));
 }
 
-/* Events that are not sent to handlers still change the state of their topics. */
 void alert_collect(struct kap_node *n, struct state *s, struct group *g, struct kap_event *ev)
 {
     const struct kap_services *sv = kap_node_services(n);
     if (g->kind == ALERTED) {
         alert_set_id(s, g->alerted, ev->id);
-        ev->reports_all_changes &= !g->alerted->was_ended; /* the previous event of this source has the same level */
+        /* The alert table has ended the alert, so the node's previous event for this source has the same level as this
+         * one. */
+        ev->reports_all_changes &= !g->alerted->was_ended;
         g->alerted->was_ended = false;
     }
     alert_shrink_if_recovered(n, s, g);

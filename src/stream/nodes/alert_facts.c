@@ -1,5 +1,6 @@
-/* Evaluates the condition of an event's level with the event's fields. That happens when a message is sent, so events need not
- * carry the result. */
+/* Builds the texts that explain an event in a notification (see alert_facts.h). It evaluates the condition of the
+ * event's level again with the event's fields. That happens when the notification is sent, so events need not carry the
+ * result. */
 #include "stream/nodes/alert_facts.h"
 
 #include "base/duration.h"
@@ -12,7 +13,8 @@
 #include "stream/nodes/stats.h"
 #include "stream/runtime/columns.h"
 
-/* An edit since the event may have changed the number of the node. */
+/* Returns the alert node with this name, or NULL. If the graph has only one alert node, the name is ignored, because an
+ * edit of the script since the event may have changed the number in it. */
 static const struct kap_graph_node *find_node(const struct kap_graph *g, struct kap_str name)
 {
     const struct kap_graph_node *last = NULL;
@@ -28,7 +30,7 @@ static const struct kap_graph_node *find_node(const struct kap_graph *g, struct 
     return alerts == 1 ? last : NULL;
 }
 
-/* Appends the fields that the condition reads: "status is down, code is 503". */
+/* Appends the event's fields that the condition reads, for example "status is down, code is 503". */
 static void write_fields(const struct kap_expr *condition, const struct kap_event *ev, struct kap_buf *out)
 {
     struct kap_columns read = { 0 };
@@ -49,7 +51,8 @@ static void write_fields(const struct kap_expr *condition, const struct kap_even
     kap_columns_done(&read);
 }
 
-/* 0: the node is not the alert of a deadman(), whose derivative has no line in the script. */
+/* Returns the interval of the deadman() that created this alert node, or 0 if it is an ordinary alert. A deadman is
+ * recognized by its derivative node, which has no line in the script. */
 static int64_t find_deadman_interval(const struct kap_graph_node *alert)
 {
     const struct kap_graph_node *rate = alert->parents[0];
@@ -58,7 +61,8 @@ static int64_t find_deadman_interval(const struct kap_graph_node *alert)
     return kap_stats_interval(rate->parents[0]);
 }
 
-/* The function, such as mean(), whose result reaches the alert under the function's own name; NULL: none. */
+/* Returns the function node, such as mean(), whose result reaches the alert in `field` under the function's own name.
+ * Returns NULL if there is none. */
 static const struct kap_reduce_config *find_function(const struct kap_graph_node *alert, struct kap_str field)
 {
     const struct kap_graph_node *n = alert->parents[0];
@@ -68,7 +72,8 @@ static const struct kap_reduce_config *find_function(const struct kap_graph_node
     return c && kap_str_eq(field, c->as) && kap_str_is(field, n->type->name) ? c : NULL;
 }
 
-/* Appends "used is ". Names that the user has not chosen, such as "mean" and "emitted", do not say what was measured. */
+/* Appends what the comparison measures, for example "used is ". Names that the user has not chosen do not say that, so
+ * "mean" becomes "mean of used", and a deadman's "emitted" becomes "the number of points in 5m". */
 static void write_subject(const struct kap_graph_node *alert, const struct kap_comparison *c, struct kap_buf *out)
 {
     const struct kap_str field = c->measured->kind == KAP_EXPR_REFERENCE ? c->measured->name : KAP_STR("");
@@ -85,6 +90,8 @@ static void write_subject(const struct kap_graph_node *alert, const struct kap_c
     kap_buf_adds(out, " is ");
 }
 
+/* Appends the measured value, for example "used is 97". If no comparison of numbers decides the condition, it appends
+ * the fields that the condition reads. */
 static void write_value(const struct kap_graph_node *alert, const struct kap_measure *m, const struct kap_event *ev,
                         struct kap_buf *out)
 {
@@ -96,7 +103,8 @@ static void write_value(const struct kap_graph_node *alert, const struct kap_mea
     kap_measure_write_number(m->comparison.value, m->comparison.limit, out);
 }
 
-/* Appends the conditions on fields that `e` requires together with its part `shown`. False: it has no such part. */
+/* Appends " and CONDITION" for each condition on fields that `e` requires together with its subexpression `shown`.
+ * Returns false if `shown` is not a part of `e`. */
 static bool write_other_conditions(const struct kap_expr *e, const struct kap_expr *shown, const struct kap_event *ev,
                                    struct kap_buf *out)
 {
@@ -115,6 +123,7 @@ static bool write_other_conditions(const struct kap_expr *e, const struct kap_ex
     return true;
 }
 
+/* Appends a condition in words, for example "used is more than 90 for 5m". */
 static void write_condition(const struct kap_graph_node *alert, const struct kap_measure *m, const struct kap_event *ev,
                             struct kap_buf *out)
 {
@@ -128,7 +137,8 @@ static void write_condition(const struct kap_graph_node *alert, const struct kap
     kap_measure_write_timer(m, out);
 }
 
-/* A recovery is described by the level that it ends. */
+/* Returns the level whose condition describes the event. For a recovery that is the level that has ended, or the next
+ * higher one that has a condition. */
 static enum kap_level choose_level(const struct config *c, const struct kap_event *ev)
 {
     if (ev->level != KAP_LEVEL_OK)

@@ -1,3 +1,6 @@
+/* Determines which fields an alert node reads, by analysing its expressions and templates. Windows above the node then
+ * need not store the others. The file also has the accessors of alert_fields.h; its other functions are declared in
+ * alert_impl.h. */
 #include "stream/nodes/alert_fields.h"
 
 #include "base/mem.h"
@@ -34,7 +37,8 @@ void alert_visit_expressions(const struct kap_graph_node *node, void (*fn)(void 
         fn(ctx, cfg->when);
 }
 
-/* The name in `.name` or ` "name"` at the beginning of the text; "": it begins with something else. */
+/* Returns the field name at the beginning of `text`, which is the part of a template after ".Fields". The name may be
+ * written as `.name` or as ` "name"`. Returns "" if the text begins with something else. */
 static struct kap_str parse_field_name(struct kap_str text)
 {
     size_t n = 1;
@@ -49,7 +53,7 @@ static struct kap_str parse_field_name(struct kap_str text)
     return n < text.n && text.p[0] == '"' && text.p[n] == '"' ? kap_strn(text.p + 1, n - 1) : KAP_STR("");
 }
 
-/* Any other use of .Fields than with a constant name may read all. */
+/* Adds the fields that a template reads. Any use of .Fields without a constant name may read all of them. */
 static void add_template_fields(struct kap_columns *c, struct kap_str text)
 {
     static const char word[] = ".Fields";
@@ -85,7 +89,8 @@ void alert_add_needed_columns(const struct kap_graph_node *node, struct kap_colu
     kap_columns_below(node, c);
 }
 
-/* A node without expressions may compute its results from any field. */
+/* Walks from the alert up to the sources, and collects the fields that the nodes on the way read. A node without
+ * expressions may compute its results from any field. */
 bool alert_reads_response(const struct kap_graph_node *alert)
 {
     KAP_AUTO_FREE bool *is_above = KAP_ARRAY(bool, alert->graph->n);

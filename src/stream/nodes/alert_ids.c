@@ -1,28 +1,34 @@
-/* Groups whose messages have several event IDs, for example if the ID contains a tag that is not in groupBy(). Each ID
- * has its own state. The group holds the state of its latest message, and the states of its other IDs are stored here.
- * States that have always been OK are not stored. Of recovered states only the latest ones are stored, as the topic may
- * not have their last event yet.
+/* Keeps the states of an alert node's groups whose messages have several event IDs, for example because the ID contains
+ * a tag that is not in groupBy(). alert_impl.h explains the node.
  *
- * In some scripts the ID contains the kind of the problem, as in .groupBy('host').id('{{ index .Tags "host" }} {{ index
- * .Tags "result" }}'). Such a problem is over when the group gets an OK message with another ID at a later data time,
- * and no message with its own ID. */
+ * Each ID has its own state. The group itself holds the *current* state, which is that of the ID of its latest message.
+ * The states of its *other* IDs are stored here, in a hash table and in one list for each group. States that have
+ * always been OK are not stored. Of the recovered states only the latest are stored, because the topic may not have
+ * their last event yet.
+ *
+ * In some scripts the ID contains the kind of failure:
+ *     .groupBy('host').id('{{ index .Tags "host" }} {{ index .Tags "result" }}')
+ * Such an ID never gets an OK message of its own. Its alert is *superseded*, and is ended, when the group gets an OK
+ * message with another ID at a later data time, and no message with this ID. */
 #include "stream/nodes/alert_impl.h"
 
 #include "base/mem.h"
 
+/* The most recovered states that a node stores. Beyond that the oldest is removed. */
 enum { RECOVERED_MAX = 1024 };
 
+/* The stored state of one of a group's other IDs, or the head of the group's list. */
 struct other_state {
     struct group state;
     const struct kap_group *group;
-    struct other_state *next, *prev;   /* of the group */
-    struct other_state *newer, *older; /* in the list of states that are OK */
-    bool is_in_recovered_list;         /* it is in that list */
-    struct alert_times *times;         /* in the head of the list only */
+    struct other_state *next, *prev;   /* Links in the list of the group. Only the head has no `prev`. */
+    struct other_state *newer, *older; /* Links in the node's list of recovered states. */
+    bool is_in_recovered_list;         /* The entry is in the list of recovered states. */
+    struct alert_times *times; /* Data times of the group's messages. Only the head of the list has them. Owned. */
 };
 
-/* Whether the ID may differ between points of a group. The names below have the same value for the whole group or
- * task. */
+/* The names in the list have the same value for a whole group or task. Any other dot in the template may begin a use of
+ * tags. */
 bool alert_id_has_tags(struct kap_str text)
 {
     static const char *const names[] = {
@@ -40,25 +46,27 @@ bool alert_id_has_tags(struct kap_str text)
     return false;
 }
 
+/* Returns the hash of the state's event ID: all of it if that is known, and otherwise the bits in ID_BITS. */
 static uint64_t get_id_hash(const struct group *g)
 {
     return g->kind == ALERTED && g->alerted->id ? g->alerted->id : g->id;
 }
 
-/* For states that are OK only some bits of the ID are stored. It does no harm if two IDs of a group have the same
- * bits. */
+/* Returns true if the state belongs to the event ID with this hash. States that are OK store only the lowest bits of
+ * the hash. It does no harm if two IDs of a group have the same bits. */
 static bool has_id_hash(const struct group *g, uint64_t id)
 {
     const uint64_t own = get_id_hash(g);
     return own == id || (own == g->id && (id & ID_BITS) == own);
 }
 
+/* Returns the hash under which the table stores the state of this group and event ID. */
 static uint64_t make_table_hash(const struct kap_group *kg, uint64_t id)
 {
     return (id & ID_BITS) * UINT64_C(0x9e3779b97f4a7c15) ^ (uintptr_t)kg >> 4;
 }
 
-/* The head of a group's list is stored under the ID 0. It has no state of its own. */
+/* Returns the head of the group's list, or NULL. The head is stored under the ID 0, and has no state of its own. */
 static struct other_state *find_head(const struct state *s, const struct kap_group *kg)
 {
     struct other_state *a;
@@ -68,6 +76,7 @@ static struct other_state *find_head(const struct state *s, const struct kap_gro
     return NULL;
 }
 
+/* Creates an entry with a copy of `state`, and adds it to the table but to no list. */
 static struct other_state *add_entry(struct kap_node *n, struct state *s, const struct kap_group *kg,
                                      const struct group *state)
 {
@@ -87,7 +96,7 @@ static void unlink_recovered(struct other_ids *all, struct other_state *a)
     all->nrecovered--;
 }
 
-/* Frees the entry; the caller takes over its state. */
+/* Unlinks and frees the entry. The caller takes over the memory that its state points to. */
 static void remove_entry(struct kap_node *n, struct state *s, struct other_state *a)
 {
     kap_table_remove(&s->other_ids.states, make_table_hash(a->group, get_id_hash(&a->state)), a);
@@ -101,6 +110,7 @@ static void remove_entry(struct kap_node *n, struct state *s, struct other_state
     kap_node_charge(n, -(int64_t)sizeof *a);
 }
 
+/* Appends the entry to the list of recovered states, and removes the oldest one if the list is too long. */
 static void link_recovered(struct kap_node *n, struct state *s, struct other_state *a)
 {
     struct other_ids *all = &s->other_ids;
@@ -138,7 +148,7 @@ void alert_ids_add(struct kap_node *n, struct state *s, struct group *g, const s
         link_recovered(n, s, a);
 }
 
-/* Whether the state equals a new one: all known levels are OK, and all events were sent. */
+/* Returns true if the state equals a new one: all known levels are OK, and all events were sent. */
 static bool is_as_new(const struct state *s, const struct group *g)
 {
     if (g->kind != ALERTED)
@@ -149,6 +159,7 @@ static bool is_as_new(const struct state *s, const struct group *g)
     return is_new;
 }
 
+/* Stores the group's current state among the others, or frees it if it equals a new one. */
 static void store_current_state(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg)
 {
     if (is_as_new(s, g))
@@ -166,7 +177,7 @@ static struct other_state *find_entry(const struct state *s, const struct kap_gr
     return NULL;
 }
 
-/* Stores the group's state and replaces it by that of another ID. */
+/* Stores the group's current state, and replaces it by the stored state of `id`, or by a new one. */
 static void swap_current_state(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                                uint64_t id)
 {
@@ -194,13 +205,14 @@ void alert_ids_note(const struct state *s, const struct kap_group *kg, int64_t t
     t->ok_ns[0] = time_ns;
 }
 
+/* Returns true if the state has an open alert whose latest message is older than the group's OK message at `ok_ns`. */
 static bool is_superseded(const struct group *g, int64_t ok_ns)
 {
     return g->kind == ALERTED && g->event_level != KAP_LEVEL_OK && g->alerted->id_text && g->alerted->seen_ns < ok_ns;
 }
 
 /* Without groupBy() the IDs belong to different objects, whose points have independent times, so nothing is ended. If
- * several messages have the same data time, further ones with the present time may follow, so an OK of that time is not
+ * several messages of the group share a data time, more with the present time may follow, so an OK of that time is not
  * used yet. */
 bool alert_ids_take_superseded(struct kap_node *n, struct state *s, const struct kap_group *kg, int64_t time_ns,
                                struct group *ret)
@@ -212,7 +224,7 @@ bool alert_ids_take_superseded(struct kap_node *n, struct state *s, const struct
     const int64_t ok_ns = t->ok_ns[t->are_shared && t->ok_ns[0] >= time_ns];
     if (ok_ns <= t->checked_ns)
         return false;
-    struct other_state *first = NULL; /* lowest ID first, so that all replicas use the same order */
+    struct other_state *first = NULL; /* The lowest ID is taken first, so that all replicas use the same order. */
     for (struct other_state *a = head->next; a; a = a->next)
         if (is_superseded(&a->state, ok_ns) && (!first || a->state.alerted->id < first->state.alerted->id))
             first = a;
@@ -229,7 +241,8 @@ void alert_switch_to_id(struct kap_node *n, struct state *s, struct group *g, co
                         struct kap_str id, int64_t time_ns)
 {
     const uint64_t hash = kap_str_hash(id);
-    const bool has_id = g->subject_hash || g->id; /* otherwise its state is used for the first ID */
+    /* A state without an ID, such as one from a snapshot in the plain format, is used for the first ID that arrives. */
+    const bool has_id = g->subject_hash || g->id;
     bool is_new = !g->subject_hash;
     if (has_id && !has_id_hash(g, hash)) {
         swap_current_state(n, s, g, kg, hash);

@@ -1,4 +1,7 @@
-/* fromLabels() of the alert node: the points of a rule become events that equal posted alerts. */
+/* Implements fromLabels() of the alert node, which follows a rule node (a Prometheus alerting rule, see rule.h). The
+ * rule's points become events with the ID, level and texts that the same alert would get if Prometheus had posted it to
+ * this server. The tags of a point are the labels, and most of its fields are the annotations. The functions are
+ * documented in alert_impl.h. */
 #include "stream/nodes/alert_impl.h"
 
 #include "alerts/state/labels.h"
@@ -11,7 +14,7 @@ enum kap_level alert_read_rule_point(struct state *s, const struct kap_point *p)
 {
     const struct kap_value *is_firing = kap_point_field(p, kap_sym_c(KAP_RULE_FIRING));
     const struct kap_value *updated = kap_point_field(p, kap_sym_c(KAP_RULE_UPDATED));
-    assert(is_firing && updated); /* The parent is a rule. */
+    assert(is_firing && updated); /* The parent is a rule node, which always sets both fields. */
     s->updated_ns = updated->i;
     return is_firing->b ? kap_labels_get_level(p->tags) : KAP_LEVEL_OK;
 }

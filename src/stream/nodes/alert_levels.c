@@ -1,3 +1,10 @@
+/* Keeps the level of each event ID of an alert node, and decides when an event is raised. alert.c gives the rules for
+ * choosing a level, and alert_impl.h explains the node and its terms.
+ *
+ * Much of this file keeps the node in agreement with the topic, which stores the latest event of each ID. The two
+ * differ when the task starts without state or from an old snapshot, when it replays points after a crash, when a
+ * replica on another member is ahead, and when a user ends an alert. The aim is that no event is lost and none is sent
+ * twice. */
 #include "stream/nodes/alert_impl.h"
 
 #include "base/mem.h"
@@ -5,22 +12,26 @@
 #include "stream/runtime/instance.h"
 #include "stream/runtime/services.h"
 
-/* Weights of changes in the history: from MIN_WEIGHT for the oldest to MAX_WEIGHT for the newest. */
+/* For flapping, changes in the history are weighted from MIN_WEIGHT for the oldest to MAX_WEIGHT for the newest. */
 #define MIN_WEIGHT 0.8
 #define MAX_WEIGHT 1.2
 
-enum { LATEST_SLOTS = 256 }; /* more than the events that groups with common IDs have in transit at a time */
+/* Size of the cache of sent events. It exceeds the number of events that groups with common IDs have in transit at a
+ * time. */
+enum { LATEST_SLOTS = 256 };
 
-/* --- levels --- */
+/* --- Evaluating the conditions --- */
 
+/* The evaluation of the conditions for one point. */
 struct evaluation {
     struct kap_node *node;
     const struct compiled *compiled;
     const struct kap_point *point;
-    bool has_result, has_failure; /* of any of its conditions */
+    bool has_result, has_failure; /* At least one expression has given a result; at least one has failed. */
 };
 
-/* False: it cannot be evaluated. */
+/* Evaluates one expression into *ret. If that fails, it reports a node error that names `what` and `level`, and returns
+ * false. */
 static bool evaluate_condition(struct evaluation *e, struct kap_lambda *l, struct kap_lambda_state *ls,
                                enum kap_level level, const char *what, bool *ret)
 {
@@ -35,7 +46,8 @@ static bool evaluate_condition(struct evaluation *e, struct kap_lambda *l, struc
     return false;
 }
 
-/* The highest level from `from` down to above `to` whose expression holds; OK: none. */
+/* Returns the highest level whose condition is true, searching from `from` down to the level above `to`. Returns OK if
+ * there is none. */
 static enum kap_level find_matching_level(struct evaluation *e, int from, int to)
 {
     const struct compiled *c = e->compiled;
@@ -48,6 +60,7 @@ static enum kap_level find_matching_level(struct evaluation *e, int from, int to
     return KAP_LEVEL_OK;
 }
 
+/* Returns the level that follows `current`. A lower level is possible only if the reset expression is not false. */
 static enum kap_level compute_next_level(struct evaluation *e, enum kap_level current)
 {
     const struct compiled *c = e->compiled;
@@ -70,8 +83,9 @@ bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_
     return e.has_result || !e.has_failure;
 }
 
-/* --- state of a group --- */
+/* --- The state of an event ID --- */
 
+/* Returns the weighted share of level changes in the history, which the flapping thresholds are compared with. */
 static double compute_change_share(const struct state *s, const struct alerted *a)
 {
     const size_t n = s->history_len;
@@ -86,6 +100,7 @@ static double compute_change_share(const struct state *s, const struct alerted *
     return changes / (double)(n - 1);
 }
 
+/* Appends a level to the history, and updates the flapping state. */
 static void add_level(const struct state *s, struct alerted *a, enum kap_level level)
 {
     const struct config *c = s->cfg;
@@ -98,7 +113,9 @@ static void add_level(const struct state *s, struct alerted *a, enum kap_level l
     }
 }
 
-/* Whether an event with an unchanged level has to be repeated. */
+/* Returns true if an event with an unchanged level has to be repeated, because the interval of stateChangesOnly() has
+ * passed or the latest event was dated far in the future. With fromLabels() the annotations must have changed as
+ * well. */
 static bool is_repeat_due(const struct kap_node *n, const struct state *s, const struct alerted *a, int64_t time_ns)
 {
     const struct config *c = s->cfg;
@@ -106,10 +123,12 @@ static bool is_repeat_due(const struct kap_node *n, const struct state *s, const
            (time_ns - a->last_ns >= c->repeat_interval_ns || kap_was_far_ahead(n, a->last_ns, time_ns));
 }
 
+/* Records that there is an event at this data time. If it is the first one of the alert, the alert begins then. */
 static void note_event_time(const struct state *s, struct alerted *a, int64_t time_ns)
 {
     a->last_ns = time_ns;
-    /* The first event of the alert may have been suppressed by flapping. */
+    /* The previous level alone does not show a first event, as flapping may have suppressed the event at which the
+     * level left OK. */
     if (!a->has_event || a->history[(a->newest + s->history_len - 1) % s->history_len] == KAP_LEVEL_OK ||
         time_ns < a->first_ns)
         a->first_ns = time_ns;
@@ -149,7 +168,6 @@ struct alerted *alert_ensure_alerted(struct kap_node *n, const struct state *s, 
     return g->alerted;
 }
 
-/* If the alert has ended and its end was sent, only the time is kept. */
 void alert_shrink_if_recovered(struct kap_node *n, const struct state *s, struct group *g)
 {
     if (g->kind != ALERTED || s->cfg->use_flapping || alert_current_level(g) != KAP_LEVEL_OK ||
@@ -196,6 +214,7 @@ void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_gro
     alert_state_close(n, s, gs);
 }
 
+/* Returns the nonzero key of an event ID and group in the cache of sent events. */
 static uint64_t make_event_key(struct kap_str id, struct kap_str group)
 {
     return (kap_str_hash(id) ^ kap_str_hash(group) << 1) | 1;
@@ -211,6 +230,7 @@ void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_eve
     s->latest[(key >> 32) % LATEST_SLOTS] = (struct latest_event){ key, ev->time_ns, ev->duration_ns, ev->level, true };
 }
 
+/* Returns the description by which the alert table finds the alert of this node, group and event ID. */
 static struct kap_alert_lookup make_lookup(struct kap_node *n, const struct state *s, const struct kap_group *kg,
                                            struct kap_str event_id)
 {
@@ -223,7 +243,7 @@ static struct kap_alert_lookup make_lookup(struct kap_node *n, const struct stat
                                       .rule = s->compiled->rule };
 }
 
-/* The state of an ID in its topic. OK: there is none. */
+/* Returns the topic's latest event of the ID. If there is none, the result has the level OK and the time INT64_MIN. */
 static struct latest_event find_topic_event(struct kap_node *n, const struct state *s, const struct kap_group *kg,
                                             struct kap_str event_id)
 {
@@ -235,7 +255,8 @@ static struct latest_event find_topic_event(struct kap_node *n, const struct sta
     return (struct latest_event){ 0, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.end_count, st.raised_ns };
 }
 
-/* The same, or after a later event that the topic does not have yet. */
+/* Returns the latest event of the ID: that of the topic, or a later one that this node has sent and the topic does not
+ * have yet. */
 static struct latest_event find_latest_event(struct kap_node *n, const struct state *s, const struct kap_group *kg,
                                              struct kap_str event_id)
 {
@@ -245,7 +266,8 @@ static struct latest_event find_latest_event(struct kap_node *n, const struct st
     return latest && latest->key == key && latest->time_ns >= stored.time_ns ? *latest : stored;
 }
 
-/* Another replica has raised it for the present entry of the log or the present query, or for a later one. */
+/* Returns true if another replica has raised the event for the present entry of the replicated log or the present
+ * query, or for a later one. */
 static bool is_raised_since(const struct kap_node *n, const struct latest_event *known)
 {
     return kap_node_has_replicas(n) && known->raised_ns >= kap_node_input_time(n);
@@ -265,14 +287,16 @@ bool alert_is_replaying(const struct kap_node *n)
     return n->instance->recovery != KAP_RECOVERY_NONE;
 }
 
-/* Requests are made again only while other members know which of them have a response. */
+/* Requests are made again only after the task has moved, while other members know which of them already have a
+ * response. */
 bool alert_lacks_response(const struct kap_node *n, const struct state *s)
 {
     return s->compiled->reads_response && n->instance->recovery != KAP_RECOVERY_MOVED;
 }
 
-/* The topic has only the latest event of an ID. It lacks the event that follows this one, and one with a later time. But a later
- * time shows nothing if a late point follows, as that point may have caused the topic's event. */
+/* Returns true if the event of a replayed message was certainly not sent. The topic has only its latest event, `known`.
+ * It lacks the event that directly follows that one, and any with a later time. But a later time proves nothing if a
+ * late point follows in the replay, as that point may have caused the topic's event. */
 static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *v, const struct latest_event *known)
 {
     const bool follows = v->after_ns == known->time_ns && v->previous == known->level;
@@ -281,15 +305,18 @@ static bool is_unsent(const struct kap_node *n, const struct kap_alert_verdict *
            (v->time_ns > known->time_ns && !n->instance->is_overtaken);
 }
 
+/* Whether the event of a replayed message was sent before: that is unknown, it was, or it was not. */
 enum replay_order { MAY_BE_SENT, WAS_SENT, IS_NEW };
 
-/* In a cluster an event has the time of its entry. That orders a replayed event and the topic's, whatever the times of their points
- * are. It does not below a node that waits, which may emit at another entry in a recovery. */
+/* Returns true if the node's events have the time of their entry in the replicated log. That time orders a replayed
+ * event and the topic's event, whatever the times of their points are. It cannot be used below a node that emits on a
+ * timer or response, because in a replay such a node may emit at another entry. */
 static bool has_entry_times(const struct kap_node *n)
 {
     return kap_node_has_replicas(n) && !kap_plan(kap_node_graph(n))->emits_async;
 }
 
+/* Compares the position of the replayed point with the entry at which the topic's event was raised. */
 static enum replay_order compare_entries(const struct kap_instance *instance, struct latest_event stored)
 {
     if (!stored.is_of_run || !stored.raised_ns)
@@ -308,26 +335,30 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
     if (has_entry_times(n)) {
         order = compare_entries(n->instance, find_topic_event(n, s, kg, ev->id));
         ev->sequence = (uint64_t)n->instance->replay.position_ns;
-        ev->is_of_entry = order == IS_NEW; /* The log would drop it, as the output IDs of a new replica are too low. */
+        /* Without this flag the replicated log would drop the event, as the output IDs of a new replica are too low. */
+        ev->is_of_entry = order == IS_NEW;
     }
     if (n->instance->recovery >= (are_stored ? KAP_RECOVERY_EARLIER : KAP_RECOVERY_RECENT))
         g->is_ahead_of_topic |= order == IS_NEW || (order == MAY_BE_SENT && is_unsent(n, v, &known));
     if (g->is_ahead_of_topic)
         return false;
-    /* An old event that the topic lacks was lost. The next live message makes up for it. */
+    /* An old event that the topic lacks was lost. Taking the topic's level lets the next live message make up for
+     * it. */
     if (v->time_ns > known.time_ns && !(g->is_restored && n->instance->is_overtaken))
         g->event_level = known.level & 3U;
     if (g->kind != ALERTED)
         return true;
     alert_set_id(s, g->alerted, ev->id);
     if (v->time_ns == known.time_ns && known.duration_ns > 0 && known.time_ns > INT64_MIN + known.duration_ns)
-        g->alerted->first_ns = known.time_ns - known.duration_ns; /* It may have begun before the log does. */
+        /* The alert may have begun before the oldest point of the input log. */
+        g->alerted->first_ns = known.time_ns - known.duration_ns;
     alert_shrink_if_recovered(n, s, g);
     return true;
 }
 
-/* The alert was open before the present message. A query has one batch for each group, and the event of a batch may have an
- * earlier time than the batch. */
+/* Returns true if the alert of the event `known` was already open before the present message. A query has one batch for
+ * each group, and the event of a batch may have an earlier time than the batch. So an event of the same query is tested
+ * by its duration. */
 static bool began_before(const struct kap_node *n, const struct state *s, const struct latest_event *known,
                          int64_t time_ns)
 {
@@ -336,17 +367,19 @@ static bool began_before(const struct kap_node *n, const struct state *s, const 
     return known->time_ns >= time_ns && (uint64_t)known->duration_ns > (uint64_t)known->time_ns - (uint64_t)time_ns;
 }
 
-/* Another replica is ahead, and this one will compute its event itself. With that level an earlier message would be a recovery,
- * and the history would count it twice. */
+/* Returns true if the topic's event is from a replica that is ahead, and this replica will compute the same event
+ * itself. Its level must then not be adopted: an earlier message would look like a recovery, and the history would
+ * count the level twice. */
 static bool is_other_replica_ahead(const struct kap_node *n, const struct state *s, const struct group *g,
                                    const struct latest_event *known, int64_t time_ns)
 {
-    /* The other replica has taken the beginning of this alert from the topic, as after the task was enabled, so this one cannot
-     * compute it. The event of a window may have the time of any point in it. */
+    /* The other replica has taken the beginning of this alert from the topic, as after the task was enabled, so this
+     * replica cannot compute it. The event of a window may have the time of any point in it. */
     const int64_t first_ns = s->batch.n ? KAP_MIN(time_ns, s->batch.points[0]->time_ns) : time_ns;
     if (!g->is_restored && began_before(n, s, known, first_ns))
         return false;
-    /* The other side of a partition has evaluated this window already. Its event may have the time of any point in it. */
+    /* The other side of a partition has evaluated this window already. Its event may have the time of any point in
+     * it. */
     const bool is_evaluated = kap_points_are_resubmitted() && s->batch.n &&
                               s->batch.points[0]->time_ns <= known->time_ns;
     if ((time_ns <= known->time_ns || is_evaluated) &&
@@ -355,14 +388,15 @@ static bool is_other_replica_ahead(const struct kap_node *n, const struct state 
     return known->is_of_run && is_raised_since(n, known) && !began_before(n, s, known, time_ns);
 }
 
-/* Receivers have another level than that of the restored state's latest event. */
+/* Returns true if the state is restored, and the topic has another level than the state's latest event. */
 static bool differs_from_topic(const struct group *g, const struct latest_event *known)
 {
     return g->is_restored && known->time_ns != INT64_MIN && known->level != g->event_level;
 }
 
-/* A snapshot has more data than the topic, unless the topic has a later event. That event may have the same time: the recovery
- * of a batch is dated at the beginning of the next one. */
+/* Returns true if the state has to adopt the topic's event. A new state adopts any open alert. A snapshot has more data
+ * than the topic, unless the topic has a later event. That event may have the same time, because the recovery of a
+ * batch is dated at the beginning of the next batch. */
 static bool is_behind_topic(const struct group *g, const struct latest_event *known)
 {
     const int64_t last_ns = g->kind == ALERTED ? g->alerted->last_ns : g->last_ns;
@@ -371,35 +405,37 @@ static bool is_behind_topic(const struct group *g, const struct latest_event *kn
     return known->time_ns > last_ns || (known->time_ns == last_ns && differs_from_topic(g, known));
 }
 
-/* The other side of a partition has raised the same alert at another time. The replica whose state this is has had points since,
- * and keeps its own times. With the topic's times both replicas would send reminders. */
+/* Returns true if the topic has the same alert as the state, which the other side of a partition raised at another
+ * time. The replica from which the state came has had points since, and keeps its own times. If this replica took the
+ * topic's times, both would send reminders. */
 static bool has_same_alert(const struct kap_node *n, const struct group *g, const struct latest_event *known)
 {
     return kap_node_continues_replica(n) && g->is_restored && g->kind == ALERTED && known->level == g->event_level &&
            g->alerted->seen_ns >= known->time_ns;
 }
 
+/* Returns the data time at which the alert of the event began, or INT64_MIN if it is unknown. */
 static int64_t get_alert_begin(const struct latest_event *known)
 {
     const bool has_duration = known->duration_ns >= 0 && known->time_ns > INT64_MIN + known->duration_ns;
     return has_duration ? known->time_ns - known->duration_ns : INT64_MIN;
 }
 
-/* Continues after the topic's event, for a group that is ALERTED. */
+/* Updates the state of an ID that is ALERTED as if the node had raised the event `known` itself. */
 static void adopt_event(const struct state *s, struct group *g, const struct latest_event *known)
 {
     struct alerted *a = g->alerted;
     a->seen_ns = known->time_ns;
     add_level(s, a, known->level);
     note_event_time(s, a, known->time_ns);
-    /* The alert goes on, and so does its duration. If that is 0, it has ended and begun again since the snapshot. */
+    /* The alert continues, and so does its duration. If that is 0, the alert has ended and begun again since the
+     * snapshot. */
     if (get_alert_begin(known) != INT64_MIN)
         a->first_ns = get_alert_begin(known);
     a->is_adopted = true;
     g->event_level = known->level & 3U;
 }
 
-/* The first message of an ID: its level is that of the topic. */
 bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct group *g, const struct kap_group *kg,
                            struct kap_str id, int64_t time_ns)
 {
@@ -411,7 +447,8 @@ bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct gro
     if (is_other_replica_ahead(n, s, g, &known, time_ns) || has_same_alert(n, g, &known))
         return true;
     if (!is_behind_topic(g, &known)) {
-        if (differs_from_topic(g, &known)) { /* The next event makes up for those that were lost. */
+        /* Events were lost. With the topic's level here, the next message raises an event that makes up for them. */
+        if (differs_from_topic(g, &known)) {
             (void)alert_ensure_alerted(n, s, g);
             g->event_level = known.level & 3U;
         }
@@ -441,8 +478,8 @@ bool alert_stays_silent(const struct kap_node *n, const struct state *s, const s
            !is_repeat_due(n, s, a, time_ns) && !kap_node_is_recovering(n);
 }
 
-/* An event has to be sent if the level differs from that of the latest event. This may not be the level of the previous
- * point, as there are no events during flapping. */
+/* The level is compared with that of the latest event, and not of the previous point. They may differ, as there are no
+ * events during flapping. */
 bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, struct kap_alert_verdict *v,
                         bool is_batch)
 {
@@ -454,7 +491,8 @@ bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, st
     const bool is_changed = v->level != g->event_level, is_ok = v->level == KAP_LEVEL_OK;
     if (!is_changed && (is_ok || (s->changes_only && !is_repeat_due(n, s, a, v->time_ns))))
         return false;
-    if (s->cfg->use_flapping && a->is_flapping && !(is_batch && is_ok)) /* the end of a batch's alert is always sent */
+    /* Flapping suppresses the event, except for the recovery of a batch, which is always sent. */
+    if (s->cfg->use_flapping && a->is_flapping && !(is_batch && is_ok))
         return false;
     v->after_ns = a->has_event && !a->is_adopted ? a->last_ns : 0;
     a->is_adopted = false;
@@ -464,7 +502,7 @@ bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, st
     return true;
 }
 
-/* --- ends that the node does not raise --- */
+/* --- Alerts that end without an event of the node --- */
 
 void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                             int64_t time_ns)
@@ -478,8 +516,9 @@ void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g
     const struct latest_event known = alert_event_id(n, s, sub, &id) ? find_latest_event(n, s, sub->group, id)
                                                                      : (struct latest_event){ .time_ns = INT64_MIN };
     const bool is_among_ends = (uint16_t)(known.end_count - a->seen_ends - 1) < ends - a->seen_ends;
-    /* Another replica has followed the end first, and has opened the alert again. If it is ahead, a later message looks again.
-     * A later beginning alone does not show this, as the other side of a partition may have missed the first points. */
+    /* Another replica has followed the end first, and has opened the alert again. If that replica is ahead, a later
+     * message checks again. A later beginning alone does not show this case, as the other side of a partition may have
+     * missed the first points. */
     const bool is_reopened = is_among_ends && kap_node_has_replicas(n) && known.level != KAP_LEVEL_OK &&
                              get_alert_begin(&known) > a->first_ns;
     if (is_reopened && known.time_ns > time_ns)
@@ -494,6 +533,7 @@ void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g
     a->was_ended = true;
 }
 
+/* Raises the time in `ctx` to that of the state's latest event, if its alert is open. */
 static void note_open(void *ctx, const struct group *state)
 {
     int64_t *last_ns = ctx;
@@ -501,7 +541,7 @@ static void note_open(void *ctx, const struct group *state)
         *last_ns = KAP_MAX(*last_ns, state->alerted->last_ns);
 }
 
-/* The time of the latest event among the group's open alerts; INT64_MIN: none is open. */
+/* Returns the time of the latest event among the group's open alerts, or INT64_MIN if none is open. */
 static int64_t find_last_open(struct state *s, struct group *g, struct kap_group *kg)
 {
     int64_t last_ns = INT64_MIN;
@@ -515,13 +555,12 @@ bool alert_has_open(void *state, void *gs, struct kap_group *kg)
     return find_last_open(state, gs, kg) != INT64_MIN;
 }
 
-/* No message of the group will end its alerts. */
 bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in)
 {
     struct state *s = state;
     const struct kap_services *sv = kap_node_services(n);
     const int64_t last_ns = gs ? find_last_open(s, gs, kg) : INT64_MIN;
-    if (sv->alert_end_group && !s->cfg->from_labels) { /* A rule ends its alerts by points. */
+    if (sv->alert_end_group && !s->cfg->from_labels) { /* A rule node ends its alerts itself, by emitting points. */
         if (!s->compiled)
             alert_compile(n, s);
         const struct kap_alert_lookup who = make_lookup(n, s, kg, KAP_STR(""));

@@ -1,3 +1,7 @@
+/* Opens and closes the alert node, which alert_impl.h explains.
+ *
+ * Expressions and templates are compiled when the task starts, to find errors, and are then freed. They are compiled
+ * again when the first data arrive. This saves memory, as there may be thousands of tasks without data. */
 #include "stream/nodes/alert_impl.h"
 
 #include "alerts/state/rule.h"
@@ -5,10 +9,10 @@
 #include "base/mem.h"
 #include "stream/runtime/services.h"
 
+/* The upper limit of the property history(). */
 #define MAX_HISTORY 100000
 
-/* Expressions and templates are compiled when the task starts, to find errors, and freed. They are compiled again when
- * the first data arrive. This saves memory, as there may be thousands of tasks without data. */
+/* Allocates `s->compiled`, and compiles the templates of the ID, the message and the details. */
 
 static enum kap_status open_texts(struct state *s, struct kap_error *err)
 {
@@ -20,6 +24,7 @@ static enum kap_status open_texts(struct state *s, struct kap_error *err)
     return kap_alert_texts_open(&s->compiled->texts, c->id, c->message, c->details, err);
 }
 
+/* Compiles the conditions and reset expressions. A reset expression is ignored if its level has no condition. */
 static enum kap_status open_expressions(struct state *s, struct kap_error *err)
 {
     static const char *const names[] = { "", "info", "warn", "crit" };
@@ -41,6 +46,8 @@ static enum kap_status open_expressions(struct state *s, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Opens the node's anonymous topic, "SCOPE:TASK:NODE", if it needs one. It does if it has inline handlers, or handlers
+ * that the server's configuration adds to all alerts. */
 static enum kap_status open_topic(struct kap_node *n, struct state *s, struct kap_error *err)
 {
     const struct kap_graph_node *gn = kap_node_graph(n);
@@ -48,8 +55,8 @@ static enum kap_status open_topic(struct kap_node *n, struct state *s, struct ka
     bool changes_only = false;
     const size_t globals = sv->alert_globals ? sv->alert_globals(sv->ctx, gn, &changes_only) : 0;
     s->changes_only = s->cfg->state_changes_only || changes_only;
-    if (gn->nhandlers + globals == 0 &&
-        (s->cfg->ninhibits == 0 || s->cfg->topic.n)) /* only alerts in a topic inhibit */
+    /* Only alerts in a topic can inhibit others, so inhibit() without a named topic needs the anonymous one too. */
+    if (gn->nhandlers + globals == 0 && (s->cfg->ninhibits == 0 || s->cfg->topic.n))
         return KAP_OK;
     const struct kap_str scope = sv->scope.n ? sv->scope : KAP_STR("main");
     s->anonymous_topic = kap_asprintf("%.*s:%.*s:%s", KAP_STR_ARG(scope), KAP_STR_ARG(kap_node_task(n)),
@@ -90,14 +97,14 @@ void alert_close(struct kap_node *n, void *state)
     kap_free(s->latest);
     alert_ids_done(s);
     kap_map_free(s->count_warmup.seen);
-    kap_free(s->id_cache); /* the groups have freed their IDs */
+    kap_free(s->id_cache); /* The groups were closed before, and have freed the IDs in the cache. */
     kap_field_buf_done(&s->fields);
     kap_tag_buf_done(&s->tags);
     kap_buf_done(&s->labels_id);
     kap_free(s->anonymous_topic);
 }
 
-/* The order is that in which the reference reports errors. */
+/* Does the steps of opening that can fail, in the order in which Kapacitor 1.5.7 reports errors. */
 static enum kap_status open_parts(struct kap_node *n, struct state *s, struct kap_error *err)
 {
     const struct config *c = s->cfg;
@@ -109,9 +116,10 @@ static enum kap_status open_parts(struct kap_node *n, struct state *s, struct ka
     return KAP_OK;
 }
 
+/* Begins to sample the node's input for GET /explain. */
 static void open_samples(struct kap_node *n, struct state *s)
 {
-    if (!kap_node_services(n)->is_fast_forward) /* replays need no samples for GET /explain */
+    if (!kap_node_services(n)->is_fast_forward) /* Replays of recordings need no samples. */
         kap_eval_samples_open(&s->samples, s->compiled->levels, kap_node_task(n), kap_node_graph(n));
     kap_node_record_causes(n, kap_eval_samples_needs_causes(&s->samples));
 }
@@ -126,7 +134,8 @@ enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *er
     s->table_ends = kap_node_services(n)->alert_end_count;
     s->annotates_tags = c->level_tag.n || c->id_tag.n;
     s->annotates_fields = c->level_field.n || c->id_field.n || c->duration_field.n || c->message_field.n;
-    s->sequence = (uint64_t)kap_node_now(n); /* increases across restarts as well */
+    /* Starting from the clock makes the numbers increase across restarts as well. */
+    s->sequence = (uint64_t)kap_node_now(n);
     s->samples.from_ns = INT64_MAX;
     const enum kap_status status = open_parts(n, s, err);
     if (status != KAP_OK) {
@@ -138,6 +147,7 @@ enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *er
     return KAP_OK;
 }
 
+/* Returns the interned description of this node that its events carry to the alert table. */
 static const struct kap_sym *intern_rule(struct kap_node *n, const struct config *c)
 {
     KAP_AUTO_BUF struct kap_buf inhibits = { 0 };
@@ -156,7 +166,8 @@ void alert_compile(struct kap_node *n, struct state *s)
     const struct config *c = s->cfg;
     struct kap_error err;
     struct kap_str id;
-    if (open_texts(s, &err) != KAP_OK || open_expressions(s, &err) != KAP_OK) { /* it has succeeded before */
+    /* This is not expected to fail, as it has succeeded in alert_open(). */
+    if (open_texts(s, &err) != KAP_OK || open_expressions(s, &err) != KAP_OK) {
         kap_node_fail(n, "%s", err.msg);
         return;
     }

@@ -1,3 +1,5 @@
+/* Builds the outline of a task's alerts: a summary of their topics, tags and event IDs (see alert_outline.h). It walks
+ * from each alert node up to its source, and examines the properties of the nodes on the way. */
 #include "stream/nodes/alert_outline.h"
 
 #include "base/mem.h"
@@ -21,13 +23,14 @@ struct kap_strings kap_graph_node_get_texts(const struct kap_graph_node *node, c
     return p->kind == KAP_PROP_STRING ? (struct kap_strings){ member, text->n > 0 } : *(struct kap_strings *)member;
 }
 
-/* Of several parents only the first is followed. */
+/* Returns the node from which `node` gets its data, or NULL at the root. That is the first parent, or the node that a
+ * stats node counts. */
 static const struct kap_graph_node *find_input(const struct kap_graph_node *node)
 {
     return node->nparents ? node->parents[0] : kap_stats_source(node);
 }
 
-/* NULL: the node passes its groups on. */
+/* Returns the grouping that the node sets, or NULL if it passes the groups of its input on. */
 static const struct kap_group_by *find_grouping(const struct kap_graph_node *node)
 {
     if (node->type == &kap_node_from)
@@ -37,7 +40,7 @@ static const struct kap_group_by *find_grouping(const struct kap_graph_node *nod
     return node->type == &kap_node_group_by ? node->config : NULL;
 }
 
-/* --- tags --- */
+/* --- The tags of events --- */
 
 static bool emits_only_group_tags(const struct kap_graph_node *node)
 {
@@ -52,6 +55,8 @@ static bool emits_only_group_tags(const struct kap_graph_node *node)
     return false;
 }
 
+/* Returns true if the node's output may have tags that the script does not show, so that the nodes above it prove
+ * nothing. */
 static bool may_add_any_tag(const struct kap_graph_node *node)
 {
     return node->type->accepts_any_option || strcmp(node->type->kind, "udf") == 0 || node->type == &kap_node_alert ||
@@ -74,7 +79,8 @@ static bool has_name(struct kap_strings names, struct kap_str name)
     return false;
 }
 
-/* Fields count too, as a match reads a field where there is no tag of that name. */
+/* Adds the names that the node creates to `a->kept`. Fields count too, because a handler's match condition reads a
+ * field if there is no tag of that name. */
 static void add_new_names(struct kap_alert_outline *a, const struct kap_graph_node *node, struct kap_arena *arena)
 {
     const struct kap_strings results = kap_graph_node_get_texts(node, "as");
@@ -85,6 +91,7 @@ static void add_new_names(struct kap_alert_outline *a, const struct kap_graph_no
             add_names(&a->kept, &c->args[0].value.s, 1, arena);
 }
 
+/* Adds names to `a->deleted`, except those that a node further down creates again. */
 static void add_deleted(struct kap_alert_outline *a, struct kap_strings names, struct kap_arena *arena)
 {
     for (size_t i = 0; i < names.n; i++)
@@ -92,7 +99,9 @@ static void add_deleted(struct kap_alert_outline *a, struct kap_strings names, s
             add_names(&a->deleted, &names.v[i], 1, arena);
 }
 
-/* Walks from the alert to its source. The event of a batch has only the tags of its group. */
+/* Determines which tags the alert's events can have, by walking up to the source. `is_reduced` says that only the tags
+ * of the group reach the alert from here, as below mean() or for the event of a batch. The next grouping above then
+ * decides on the tags. */
 static void find_tags(struct kap_alert_outline *a, const struct kap_graph_node *alert, struct kap_arena *arena)
 {
     bool is_reduced = alert->parents[0]->edge == KAP_EDGE_BATCH;
@@ -120,7 +129,7 @@ bool kap_alert_drops_tag(const struct kap_alert_outline *a, struct kap_str tag)
     return has_name(a->deleted, tag) || (a->has_only_kept && !has_name(a->kept, tag));
 }
 
-/* --- event IDs --- */
+/* --- Event IDs --- */
 
 /* Appends the template in a form in which {{ index .Tags "host" }} and {{.Tags.host}} are equal. */
 static void normalise_template(struct kap_str text, struct kap_buf *out)
@@ -138,6 +147,7 @@ static void normalise_template(struct kap_str text, struct kap_buf *out)
     }
 }
 
+/* Appends the measurement of an InfluxQL query to `source`, and its text from WHERE on to `filter`. */
 static void describe_query(const struct kap_query *q, struct kap_buf *source, struct kap_buf *filter)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -152,7 +162,8 @@ static void describe_query(const struct kap_query *q, struct kap_buf *source, st
     kap_buf_adds(filter, where ? where : "");
 }
 
-/* Only a condition with a text or a regular expression can be about tags. */
+/* Appends to the buffer `ctx` those operands of an AND expression that may select series. Only a condition with a
+ * string or a regular expression can be about tags. */
 static void add_condition(void *ctx, const struct kap_expr *e)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -166,7 +177,8 @@ static void add_condition(void *ctx, const struct kap_expr *e)
         kap_buf_add(ctx, kap_buf_str(&text));
 }
 
-/* Appends what the node says about the name of the data, and about the series that are selected. */
+/* Appends to `source` what the node says about the measurement, and to `filter` the conditions by which it selects
+ * series. */
 static void describe_node(const struct kap_graph_node *node, struct kap_str task, struct kap_buf *source,
                           struct kap_buf *filter)
 {
@@ -182,10 +194,12 @@ static void describe_node(const struct kap_graph_node *node, struct kap_str task
     else if (node->type == &kap_node_stats)
         kap_buf_adds(source, "stats");
     else if (node->nparents > 1 || node->type == &kap_node_query_flux || node->type == &kap_node_query_prom)
-        kap_buf_addf(source, "%.*s:%s", KAP_STR_ARG(task), node->name); /* An unknown name equals no other. */
+        /* The measurement is unknown, so it gets a name that equals no other. */
+        kap_buf_addf(source, "%.*s:%s", KAP_STR_ARG(task), node->name);
 }
 
-/* The order of the tags does not matter. The tags of * depend on the measurement. */
+/* Returns a hash of the tags of a grouping, in which their order does not matter. The tags that * stands for depend on
+ * the measurement, so `source`, its hash, is included then. */
 static uint64_t hash_grouping(const struct kap_group_by *by, uint64_t source)
 {
     uint64_t hash = by && (by->has_star || by->by_name) ? ~source * 3 : 0;
@@ -194,6 +208,8 @@ static uint64_t hash_grouping(const struct kap_group_by *by, uint64_t source)
     return hash;
 }
 
+/* Computes the three hashes of the outline. `id_hash` includes the measurement, the grouping and the task only if the
+ * template uses them. */
 static void compute_hashes(struct kap_alert_outline *a, const struct kap_graph_node *alert, struct kap_str task)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 }, source = { 0 }, filter = { 0 };
@@ -213,7 +229,8 @@ static void compute_hashes(struct kap_alert_outline *a, const struct kap_graph_n
     a->filter_hash = filter.n && (group || strstr(text, ".Tags")) ? kap_str_hash(kap_buf_str(&filter)) : 0;
 }
 
-/* Rules that select different series of one measurement, such as the hosts of two teams, may have one template. */
+/* Alerts that select different series of one measurement, such as the hosts of two teams, may have the same template
+ * without sharing IDs. */
 bool kap_alerts_share_ids(const struct kap_alert_outline *a, const struct kap_alert_outline *b)
 {
     const bool divide_series = a->source_hash == b->source_hash && a->filter_hash && b->filter_hash &&

@@ -1,4 +1,6 @@
-/* Processes points and batches. */
+/* Processes the points and batches of the alert node, and holds its table of callbacks. For each message it selects the
+ * state of the event ID, evaluates the level, and decides whether an event is due. If so, it sends the event and passes
+ * the message to the children. alert_impl.h explains the node and its terms. */
 #include "stream/nodes/alert_impl.h"
 
 #include "base/prefetch.h"
@@ -13,7 +15,7 @@ static const char *const counters[] = { "alerts_triggered",
                                         "crits_triggered",
                                         NULL };
 
-/* Stores a sample for GET /explain. */
+/* Stores the point and its level as a sample for GET /explain. */
 static void take_sample(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level level)
 {
     struct kap_str id = KAP_STR("");
@@ -23,6 +25,7 @@ static void take_sample(struct kap_node *n, struct state *s, const struct kap_po
     kap_node_record_causes(n, kap_eval_samples_needs_causes(&s->samples));
 }
 
+/* Returns true if the point fulfils the extra conditions of a deadman(), or if there are none. */
 static bool passes_when_condition(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     bool ret;
@@ -35,20 +38,23 @@ static bool passes_when_condition(struct kap_node *n, struct state *s, const str
     return false;
 }
 
-/* Telegraf writes the fields of one point in several lines, which have the same time. */
+/* Returns true if the point has the time of the previous point of an ALERTED ID. Telegraf writes the fields of one
+ * point in several lines with the same time, and a line without the fields of the conditions must not end the alert. */
 static bool continues_previous(const struct group *g, const struct kap_point *p)
 {
     return g->kind == ALERTED && g->alerted->seen_ns == p->time_ns;
 }
 
-/* A replica of the previous run has sent an event for this message or a later one. Or the message is replayed without the
- * response that its level may depend on. */
+/* Returns true if the message must be ignored while the task recovers. Either a replica of the previous run has sent an
+ * event for this message or a later one, or the message is replayed without the response that its level may depend
+ * on. */
 static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
 {
     return kap_node_is_recovering(n) &&
            (alert_is_replaying(n) ? alert_lacks_response(n, s) : alert_is_recorded(n, s, sub, time_ns));
 }
 
+/* Sends the event to the topics, unless its message is replayed and the event is not to be sent again. */
 static void send_event(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                        const struct kap_alert_verdict *v, struct kap_event *ev)
 {
@@ -56,6 +62,7 @@ static void send_event(struct kap_node *n, struct state *s, struct group *g, con
         alert_collect(n, s, g, ev);
 }
 
+/* Returns true if the verdict must be ignored because a window above the node is not full yet. */
 static bool is_warming_up(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
                           const struct kap_alert_verdict *v, int64_t end_ns)
 {
@@ -63,8 +70,9 @@ static bool is_warming_up(struct kap_node *n, struct state *s, const struct grou
            (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns));
 }
 
-/* The other side of a partition has judged this point or window, and the alert table has kept the later event of this side.
- * Another event would arrive after that one, and would hide the next change to its level. */
+/* Returns true for a resubmitted message that is older than the latest event. After a partition, the losing side
+ * submits its points again. That side has already evaluated them, and the alert table has kept the later event of this
+ * side. Another event would arrive after that one, and would hide the next change to its level. */
 static bool is_outdated(const struct group *g, int64_t time_ns)
 {
     if (g->kind == ALWAYS_OK || !kap_points_are_resubmitted())
@@ -72,6 +80,7 @@ static bool is_outdated(const struct group *g, int64_t time_ns)
     return g->kind == RECOVERED ? time_ns < g->last_ns : g->alerted->has_event && time_ns < g->alerted->last_ns;
 }
 
+/* Determines the level of a point. If an event is due, it sends the event and passes the point on. */
 static void evaluate_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                            const struct kap_point *p)
 {
@@ -101,8 +110,8 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
     kap_event_unref(ev);
 }
 
-/* Ends problems whose event ID the group no longer has: see alert_ids.c. The events have the data of the present
- * point. */
+/* Ends the alerts of the group's other event IDs that an OK message has superseded (see alert_ids.c). Their recoveries
+ * have the data of the present point. */
 static void end_superseded_alerts(struct kap_node *n, struct state *s, struct group *g,
                                   const struct kap_alert_subject *sub, const struct kap_point *p)
 {
@@ -124,7 +133,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     struct state *s = state;
     struct group *g = gs;
     const struct kap_alert_subject sub = { p->name, p->group, p->tags, p->fields, p->nfields };
-    kap_prefetch_for_write(p->tags); /* an event will reference the tags, which other CPUs have read since */
+    /* An event will take a reference to the tags, whose cache line other CPUs have read in the meantime. */
+    kap_prefetch_for_write(p->tags);
     if (__builtin_expect(!s->compiled, 0))
         alert_compile(n, s);
     if (is_skipped(n, s, &sub, p->time_ns) || !passes_when_condition(n, s, p))
@@ -138,7 +148,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         end_superseded_alerts(n, s, g, &sub, p);
 }
 
-/* Whether the point raises no event if its level is that of its group, has an event ID, and is not needed as a sample. */
+/* Returns true if a row qualifies for the fast path: it has the group's current event ID, is not needed as a sample,
+ * and raises no event if its level is unchanged. */
 static bool is_routine(const struct kap_node *n, const struct state *s, const struct group *g,
                        const struct kap_row_points *p, uint8_t at)
 {
@@ -146,7 +157,8 @@ static bool is_routine(const struct kap_node *n, const struct state *s, const st
            (g->kind != ALERTED || alert_stays_silent(n, s, g, p->time_ns[at]));
 }
 
-/* Sets the highest level whose condition holds, by the place of the row. Returns the number of rows that were evaluated. */
+/* Stores the highest level whose condition is true in `ret`, at the position of each row. Returns the number of leading
+ * rows that were evaluated, which is 0 if a condition is stateful. */
 static uint32_t evaluate_rows(struct kap_node *n, const struct compiled *c, struct kap_rows r, uint8_t *ret)
 {
     for (int l = KAP_LEVEL_INFO; l < LEVELS && r.n; l++) {
@@ -162,7 +174,8 @@ static uint32_t evaluate_rows(struct kap_node *n, const struct compiled *c, stru
     return r.n;
 }
 
-/* Processes the leading rows that raise no event, and returns their number. */
+/* The fast path for several points at once. Processes the leading rows that raise no event, and returns their
+ * number. */
 static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     const struct state *s = state;
@@ -198,8 +211,8 @@ static void on_batch_point(struct kap_node *n, void *state, void *gs, const stru
     kap_batch_add(&((struct state *)state)->batch, p);
 }
 
-/* The level of the batch, and the point whose data the event gets. NULL: all points are ignored. If some are, all() cannot
- * be true of a higher level than the present one. */
+/* Stores the level of the batch in *level, and returns the point whose data the event gets. Returns NULL if all points
+ * are ignored because of errors. If only some are, all() cannot give a higher level than the present one. */
 static const struct kap_point *find_batch_level(struct kap_node *n, struct state *s, const struct group *g,
                                                 enum kap_level *level)
 {
@@ -219,6 +232,7 @@ static const struct kap_point *find_batch_level(struct kap_node *n, struct state
     return chosen;
 }
 
+/* Determines the level of `s->batch`. If an event is due, it sends the event and passes the batch on. */
 static void evaluate_batch(struct kap_node *n, struct state *s, struct group *g)
 {
     const struct kap_batch_begin *b = &s->batch.begin;
@@ -268,7 +282,7 @@ static bool explain_level(struct kap_node *n, const void *state, const struct ka
     return s->compiled && kap_eval_samples_explain(&s->samples, q, values, j);
 }
 
-/* Functions such as sigma() in the conditions see the points of the past. */
+/* Feeds a backfilled point to the stateful functions in the conditions, such as sigma(), without raising an event. */
 static void learn_from_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
@@ -283,7 +297,8 @@ static void learn_from_point(struct kap_node *n, void *state, void *gs, const st
     }
 }
 
-/* The topic has the level and the duration of an alert, but not the levels that decide on flapping. */
+/* Reports that the node has a history that cannot be rebuilt, if it detects flapping. The topic has the level and the
+ * duration of an alert, but not the earlier levels that decide on flapping. */
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     ret->has_history = ((const struct config *)node->config)->use_flapping;

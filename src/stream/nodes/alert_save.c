@@ -1,4 +1,6 @@
-/* Snapshots: the states of event IDs, and that of the expressions. */
+/* Saves and loads the snapshots of the alert node, which alert_impl.h explains. The data of a group have the state of
+ * its current event ID, followed by the states of any other IDs. The node-wide data have the warm-up of windows above
+ * the node, and the states of stateful expressions. */
 #include "stream/nodes/alert_impl.h"
 
 #include "base/mem.h"
@@ -7,10 +9,12 @@
 #include "stream/runtime/snapshot.h"
 
 #define SNAPSHOT_VERSION 2
-/* The format that members with earlier releases read. It is used for a group that always has the same event ID, and
- * whose latest event has the present level, and for the node as a whole unless it waits for windows. */
+/* The older format, which members with earlier releases can read. It is used for a group that always has the same event
+ * ID and whose latest event has the present level. It is also used for the node-wide data unless they include a
+ * warm-up. */
 #define PLAIN_VERSION 1
 
+/* Writes the state of one event ID. A state that is not ALERTED is written as an equivalent one that is. */
 static void save_state(struct kap_snap *w, const struct state *s, const struct group *g)
 {
     KAP_AUTO_FREE struct alerted *temporary = g->kind == ALERTED ? NULL : alert_new_alerted(s, g);
@@ -27,12 +31,15 @@ static void save_state(struct kap_snap *w, const struct state *s, const struct g
     kap_snap_bytes(w, kap_str(a->id_text ? a->id_text : ""));
     kap_snap_i64(w, a->seen_ns);
     kap_snap_byte(w, g->event_level);
-    kap_snap_byte(w, g->event_level); /* the level of the latest event that a topic has got */
+    /* The format has a second level: that of the latest event that a topic has received. */
+    kap_snap_byte(w, g->event_level);
 }
 
+/* The context of count_other() and save_other(). */
 struct save_context {
     struct kap_snap *w;
     const struct state *s;
+    /* Number of the group's other event IDs. */
     uint64_t n;
 };
 
@@ -47,6 +54,7 @@ static void save_other(void *ctx, const struct group *state)
     save_state(to->w, to->s, state);
 }
 
+/* Writes the states of all event IDs of a group. A group that has always been OK writes nothing. */
 static void save_group(const struct state *s, const struct group *g, const struct kap_group *kg, struct kap_buf *out)
 {
     if (g->kind == ALWAYS_OK && !g->has_other_ids)
@@ -70,7 +78,7 @@ static void save_group(const struct state *s, const struct group *g, const struc
         kap_snap_i64(&w, times[i]);
 }
 
-/* Reads into an empty state. */
+/* Reads what save_state() wrote into an empty state. */
 static enum kap_status load_state(struct kap_node *n, const struct state *s, struct group *g, struct kap_snap *r,
                                   struct kap_error *err)
 {
@@ -97,13 +105,15 @@ static enum kap_status load_state(struct kap_node *n, const struct state *s, str
         a->id_text = id.n ? kap_strndup(id.p, id.n) : NULL;
         a->seen_ns = kap_snap_get_i64(r);
         g->id = a->id & ID_BITS;
-        (void)kap_snap_get_byte(r); /* it differs from the next one if release 0.2.0 has inhibited the event */
+        /* The first level is not used. It differs from the second if release 0.2.0 has inhibited the event. */
+        (void)kap_snap_get_byte(r);
         g->event_level = kap_snap_get_byte(r) & 3U;
     }
     alert_shrink_if_recovered(n, s, g);
     return KAP_OK;
 }
 
+/* Reads the states of the group's other event IDs, and the data times of its messages. */
 static enum kap_status load_others(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                                    struct kap_snap *r, struct kap_error *err)
 {
@@ -145,7 +155,7 @@ void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, 
         save_group(s, gs, g, out);
     for (int l = KAP_LEVEL_INFO; l < LEVELS && s->compiled; l++)
         has_lambda_state = has_lambda_state || s->compiled->level_states[l] || s->compiled->reset_states[l];
-    /* A new task without data needs no checkpoint, as it begins to wait again at its next start. */
+    /* The warm-up of a new task without data needs no checkpoint, as it begins again at the next start. */
     const bool has_warmup = s->period_warmup.span_ns &&
                             (s->period_warmup.is_saved || kap_counter_get(&n->instance->activity_count) > 0);
     if (g || !(has_lambda_state || has_warmup))

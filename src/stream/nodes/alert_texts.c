@@ -1,3 +1,6 @@
+/* Renders the templates of an alert node and creates its events (see alert_texts.h). A template gets a struct of named
+ * values such as .Name and .Level, as in Kapacitor 1.5.7. Each of the three templates has the names of the one before
+ * it, and some more. */
 #include "stream/nodes/alert_texts.h"
 
 #include "alerts/state/details.h"
@@ -7,9 +10,12 @@
 #include "stream/runtime/services.h"
 #include "stream/runtime/util.h"
 
+/* Size of the hash table `equal_counts`. */
 enum { EQUAL_COUNT_SLOTS = 256 };
 
-struct kap_alert_equal_count { /* number of events with one (event ID, time, level) */
+/* A slot that counts the events with one combination of event ID, time and level. */
+struct kap_alert_equal_count {
+    /* Hash of the combination. */
     uint64_t key;
     uint32_t n;
 };
@@ -22,7 +28,7 @@ enum kap_status kap_alert_texts_open(struct kap_alert_texts *t, struct kap_str i
     KAP_TRY(kap_template_new("message", message, KAP_TEMPLATE_TEXT, &t->message, err));
     t->has_link = kap_template_has_link(message) || kap_template_has_link(details);
     t->has_default_details = kap_str_is(details, KAP_DEFAULT_DETAILS);
-    if (t->has_default_details) /* whole details are generated without a template */
+    if (t->has_default_details) /* The default details are generated without a template. */
         return KAP_OK;
     return kap_template_new("details", details, KAP_TEMPLATE_HTML | KAP_TEMPLATE_JSON, &t->details, err);
 }
@@ -47,15 +53,13 @@ void kap_alert_id_forget(struct kap_node *n, struct kap_alert_id *cache)
     *cache = (struct kap_alert_id){ 0 };
 }
 
-/* --- templates --- */
+/* --- Templates --- */
 
-/* The names in the three templates: those of the ID, and the additional ones of the message and the details. */
-enum {
-    ID_NAMES = 5,
-    MESSAGE_NAMES = ID_NAMES + 6,
-    DETAILS_NAMES = MESSAGE_NAMES + 1
-}; /* the link is added only if it is used */
+/* The number of names that the templates of the ID, the message and the details can use. .Link is counted, but is added
+ * only if a template uses it. */
+enum { ID_NAMES = 5, MESSAGE_NAMES = ID_NAMES + 6, DETAILS_NAMES = MESSAGE_NAMES + 1 };
 
+/* Writes the names of the ID template with their values to `v`, and returns their number. */
 static size_t put_id_names(struct kap_arena *a, const struct kap_services *sv, struct kap_str task, struct kap_str name,
                            struct kap_str group, const struct kap_tags *tags, struct kap_tpair *v)
 {
@@ -73,12 +77,14 @@ static size_t put_id_names(struct kap_arena *a, const struct kap_services *sv, s
     return ID_NAMES;
 }
 
+/* Calls put_id_names() with the values of a message. */
 static size_t put_subject_names(struct kap_node *n, const struct kap_alert_subject *sub, struct kap_tpair *v)
 {
     return put_id_names(kap_node_scratch(n), kap_node_services(n), kap_node_task(n), kap_sym_str(sub->name),
                         kap_group_id(sub->group), sub->tags, v);
 }
 
+/* Writes the further names of the message template to `v`, except for .Link. */
 static void put_message_names(struct kap_str id, struct kap_tvalue fields, enum kap_level level, int64_t time_ns,
                               int64_t duration_ns, struct kap_tpair *v)
 {
@@ -89,7 +95,8 @@ static void put_message_names(struct kap_str id, struct kap_tvalue fields, enum 
     v[4] = (struct kap_tpair){ KAP_STR("Duration"), kap_t_duration(duration_ns) };
 }
 
-/* Renders the template with a generic event, once for each level, as templates may depend on it. */
+/* Returns an error if the template uses a name that is not among the first `nnames`. It renders a dummy event once for
+ * each level, as templates may branch on the level. */
 static enum kap_status check_template_names(const char *name, struct kap_str text, unsigned flags, size_t nnames,
                                             struct kap_error *err)
 {
@@ -97,7 +104,7 @@ static enum kap_status check_template_names(const char *name, struct kap_str tex
     struct kap_template *t;
     struct kap_error found = { 0 };
     if (kap_template_new(name, text, flags, &t, &found) != KAP_OK)
-        return KAP_OK; /* this error is reported elsewhere */
+        return KAP_OK; /* A syntax error is reported when the node is opened. */
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
     enum kap_status st = KAP_OK;
     for (int l = KAP_LEVEL_OK; l <= KAP_LEVEL_CRITICAL && st == KAP_OK; l++) {
@@ -124,7 +131,8 @@ enum kap_status kap_alert_texts_precheck(struct kap_str id, struct kap_str messa
     return check_template_names("details", details, KAP_TEMPLATE_HTML | KAP_TEMPLATE_JSON, DETAILS_NAMES, err);
 }
 
-/* *ret is valid until the next template is rendered. */
+/* Renders a template into *ret, which is valid until the next template is rendered. On failure it reports a node error
+ * and returns false. */
 static bool render(struct kap_node *n, struct kap_alert_texts *t, const struct kap_template *which,
                    const struct kap_tstruct *data, const struct kap_group *g, struct kap_str *ret)
 {
@@ -140,8 +148,8 @@ static bool render(struct kap_node *n, struct kap_alert_texts *t, const struct k
     return true;
 }
 
-/* The ID depends only on the node, the group, the name and the tags, so it is cached. An empty one is replaced by the default,
- * because a pager cannot close an incident without a key. */
+/* The ID depends only on the node, the group, the name and the tags, so it can be cached. An empty ID is replaced by
+ * the default, because a pager cannot close an incident without a key. */
 bool kap_alert_render_id(struct kap_node *n, struct kap_alert_texts *t, struct kap_alert_id *cache,
                          const struct kap_alert_subject *sub, struct kap_str *ret)
 {
@@ -167,7 +175,8 @@ bool kap_alert_render_id(struct kap_node *n, struct kap_alert_texts *t, struct k
     return true;
 }
 
-/* Most messages use only these names, so the other data of templates need not be created. */
+/* Renders the message on a fast path, and returns false if the template needs more than these five names. Most messages
+ * need no more, so the other data of templates need not be created. */
 static bool render_simple_message(struct kap_alert_texts *t, struct kap_event *ev)
 {
     const struct kap_tpair fields[] = { { KAP_STR("ID"), kap_t_str(ev->id) },
@@ -182,7 +191,8 @@ static bool render_simple_message(struct kap_alert_texts *t, struct kap_event *e
     return true;
 }
 
-/* If a template fails, the event is created without that text. */
+/* Renders the message and, unless they are the default, the details. If a template fails, the message becomes "ID is
+ * LEVEL", or the details stay empty. */
 static void render_texts(struct kap_node *n, struct kap_alert_texts *t, const struct kap_alert_subject *sub,
                          const struct kap_alert_verdict *v, struct kap_event *ev)
 {
@@ -211,7 +221,7 @@ static void render_texts(struct kap_node *n, struct kap_alert_texts *t, const st
                                                                             : KAP_STR("");
 }
 
-/* The details are generated when they are read. */
+/* Gives the event what is needed to generate the default details later, when they are read. */
 static void defer_details(const struct kap_alert_texts *t, struct kap_event *ev)
 {
     ev->has_default_details = true;
@@ -231,8 +241,8 @@ static void intern_common_names(struct kap_node *n, struct kap_alert_texts *t)
     t->server_id = kap_sym(sv->server_id);
 }
 
-/* The number of earlier events with the same ID, time and level, so that each event has a unique key. There are few
- * slots; if a count was lost, src/protocol/replicated_log finds a free number. */
+/* Returns the number of earlier events with the same ID, time and level, which makes the key of each event unique. The
+ * table is small. If a count was overwritten, the replicated log (src/protocol/replicated_log) finds a free number. */
 static uint32_t count_equal_events(struct kap_node *n, struct kap_alert_texts *t, const struct kap_event *ev)
 {
     uint64_t key = t->id_hash ^ ((uint64_t)ev->time_ns * UINT64_C(0x9e3779b97f4a7c15));
@@ -247,6 +257,7 @@ static uint32_t count_equal_events(struct kap_node *n, struct kap_alert_texts *t
     return slot->n++;
 }
 
+/* Copies the name, group, tags and fields of the message into the event. */
 static void copy_subject(struct kap_event *ev, const struct kap_alert_subject *sub)
 {
     ev->name = kap_sym_str(sub->name);
@@ -279,7 +290,8 @@ struct kap_event *kap_alert_new_event(struct kap_node *n, struct kap_alert_texts
     ev->previous = v->previous;
     ev->duration_ns = v->duration_ns;
     ev->nth = count_equal_events(n, t, ev);
-    /* Another replica, or the next process after a crash, may get the same input. */
+    /* Another replica, or the next process after a crash, may get the same input, and must give its event the same
+     * sequence number. */
     const bool may_recur = kap_node_has_replicas(n) || kap_node_is_in_query(n);
     ev->sequence = may_recur ? (uint64_t)kap_node_input_time(n) : t->sequence++;
     copy_subject(ev, sub);

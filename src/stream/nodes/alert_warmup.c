@@ -1,4 +1,15 @@
-/* What the alert node cannot know yet, because nodes above it have begun without state. */
+/* The *warm-up* of the alert node. When nodes above it have begun without state, their first results are incomplete,
+ * and could end or raise alerts by mistake. This file recognizes such results, so that alert_run.c ignores them.
+ *
+ * A stateDuration or stateCount node that begins without state, or from an old checkpoint, counts from the first point
+ * that it sees, although its condition may have been true for long. Its field is then only a lower bound. An open alert
+ * must not recover because of such a value, and be raised again when the count has caught up. So the alert node ignores
+ * a point whose level would be as high as before with a higher value. This ends with the first point whose level is
+ * certain: the condition is false, or the count has reached the threshold.
+ *
+ * A window that begins without state emits its first results from a part of its period. They must not lower the level
+ * of an alert that is older than the window's points. After a change of the script they must not raise a level either,
+ * as the change would be the only cause. A new task does raise alerts for them, as in Kapacitor 1.5.7. */
 #include "stream/nodes/alert_impl.h"
 
 #include "base/duration.h"
@@ -8,17 +19,14 @@
 #include "stream/nodes/state_tracking.h"
 #include "stream/runtime/lookback.h"
 
-/* --- counts and durations ---
- * A stateDuration or stateCount node that begins without state, or from an old checkpoint, counts from the first point
- * that it sees, although its condition may have been true for long. Its field is then only a lower bound. An open alert
- * must not recover because of such a value, and be raised again when the count has caught up. So the alert node
- * ignores a point whose level would be as high as before with a higher value. This ends with the first point that
- * has a certain level: the condition is false, or the count has reached the threshold. */
+/* --- Counts and durations --- */
 
+/* A count or duration that exceeds any realistic threshold. */
 #define VERY_LONG (INT64_C(1) << 40)
 
-/* Whether the run of true conditions may be longer than the value says. A duration that reaches back to the latest
- * message of the alert is certain: the node has kept its state. */
+/* Returns true if the condition of a stateDuration or stateCount node may have been true for longer than its value `v`
+ * says. A duration that reaches back to the alert's latest message, at `seen_ns`, is certain, because that node has
+ * evidently kept its state. */
 static bool is_lower_bound(const struct kap_tracking_config *c, const struct kap_value *v, int64_t time_ns,
                            int64_t seen_ns)
 {
@@ -28,7 +36,8 @@ static bool is_lower_bound(const struct kap_tracking_config *c, const struct kap
            v->f * (double)c->unit_ns * (1 + 1e-9) < (double)time_ns - (double)seen_ns;
 }
 
-/* Raises the lower bounds in `fields` to `high`. False: there is none. */
+/* Copies the fields of the point to `fields`, with `high` in place of each value that is only a lower bound. Returns
+ * false if there is no such value. */
 static bool raise_bounds(const struct kap_node *n, const struct kap_point *p, int64_t seen_ns, int64_t high,
                          struct kap_field_buf *fields)
 {
@@ -50,7 +59,8 @@ static bool raise_bounds(const struct kap_node *n, const struct kap_point *p, in
     return any;
 }
 
-/* An expression with a state, such as sigma(), must not see a point twice. */
+/* Returns true if any expression has a state, as with sigma(). Such an expression must not be evaluated twice for a
+ * point. */
 static bool has_states(const struct compiled *c)
 {
     bool any = false;
@@ -65,7 +75,8 @@ bool alert_is_level_uncertain(struct kap_node *n, struct state *s, const struct 
     const enum kap_level current = alert_current_level(g);
     if (level >= current || has_states(s->compiled))
         return false;
-    /* A periodic condition such as "state_count" % 2 == 0 may hold for one high value by chance, but not for the next one too. */
+    /* Two values are tried, because a periodic condition such as "state_count" % 2 == 0 may be true for one of them by
+     * chance. */
     for (int64_t high = VERY_LONG; high <= VERY_LONG + 1; high++) {
         if (!raise_bounds(n, p, g->alerted->seen_ns, high, &s->fields))
             return false;
@@ -76,12 +87,10 @@ bool alert_is_level_uncertain(struct kap_node *n, struct state *s, const struct 
     return true;
 }
 
-/* --- windows ---
- * A window that begins without state emits its first results from a part of its period. They must not lower the level of
- * an alert that is older than the window's points. After a change of the script they must not raise one either, as the
- * change would be the only cause. A new task does raise alerts for them, as in Kapacitor. */
+/* --- Windows --- */
 
-/* A node in between may drop results, so the results of a window by count are not counted for longer than this. */
+/* The longest warm-up for windows that hold a number of points. A node in between may drop results, so counting alone
+ * might never end it. */
 #define COUNT_WARMUP_MAX_NS KAP_HOUR
 
 void alert_begin_warmup(struct kap_node *n, void *state, const struct kap_lost_past *lost)
@@ -107,7 +116,9 @@ bool alert_lacks_points(struct kap_node *n, struct state *s, const struct group 
     struct period_warmup *p = &s->period_warmup;
     p->since_ns = KAP_MIN(p->since_ns, KAP_MIN(v->time_ns, end_ns));
     const uint64_t spans = ((uint64_t)end_ns - (uint64_t)p->since_ns) / (uint64_t)p->span_ns;
-    if (spans > 1) /* Until then a group whose data had paused may still emit an earlier window. */
+    /* The warm-up is kept for a second span, in which a group whose data had paused may still emit an earlier
+     * window. */
+    if (spans > 1)
         *p = (struct period_warmup){ 0 };
     const enum kap_level current = alert_current_level(g);
     if (spans > 0 || v->level == current)
@@ -128,8 +139,9 @@ bool alert_lacks_count(struct kap_node *n, struct state *s, const struct group *
     const uintptr_t noted = (uintptr_t)kap_map_get(c->seen, kap_group_id(kg)), seen = noted / 2 + 1;
     const enum kap_level current = alert_current_level(g);
     const bool was_open = noted ? noted % 2 : current != KAP_LEVEL_OK;
-    if (seen / 2 > (uint64_t)c->partial_results ||
-        kap_node_now(n) > c->until_ns) { /* slower groups have had their time too */
+    /* The warm-up ends when one group has had twice the incomplete results, so that slower groups have had their time
+     * too. */
+    if (seen / 2 > (uint64_t)c->partial_results || kap_node_now(n) > c->until_ns) {
         kap_map_free(KAP_STEAL(c->seen));
         return false;
     }

@@ -1,3 +1,6 @@
+/* Runs the autoscale nodes, which autoscale.h explains. Points wait in a queue (stream/runtime/delayed_messages.h), and
+ * are processed one at a time. A point may need two requests, which run in the background: one reads the number of
+ * replicas of its resource if that is not known, and one sets the new number. */
 #include "stream/nodes/autoscale.h"
 
 #include "base/duration.h"
@@ -8,38 +11,55 @@
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
-#define OUTDATED_NS KAP_MINUTE /* A point that has waited so long for earlier requests causes no change. */
+#define OUTDATED_NS KAP_MINUTE /* A point that has waited this long for earlier requests causes no change. */
 
 enum direction { UP, DOWN, DIRECTIONS };
+
+/* Indexes into `counters`. */
 enum { INCREASES, DECREASES, COOLDOWN_DROPS };
 static const char *const counters[] = { "increase_events", "decrease_events", "cooldown_drops", NULL };
 
-struct resource {        /* by name */
-    bool is_count_known; /* the number of replicas is known: as far as visible, no other program has changed it since */
+/* What the node knows about one resource that it scales. */
+struct resource {
+    /* `copies` has been read or set by this member. The node assumes that no other program has changed it since. */
+    bool is_count_known;
+    /* The present number of replicas. */
     int64_t copies;
+    /* By direction: there has been a change. */
     bool has_changed[DIRECTIONS];
-    int64_t changed_ns[DIRECTIONS]; /* the last time */
+    /* By direction: the time of the point that caused the latest change. */
+    int64_t changed_ns[DIRECTIONS];
 };
 
+/* Node-wide state. */
 struct state {
+    /* The points that wait for a request. It must be the first member. */
     struct kap_delayed backlog;
     const struct kap_autoscale_config *cfg;
     struct kap_lambda *replicas;
-    const struct kap_sym *name_tag, *current; /* NULL: there is none */
+    /* The interned `name_tag` and `current_field` of the configuration, or NULL if they are not set. */
+    const struct kap_sym *name_tag, *current;
+    /* The tags that emitted points get, or NULL for those that they do not get. */
     const struct kap_sym *to_namespace, *to_kind, *to_name;
+    /* Maps the name of each resource to its struct resource. */
     struct kap_map *resources;
+    /* Scratch buffer for the tags of an emitted point. */
     struct kap_tag_buf tags;
 };
 
+/* Group state: that of the replicas() expression. */
 struct group {
     struct kap_lambda_state *replicas;
 };
 
-struct request { /* reads or sets the number of replicas */
+/* A background job that reads or sets the number of replicas of a resource. */
+struct request {
     struct kap_node_job job;
     const struct kap_services *services;
+    /* Owns the strings of `target`. */
     struct kap_arena *arena;
     struct kap_scale_target target;
+    /* The request sets the number to `copies`. Otherwise it reads the number into `copies`. */
     bool is_change;
     int64_t copies;
     enum kap_status status;
@@ -48,7 +68,7 @@ struct request { /* reads or sets the number of replicas */
 
 static bool continue_point(struct kap_node *n, void *state, struct kap_delayed_message *m);
 
-/* ---- life ---- */
+/* --- Opening and closing --- */
 
 static void close_autoscale(struct kap_node *n, void *state)
 {
@@ -100,8 +120,9 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_lambda_state_free(((struct group *)gs)->replicas);
 }
 
-/* ---- what is scaled ---- */
+/* --- Resources --- */
 
+/* Returns the resource with this name, and creates it if it is new. */
 static struct resource *get_resource(struct state *s, struct kap_str name)
 {
     struct resource *x = kap_map_get(s->resources, name);
@@ -112,7 +133,7 @@ static struct resource *get_resource(struct state *s, struct kap_str name)
     return x;
 }
 
-/* As messages name it. */
+/* Returns the name of a resource for log and error messages, in the node's scratch arena. */
 static const char *format_target(struct kap_node *n, const struct kap_scale_target *target)
 {
     struct kap_buf b = { 0 };
@@ -124,6 +145,7 @@ static const char *format_target(struct kap_node *n, const struct kap_scale_targ
     return text;
 }
 
+/* Determines the resource that a point is about. Fails if neither the script nor the point's tag gives a name. */
 static enum kap_status find_target(const struct state *s, const struct kap_point *p, struct kap_scale_target *ret,
                                    struct kap_error *err)
 {
@@ -134,7 +156,7 @@ static enum kap_status find_target(const struct state *s, const struct kap_point
     return ret->name.n ? KAP_OK : kap_fail(err, KAP_EINVAL, "could not determine the name of the resource");
 }
 
-/* ---- how many copies ---- */
+/* --- The desired number of replicas --- */
 
 static bool has_field_or_tag(const struct kap_point *p, const struct kap_sym *name)
 {
@@ -144,6 +166,8 @@ static bool has_field_or_tag(const struct kap_point *p, const struct kap_sym *na
     return kap_tags_get(p->tags, name) != NULL;
 }
 
+/* Evaluates replicas() for a point, and limits the result to min() and max(). `copies` is the present number, which the
+ * expression reads under the name of currentField() unless the point has a field or tag of that name. */
 static enum kap_status compute_desired_count(struct kap_node *n, struct state *s, struct group *g,
                                              const struct kap_point *p, int64_t copies, int64_t *ret,
                                              struct kap_error *err)
@@ -171,8 +195,9 @@ static bool is_in_cooldown(const struct state *s, const struct resource *x, enum
     return x->has_changed[to] && time_ns < x->changed_ns[to] + cooldown_ns;
 }
 
-/* ---- requests ---- */
+/* --- Requests --- */
 
+/* Makes the request, on a background thread. */
 static bool send_request(struct kap_node_job *job, const _Atomic bool *cancel)
 {
     struct request *r = (struct request *)(void *)job;
@@ -187,7 +212,7 @@ static void free_request(struct kap_node_job *job)
     kap_free(job);
 }
 
-/* `copies` NULL: it reads their number. */
+/* Starts a job that sets the number of replicas to *copies, or reads that number if `copies` is NULL. */
 static struct kap_node_job *start_request(struct kap_node *n, struct state *s, const struct kap_scale_target *target,
                                           const int64_t *copies)
 {
@@ -205,7 +230,7 @@ static struct kap_node_job *start_request(struct kap_node *n, struct state *s, c
     return &r->job;
 }
 
-/* ---- points ---- */
+/* --- Processing points --- */
 
 static void add_tag(struct kap_tag_buf *b, const struct kap_sym *key, struct kap_str value)
 {
@@ -213,6 +238,7 @@ static void add_tag(struct kap_tag_buf *b, const struct kap_sym *key, struct kap
         kap_tag_buf_set(b, key, value);
 }
 
+/* Emits the point that reports a change from `before` to `now` replicas. */
 static void emit_change(struct kap_node *n, struct state *s, const struct kap_point *p,
                         const struct kap_scale_target *target, int64_t before, int64_t now)
 {
@@ -241,13 +267,15 @@ static void emit_change(struct kap_node *n, struct state *s, const struct kap_po
     kap_tags_unref(tags);
 }
 
+/* Returns true if this member is the one that scales, among those that run the task. */
 static bool is_scaling_member(struct kap_node *n)
 {
     const struct kap_services *services = kap_node_services(n);
     return !services->is_responsible || services->is_responsible(services->ctx, kap_node_task(n));
 }
 
-/* Sets m->job if the point needs a request. */
+/* Decides whether the point changes the number of replicas. Sets `m->job` if a request is needed to read or set the
+ * number. Members that do not scale evaluate the expression too, but ignore the result. */
 static enum kap_status scale_for_point(struct kap_node *n, struct state *s, struct kap_delayed_message *m,
                                        struct kap_error *err)
 {
@@ -276,6 +304,8 @@ static enum kap_status scale_for_point(struct kap_node *n, struct state *s, stru
     return KAP_OK;
 }
 
+/* Handles a finished request. After a read it decides on the point again. After a change it begins the cooldown and
+ * emits a point. */
 static enum kap_status handle_response(struct kap_node *n, struct state *s, const struct request *r,
                                        struct kap_delayed_message *m, struct kap_error *err)
 {
@@ -299,6 +329,8 @@ static enum kap_status handle_response(struct kap_node *n, struct state *s, cons
     return KAP_OK;
 }
 
+/* Does the next step for the oldest queued point. Returns true if the point is done, and false if it waits for a new
+ * request. */
 static bool continue_point(struct kap_node *n, void *state, struct kap_delayed_message *m)
 {
     struct kap_node_job *done = KAP_STEAL(m->job);
@@ -321,6 +353,7 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     kap_delayed_add_point(n, state, p);
 }
 
+/* These two empty callbacks keep the limits of a batch from being passed on, since the output is a stream. */
 static void ignore_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
 }
@@ -329,8 +362,10 @@ static void ignore_end(struct kap_node *n, void *state, void *gs, const struct k
 {
 }
 
-/* ---- snapshots: how many copies there are is asked again, when it changed last is not known elsewhere ---- */
+/* --- Snapshots --- */
 
+/* Saves a group's expression state, or the times of the latest changes, which nothing else knows. The numbers of
+ * replicas are not saved, since they can be read again. */
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
@@ -374,7 +409,7 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     return kap_snap_end(&r, err);
 }
 
-/* ---- definition ---- */
+/* --- Node definition --- */
 
 enum kap_status kap_autoscale_check(const struct kap_autoscale_config *c, const char *name, const char *tag,
                                     struct kap_error *err)

@@ -1,26 +1,38 @@
-/* What the nodes share that change how many copies of something run: of a workload of Kubernetes, a service of Docker
- * Swarm, an Auto Scaling group of EC2. The node's file says how what is scaled is named; services->scale_* do it.
+/* The common implementation of the autoscale nodes, which change the number of running copies of a *resource*: a
+ * workload of Kubernetes, a service of Docker Swarm, or an Auto Scaling group of EC2. In this module "replicas" means
+ * those copies. The file of each node defines the properties that name the resource, and the scale functions of struct
+ * kap_services make the requests.
  *
- * For each point the expression says how many copies there are to be. A change comes out as a point with the fields old
- * and new, tagged with what was scaled; unless the last one in that direction was less than its cooldown ago, by the time
- * of the points. Of the members that run the task, one does all this: the others let nothing out.
- * Threads: the shard's worker. */
+ * For each point an expression gives the desired number of replicas. If that differs, the node changes it, and emits a
+ * point with the fields "old" and "new" and with tags that name the resource. There is no change during the cooldown
+ * after the previous change in the same direction, measured by the times of the points. If several members run the
+ * task, only one of them scales and emits.
+ *
+ * Threads: the worker of the task instance. Requests run as background jobs. */
 #ifndef KAP_STREAM_NODES_AUTOSCALE_H
 #define KAP_STREAM_NODES_AUTOSCALE_H
 
 #include "stream/runtime/node.h"
 #include "stream/runtime/services.h"
 
+/* The properties of an autoscale node. */
 struct kap_autoscale_config {
-    struct kap_scale_target target; /* its name is "": a tag has it */
+    /* The resource. Its name is "" if the tag `name_tag` of each point supplies it. */
+    struct kap_scale_target target;
+    /* The tag with the name of the resource, and the name by which the expression reads the present number. Each may be
+     * "". */
     struct kap_str name_tag, current_field;
-    int64_t min, max; /* max 0: none */
+    /* The limits for the number of replicas. A `max` of 0 means no limit. */
+    int64_t min, max;
+    /* The expression for the desired number of replicas. */
     const struct kap_expr *replicas;
     int64_t increase_cooldown_ns, decrease_cooldown_ns;
-    /* Of points that come out; "": none. What has no kind is named by name_tag then. */
+    /* The tags of emitted points for the namespace, kind and name of the resource. Tags that are "" are left out,
+     * except that the name of a resource without a kind then goes into `name_tag`. */
     struct kap_str to_namespace_tag, to_kind_tag, to_name_tag;
 };
 
+/* The entries that the property tables of all autoscale nodes have in common. */
 #define KAP_AUTOSCALE_PROPS \
     KAP_PROP_AT(STRING, struct kap_autoscale_config, current_field, "currentField", NULL, \
                 "The name of the present number of replicas, an int, in the expression of replicas()."), \
@@ -35,10 +47,12 @@ struct kap_autoscale_config {
         KAP_PROP_AT(DURATION, struct kap_autoscale_config, decrease_cooldown_ns, "decreaseCooldown", NULL, \
                     "The time after a decrease in which there is no other decrease.")
 
-/* For check(): `name` and `tag` are how messages call the properties of which there is to be one. */
+/* Checks the common properties. The script must set exactly one of the resource's name and the tag that has the name.
+ * `name` and `tag` are what the error message calls these two properties. */
 enum kap_status kap_autoscale_check(const struct kap_autoscale_config *c, const char *name, const char *tag,
                                     struct kap_error *err);
 
+/* The run-time callbacks of all autoscale nodes. */
 extern const struct kap_node_run kap_autoscale_run;
 
 #endif

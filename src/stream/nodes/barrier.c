@@ -1,6 +1,12 @@
-/* barrier: reports that time has passed, so that windows close without new data, and optionally that a group has
- * ended. Idle: a barrier when a group had no point for a while, dated last point + idle. Period: at multiples of
- * the period since the epoch, at the same moments on every member. Points older than the last barrier are passed on as late. */
+/* The barrier node. It passes its input on, and also emits *barriers*: messages that say that a group's time has
+ * advanced, so that windows below close without new data. With delete() it also deletes the group after its barrier.
+ * Each group has a timer:
+ * - With idle(), a barrier is emitted when the group has had no point for that long. It is dated at the last point plus
+ *   that duration.
+ * - With period(), barriers are emitted at multiples of the period since the epoch, so at the same moments on every
+ *   member.
+ *
+ * Points that are older than the last barrier are passed on, and counted as late. */
 #include "base/mem.h"
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
@@ -14,18 +20,24 @@ struct config {
 
 struct group;
 
+/* Node-wide state. */
 struct state {
-    struct group **by_index; /* of the group: timers find theirs without a search */
+    /* The state of each group by the group's index, so that a timer finds it without a search. */
+    struct group **by_index;
+    /* Number of slots in `by_index`. */
     uint32_t n;
 };
 
+/* Group state. */
 struct group {
     struct kap_group *group;
-    int64_t last_point_ns, last_barrier_ns; /* data time; INT64_MIN before the first */
-    int64_t due_ns;                         /* wall clock */
+    /* The data times of the newest point and of the last barrier. Each is INT64_MIN before the first one. */
+    int64_t last_point_ns, last_barrier_ns;
+    /* The wall-clock time at which the next barrier is due. */
+    int64_t due_ns;
 };
 
-/* The group's index names its timer. */
+/* Sets the group's timer to `due_ns`. The ID of the timer is the group's index plus 1. */
 static void set_group_timer(struct kap_node *n, const struct group *g)
 {
     kap_node_set_timer(n, (uint64_t)g->group->index + 1, g->due_ns);
@@ -69,16 +81,17 @@ static enum kap_status open_barrier(struct kap_node *n, void *state, struct kap_
     return KAP_OK;
 }
 
-/* Moves the times of the group on. False: the message is older than the last barrier. */
+/* Advances the times of the group for an incoming message. Returns false if the message is older than the last barrier.
+ * Stored times that came from a clock far in the future are discarded. */
 static bool note_message(struct kap_node *n, struct group *g, int64_t time_ns)
 {
     const struct config *c = kap_node_config(n);
     if (kap_was_far_ahead(n, g->last_barrier_ns, time_ns))
         g->last_barrier_ns = INT64_MIN;
-    if (time_ns > g->last_point_ns ||
-        kap_was_far_ahead(n, g->last_point_ns, time_ns)) /* a late one sets nothing back */
+    /* A late message does not move the time back. */
+    if (time_ns > g->last_point_ns || kap_was_far_ahead(n, g->last_point_ns, time_ns))
         g->last_point_ns = time_ns;
-    if (c->idle_ns > 0) /* the timer is moved when it fires, not for each point */
+    if (c->idle_ns > 0) /* The timer itself is moved only when it fires, and not for each point. */
         g->due_ns = kap_node_now(n) + c->idle_ns;
     return time_ns >= g->last_barrier_ns;
 }
@@ -92,10 +105,12 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
 
 static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
-    (void)note_message(n, gs, p->time_ns); /* the points of a batch are older than the batch */
+    /* The points of a batch are normally older than the batch, so they are not counted as late. */
+    (void)note_message(n, gs, p->time_ns);
     kap_emit_batch_point(n, p);
 }
 
+/* Passes on a barrier from above, unless it is older than the last barrier. */
 static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     struct group *g = gs;
@@ -107,6 +122,7 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
     kap_emit_barrier(n, b);
 }
 
+/* Emits the group's barrier. Then it schedules the next one, or deletes the group. */
 static void emit_due_barrier(struct kap_node *n, struct group *g)
 {
     const struct config *c = kap_node_config(n);
@@ -125,18 +141,21 @@ static void emit_due_barrier(struct kap_node *n, struct group *g)
     kap_group_unref(kap_node_groups(n), kg);
 }
 
+/* Emits the barrier of the timer's group if it is due, and otherwise sets the timer again. */
 static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     const struct state *s = state;
     struct group *g = id - 1 < s->n ? s->by_index[id - 1] : NULL;
     if (!g)
         return;
-    (void)kap_node_group_state(n, g->group); /* it is about to change */
+    /* This call lets a snapshot that is being taken save the group before it changes. */
+    (void)kap_node_group_state(n, g->group);
     const struct config *c = kap_node_config(n);
     if (g->due_ns > now_ns + KAP_MAX(c->idle_ns, c->period_ns))
-        g->due_ns = now_ns; /* the clock was set back */
+        g->due_ns = now_ns; /* The clock was set back. */
     if (g->due_ns <= now_ns && kap_node_find_input_lag(n, now_ns) >= KAP_MAX(g->due_ns, 1))
-        g->due_ns = compute_due_time(c, now_ns); /* The barrier would overtake points that wait in Kafka. */
+        /* The barrier is postponed, because it would overtake points that wait in Kafka. */
+        g->due_ns = compute_due_time(c, now_ns);
     if (g->due_ns > now_ns)
         set_group_timer(n, g);
     else

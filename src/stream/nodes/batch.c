@@ -1,3 +1,5 @@
+/* The batch node, which is the root of every batch task. It only gives the task's query nodes a parent, and processes
+ * no data itself. */
 #include "stream/nodes/nodes.h"
 
 static const struct kap_node_run run = { 0 };

@@ -1,6 +1,9 @@
+/* The bottom() node: selects the points with the smallest values of a field. It is a reducer (reduce.h) on top of
+ * ranking.h, which also implements top(). The sign -1 makes the ranking prefer small values. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/ranking.h"
 
+/* The accumulator of a group. */
 struct acc {
     struct kap_ranking ranking;
 };

@@ -1,3 +1,6 @@
+/* The changeDetect node: passes a point on only if one of the watched fields differs from the last point that was
+ * passed on for its group. Each batch begins without such a point, unless the script sets acrossBatches(). The
+ * callbacks are those of stream/runtime/node.h. */
 #include "base/mem.h"
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
@@ -6,24 +9,30 @@
 #include "stream/nodes/state_tracking.h"
 #include "stream/runtime/util.h"
 
-enum { SNAPSHOT_VERSION = 2 }; /* 1 did not know which points were seen */
+enum { SNAPSHOT_VERSION = 2 }; /* Version 1 lacks `has_last` and `last_ns`. */
 
 struct config {
     struct kap_strings fields;
     bool across_batches;
 };
 
+/* Node-wide state: the interned names of the `n` watched fields. */
 struct state {
     size_t n;
     const struct kap_sym **fields;
 };
 
-/* The watched fields of the last point that was passed on: NULL: there was none. */
+/* Group state: the watched fields of the last point that was passed on. */
 struct group {
-    struct kap_value *v;        /* state.n; MISSING also where the field was not there */
-    struct kap_buf *text;       /* of strings, one each */
-    bool has_last;              /* last_ns: of points in batches, with acrossBatches() */
-    int64_t last_ns, before_ns; /* before_ns: of the batches before */
+    /* One value for each watched field, which is KAP_MISSING if the point lacked it. NULL if no point was passed on
+     * yet. */
+    struct kap_value *v;
+    /* One buffer for each watched field, which owns the text of a string value. */
+    struct kap_buf *text;
+    /* `last_ns` is valid. Only acrossBatches() uses this field and the next two. */
+    bool has_last;
+    /* The time of the newest point so far, and of the newest point in the batches before the present one. */
+    int64_t last_ns, before_ns;
 };
 
 static enum kap_status open_change_detect(struct kap_node *n, void *state, struct kap_error *err)
@@ -42,6 +51,7 @@ static void close_change_detect(struct kap_node *n, void *state)
     kap_free(((struct state *)state)->fields);
 }
 
+/* Frees the remembered values, and resets the group. */
 static void forget_values(struct kap_node *n, const struct state *s, struct group *g)
 {
     if (!g->v)
@@ -59,8 +69,11 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
     forget_values(n, state, gs);
 }
 
+/* Returns the value of the i-th watched field, whose name is `key`, from a point or an array. Returns NULL if it is
+ * missing. */
 typedef const struct kap_value *(*get_fn)(const void *from, const struct kap_sym *key, size_t i);
 
+/* Copies the values of all watched fields into the group. */
 static void remember_values(struct kap_node *n, const struct state *s, struct group *g, get_fn get, const void *from)
 {
     if (!g->v) {
@@ -89,6 +102,7 @@ static const struct kap_value *get_from_array(const void *from, const struct kap
     return &((const struct kap_value *)from)[i];
 }
 
+/* Returns true if `v` differs from the remembered value of the i-th watched field. */
 static bool is_value_changed(const struct group *g, size_t i, const struct kap_value *v)
 {
     if (!g->v || g->v[i].type == KAP_MISSING)
@@ -96,6 +110,8 @@ static bool is_value_changed(const struct group *g, size_t i, const struct kap_v
     return !kap_value_eq(&g->v[i], v);
 }
 
+/* Returns true if a watched field of the point has changed, and then remembers the point's values. A missing field is
+ * an error of the node, and no change. */
 static bool detect_change(struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p)
 {
     for (size_t i = 0; i < s->n; i++) {
@@ -130,6 +146,8 @@ static void on_batch_begin(struct kap_node *n, void *state, void *gs, const stru
     kap_emit_begin(n, &nb);
 }
 
+/* Passes on a point of a batch if it has changed. With acrossBatches(), points that an overlapping earlier batch has
+ * had are dropped. */
 static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct group *g = gs;
@@ -203,6 +221,7 @@ static enum kap_status precheck(const struct kap_graph_node *node, struct kap_er
     return kap_query_precheck_state(node, ((const struct config *)node->config)->across_batches, err);
 }
 
+/* Reports that the state depends on one earlier point, if it is kept from one message to the next. */
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     ret->points = kap_is_state_continuous(node, ((const struct config *)node->config)->across_batches);

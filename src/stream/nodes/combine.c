@@ -1,5 +1,7 @@
-/* combine: joins a stream with itself. Of the points of one time, all combinations are tried in which each expression
- * holds for a point of its own. */
+/* The combine node, which joins a stream with itself. It has k lambda expressions, and gathers the points of a group
+ * that have the same time (same_time.h). It then tries every *combination* of k of these points. If each expression is
+ * true for a different point of the combination, it emits one point that has the fields and tags of all k, prefixed
+ * with the names from as(). */
 #include "base/activity.h"
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
@@ -7,6 +9,7 @@
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
+/* The arguments and properties of the node. The table `props` documents the properties. */
 struct config {
     const struct kap_expr **lambdas;
     size_t nlambdas;
@@ -15,16 +18,22 @@ struct config {
     int64_t tolerance_ns, max;
 };
 
+/* Node-wide state. */
 struct state {
     const struct config *cfg;
     struct kap_lambda **lambdas;
+    /* Scratch buffers for the fields and tags of an emitted point. */
     struct kap_field_buf fields;
     struct kap_tag_buf tags;
 };
 
+/* Group state. */
 struct group {
+    /* The measurement of emitted points. */
     const struct kap_sym *name;
+    /* The points that wait until no more of their time can arrive. */
     struct kap_same_time points;
+    /* The state of each expression. */
     struct kap_lambda_state **lambdas;
 };
 
@@ -71,25 +80,35 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_free(g->lambdas);
 }
 
-/* ---- combinations ---- */
+/* --- Finding combinations --- */
 
+/* The working data for combining the points of one time. A *slot* is a position in the combination that is being
+ * tried. */
 struct search {
     struct kap_node *n;
     struct state *s;
     struct group *g;
     struct kap_group *kg;
-    const struct kap_point **points; /* of one time */
+    /* The points of that time. */
+    const struct kap_point **points;
     size_t npoints;
-    bool *matches;   /* [expression * points + point] */
-    size_t *indices; /* the combination: positions in points */
-    size_t *owner;   /* [position in the combination]: the expression that has this point; NOBODY */
-    bool *tried;     /* likewise: while an expression looks for a point */
-    bool *is_used;   /* [point]: it is in a combination that was emitted */
+    /* At [expression * npoints + point]: the expression is true for the point. */
+    bool *matches;
+    /* By slot: the index of its point in `points`. */
+    size_t *indices;
+    /* By slot: the expression that is assigned to its point, or NO_OWNER. */
+    size_t *owner;
+    /* By slot: the present search of assign_point() has already tried to reassign it. */
+    bool *tried;
+    /* By point: the point is in a combination that was emitted. */
+    bool *is_used;
+    /* By expression: the point that is assigned to it. */
     const struct kap_point **chosen;
 };
 
 #define NO_OWNER SIZE_MAX
 
+/* Returns `name` with the prefix of the i-th expression and the delimiter in front. */
 static const struct kap_sym *make_prefixed_name(struct state *s, size_t i, const struct kap_sym *name)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -99,6 +118,7 @@ static const struct kap_sym *make_prefixed_name(struct state *s, size_t i, const
     return kap_sym(kap_buf_str(&b));
 }
 
+/* Emits the point that combines those in `a->chosen`. The tags that define the group get no prefix. */
 static void emit_combination(const struct search *a)
 {
     struct state *s = a->s;
@@ -128,13 +148,15 @@ static void emit_combination(const struct search *a)
     kap_tags_unref(q.tags);
 }
 
+/* Returns true if the expression is true for the point in slot `at`. */
 static bool matches_slot(const struct search *a, size_t expression, size_t at)
 {
     return a->matches[expression * a->npoints + a->indices[at]];
 }
 
-/* The first free point that the expression holds for. If there is none, another expression may give up its point for a
- * different one. */
+/* Assigns to the expression the first free point of the combination for which it is true. If there is none, it tries to
+ * move another expression to a different point (an augmenting path of bipartite matching). Returns false if that is
+ * impossible. */
 static bool assign_point(const struct search *a, size_t expression)
 {
     const size_t k = a->s->cfg->nlambdas;
@@ -155,7 +177,7 @@ static bool assign_point(const struct search *a, size_t expression)
     return false;
 }
 
-/* Emits the combination if each expression holds for a point of its own. */
+/* Emits the present combination if each expression can be assigned a point of its own. */
 static void try_combination(const struct search *a)
 {
     const size_t k = a->s->cfg->nlambdas;
@@ -173,7 +195,7 @@ static void try_combination(const struct search *a)
     emit_combination(a);
 }
 
-/* Binomial coefficient, or max + 1 when it is larger. */
+/* Returns the binomial coefficient "n choose k", or INT64_MAX if it is very large. `max` is not used. */
 static int64_t count_combinations(size_t n, size_t k, int64_t max)
 {
     __int128 count = 1;
@@ -185,6 +207,8 @@ static int64_t count_combinations(size_t n, size_t k, int64_t max)
     return (int64_t)count;
 }
 
+/* Advances `indices` to the next combination of k out of n, in lexicographic order. Returns false after the last
+ * one. */
 static bool next_combination(size_t *indices, size_t n, size_t k)
 {
     kap_progress_made();
@@ -199,6 +223,7 @@ static bool next_combination(size_t *indices, size_t n, size_t k)
     return true;
 }
 
+/* Fills `a->matches`. An expression that fails counts as false. */
 static void evaluate_expressions(struct search *a)
 {
     struct kap_error err;
@@ -213,6 +238,7 @@ static void evaluate_expressions(struct search *a)
     }
 }
 
+/* Tries all combinations of `a->points`, unless there are more than max() allows. */
 static void try_all_combinations(struct search *a)
 {
     const size_t k = a->s->cfg->nlambdas, n = a->npoints;
@@ -244,8 +270,10 @@ static void try_all_combinations(struct search *a)
     kap_free((void *)a->chosen);
 }
 
-/* ---- messages ---- */
+/* --- Processing messages --- */
 
+/* Combines `n` points that count as having the time `time_ns`. same_time.c calls it when no more such points can
+ * arrive. */
 static void combine_points(void *ctx, const struct kap_message *v, size_t n, int64_t time_ns)
 {
     struct search *a = ctx;
@@ -259,6 +287,7 @@ static void combine_points(void *ctx, const struct kap_message *v, size_t n, int
     kap_free((void *)a->points);
 }
 
+/* Returns true if the points belong to different series. */
 static bool is_other_series(void *ctx, const struct kap_point *a, const struct kap_point *b)
 {
     return a->name != b->name || !kap_tags_eq(a->tags, b->tags);
@@ -279,6 +308,7 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     add_point(n, state, g, p);
 }
 
+/* Combines the waiting points that are complete, given that nothing older than `time_ns` will arrive. */
 static void advance_time(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
 {
     struct state *s = state;
@@ -288,7 +318,8 @@ static void advance_time(struct kap_node *n, void *state, void *gs, struct kap_g
                           &(struct kap_same_time_fns){ is_other_series, combine_points, &a });
 }
 
-/* Nothing older than this comes out of the group any more. `g` NULL: it has no state. */
+/* Returns the time before which the group will emit nothing more, given that nothing older than `time_ns` will arrive.
+ * `g` is NULL for a group without state. */
 static int64_t compute_output_time(const struct state *s, const struct group *g, int64_t time_ns)
 {
     return kap_same_time_output_progress(g ? &g->points : NULL, time_ns, s->cfg->tolerance_ns);
@@ -353,8 +384,8 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     struct kap_snap r;
     KAP_TRY(kap_snap_reader(&r, data, 1, err));
     g->name = kap_snap_get_sym(&r);
-    (void)kap_snap_get_u64(&r); /* there are points; */
-    (void)kap_snap_get_i64(&r); /* their rounded time */
+    (void)kap_snap_get_u64(&r); /* Skips the flag that says whether there are points. */
+    (void)kap_snap_get_i64(&r); /* Skips the rounded time of the points. */
     for (size_t i = 0; i < s->cfg->nlambdas; i++)
         KAP_TRY(kap_snap_get_lambda(&r, g->lambdas[i], err));
     for (size_t left = kap_snap_get_count(&r); left && !r.bad; left--) {
@@ -367,7 +398,7 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     return kap_snap_end(&r, err);
 }
 
-/* ---- definition ---- */
+/* --- Node definition --- */
 
 static void init_config(void *config)
 {

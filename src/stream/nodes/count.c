@@ -1,7 +1,11 @@
+/* The count() node: the number of values of a field. It is a reducer, whose callbacks and surrounding node reduce.h
+ * describes. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 
+/* The accumulator of a group. */
 struct acc {
+    /* Number of values so far. */
     int64_t n;
 };
 
@@ -22,6 +26,7 @@ static void compute_result(void *acc, const struct kap_reduce_config *c, struct 
     kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_i(((struct acc *)acc)->n) });
 }
 
+/* Counts a whole window at once. Every point of the column has the field, so the result is the number of points. */
 static void count_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                          struct kap_results *out)
 {

@@ -1,9 +1,15 @@
+/* The cumulativeSum() node: emits for each point the sum of a field's values so far. It is a reducer, whose callbacks
+ * and surrounding node reduce.h describes. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 
+/* The accumulator of a group. */
 struct acc {
+    /* At least one value was added. */
     bool has_value;
+    /* The time of the latest point. */
     int64_t time_ns;
+    /* The sum, in the type of the field. Integers wrap around, as in Go. */
     struct kap_value sum;
 };
 
@@ -54,6 +60,7 @@ static void load_acc(void *acc, struct kap_snap *r)
     a->sum = kap_snap_get_value(r);
 }
 
+/* Reports that the sum depends on all points that ever arrived, so a backfill cannot rebuild it. */
 static void get_lookback(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->is_unlimited = true;

@@ -1,5 +1,8 @@
-/* deadman(threshold, interval, conditions..): an alert when a node emits no more than `threshold` points per interval.
- * Short for |stats(interval).align()|derivative('emitted').unit(interval).nonNegative()|alert().crit(..). */
+/* deadman(threshold, interval, conditions...): raises an alert when a node emits no more than `threshold` points per
+ * interval. It has no run-time code. When the script is evaluated, it expands into three ordinary nodes:
+ *     |stats(interval).align()
+ *     |derivative('emitted').unit(interval).nonNegative()
+ *     |alert().crit(lambda: "emitted" <= threshold AND conditions...) */
 #include "base/duration.h"
 #include "stream/nodes/deadman_suspension.h"
 #include "stream/nodes/nodes.h"
@@ -7,6 +10,7 @@
 #include "stream/runtime/util.h"
 #include "lang/pipeline/bind.h"
 
+/* Sets a property of a node as the script would. With `flag` the property takes no argument, and `arg` is ignored. */
 static enum kap_status set_property(struct kap_graph_node *node, const char *name, struct kap_arg arg, bool flag,
                                     struct kap_error *err)
 {
@@ -21,7 +25,7 @@ static struct kap_arg make_value_arg(struct kap_value v)
     return (struct kap_arg){ .kind = KAP_ARG_VALUE, .value = v };
 }
 
-/* `text` with the first `what` replaced. */
+/* Returns `text` with the first occurrence of `what` replaced by `with`. A changed text is allocated in the arena. */
 static struct kap_str replace_first(struct kap_arena *a, struct kap_str text, const char *what, struct kap_str with)
 {
     const char *at = memmem(text.p, text.n, what, strlen(what));
@@ -41,12 +45,14 @@ static struct kap_expr *make_binary_expr(struct kap_arena *a, enum kap_op op, co
     struct kap_expr *e = KAP_ARENA_NEW(a, struct kap_expr);
     e->kind = KAP_EXPR_BINARY;
     e->op = op;
-    e->left = (struct kap_expr *)(uintptr_t)left; /* trees of a graph do not change */
+    /* Casting away const is safe, since the expression trees of a graph are never modified. */
+    e->left = (struct kap_expr *)(uintptr_t)left;
     e->right = (struct kap_expr *)(uintptr_t)right;
     return e;
 }
 
-/* The conditions alone: outside of the hours that they name the alert says nothing, also no recovery. */
+/* Makes the alert ignore points for which the extra conditions are false. If they select working hours, for example,
+ * the alert raises no event outside of these hours, and no recovery either. */
 static void restrict_to_conditions(struct kap_graph_node *alert, const struct kap_arg *more, size_t nmore)
 {
     const struct kap_expr *when = nmore ? more[0].lambda : NULL;
@@ -55,7 +61,7 @@ static void restrict_to_conditions(struct kap_graph_node *alert, const struct ka
     kap_alert_set_filter(alert, when);
 }
 
-/* "emitted" <= threshold AND conditions.. */
+/* Builds the argument of crit(): "emitted" <= threshold AND each of the extra conditions in `more`. */
 static enum kap_status make_crit_condition(struct kap_arena *a, double threshold, const struct kap_arg *more,
                                            size_t nmore, struct kap_arg *ret, struct kap_error *err)
 {
@@ -70,6 +76,8 @@ static enum kap_status make_crit_condition(struct kap_arena *a, double threshold
     return KAP_OK;
 }
 
+/* Adds the alert node as a child of `parent`, with the ID and message from the server's deadman configuration.
+ * `watched` is the node whose points are counted. */
 static enum kap_status add_alert(struct kap_graph_node *parent, struct kap_graph_node *watched, double threshold,
                                  int64_t interval_ns, const struct kap_arg *more, size_t nmore,
                                  struct kap_graph_node **ret, struct kap_error *err)
@@ -94,6 +102,8 @@ static enum kap_status add_alert(struct kap_graph_node *parent, struct kap_graph
     return KAP_OK;
 }
 
+/* Adds the three nodes for a call of deadman() on `parent`. Returns the alert node in *ret, so that the script's
+ * following properties apply to it. */
 static enum kap_status expand_deadman(struct kap_graph_node *parent, const struct kap_arg *args, size_t nargs,
                                       struct kap_graph_node **ret, struct kap_error *err)
 {

@@ -1,10 +1,13 @@
-/* The intervals that a deadman leaves out: see deadman_suspension.h. */
+/* Withholds the low rates of a deadman for intervals in which the server refused writes or lagged in reading from
+ * Kafka, so that they raise no false alerts. deadman_suspension.h explains this. The decision is made at the first rate
+ * of each interval, for all groups. */
 #include "stream/nodes/deadman_suspension.h"
 
 #include "base/mem.h"
 #include "base/problems.h"
 
-/* Returns the time of the latest refusal or lag in the interval before `time_ns`, or 0. */
+/* Returns the time of the latest refused write or input lag in the interval before `time_ns`, or 0 if there was
+ * none. */
 static int64_t find_refusal(const struct kap_deadman_suspension *x, const struct kap_node *n, int64_t time_ns)
 {
     const int64_t refused_ns = kap_node_find_refused_write(n, time_ns), lag_ns = kap_node_find_input_lag(n, time_ns);

@@ -1,27 +1,41 @@
-/* Keeps a deadman from reporting a source whose writes the server has refused. The sender of a refused write is not known, so
- * all groups are excused for the interval. Rates above the threshold still pass, so alerts still end.
- * Ownership: embedded in the state of the derivative node between stats and alert. Threads: the task's worker. */
+/* Suspends a deadman while its input is missing through a fault on the server's side.
+ *
+ * A deadman is a chain of stats, derivative and alert nodes, which raises an alert when the rate of points in an
+ * interval is low. If the server has refused writes, or lags in reading from Kafka, a low rate does not show that the
+ * sender is silent. The sender of a refused write is not known, so the derivative node withholds the low rates of all
+ * groups for that interval. Rates above the threshold still pass, so alerts still end.
+ *
+ * Ownership: the struct is embedded in the state of the derivative node. Threads: the worker of the task instance. */
 #ifndef KAP_STREAM_NODES_DEADMAN_SUSPENSION_H
 #define KAP_STREAM_NODES_DEADMAN_SUSPENSION_H
 
 #include "stream/runtime/node.h"
 
 struct kap_deadman_suspension {
-    int64_t interval_ns;     /* 0: the node is no part of a deadman */
-    int64_t refused_ns;      /* the latest known time at which writes were refused; 0: there is none */
-    int64_t interval_end_ns; /* the end of the latest interval */
-    bool has_withheld;       /* a rate of that interval was withheld */
+    /* The interval of the deadman, or 0 if the node is not part of one. */
+    int64_t interval_ns;
+    /* The latest known time at which writes were refused or the input lagged, or 0 if there is none. */
+    int64_t refused_ns;
+    /* The end of the latest interval. */
+    int64_t interval_end_ns;
+    /* A rate of that interval was withheld. */
+    bool has_withheld;
+    /* The server reports the suspension as a problem. */
     bool has_problem;
 };
 
-/* For each rate of the interval that ends at `time_ns`. True: it must not be emitted. */
+/* Returns true if a rate must not be emitted. Call it for each rate of the interval that ends at `time_ns`; `is_low`
+ * says that the rate is not above the threshold. It raises and ends the server's problem as needed. */
 bool kap_deadman_suspension_withholds_rate(struct kap_deadman_suspension *x, struct kap_node *n, int64_t time_ns,
                                            bool is_low);
-/* The `refused_ns` that a snapshot has to keep; 0: none excuses a later report. */
+/* Returns the value of `refused_ns` that a snapshot has to keep, or 0 if no refusal is recent enough to affect a later
+ * interval. */
 int64_t kap_deadman_suspension_find_unreported(const struct kap_deadman_suspension *x, const struct kap_node *n);
+/* Ends the server's problem about the suspension, if this node has raised it. */
 void kap_deadman_suspension_end_problem(struct kap_deadman_suspension *x, const struct kap_node *n);
 
-/* derivative.c: rates up to this one are low. The default is 0. */
+/* Sets the deadman's threshold in its derivative node. Rates up to this one are low; the default is 0. Defined in
+ * derivative.c. */
 void kap_derivative_set_low_rate(struct kap_graph_node *derivative, double rate);
 
 #endif

@@ -1,19 +1,25 @@
+/* The default node: gives points the fields and tags that they lack. retag.h, which the delete node shares, passes
+ * points and batches on, and calls the functions here for their new fields, tags and group. */
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/retag.h"
 
+/* The default values of fields and of tags, by name. */
 struct config {
     struct kap_keyed_values fields, tags;
 };
 
+/* Indexes into `counters`. */
 enum { FIELDS_DEFAULTED, TAGS_DEFAULTED };
 static const char *const counters[] = { "fields_defaulted", "tags_defaulted", NULL };
 
+/* Node-wide state. `retag` must be the first member. */
 struct state {
     struct kap_retag retag;
     const struct config *cfg;
 };
 
+/* Copies the fields of the point to `retag.fields`, and adds the defaults of those that are missing. */
 static void add_default_fields(struct kap_node *n, void *state, const struct kap_point *p)
 {
     struct state *s = state;
@@ -28,7 +34,7 @@ static void add_default_fields(struct kap_node *n, void *state, const struct kap
     }
 }
 
-/* The tags with what was missing or empty; a reference. */
+/* Returns a reference to `tags` with defaults for those that are missing or empty. */
 static const struct kap_tags *add_default_tags(struct kap_node *n, void *state, const struct kap_tags *tags)
 {
     struct state *s = state;
@@ -47,19 +53,22 @@ static const struct kap_tags *add_default_tags(struct kap_node *n, void *state, 
     return changed ? kap_tag_buf_tags(&s->retag.tags) : kap_tags_ref(tags);
 }
 
-/* For the counters a batch is one more point, and one without fields, as in the reference. */
+/* Begins a batch. For the counters the batch itself is one more point, which has no fields, as in Kapacitor 1.5.7. */
 static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     kap_node_count(n, FIELDS_DEFAULTED, (int64_t)((const struct state *)state)->cfg->fields.n);
     kap_retag_begin(n, state, gs, b, in);
 }
 
+/* Returns a reference to the group that the point has with its new `tags`. */
 static struct kap_group *find_new_group(struct kap_node *n, void *state, const struct kap_point *p,
                                         const struct kap_tags *tags)
 {
     return tags == p->tags ? kap_group_ref(p->group) : kap_regroup(n, p->group, p->name, tags);
 }
 
+/* Passes a barrier on, unless a default fills a tag of its group. The points of that group move to another one, for
+ * which the barrier does not hold. */
 static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     const struct state *s = state;
@@ -102,7 +111,8 @@ static void add_needed_columns(const struct kap_graph_node *node, struct kap_col
 {
     const struct config *cfg = node->config;
     c->tags |= cfg->tags.n > 0;
-    for (size_t i = 0; i < cfg->fields.n; i++) /* which are missing is counted */
+    /* These fields count as read, because a counter shows how often they are missing. */
+    for (size_t i = 0; i < cfg->fields.n; i++)
         kap_columns_add(c, cfg->fields.v[i].key);
     kap_columns_below(node, c);
 }

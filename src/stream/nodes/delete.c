@@ -1,21 +1,27 @@
+/* The delete node: removes fields and tags from points. retag.h, which the default node shares, passes points and
+ * batches on, and calls the functions here for their new fields, tags and group. */
 #include "base/mem.h"
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/retag.h"
 
+/* The names of the fields and tags to delete. */
 struct config {
     struct kap_strings fields, tags;
 };
 
+/* Indexes into `counters`. */
 enum { FIELDS_DELETED, TAGS_DELETED };
 static const char *const counters[] = { "fields_deleted", "tags_deleted", NULL };
 
+/* Node-wide state, with the interned names to delete. `retag` must be the first member. */
 struct state {
     struct kap_retag retag;
     const struct kap_sym **fields, **tags;
     size_t nfields, ntags;
 };
 
+/* Returns an array of the interned names, which the caller frees. */
 static const struct kap_sym **intern_names(struct kap_strings s)
 {
     const struct kap_sym **v = KAP_ARRAY(const struct kap_sym *, s.n + 1);
@@ -24,6 +30,7 @@ static const struct kap_sym **intern_names(struct kap_strings s)
     return v;
 }
 
+/* Copies the remaining fields of the point to `retag.fields`. */
 static void delete_fields(struct kap_node *n, void *state, const struct kap_point *p)
 {
     struct state *s = state;
@@ -33,7 +40,7 @@ static void delete_fields(struct kap_node *n, void *state, const struct kap_poin
             kap_node_count(n, FIELDS_DELETED, 1);
 }
 
-/* The tags that stay; a reference. */
+/* Returns a reference to the set of remaining tags. */
 static const struct kap_tags *delete_tags(struct kap_node *n, void *state, const struct kap_tags *tags)
 {
     struct state *s = state;
@@ -50,7 +57,8 @@ static const struct kap_tags *delete_tags(struct kap_node *n, void *state, const
     return changed ? kap_tag_buf_tags(&s->retag.tags) : kap_tags_ref(tags);
 }
 
-/* A deleted tag is no dimension any more. A reference. */
+/* Returns a reference to the group that the point has with its new `tags`. Deleted tags are removed from the dimensions
+ * of the group. */
 static struct kap_group *find_new_group(struct kap_node *n, void *state, const struct kap_point *p,
                                         const struct kap_tags *tags)
 {
@@ -66,6 +74,8 @@ static struct kap_group *find_new_group(struct kap_node *n, void *state, const s
     return kap_groups_get(kap_node_groups(n), &d, p->name, tags);
 }
 
+/* Passes a barrier on, unless a tag of its group is deleted. That group merges with others, for which the barrier does
+ * not hold. */
 static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     const struct state *s = state;
@@ -100,7 +110,8 @@ static void add_needed_columns(const struct kap_graph_node *node, struct kap_col
 {
     const struct config *cfg = node->config;
     c->tags |= cfg->tags.n > 0;
-    for (size_t i = 0; i < cfg->fields.n; i++) /* which are there is counted */
+    /* These fields count as read, because a counter shows how often they are present. */
+    for (size_t i = 0; i < cfg->fields.n; i++)
         kap_columns_add(c, kap_sym(cfg->fields.v[i]));
     kap_columns_below(node, c);
 }

@@ -1,3 +1,10 @@
+/* The derivative node: adds to each point the rate of change of a field since the group's previous point. Each batch
+ * begins without a previous point, unless the script sets acrossBatches(). The callbacks are those of
+ * stream/runtime/node.h.
+ *
+ * The node is also the middle of a deadman(), where it turns the point counts of a stats node into rates. There it
+ * emits no rate for an interval in which the server was paused, and no low rate while the server refused writes
+ * (deadman_suspension.h). */
 #include "stream/runtime/columns.h"
 #include "stream/nodes/deadman_suspension.h"
 #include "stream/nodes/nodes.h"
@@ -8,32 +15,47 @@
 #include "stream/runtime/rows.h"
 #include "stream/runtime/util.h"
 
+/* The argument and properties of the node. The table `props` documents the properties. */
 struct config {
     struct kap_str field, as;
     int64_t unit_ns;
     bool non_negative, across_batches;
-    double low_rate; /* the threshold of its deadman */
+    double low_rate; /* In a deadman: its threshold, up to which a rate counts as low. */
 };
 
+/* Node-wide state. */
 struct state {
     const struct config *cfg;
     const struct kap_sym *field, *as;
+    /* Scratch buffer for the fields of an emitted point. */
     struct kap_field_buf fields;
-    int64_t stats_interval_ns; /* below a stats node: its interval; else 0 */
-    bool is_continuous;        /* below one: there was no pause before what was loaded */
+    /* The interval of the parent if that is a stats node, and otherwise 0. */
+    int64_t stats_interval_ns;
+    /* Below a stats node: counting has continued without a pause since the loaded snapshot, so its previous points are
+     * still valid. */
+    bool is_continuous;
+    /* The input consists of batches. */
     bool has_batch_input;
     struct kap_deadman_suspension suspension;
 };
 
+/* Group state. A point is *late* if it is older than the previous point. With nonNegative() on a stream, late points
+ * are tracked separately. */
 struct group {
-    bool has_previous, is_late; /* late: the latest point was older than time_ns */
+    /* There is a previous point; the latest point was late. */
+    bool has_previous, is_late;
+    /* The values of the previous point and of the latest late point. */
     double value, late_value;
+    /* The times of these two points. */
     int64_t time_ns, late_ns;
-    int64_t before_ns; /* with acrossBatches(): the latest point of the batches before */
+    /* With acrossBatches(): the time of the newest point in the batches before the present one. */
+    int64_t before_ns;
 };
 
-enum { SNAPSHOT_VERSION = 2 };   /* 1 did not know late points */
-enum { SUSPENSION_VERSION = 3 }; /* only while writes were refused in the present interval: the time of that follows */
+enum { SNAPSHOT_VERSION = 2 }; /* Version 1 lacks the late point. */
+/* The version of node-wide data that also have the time of a refused write. It is used only if there was one in the
+ * present interval. */
+enum { SUSPENSION_VERSION = 3 };
 
 void kap_derivative_set_low_rate(struct kap_graph_node *derivative, double rate)
 {
@@ -64,8 +86,9 @@ static void close_derivative(struct kap_node *n, void *state)
     kap_field_buf_done(&s->fields);
 }
 
-/* A counter's value that comes late is no fall. Those behind it that are late as well follow it: they were held up, or the clock was
- * ahead before. */
+/* Computes the rate of a late point from the previous late point, and returns false if there is nothing to emit. A
+ * counter's value that arrives late is lower than the newest one, but is not a fall. Consecutive late points form a
+ * sequence of their own: they were delayed, or the sender's clock was ahead before. */
 static bool compute_late_rate(const struct state *s, struct group *g, double value, int64_t time_ns, double *ret)
 {
     const bool follows = g->is_late && time_ns > g->late_ns;
@@ -77,7 +100,8 @@ static bool compute_late_rate(const struct state *s, struct group *g, double val
     return follows && diff >= 0;
 }
 
-/* The rate of change since the previous point with another time; false: nothing to emit. */
+/* Computes the rate since the previous point, which has another time, and makes this point the previous one. Returns
+ * false if there is nothing to emit. */
 static bool compute_rate(const struct state *s, struct group *g, double value, int64_t time_ns, double *ret)
 {
     const struct group before = *g;
@@ -87,11 +111,11 @@ static bool compute_rate(const struct state *s, struct group *g, double value, i
     *g = (struct group){ .has_previous = true, .value = value, .time_ns = time_ns };
     if (!before.has_previous)
         return false;
-    /* The rows of a query may begin with the newest. */
+    /* The rows of a query may be in descending order of time. */
     const double elapsed_ns = (double)(is_older ? before.time_ns - time_ns : time_ns - before.time_ns);
     const double diff = is_older ? before.value - value : value - before.value;
-    /* A stats node that skipped an interval: the process was suspended, and its counts have no meaning for that
-     * time. So a deadman does not take a pause of the server for missing data. */
+    /* The stats node has skipped an interval because the process was suspended, so its counts have no meaning for that
+     * time. Without this check a deadman would take a pause of the server for missing data. */
     if (s->stats_interval_ns && time_ns - before.time_ns > s->stats_interval_ns)
         return false;
     if (s->cfg->non_negative && diff < 0)
@@ -100,6 +124,8 @@ static bool compute_rate(const struct state *s, struct group *g, double value, i
     return true;
 }
 
+/* Reads the field of a point and computes its rate. Returns false if there is nothing to emit. A field that is not a
+ * number, or a point with the time of the previous one, is an error of the node. */
 static bool compute_point_rate(struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p,
                                double *ret)
 {
@@ -136,6 +162,7 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     kap_emit_point(n, &q);
 }
 
+/* Processes several points at once, with the rates as a new column. Returns how many of them it has processed. */
 static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     const struct state *s = state;
@@ -160,7 +187,7 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
         struct group *g = gs[k];
         const uint8_t i = r->at[k];
         const int64_t time_ns = r->points->time_ns[i];
-        if (g->has_previous && g->time_ns == time_ns) /* an error */
+        if (g->has_previous && g->time_ns == time_ns) /* This is an error, which on_point() will report. */
             break;
         at[out.n] = i;
         out.n += compute_rate(s, g, type == KAP_INT ? (double)v[i].i : v[i].f, time_ns, &rates[i].f);
@@ -181,6 +208,8 @@ static void on_batch_begin(struct kap_node *n, void *state, void *gs, const stru
     kap_emit_begin(n, &nb);
 }
 
+/* Emits a point of a batch with its rate. With acrossBatches(), points that an overlapping earlier batch has had are
+ * dropped, and the newest point stays the previous one. */
 static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
@@ -202,6 +231,8 @@ static void on_batch_point(struct kap_node *n, void *state, void *gs, const stru
     kap_emit_batch_point(n, &q);
 }
 
+/* Saves a group's previous point. Below a stats node there are node-wide data too: the present time, from which
+ * load_state() detects a pause. */
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct group *g = gs;
@@ -295,6 +326,7 @@ static enum kap_status precheck(const struct kap_graph_node *node, struct kap_er
     return kap_query_precheck_state(node, c->across_batches, err);
 }
 
+/* Reports that the state depends on one earlier point, if it is kept from one message to the next. */
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     ret->points = kap_is_state_continuous(node, ((const struct config *)node->config)->across_batches);

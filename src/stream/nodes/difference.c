@@ -1,9 +1,15 @@
+/* The difference() node: emits for each point the difference between its value and that of the previous point. It is a
+ * reducer, whose callbacks and surrounding node reduce.h describes. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 
+/* The accumulator of a group. */
 struct acc {
-    bool has_value, has_diff; /* a value is there; `diff` was not emitted yet */
+    /* `time_ns` and `v` are valid; `diff` has not been emitted yet. */
+    bool has_value, has_diff;
+    /* The time of the latest point. */
     int64_t time_ns;
+    /* The value of the latest point, and its difference from the value before. */
     struct kap_value v, diff;
 };
 
@@ -12,7 +18,7 @@ static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_typ
     *(struct acc *)acc = (struct acc){ 0 };
 }
 
-/* Of points of one time the first counts. */
+/* Adds a value. Of consecutive points with the same time only the first is used. */
 static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
                                         const struct kap_point *p)
 {

@@ -1,16 +1,22 @@
+/* The distinct() node: emits each different value of a field once, with the time of its first appearance. It is a
+ * reducer, whose callbacks and surrounding node reduce.h describes. */
 #include "base/map.h"
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 
+/* One distinct value, with the time of the first point that had it. */
 struct item {
     int64_t time_ns;
-    struct kap_value v; /* a string's text is the item's own */
+    struct kap_value v; /* If the value is a string, it points to `text`. */
     char text[];
 };
 
+/* The accumulator of a group. */
 struct acc {
-    struct kap_map *seen; /* value -> struct item; NaNs differ from each other, their keys are numbered */
+    /* Maps the bytes of each value to its struct item, which the map owns. */
+    struct kap_map *seen;
+    /* Number of NaNs so far. NaNs differ from each other, so each gets its number as its key. */
     uint64_t nans;
 };
 
@@ -30,6 +36,8 @@ static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_typ
     a->seen = kap_map_new();
 }
 
+/* Adds a value unless the set has it already. The key of a string is its text. Other keys have nine bytes, of which the
+ * last marks a NaN. */
 static void insert_value(struct acc *a, const struct kap_value *v, int64_t time_ns)
 {
     char number[9] = { 0 };
@@ -45,7 +53,7 @@ static void insert_value(struct acc *a, const struct kap_value *v, int64_t time_
         a->nans++;
         memcpy(number, &a->nans, sizeof a->nans);
     } else {
-        const double f = v->f == 0 ? 0 : v->f; /* 0 and -0 are one */
+        const double f = v->f == 0 ? 0 : v->f; /* 0 and -0 are the same value. */
         memcpy(number, &f, sizeof f);
     }
     if (kap_map_get(a->seen, key))
@@ -61,6 +69,7 @@ static void insert_value(struct acc *a, const struct kap_value *v, int64_t time_
     kap_map_put(a->seen, key, item);
 }
 
+/* Converts the integers in the set to floats, when the field turns out to have both types. */
 static void to_floats(void *acc)
 {
     struct acc *a = acc, ints = *a;
@@ -80,7 +89,7 @@ static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_confi
     return KAP_REDUCE_PASS;
 }
 
-/* By the time of the first appearance, then by value. */
+/* Orders results by the time of their first appearance, then by value. */
 static int compare_results(const void *a, const void *b)
 {
     const struct kap_reduce_result *x = a, *y = b;

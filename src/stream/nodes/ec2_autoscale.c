@@ -1,3 +1,5 @@
+/* The ec2Autoscale node, which changes the desired capacity of an Auto Scaling group of AWS. This file defines only its
+ * properties. The run-time code is common to all autoscale nodes (autoscale.h). */
 #include "stream/nodes/autoscale.h"
 #include "stream/nodes/nodes.h"
 

@@ -1,12 +1,15 @@
+/* The elapsed() node: emits for each point the time since the previous point, in whole units. It is a reducer, whose
+ * callbacks and surrounding node reduce.h describes. */
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 
+/* The accumulator of a group. */
 struct acc {
-    int n;                           /* points seen, up to 2 */
-    bool is_late;                    /* the latest point was older than newest_ns */
-    int64_t newest_ns, late_ns;      /* late_ns: its time */
-    int64_t previous_ns, current_ns; /* what is emitted */
+    int n;                      /* Number of points so far, counted up to 2. */
+    bool is_late;               /* The latest point was late, which means older than `newest_ns`. */
+    int64_t newest_ns, late_ns; /* The time of the latest point that was not late, and of the latest one that was. */
+    int64_t previous_ns, current_ns; /* The two times whose difference is emitted next. */
 };
 
 static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_type type)
@@ -14,8 +17,8 @@ static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_typ
     *(struct acc *)acc = (struct acc){ 0 };
 }
 
-/* A point that comes late sets nothing back. Those behind it that are late as well follow it: they were held up, or the clock was
- * ahead before. */
+/* Handles a late point of a stream, which does not move `newest_ns` back and gets the result 0. Consecutive late points
+ * are measured against each other: they were delayed, or the sender's clock was ahead before. */
 static void add_late(struct acc *a, int64_t time_ns)
 {
     const bool follows = a->is_late && time_ns >= a->late_ns;
@@ -40,7 +43,8 @@ static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_confi
     return KAP_REDUCE_PASS;
 }
 
-/* The rows of a query may begin with the newest. */
+/* Emits the time between the last two points. It is never negative, although the rows of a query may be in descending
+ * order of time. */
 static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     const struct acc *a = acc;
@@ -63,6 +67,7 @@ static void save_acc(const void *acc, struct kap_snap *w)
     kap_snap_byte(w, a->is_late);
 }
 
+/* Reads what save_acc() wrote. Snapshots before version 4 have no data about late points. */
 static void load_acc(void *acc, struct kap_snap *r)
 {
     struct acc *a = acc;
@@ -76,7 +81,8 @@ static void load_acc(void *acc, struct kap_snap *r)
     a->is_late = kap_snap_get_byte(r) != 0;
 }
 
-/* Pauses may last longer; this is enough for most rules. */
+/* Requests a backfill of one hour to find the previous point. Pauses may last longer, but this is enough for most
+ * alerts. */
 static void get_lookback(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->ns = 3600 * INT64_C(1000000000);

@@ -1,11 +1,13 @@
-/* Finds the type of an empty sum in the nodes above it, and who reads it in those below. */
+/* Finds the type for a sum over no values (see empty_sum.h). It searches the nodes above for the window or query that
+ * made the batch, and the nodes below for those that use the result. */
 #include "stream/nodes/empty_sum.h"
 
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/window.h"
 
-/* The node passes a batch on at once, with its group and the fields of its points. */
+/* Returns true if nodes of this type pass a batch on at once, without changing its group or the fields of its
+ * points. */
 static bool keeps_fields(const struct kap_node_type *type)
 {
     return type == &kap_node_where || type == &kap_node_sample || type == &kap_node_change_detect ||
@@ -17,7 +19,7 @@ enum kap_type kap_zero_find_type(const struct kap_node *n, struct kap_group *kg,
     const struct kap_graph_node *above = kap_node_graph(n)->parents[0];
     while (keeps_fields(above->type))
         above = above->parents[0];
-    if (above->type == &kap_node_query) /* all numbers of its responses are read as floats */
+    if (above->type == &kap_node_query) /* All numbers in the responses to a query are read as floats. */
         return KAP_FLOAT;
     return above->type == &kap_node_window ? kap_window_find_number_type(n, above, kg, field) : KAP_MISSING;
 }

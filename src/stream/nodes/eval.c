@@ -1,3 +1,11 @@
+/* The eval node: computes new fields and tags from lambda expressions. The expressions are evaluated in order, and may
+ * read the results of earlier ones. The callbacks are those of stream/runtime/node.h.
+ *
+ * A point takes one of three paths, which give the same result:
+ * - The general path looks up each output field by its name.
+ * - Nearly all points have the same field names as the one before. After the general path the node therefore makes a
+ *   *plan*, which says by index where each output field comes from, and uses it for the following points that fit it.
+ * - on_rows() evaluates many points at once, column by column. */
 #include "base/mem.h"
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
@@ -6,49 +14,64 @@
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
+/* The arguments and properties of the node. The table `props` documents the properties. */
 struct config {
     const struct kap_expr **lambdas;
     size_t nlambdas;
     struct kap_strings as, tags, keep;
-    bool has_keep; /* keep() was called */
+    bool has_keep; /* The script calls keep(), with or without names. */
 };
 
-/* Where the values of an output field come from. */
+/* The place from which an output field is copied. */
 struct source {
-    bool is_result; /* of an expression, else a field of the input */
+    /* The value is the result of an expression, and not a field of the input. */
+    bool is_result;
+    /* The index of that expression or field. */
     uint32_t index;
 };
 
-/* What was found out with a point whose fields had these keys in this order, which is that of nearly all. It is for
- * points without a tag that has the name of a field or result that is read. */
+/* The plan for points whose fields have the keys `in`, in this order. It does not apply to a point with a tag that has
+ * the name of a field or result that an expression reads. */
 struct plan {
     bool is_usable;
-    uint64_t name_bits; /* that are read, one bit for each */
+    /* A filter for such tags, with the name_bit() of each field or result that an expression reads. */
+    uint64_t name_bits;
+    /* The keys of the input fields. */
     const struct kap_sym **in;
     uint32_t nin, cap_in;
+    /* The source of each field in the `out` buffer of the state. */
     struct source *out;
     uint32_t cap_out;
 };
 
+/* A compiled expression, and the name of its result. */
 struct expression {
     struct kap_lambda *lambda;
     const struct kap_sym *as;
-    bool is_tag, is_read_later; /* the result; by an expression after it */
+    bool is_tag, is_read_later; /* The result becomes a tag; a later expression reads the result. */
 };
 
+/* Node-wide state. */
 struct state {
     const struct config *cfg;
     struct plan plan;
     struct expression *exprs;
+    /* The interned names of keep(). */
     const struct kap_sym **keep;
+    /* At least one expression has a state, as with sigma(). */
     bool is_stateful;
+    /* The fields and tags of the point that is being emitted. With a plan, the keys of `out` stay from one point to the
+     * next. */
     struct kap_field_buf out;
     struct kap_tag_buf tags;
-    struct kap_field *results; /* with the name under which later expressions read them; NULL: they do not */
+    /* The result of each expression. Its key is the name under which later expressions read it, or NULL if they do
+     * not. */
+    struct kap_field *results;
 };
 
+/* Group state. */
 struct group {
-    struct kap_lambda_state **lambdas; /* NULL: none keeps state */
+    struct kap_lambda_state **lambdas; /* The state of each expression, or NULL if no expression has one. */
 };
 
 static void close_eval(struct kap_node *n, void *state)
@@ -113,7 +136,8 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_free(group->lambdas);
 }
 
-/* Later expressions read the name of result i: the point's own value where it has one, which takes the result's place. */
+/* Makes result i visible to later expressions. If the point has a field or tag of the same name, they read that
+ * instead, and its value also replaces the result. */
 static void expose_result(struct state *s, size_t i, const struct kap_point *p)
 {
     struct kap_field *made = &s->results[i];
@@ -124,7 +148,8 @@ static void expose_result(struct state *s, size_t i, const struct kap_point *p)
         made->v = own ? *own : kap_value_s(*tag);
 }
 
-/* `planned`: the names of the results are those of the point that the plan was made with. */
+/* Evaluates all expressions into `s->results`. `planned` says that the point fits the plan, so the keys of the results
+ * are still right. */
 static enum kap_status evaluate_expressions(struct kap_node *n, struct state *s, struct group *gs,
                                             const struct kap_point *p, bool planned, struct kap_error *err)
 {
@@ -140,12 +165,14 @@ static enum kap_status evaluate_expressions(struct kap_node *n, struct state *s,
         KAP_TRY(kap_lambda_eval(x->lambda, gs->lambdas ? gs->lambdas[i] : NULL, &env, &s->results[i].v, err));
         if (!x->is_read_later || (planned && s->results[i].key))
             continue;
-        s->plan.is_usable = planned; /* it rests on the names of the results */
+        /* Without a plan the key of the result may change, and the old plan depends on it. */
+        s->plan.is_usable = planned;
         expose_result(s, i, p);
     }
     return KAP_OK;
 }
 
+/* Returns the last result with this name, or NULL. */
 static const struct kap_field *find_result(const struct state *s, const struct kap_sym *name)
 {
     for (size_t i = s->cfg->nlambdas; i-- > 0;)
@@ -154,6 +181,7 @@ static const struct kap_field *find_result(const struct state *s, const struct k
     return NULL;
 }
 
+/* Returns true if any expression refers to the name. */
 static bool is_read(const struct state *s, const struct kap_sym *name)
 {
     for (size_t i = 0; i < s->cfg->nlambdas; i++) {
@@ -165,6 +193,7 @@ static bool is_read(const struct state *s, const struct kap_sym *name)
     return false;
 }
 
+/* Fills `s->out` with the fields that keep() names. Fails if one of them does not exist. */
 static enum kap_status build_kept_fields(struct state *s, const struct kap_point *p, struct kap_error *err)
 {
     s->out.n = 0;
@@ -184,6 +213,7 @@ static enum kap_status build_kept_fields(struct state *s, const struct kap_point
     return KAP_OK;
 }
 
+/* Fills `s->out` with the fields of the emitted point, on the general path. */
 static enum kap_status build_fields(struct state *s, const struct kap_point *p, struct kap_error *err)
 {
     if (s->cfg->has_keep && s->cfg->keep.n)
@@ -198,7 +228,7 @@ static enum kap_status build_fields(struct state *s, const struct kap_point *p, 
     return KAP_OK;
 }
 
-/* The tags that come out, a new set; NULL: those of the point. */
+/* Stores a new reference to the tags of the emitted point in *ret, or NULL if the point keeps its tags. */
 static enum kap_status build_tags(struct state *s, const struct kap_point *p, const struct kap_tags **ret,
                                   struct kap_error *err)
 {
@@ -224,7 +254,7 @@ static uint64_t name_bit(const struct kap_sym *name)
     return UINT64_C(1) << (name->hash % 64);
 }
 
-/* Expressions read it, and find a field of the point or a result there. */
+/* Returns true if an expression reads the name, and it is a field of the point or an earlier result. */
 static __attribute__((noinline)) bool is_read_field(const struct state *s, const struct kap_point *p,
                                                     const struct kap_sym *name)
 {
@@ -234,6 +264,7 @@ static __attribute__((noinline)) bool is_read_field(const struct state *s, const
     return field && is_read(s, name);
 }
 
+/* Returns true if a tag of the point has the name of a field or result that an expression reads. */
 static bool has_read_tag(const struct state *s, const struct kap_point *p)
 {
     for (uint32_t i = 0; i < p->tags->n; i++)
@@ -254,6 +285,7 @@ static bool fits_plan(const struct state *s, const struct kap_point *p)
     return !has_read_tag(s, p);
 }
 
+/* Returns the index of the field with this key, or `n` if there is none. */
 static uint32_t find_field_index(const struct kap_field *v, size_t n, const struct kap_sym *key)
 {
     uint32_t i = 0;
@@ -262,7 +294,8 @@ static uint32_t find_field_index(const struct kap_field *v, size_t n, const stru
     return i;
 }
 
-/* Where each field that came out was from; false: not from a field nor a result. */
+/* Records in the plan where each field of `s->out` came from. Returns false if one is neither an input field nor a
+ * result. */
 static bool plan_sources(struct state *s, const struct kap_point *p)
 {
     KAP_GROW(s->plan.out, s->plan.cap_out, s->out.n);
@@ -277,6 +310,7 @@ static bool plan_sources(struct state *s, const struct kap_point *p)
     return true;
 }
 
+/* Computes the plan's filter `name_bits`. */
 static void plan_names(struct state *s, const struct kap_point *p)
 {
     s->plan.name_bits = 0;
@@ -288,7 +322,7 @@ static void plan_names(struct state *s, const struct kap_point *p)
     }
 }
 
-/* Behind a point that went well the slow way: notes where everything was. */
+/* Makes the plan from a point that the general path has just processed without an error. */
 static void make_plan(struct state *s, const struct kap_point *p)
 {
     struct plan *plan = &s->plan;
@@ -300,6 +334,7 @@ static void make_plan(struct state *s, const struct kap_point *p)
     plan->is_usable = !has_read_tag(s, p) && plan_sources(s, p);
 }
 
+/* Copies the values of the output fields as the plan says. */
 static void copy_planned_fields(struct state *s, const struct kap_point *p)
 {
     const struct kap_field *const sources[] = { p->fields, s->results };
@@ -308,7 +343,8 @@ static void copy_planned_fields(struct state *s, const struct kap_point *p)
         kap_value_set(&f->v, &sources[from->is_result][from->index].v);
 }
 
-/* The new point in *q; *made are its tags where they are new ones, owned. False: it is dropped. */
+/* Computes the output point *q. If it has new tags, *new_tags is a reference to them that the caller releases, and
+ * otherwise NULL. Returns false if the point is dropped because of an error. */
 static bool make_point(struct kap_node *n, struct state *s, struct group *gs, const struct kap_point *p,
                        struct kap_point *q, const struct kap_tags **new_tags)
 {
@@ -319,7 +355,7 @@ static bool make_point(struct kap_node *n, struct state *s, struct group *gs, co
     if (status == KAP_OK && planned) {
         copy_planned_fields(s, p);
     } else if (status == KAP_OK) {
-        s->plan.is_usable = false; /* its output is about to be overwritten */
+        s->plan.is_usable = false; /* The plan depends on `s->out`, which is about to be overwritten. */
         status = build_fields(s, p, &err);
         if (status == KAP_OK)
             make_plan(s, p);
@@ -354,15 +390,19 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     kap_tags_unref(new_tags);
 }
 
-/* --- several points at once --- */
+/* --- Evaluating several points at once --- */
 
-/* Fields of the points, then results; and which of them come out. */
+/* The columns for evaluating several points at once. */
 struct columns {
+    /* `all` has the input fields, followed by the results. `out` has the columns that are emitted. */
     struct kap_rows_field all[KAP_ROWS_FIELDS], out[KAP_ROWS_FIELDS];
-    uint8_t from[KAP_ROWS_FIELDS]; /* number in `all` */
+    /* For each emitted column, its index in `all`. */
+    uint8_t from[KAP_ROWS_FIELDS];
+    /* The numbers of emitted columns and of input fields. */
     uint32_t n, nfields;
 };
 
+/* Adds column `from` of `all` to the output, in place of an earlier column with the same name. */
 static void add_output_column(struct columns *c, uint32_t from)
 {
     uint32_t i = 0;
@@ -372,7 +412,8 @@ static void add_output_column(struct columns *c, uint32_t from)
     c->n += i == c->n;
 }
 
-/* As build_fields(). False: a name is not there, or is that of a tag. */
+/* Chooses the emitted columns, as build_fields() does for one point. Returns false if a name in keep() is neither a
+ * field nor a result. */
 static bool choose_output_columns(const struct state *s, struct columns *c)
 {
     const uint32_t nlambdas = (uint32_t)s->cfg->nlambdas;
@@ -391,7 +432,8 @@ static bool choose_output_columns(const struct state *s, struct columns *c)
     return true;
 }
 
-/* What is known before anything is evaluated. False: these points go one by one. */
+/* Determines the columns and their types before anything is evaluated. Returns false if these points have to be
+ * processed one by one. */
 static bool prepare_rows(const struct state *s, const struct kap_rows *r, struct columns *c)
 {
     struct kap_rows seen = *r;
@@ -408,7 +450,7 @@ static bool prepare_rows(const struct state *s, const struct kap_rows *r, struct
         if (!kap_lambda_prepare_rows(x->lambda, &seen, &form))
             return false;
         if (x->is_read_later && (kap_rows_find(r, x->as) >= 0 || kap_rows_has_tag(r, x->as)))
-            return false; /* they read the point's own value */
+            return false; /* Later expressions would have to read the point's own value instead of the result. */
         may_fail |= form.may_fail;
         c->all[seen.nfields++] = (struct kap_rows_field){ x->as, form.type, KAP_ROWS_LATER, NULL };
     }
@@ -483,7 +525,7 @@ static void add_needed_columns(const struct kap_graph_node *node, struct kap_col
     kap_columns_done(&below);
 }
 
-/* One length-prefixed blob for each expression. */
+/* Saves the group's state of each expression, each with its length in front. */
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct state *s = state;
@@ -565,6 +607,8 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
+/* Passes a barrier on, unless the node sets a tag of its group. The points of that group may move to others, for which
+ * the barrier does not hold. */
 static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     const struct state *s = state;

@@ -1,3 +1,6 @@
+/* Records the recent input of an alert node for GET /explain (see eval_samples.h). Each sample of a series has a *row*
+ * of floats. Its first columns are the fields that the alert's conditions read, and the others are outputs of the nodes
+ * above. eval_samples_impl.h has the structs. */
 #include "stream/nodes/eval_samples_impl.h"
 
 #include "base/duration.h"
@@ -9,20 +12,25 @@
 #include <math.h>
 #include <stdatomic.h>
 
+/* The span of data time that the samples of a series should cover. */
 #define SPAN_NS (2 * KAP_HOUR)
+/* The period of data time in which at most POINTS_MAX points are sampled. */
 #define PERIOD_NS KAP_MINUTE
-enum {
-    SAMPLES_MAX = 128,
-    FIELDS_MAX = 4 /* per node above */,
-    POINTS_MAX = 2048 /* sampled in a period */,
-    SERIES_MAX = 4096
-};
-enum { CAUSES_MAX = 256 /* of these points, with the steps that led to them */ };
+/* The limits for the samples of a series, the recorded fields of each node above, the sampled points in a period, and
+ * the series of a node. */
+enum { SAMPLES_MAX = 128, FIELDS_MAX = 4, POINTS_MAX = 2048, SERIES_MAX = 4096 };
+
+/* Causes are recorded for this many of the sampled points in a period. */
+enum { CAUSES_MAX = 256 };
+
+/* Each series gets space for LEAST_SAMPLES whatever the memory use. A series that is not OK may grow until
+ * ALERTING_FACTOR times the memory limit is used. */
 enum { LEAST_SAMPLES = 8, ALERTING_FACTOR = 3 };
-enum { RING_POINTS_MAX = 1024 }; /* larger batches are not searched */
+enum { RING_POINTS_MAX = 1024 }; /* Larger batches are not searched for their lowest and highest values. */
+/* The least time between two samples with the same level. */
 #define SAMPLE_GAP_NS (SPAN_NS / SAMPLES_MAX)
 
-static _Atomic size_t total_bytes; /* bytes, of all nodes */
+static _Atomic size_t total_bytes; /* The memory that the samples of all nodes use. */
 
 static struct kap_eval_samples_series *find_series(const struct kap_eval_samples_store *r, const struct kap_group *g)
 {
@@ -33,8 +41,9 @@ static struct kap_eval_samples_series *find_series(const struct kap_eval_samples
     return NULL;
 }
 
-/* --- life --- */
+/* --- Opening and closing --- */
 
+/* Adds a column for a field of the alert's input, unless it has one or there are too many. */
 static void add_name(struct kap_eval_samples_store *r, const struct kap_sym *name)
 {
     size_t k = 0;
@@ -44,7 +53,8 @@ static void add_name(struct kap_eval_samples_store *r, const struct kap_sym *nam
         r->columns[r->nnames++].field = name;
 }
 
-/* Adds the names that the condition reads, and those that its timers read. */
+/* Adds columns for the fields that a condition reads. If such a field is written by a stateDuration or stateCount node,
+ * the fields in the condition of that node are added too. */
 static void add_names(struct kap_eval_samples_store *r, const struct kap_lambda *l)
 {
     const struct kap_sym *const *refs;
@@ -76,6 +86,7 @@ void kap_eval_samples_open(struct kap_eval_samples *samples, struct kap_lambda *
     samples->from_ns = r->nnames ? INT64_MIN : INT64_MAX;
 }
 
+/* Returns the memory for `cap` samples with `width` values each, including the extra row of the latest point. */
 static size_t compute_bytes(size_t cap, size_t width)
 {
     return cap * sizeof(struct kap_eval_sample) + (cap + 1) * width * sizeof(float);
@@ -126,13 +137,16 @@ void kap_eval_samples_forget(struct kap_eval_samples *samples, const struct kap_
     kap_eval_samples_series_free(s);
 }
 
-/* --- rows --- */
+/* --- Filling a row --- */
 
+/* Returns the value as a double, or NAN if it is missing or not a number. */
 static double to_number(const struct kap_value *v)
 {
     return !v ? NAN : v->type == KAP_FLOAT ? v->f : v->type == KAP_INT ? (double)v->i : NAN;
 }
 
+/* Stores an output value of a node above in the row, and adds a column for it if necessary. The value is dropped if it
+ * is NAN or there are too many columns. */
 static void put_value(struct kap_eval_samples_store *r, float *row, const struct kap_graph_node *node,
                       const struct kap_sym *field, enum kap_explanation_kind kind, double v)
 {
@@ -147,7 +161,8 @@ static void put_value(struct kap_eval_samples_store *r, float *row, const struct
     row[i] = (float)v;
 }
 
-/* NULL: there are too many. */
+/* Returns the entry of a node above the alert, and creates it if it is new. Returns NULL if there are too many such
+ * nodes. */
 static struct kap_eval_samples_above *get_node_above(struct kap_eval_samples_store *r,
                                                      const struct kap_graph_node *node)
 {
@@ -159,7 +174,8 @@ static struct kap_eval_samples_above *get_node_above(struct kap_eval_samples_sto
     struct kap_eval_samples_above *a = &r->above[r->nabove++];
     a->node = node;
     kap_columns_below(node, &a->reads);
-    while (a->reads.all && node->nchildren > 0) { /* a window reads all fields, for the nodes below it */
+    /* A window reads all fields on behalf of the nodes below it, so the search continues with those. */
+    while (a->reads.all && node->nchildren > 0) {
         node = node->children[0];
         kap_columns_done(&a->reads);
         kap_columns_below(node, &a->reads);
@@ -168,6 +184,7 @@ static struct kap_eval_samples_above *get_node_above(struct kap_eval_samples_sto
     return a;
 }
 
+/* Stores the first fields of a point that a node above has emitted, preferring those that are read below it. */
 static void put_fields(struct kap_eval_samples_store *r, float *row, const struct kap_eval_samples_above *a,
                        const struct kap_point *p)
 {
@@ -178,7 +195,7 @@ static void put_fields(struct kap_eval_samples_store *r, float *row, const struc
     }
 }
 
-/* Stores the lowest and the highest value of each field of a batch. */
+/* Stores the lowest and the highest value of each field of a batch that is read below the node. */
 static void put_ranges(struct kap_eval_samples_store *r, float *row, const struct kap_eval_samples_above *a,
                        const struct kap_ring *ring)
 {
@@ -200,7 +217,8 @@ static void put_ranges(struct kap_eval_samples_store *r, float *row, const struc
     }
 }
 
-/* Stores the outputs of the nodes above. A batch is evaluated by one of its points. */
+/* Stores the outputs of the nodes above that led to the `evaluated` point. If the alert evaluates a batch, that is one
+ * of its points. */
 static void put_causes(struct kap_eval_samples_store *r, float *row, const struct kap_point *evaluated,
                        const struct kap_message_cause *cause)
 {
@@ -218,7 +236,7 @@ static void put_causes(struct kap_eval_samples_store *r, float *row, const struc
     }
 }
 
-/* --- taking samples --- */
+/* --- Taking samples --- */
 
 void kap_eval_samples_resize(struct kap_eval_samples_series *s, size_t cap, size_t width)
 {
@@ -239,14 +257,16 @@ void kap_eval_samples_resize(struct kap_eval_samples_series *s, size_t cap, size
     s->width = width;
 }
 
-/* The series of a large site use up the memory with their first samples. */
+/* Returns true if the series may get space for more samples. A few are always allowed, because the many series of a
+ * large site would use up the memory with their first samples. */
 static bool may_grow(const struct kap_eval_samples_series *s)
 {
     const size_t most_bytes = (size_t)KAP_EVAL_SAMPLES_BYTES * (s->level == KAP_LEVEL_OK ? 1 : ALERTING_FACTOR);
     return s->cap < LEAST_SAMPLES || (s->cap < SAMPLES_MAX && total_bytes <= most_bytes);
 }
 
-/* Adds a sample with the values of the latest row. */
+/* Adds a sample with the values of the latest point. If the ring is full and may not grow, the oldest sample is
+ * replaced. */
 static void add_sample(struct kap_eval_samples_series *s)
 {
     if (s->n == s->cap && s->first == 0 && may_grow(s))
@@ -267,7 +287,7 @@ bool kap_eval_samples_needs_causes(const struct kap_eval_samples *samples)
     return samples->from_ns == INT64_MIN && samples->store->points < CAUSES_MAX;
 }
 
-/* Limits the sampled points: after POINTS of them there are none until the minute has passed. */
+/* Counts a sampled point. After POINTS_MAX of them, no more are sampled until the period has passed. */
 static void count_point(struct kap_eval_samples *samples, int64_t time_ns)
 {
     struct kap_eval_samples_store *r = samples->store;
@@ -278,7 +298,8 @@ static void count_point(struct kap_eval_samples *samples, int64_t time_ns)
     samples->from_ns = ++r->points < POINTS_MAX ? INT64_MIN : r->period_start_ns + PERIOD_NS;
 }
 
-/* NULL: there are too many. */
+/* Returns the series of the point's group, and creates it if it is new. Returns NULL if there are too many series, or
+ * no memory is left. */
 static struct kap_eval_samples_series *get_series(struct kap_eval_samples_store *r, const struct kap_point *p,
                                                   struct kap_str id)
 {

@@ -1,8 +1,13 @@
-/* Recent input of an alert node and of the nodes above it: one sample per minute and series, for two hours. GET
- * /explain uses it to show why an alert was or was not raised.
- * The cost is one comparison per point. The number of sampled points per minute of data time is limited. Once all nodes
- * together use KAP_EVAL_SAMPLES_BYTES, they take no new series. Only series with few samples or with an alert then get room for more.
- * Ownership: the node's. Threads: the task's. */
+/* Evaluation samples: the recent input of an alert node, and the outputs of the nodes above that led to it. GET
+ * /explain uses them to show why an alert was or was not raised. (The module has nothing to do with the eval node.) A
+ * *series* is a group of the alert node. Each has about one sample per minute, for two hours, and one more at each
+ * change of its level.
+ *
+ * A point that is not sampled costs one comparison, and the number of sampled points per minute of data time is
+ * limited. Once all nodes together use KAP_EVAL_SAMPLES_BYTES, they add no new series. Only series with few samples or
+ * with an open alert then get space for more.
+ *
+ * Ownership: the struct is embedded in the alert node's state. Threads: the worker of the task instance. */
 #ifndef KAP_STREAM_NODES_EVAL_SAMPLES_H
 #define KAP_STREAM_NODES_EVAL_SAMPLES_H
 
@@ -12,31 +17,41 @@
 
 enum { KAP_EVAL_SAMPLES_BYTES = 32 << 20, KAP_EVAL_SAMPLES_LEVELS = KAP_LEVEL_CRITICAL + 1 };
 
+/* The samples of one alert node. */
 struct kap_eval_samples {
-    int64_t from_ns; /* points before this time are not sampled; INT64_MAX: none are */
+    /* Points before this data time are not sampled. It is INT64_MAX if no points are. */
+    int64_t from_ns;
+    /* The private data, or NULL while the samples are closed. */
     struct kap_eval_samples_store *store;
 };
 
-/* `levels`: the conditions of the levels; NULL: no condition. The node continues with the samples that it had when it was
- * closed minutes ago, as when its task is defined anew; not if `task` is "". */
+/* Begins sampling for an alert node. `levels` has the condition of each level, or NULL for a level without one, and is
+ * borrowed. If a node of the same task was closed minutes ago, as when the task is defined anew, its samples are
+ * continued, unless `task` is "". */
 void kap_eval_samples_open(struct kap_eval_samples *samples, struct kap_lambda *const levels[KAP_EVAL_SAMPLES_LEVELS],
                            struct kap_str task, const struct kap_graph_node *node);
+/* Ends sampling. The samples are retained for some minutes, in case the task starts again. */
 void kap_eval_samples_close(struct kap_eval_samples *samples);
+/* Returns true if the point should be passed to kap_eval_samples_add_point(). */
 static inline bool kap_eval_samples_is_due(const struct kap_eval_samples *samples, const struct kap_point *p)
 {
     return p->time_ns >= samples->from_ns;
 }
-/* Whether the steps of the next points are needed. This is so only for the first points of each minute, as the nodes
- * then process points one by one. */
+/* Returns true if the runtime should record the causes of the next points: the outputs of the nodes above that lead to
+ * them. That is so only for the first points of each minute, as the nodes then have to process points one by one. */
 bool kap_eval_samples_needs_causes(const struct kap_eval_samples *samples);
-/* Whether the event ID of the series is stored. Otherwise kap_eval_samples_add_point() needs it. */
+/* Returns true if the group already has a series, which stores its event ID. Otherwise kap_eval_samples_add_point()
+ * needs the ID. */
 bool kap_eval_samples_has_series(const struct kap_eval_samples *samples, const struct kap_group *g);
-/* Adds a point. `steps`: the outputs of the nodes above that led to the point; NULL: unknown. */
+/* Records a point with the level that the alert node has given it. `cause` lists the outputs of the nodes above that
+ * led to the point, and is NULL if they are unknown. */
 void kap_eval_samples_add_point(struct kap_eval_samples *samples, const struct kap_point *p, struct kap_str id,
                                 enum kap_level level, const struct kap_message_cause *cause);
+/* Deletes the samples of a group. */
 void kap_eval_samples_forget(struct kap_eval_samples *samples, const struct kap_group *g);
 
-/* Appends the members of "why" in the response of GET /explain. False: there are no samples of that series. */
+/* Appends the members of the object "why" in the response of GET /explain, and adds the outputs of the nodes above to
+ * `values`. Returns false if there are no samples of the requested series. */
 bool kap_eval_samples_explain(const struct kap_eval_samples *samples, const struct kap_explanation *q,
                               struct kap_explanation_values *values, struct kap_json *out);
 

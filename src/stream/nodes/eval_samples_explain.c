@@ -1,5 +1,9 @@
-/* Explains why an alert was or was not raised: evaluates the conditions with the values at a time, and shows how far
- * they were from being true. */
+/* Writes the part of GET /explain that says why an alert was or was not raised. It chooses a series from the alert
+ * node's samples (eval_samples.h), evaluates the conditions with its values at the requested time, and shows how far
+ * they were from being true.
+ *
+ * A *measure* (measure.h) is the comparison that decides a condition, with its value and its limit. The *curve* is the
+ * compared value over all samples of the series, which the console can draw with the limits. */
 #include "stream/nodes/eval_samples_impl.h"
 
 #include "base/duration.h"
@@ -13,26 +17,33 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* The most event IDs that a response lists. */
 enum { EVENTS_SHOWN = 200 };
 
-struct moment { /* of a series: its values at a time */
+/* One sample of a series, prepared for evaluating expressions. */
+struct moment {
     const struct kap_eval_samples_store *r;
     const struct kap_eval_samples_series *s;
     int64_t time_ns;
+    /* The stored values of the sample, by column. */
     const float *row;
     enum kap_level level;
+    /* The fields of the alert's input that the sample has. */
     struct kap_field fields[KAP_EVAL_SAMPLES_NAMES];
     size_t nfields;
-    struct kap_lambda_env point; /* of these fields */
+    /* The environment for expressions, with these fields and the tags of the series. */
+    struct kap_lambda_env point;
+    /* Scratch memory for evaluations. */
     struct kap_arena *arena;
 };
 
+/* Converts a stored number back to the type of the i-th field. */
 static struct kap_value restore_type(const struct kap_eval_samples_store *r, size_t i, double v)
 {
     return r->types[i] == KAP_INT ? kap_value_i((int64_t)v) : kap_value_f(v);
 }
 
-/* Rounds to the precision of a float: 96.1 instead of 96.0999985. */
+/* Rounds to the decimal precision of a float, which gives 96.1 instead of 96.0999985. */
 static double round_float(float v)
 {
     char text[32];
@@ -42,7 +53,7 @@ static double round_float(float v)
     return strtod(text, NULL);
 }
 
-/* Sample s->n stands for the latest point. */
+/* Loads the sample with this index into `m`. The index `s->n`, after the last sample, stands for the latest point. */
 static void load_sample(struct moment *m, size_t sample)
 {
     const struct kap_eval_samples_series *s = m->s;
@@ -61,7 +72,7 @@ static void load_sample(struct moment *m, size_t sample)
     };
 }
 
-/* Loads the latest sample up to that time. False: there is none, and the latest point is loaded. */
+/* Loads the latest sample or point up to `at_ns`. If there is none, it loads the latest point and returns false. */
 static bool find_moment(struct moment *m, int64_t at_ns)
 {
     const struct kap_eval_samples_series *s = m->s;
@@ -73,7 +84,7 @@ static bool find_moment(struct moment *m, int64_t at_ns)
     return is_last || n > 0;
 }
 
-/* The first field of the moment that the expression reads; NULL: none. */
+/* Returns the first field of the moment that the expression reads, or NULL. */
 static const struct kap_sym *find_field(const struct moment *m, const struct kap_expr *e)
 {
     struct kap_columns read = { 0 };
@@ -85,7 +96,9 @@ static const struct kap_sym *find_field(const struct moment *m, const struct kap
     return i < m->nfields ? m->fields[i].key : NULL;
 }
 
-/* The timer itself is shown if no number that it reads reaches the alert. */
+/* Returns the measure of a level's condition, which is zero if the level has none. A condition on a stateDuration or
+ * stateCount field is normally replaced by the condition of that node. The duration or count itself is shown if no
+ * number that this node reads reaches the alert. */
 static struct kap_measure measure_level(const struct moment *m, int level)
 {
     if (!m->r->levels[level])
@@ -97,7 +110,8 @@ static struct kap_measure measure_level(const struct moment *m, int level)
     return (struct kap_measure){ condition, kap_comparison_find(&m->point, condition) };
 }
 
-/* The level to explain is the present one. For OK it is the lowest one with a limit, else the highest one. */
+/* Returns the level to explain, which is normally the present one. For OK it is the lowest level with a numeric limit,
+ * or else the highest level with a condition. */
 static enum kap_level choose_level(const struct moment *m, const struct kap_measure *measures)
 {
     int chosen = (int)m->level;
@@ -109,7 +123,7 @@ static enum kap_level choose_level(const struct moment *m, const struct kap_meas
     return (enum kap_level)chosen;
 }
 
-/* --- writing --- */
+/* --- Writing the response --- */
 
 static void write_expression(struct kap_json *j, const char *key, const struct kap_expr *e)
 {
@@ -123,6 +137,7 @@ static void write_op(struct kap_json *j, enum kap_op op)
     kap_json_member_cstr(j, "op", op == KAP_OP_LT ? "<" : op == KAP_OP_LE ? "<=" : op == KAP_OP_GT ? ">" : ">=");
 }
 
+/* Writes the members "values" and "tags" of the moment. */
 static void write_fields(const struct moment *m, struct kap_json *j)
 {
     kap_json_key(j, "values");
@@ -142,6 +157,7 @@ static void write_fields(const struct moment *m, struct kap_json *j)
     kap_json_object_end(j);
 }
 
+/* Writes the member "operands": the fields that the condition reads, with their values. */
 static void write_operands(const struct moment *m, const struct kap_lambda *l, struct kap_json *j)
 {
     const struct kap_sym *const *refs;
@@ -162,6 +178,8 @@ static void write_operands(const struct moment *m, const struct kap_lambda *l, s
     kap_json_array_end(j);
 }
 
+/* Writes the object for one level: the text of its condition, whether that is true, its operands, and the comparison
+ * that decides it. */
 static void write_condition(const struct moment *m, enum kap_level level, struct kap_json *j)
 {
     const struct kap_lambda *l = m->r->levels[level];
@@ -186,7 +204,8 @@ static void write_condition(const struct moment *m, enum kap_level level, struct
     kap_json_object_end(j);
 }
 
-/* "used was 84: WARNING needs more than 85" */
+/* Writes a summary such as "used was 84: WARNING needs more than 85", if a comparison of numbers decides the
+ * condition. */
 static void write_sentence(enum kap_level level, const struct kap_measure *measure, struct kap_json *j)
 {
     const struct kap_comparison *c = &measure->comparison;
@@ -202,7 +221,7 @@ static void write_sentence(enum kap_level level, const struct kap_measure *measu
     kap_json_member_str(j, "sentence", kap_buf_str(&b));
 }
 
-/* Writes the values of a column for each sample, and the latest one. */
+/* Writes an array with a column's value in each sample, and in the latest point if that is not a sample. */
 static void write_column(const struct kap_eval_samples_series *s, size_t column, const char *key, struct kap_json *j)
 {
     const bool more = s->n == 0 || kap_eval_sample(s, s->n - 1)->time_ns != s->last_ns;
@@ -219,7 +238,8 @@ static void write_column(const struct kap_eval_samples_series *s, size_t column,
     kap_json_array_end(j);
 }
 
-/* Finds the input to show: the first field of a batch, else one of the farthest node above. */
+/* Returns the column that best shows the original input: the lowest values of a field in a batch, or else a field of
+ * the farthest node above. Returns NULL if there is none. */
 static const struct kap_eval_samples_column *find_input(const struct kap_eval_samples_store *r)
 {
     const struct kap_eval_samples_column *found = NULL;
@@ -234,7 +254,7 @@ static const struct kap_eval_samples_column *find_input(const struct kap_eval_sa
     return found;
 }
 
-/* Whether the values of the node's output reach the alert unchanged. */
+/* Returns true if the values of the node's output reach the alert unchanged. */
 static bool passes_unchanged(const struct kap_graph_node *node, const struct kap_graph_node *alert)
 {
     const struct kap_graph_node *n = alert->nparents ? alert->parents[0] : NULL;
@@ -243,6 +263,8 @@ static bool passes_unchanged(const struct kap_graph_node *node, const struct kap
     return n == node;
 }
 
+/* Writes the member "came": the original input from which the alert's values were computed. It is left out if it would
+ * repeat the curve. */
 static void write_input(const struct moment *m, struct kap_json *j)
 {
     const struct kap_eval_samples_column *c = find_input(m->r);
@@ -255,14 +277,16 @@ static void write_input(const struct moment *m, struct kap_json *j)
     kap_json_member_str(j, "field", kap_sym_str(c->field));
     if (c->kind == KAP_EXPLANATION_LOWEST) {
         write_column(m->s, i, "lowest", j);
-        write_column(m->s, i + 1, "highest", j); /* the two columns are adjacent */
+        /* The column of the highest values directly follows that of the lowest. */
+        write_column(m->s, i + 1, "highest", j);
     } else {
         write_column(m->s, i, "values", j);
     }
     kap_json_object_end(j);
 }
 
-/* Writes the name of the curve, and its values for the first n samples. */
+/* Writes the name of the curve, and its values for the first n samples. Without a comparison of numbers, the curve
+ * shows a field. */
 static void write_curve(const struct moment *m, const struct kap_measure *shown, size_t n, struct kap_json *j)
 {
     const struct kap_sym *read = shown->condition ? find_field(m, shown->condition) : NULL;
@@ -286,6 +310,7 @@ static void write_curve(const struct moment *m, const struct kap_measure *shown,
     kap_json_array_end(j);
 }
 
+/* Writes the member "series": the curve, with the time and the level of each sample. */
 static void write_series(const struct moment *m, const struct kap_measure *shown, struct kap_json *j)
 {
     const struct kap_eval_samples_series *s = m->s;
@@ -308,6 +333,7 @@ static void write_series(const struct moment *m, const struct kap_measure *shown
     kap_json_object_end(j);
 }
 
+/* Returns true if both comparisons test the same expression against their limits. */
 static bool have_same_value(const struct kap_comparison *a, const struct kap_comparison *b)
 {
     KAP_AUTO_BUF struct kap_buf first = { 0 }, second = { 0 };
@@ -318,7 +344,7 @@ static bool have_same_value(const struct kap_comparison *a, const struct kap_com
     return kap_str_eq(kap_buf_str(&first), kap_buf_str(&second));
 }
 
-/* Only limits of the curve are written. */
+/* Writes the member "limits" with the limit of each level that tests the value of the curve. */
 static void write_limits(const struct kap_measure *measures, const struct kap_measure *shown, struct kap_json *j)
 {
     kap_json_key(j, "limits");
@@ -336,6 +362,7 @@ static void write_limits(const struct kap_measure *measures, const struct kap_me
     kap_json_array_end(j);
 }
 
+/* Writes the member "events": the event IDs of the node's series. */
 static void write_events(const struct kap_eval_samples_store *r, struct kap_json *j)
 {
     size_t n = 0;
@@ -346,9 +373,10 @@ static void write_events(const struct kap_eval_samples_store *r, struct kap_json
     kap_json_array_end(j);
 }
 
-/* --- choosing --- */
+/* --- Choosing the series --- */
 
-/* How far a series is from the next level. Series that are not OK come first. */
+/* Returns how far the series is from the limit of its lowest level. The result is negative for series that are not OK,
+ * so they come first, and the highest level before the others. */
 static double compute_distance(const struct kap_eval_samples_store *r, const struct kap_eval_samples_series *s,
                                struct kap_arena *arena)
 {
@@ -363,10 +391,12 @@ static double compute_distance(const struct kap_eval_samples_store *r, const str
     return INFINITY;
 }
 
+/* Returns the series with the event ID `event`, or NULL. If `event` is empty, it returns the series that is nearest to
+ * an alert. */
 static const struct kap_eval_samples_series *choose_series(const struct kap_eval_samples_store *r, struct kap_str event,
                                                            struct kap_arena *arena)
 {
-    enum { SEARCHED_MAX = 500 }; /* the task is blocked meanwhile */
+    enum { SEARCHED_MAX = 500 }; /* The search is limited, because the task is blocked meanwhile. */
     const struct kap_eval_samples_series *best = NULL;
     double least = INFINITY;
     size_t n = 0;
@@ -390,7 +420,7 @@ static void add_value(struct kap_explanation_values *values, const struct kap_ev
         values->v[values->n++] = (struct kap_explanation_value){ c->node, c->field, c->kind, v };
 }
 
-/* Adds the outputs of the nodes above at that time. */
+/* Adds the outputs that the nodes above had at that moment. */
 static void add_values(const struct moment *m, struct kap_explanation_values *values)
 {
     const struct kap_eval_samples_store *r = m->r;
@@ -421,7 +451,7 @@ bool kap_eval_samples_explain(const struct kap_eval_samples *samples, const stru
     const enum kap_level shown = choose_level(&m, measures);
     write_series(&m, &measures[shown], out);
     if (!has_sample)
-        return true; /* there were no samples at that time */
+        return true; /* There was no sample at the requested time, so only the curve is shown. */
     kap_json_member_time(out, "at", m.time_ns);
     kap_json_member_str(out, "level", kap_str(kap_level_name(m.level)));
     write_fields(&m, out);

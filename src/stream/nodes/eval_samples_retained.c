@@ -1,4 +1,6 @@
-/* Samples of alert nodes that were closed: when a task is defined anew, or is enabled again, its nodes continue with them. */
+/* Retains the evaluation samples (eval_samples.h) of alert nodes that were closed. When the task is defined anew or
+ * enabled again, its nodes continue with them, so that GET /explain still shows the time before. The store is global,
+ * and thread-safe by its own lock. */
 #include "stream/nodes/eval_samples_impl.h"
 
 #include "base/clock.h"
@@ -7,21 +9,29 @@
 #include "base/map.h"
 #include "base/mem.h"
 
+/* Entries that are older than this are removed when the next one is added. */
 #define RETAIN_NS (5 * KAP_MINUTE)
+/* The most nodes whose samples are retained. */
 enum { RETAINED_NODES_MAX = 64 };
 
+/* The samples of one closed alert node. */
 struct retained_node {
     char *task, *node;
-    const struct kap_sym *names[KAP_EVAL_SAMPLES_NAMES]; /* the fields in the rows */
+    /* The fields in the first columns of the rows. */
+    const struct kap_sym *names[KAP_EVAL_SAMPLES_NAMES];
     size_t nnames;
-    struct kap_map *series; /* by event ID */
+    /* Maps each event ID to its struct kap_eval_samples_series, which the map owns. */
+    struct kap_map *series;
+    /* The monotonic time at which the node was closed. */
     int64_t closed_ns;
 };
 
 static kap_mutex lock = KAP_MUTEX("nodes/judged_kept");
-static struct retained_node retained[RETAINED_NODES_MAX]; /* the oldest first */
+static struct retained_node retained[RETAINED_NODES_MAX]; /* The entries, oldest first. Guarded by `lock`. */
+/* Number of entries. It changes under `lock`, but may be read without it. */
 static _Atomic size_t nretained;
 
+/* Frees the i-th entry, and closes the gap. The caller holds `lock`. */
 static void remove_entry(size_t i)
 {
     void *s;
@@ -58,7 +68,8 @@ void kap_eval_samples_retain(struct kap_eval_samples_store *r)
         k.names[i] = r->columns[i].field;
     for (struct kap_eval_samples_series *s = KAP_STEAL(r->first), *next; s; s = next) {
         next = s->next;
-        struct kap_eval_samples_series *same = kap_map_put(k.series, kap_str(s->id), s); /* groups may share an ID */
+        /* Several groups may have the same ID. The last one is kept. */
+        struct kap_eval_samples_series *same = kap_map_put(k.series, kap_str(s->id), s);
         if (same)
             kap_eval_samples_series_free(same);
     }
@@ -66,7 +77,8 @@ void kap_eval_samples_retain(struct kap_eval_samples_store *r)
     kap_unlock(&lock);
 }
 
-/* The column of each of the new node's fields; false: that of its curve is missing. */
+/* Finds the column that each field of the new node `r` has in the retained rows, or `k->nnames` if it has none. Returns
+ * false if the first field, which GET /explain draws as the curve, is missing. */
 static bool find_columns(const struct retained_node *k, const struct kap_eval_samples_store *r,
                          size_t ret[KAP_EVAL_SAMPLES_NAMES])
 {
@@ -78,7 +90,9 @@ static bool find_columns(const struct retained_node *k, const struct kap_eval_sa
     return ret[0] < k->nnames;
 }
 
-/* That of the node with the same name, else of another one of the task: a node may have been inserted above it. */
+/* Removes and returns the retained series with this event ID, or NULL, and fills `columns` as find_columns() does. It
+ * prefers the node with the same name, but accepts another one of the task, because inserting a node into the script
+ * changes the names below. The caller holds `lock`. */
 static struct kap_eval_samples_series *take_series(const struct kap_eval_samples_store *r, const char *id,
                                                    size_t columns[KAP_EVAL_SAMPLES_NAMES])
 {

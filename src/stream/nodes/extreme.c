@@ -1,3 +1,6 @@
+/* Implements min() and max() (see extreme.h), both point by point and for the whole column of a window. For columns it
+ * supplies the two operations that sliding.h needs to reuse results of the previous window: scanning a span of points,
+ * and merging two partial results. The parameter `max` selects the maximum instead of the minimum. */
 #include "stream/nodes/extreme.h"
 
 void kap_extreme_reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
@@ -32,7 +35,7 @@ void kap_extreme_load(void *acc, struct kap_snap *r)
     a->v = kap_snap_get_value(r);
 }
 
-/* Whether a value of that time is to be chosen in place of another. */
+/* These two return true if the value `v` at `time_ns` is to be selected instead of the value `than` at `than_ns`. */
 static inline bool is_better_float(bool max, double v, int64_t time_ns, double than, int64_t than_ns)
 {
     return (max ? v > than : v < than) || (v == than && time_ns < than_ns);
@@ -67,17 +70,20 @@ enum kap_reduce_choice kap_max_add(void *acc, const struct kap_reduce_config *c,
     return add_value(acc, true, v, p->time_ns);
 }
 
+/* Makes the i-th point of the span the selected one. `at` is the position of the span's first point. */
 static inline void select_point(struct kap_sliding_part *p, const struct kap_ring_span *span, uint32_t i,
                                 int64_t time_ns, uint64_t at)
 {
     *p = (struct kap_sliding_part){ .has_points = true, .at = at + i, .time_ns = time_ns, .v = span->v[i] };
 }
 
+/* Updates the partial result with each point of a span. */
 static inline void scan_span(struct kap_sliding_part *p, bool max, const struct kap_ring_span *span, enum kap_type type,
                              uint64_t at)
 {
     for (uint32_t i = 0; i < span->n; i++) {
-        bool is_candidate; /* the time decides only among equal values */
+        /* The value is at least as good. The time is read only then, since it decides only among equal values. */
+        bool is_candidate;
         if (type == KAP_INT)
             is_candidate = max ? span->v[i].i >= p->v.i : span->v[i].i <= p->v.i;
         else
@@ -91,6 +97,7 @@ static inline void scan_span(struct kap_sliding_part *p, bool max, const struct 
     }
 }
 
+/* Merges the result of a later part of the window into `p`. */
 static inline void merge_part(struct kap_sliding_part *p, bool max, const struct kap_sliding_part *later,
                               enum kap_type type)
 {

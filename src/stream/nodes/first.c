@@ -1,8 +1,11 @@
+/* The first() node: selects the point with the earliest time. It is a reducer (reduce.h) on top of select.h, which
+ * keeps the selected value. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 #include "stream/nodes/select.h"
 
-/* Earlier; of points of one time the largest (of booleans the false) value. */
+/* Returns true if a point is to replace the selected one. The earlier point wins. Among points of the same time the
+ * largest value wins, but for booleans false does. */
 static bool is_better(const struct kap_select *a, const struct kap_value *v, int64_t time_ns)
 {
     if (time_ns != a->time_ns)
@@ -18,6 +21,7 @@ static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_confi
     return a->has_value && !is_better(a, &v, p->time_ns) ? KAP_REDUCE_PASS : kap_select_set(a, &v, p->time_ns);
 }
 
+/* The accumulator of a group. */
 struct acc {
     struct kap_select chosen;
 };

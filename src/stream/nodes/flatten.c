@@ -1,9 +1,16 @@
+/* The flatten node: merges the points of a group that have the same time into one *flat point*. The values of the on()
+ * tags become part of the field names. With on('host'), for example, the field "used" of host "a" becomes "a.used". The
+ * callbacks are those of stream/runtime/node.h.
+ *
+ * Without a tolerance, each point is added to the flat point at once, which is emitted when another time arrives. With
+ * a tolerance, points first wait in a struct kap_same_time until it is known which of them belong together. */
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/same_time.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
+/* The properties of the node. The table `props` documents them. */
 struct config {
     struct kap_strings on;
     struct kap_str delimiter;
@@ -11,21 +18,28 @@ struct config {
     bool drop_field_name;
 };
 
+/* Node-wide state, with the interned names of the on() tags. */
 struct state {
     const struct config *cfg;
     const struct kap_sym **on;
 };
 
-/* The flat point of one time as it grows. Its fields' text lies in an arena that is reset with each point. */
+/* Group state: the flat point that is being built. */
 struct group {
-    bool has_time; /* time_ns is set */
-    bool is_open;  /* points of this time came */
+    /* `time_ns` is set. */
+    bool has_time;
+    /* Points of that time have arrived, and are not emitted yet. */
+    bool is_open;
     int64_t time_ns;
+    /* The measurement of flat points. */
     const struct kap_sym *name;
     struct kap_field_buf fields;
+    /* Holds the string values of `fields`, and is reset for each flat point. It is NULL before the first string. */
     struct kap_arena *text;
+    /* The bytes that are charged to the node for this group. */
     size_t charged;
-    struct kap_same_time waiting; /* with a tolerance: points until it is known which go together */
+    /* With a tolerance: the points that wait until it is known which belong together. */
+    struct kap_same_time waiting;
 };
 
 static enum kap_status open_flatten(struct kap_node *n, void *state, struct kap_error *err)
@@ -43,6 +57,7 @@ static void close_flatten(struct kap_node *n, void *state)
     kap_free(((struct state *)state)->on);
 }
 
+/* Updates the memory that is charged to the node for the group. */
 static void update_charge(struct kap_node *n, struct group *g)
 {
     const size_t bytes = g->fields.cap * sizeof *g->fields.v + (g->text ? kap_arena_bytes(g->text) : 0);
@@ -68,7 +83,8 @@ static void clear_flat_point(struct group *g)
         kap_arena_reset(g->text);
 }
 
-/* The first part of the field names; false: a tag is missing. */
+/* Appends the values of the on() tags to `name`, as the first part of the field names. If a tag is missing, it reports
+ * a node error and returns false. */
 static bool add_prefix(struct kap_node *n, const struct state *s, const struct kap_point *p, struct kap_buf *name)
 {
     for (size_t i = 0; i < s->cfg->on.n; i++) {
@@ -85,6 +101,7 @@ static bool add_prefix(struct kap_node *n, const struct state *s, const struct k
     return true;
 }
 
+/* Adds the fields of a point to the flat point, under their new names. */
 static void merge_point(struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -111,6 +128,7 @@ static void merge_point(struct kap_node *n, const struct state *s, struct group 
         kap_node_note_dropped(n, 1, "a value was replaced by another one with the same time and name");
 }
 
+/* Returns the flat point, which borrows its fields from the group state. */
 static struct kap_point get_flat_point(const struct group *g, struct kap_group *kg)
 {
     return (struct kap_point){
@@ -133,16 +151,19 @@ static void emit_flat(struct kap_node *n, struct group *g, struct kap_group *kg)
     clear_flat_point(g);
 }
 
-/* ---- with a tolerance ---- */
+/* --- Merging with a tolerance --- */
 
+/* The context for the callbacks of same_time.h. */
 struct near_context {
     struct kap_node *n;
     const struct state *s;
     struct group *g;
     struct kap_group *kg;
+    /* Flat points are emitted as points of a batch. */
     bool in_batch;
 };
 
+/* Returns true if the points differ in one of the on() tags. */
 static bool has_other_tags(void *ctx, const struct kap_point *a, const struct kap_point *b)
 {
     const struct state *s = ((struct near_context *)ctx)->s;
@@ -152,6 +173,7 @@ static bool has_other_tags(void *ctx, const struct kap_point *a, const struct ka
     return false;
 }
 
+/* Emits one flat point for `count` points that belong together, with the time `time_ns`. */
 static void flatten_near(void *ctx, const struct kap_message *v, size_t count, int64_t time_ns)
 {
     const struct near_context *near = ctx;
@@ -169,13 +191,14 @@ static void flatten_near(void *ctx, const struct kap_message *v, size_t count, i
     clear_flat_point(g);
 }
 
+/* Emits the waiting points that are complete, given that nothing older than `time_ns` will arrive. */
 static void advance_near_time(struct near_context *near, int64_t time_ns)
 {
     kap_same_time_advance(&near->g->waiting, near->n, time_ns, near->s->cfg->tolerance_ns,
                           &(struct kap_same_time_fns){ has_other_tags, flatten_near, near });
 }
 
-/* A point without the tags is dropped, but its time counts. */
+/* Adds a point to those that wait. A point without the on() tags is dropped, but still advances the time. */
 static void add_near(struct near_context *near, const struct kap_point *p)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -186,7 +209,7 @@ static void add_near(struct near_context *near, const struct kap_point *p)
         advance_near_time(near, p->time_ns);
 }
 
-/* ---- messages ---- */
+/* --- Processing messages --- */
 
 static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
@@ -197,7 +220,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         g->name = p->name;
     if (g->has_time && t_ns != g->time_ns && g->is_open)
         emit_flat(n, g, p->group);
-    if (s->cfg->tolerance_ns && !g->is_open) { /* it is open when a snapshot had points */
+    /* With a tolerance, a flat point is open only if it was loaded from a snapshot. */
+    if (s->cfg->tolerance_ns && !g->is_open) {
         add_near(&(struct near_context){ n, s, g, p->group, false }, p);
     } else {
         g->has_time = true;
@@ -207,6 +231,7 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     update_charge(n, g);
 }
 
+/* Emits the flat points that are complete, given that nothing older than `time_ns` will arrive. */
 static void advance_time(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
 {
     const struct state *s = state;
@@ -216,7 +241,8 @@ static void advance_time(struct kap_node *n, void *state, void *gs, struct kap_g
     advance_near_time(&(struct near_context){ n, s, g, kg, false }, time_ns);
 }
 
-/* Points that may still be separated are a tag of the flat one: servers that do not know the tag use the flat one. */
+/* Returns the time before which the group will emit nothing more, given that nothing older than `time_ns` will arrive.
+ * `g` is NULL for a group without state. */
 static int64_t compute_output_time(const struct state *s, const struct group *g, int64_t time_ns)
 {
     const int64_t passed_ns = kap_same_time_output_progress(g ? &g->waiting : NULL, time_ns, s->cfg->tolerance_ns);
@@ -285,9 +311,11 @@ static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct
     update_charge(n, g);
 }
 
-/* Points that may yet go apart are a tag of the flat one: servers that do not know of it go on with the flat one. */
+/* A snapshot holds one flat point. Points that wait with a tolerance may still go into different flat points, so they
+ * are also encoded in this tag of it. Releases that do not know the tag continue with the flat point. */
 #define POINTS_TAG "\1points"
 
+/* Returns a new tag set with only POINTS_TAG, whose value is the encoded waiting points. */
 static const struct kap_tags *make_points_tag(const struct kap_same_time *s)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -298,6 +326,7 @@ static const struct kap_tags *make_points_tag(const struct kap_same_time *s)
     return kap_tags_new(&(struct kap_tag){ kap_sym_c(POINTS_TAG), kap_buf_str(&b) }, 1);
 }
 
+/* Restores the waiting points from the value of POINTS_TAG. */
 static enum kap_status load_points(struct kap_node *n, const struct state *s, struct group *g, struct kap_str data,
                                    struct kap_error *err)
 {
@@ -317,7 +346,7 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
 {
     const struct state *s = state;
     const struct group *g = gs;
-    struct group merged = { 0 }; /* of all that is held */
+    struct group merged = { 0 }; /* A flat point of all waiting points. */
     if (!kg || (!g->has_time && !g->waiting.n))
         return;
     for (size_t i = 0; i < g->waiting.n; i++)

@@ -1,3 +1,9 @@
+/* The from node: selects points by database, retention policy, measurement and a condition, and puts them into groups.
+ * It can also round their times, sort late points into order (lateness()), and drop old ones (maxAge()). The callbacks
+ * are those of stream/runtime/node.h.
+ *
+ * If the node is a child of the stream root, the engine's *router* calls route_key() and route() to learn which series
+ * it reads. The router then sends only such points, usually with their group already set. */
 #include "stream/nodes/from.h"
 
 #include "base/mem.h"
@@ -6,17 +12,25 @@
 #include "stream/runtime/rows.h"
 #include "stream/runtime/series_times.h"
 
+/* Node-wide state. */
 struct state {
     const struct kap_from *cfg;
-    const struct kap_sym *db, *rp, *name; /* NULL: any */
-    struct kap_lambda *where;             /* see get_condition() */
+    /* The interned names to select. NULL matches any. */
+    const struct kap_sym *db, *rp, *name;
+    /* The compiled condition. Use get_condition(), since it may not be compiled yet. */
+    struct kap_lambda *where;
+    /* The state of the condition, or NULL if it has none. */
     struct kap_lambda_state *where_state;
     struct kap_grouper grouper;
-    const struct kap_sym *tag; /* of a condition "tag" == 'value' that must hold; NULL: none */
+    /* If the condition requires "tag" == 'value': that tag, with its value in `tag_value`. Otherwise NULL. */
+    const struct kap_sym *tag;
     struct kap_str tag_value;
-    bool is_routed;                 /* below the root: the router may have found the group */
-    struct kap_series_times *times; /* with maxAge() */
-    struct kap_late_points late;    /* with lateness() */
+    /* The node is a child of the stream root, so the router may have set the group of a point. */
+    bool is_routed;
+    /* With a maximum age: the newest time of each series. Otherwise NULL. */
+    struct kap_series_times *times;
+    /* With lateness(): the points that are being delayed. */
+    struct kap_late_points late;
 };
 
 static const struct kap_sym *intern_or_null(struct kap_str s)
@@ -24,7 +38,8 @@ static const struct kap_sym *intern_or_null(struct kap_str s)
     return s.n ? kap_sym(s) : NULL;
 }
 
-/* A condition on one tag among those that are joined with AND. */
+/* Sets `s->tag` from the first comparison of a name with a string among the operands of AND. The router uses it to skip
+ * other series. */
 static void find_required_tag(struct state *s, const struct kap_expr *e)
 {
     if (s->tag || e->kind != KAP_EXPR_BINARY)
@@ -66,7 +81,8 @@ static enum kap_status open_from(struct kap_node *n, void *state, struct kap_err
         if (kap_lambda_borrow(s->cfg->where, NULL, &s->where, err) != KAP_OK)
             return kap_wrap(err, "Failed to compile from expression");
         s->where_state = kap_lambda_state_new(s->where);
-        if (!kap_lambda_stateful(s->where)) { /* a stateful one must see every point */
+        /* A stateful condition must see every point, so the router must not filter by its tag. */
+        if (!kap_lambda_stateful(s->where)) {
             find_required_tag(s, s->cfg->where);
             kap_lambda_free(KAP_STEAL(s->where));
         }
@@ -95,16 +111,18 @@ static void close_from(struct kap_node *n, void *state)
     kap_lambda_free(s->where);
 }
 
-/* NULL: there is none. It is compiled when the first point comes: there may be thousands of tasks that none comes for. */
+/* Returns the compiled condition, or NULL if there is none. It is compiled when the first point arrives, because there
+ * may be thousands of tasks that never get one. */
 static inline const struct kap_lambda *get_condition(struct state *s)
 {
     if (__builtin_expect(!s->where && s->cfg->where, 0) &&
         kap_lambda_borrow(s->cfg->where, NULL, &s->where, NULL) != KAP_OK)
-        s->where = NULL; /* it was well before */
+        s->where = NULL; /* This is not expected, since compiling has succeeded in open_from(). */
     return s->where;
 }
 
-/* A name that is both a tag and a field is an error in the expression; only a point shows it. */
+/* Returns true if the condition reads a name that is a field of the point. A name that is both a tag and a field is an
+ * error in the expression, which the router cannot see from the series alone. */
 static bool condition_reads_field(const struct state *s, const struct kap_point *p)
 {
     const struct kap_sym *const *refs;
@@ -115,11 +133,14 @@ static bool condition_reads_field(const struct state *s, const struct kap_point 
     return false;
 }
 
+/* Returns true if the point has the selected database, retention policy and measurement. */
 static bool matches_names(const struct state *s, const struct kap_point *p)
 {
     return (!s->db || p->db == s->db) && (!s->rp || p->rp == s->rp) && (!s->name || p->name == s->name);
 }
 
+/* Returns true if the condition is true for the point. It is not evaluated if the router has already decided for the
+ * whole series. */
 static inline bool passes_condition(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     if (!get_condition(s) || (s->is_routed && p->is_selected && !condition_reads_field(s, p)))
@@ -133,6 +154,7 @@ static inline bool passes_condition(struct kap_node *n, struct state *s, const s
     return pass;
 }
 
+/* Returns a reference to the point's group under groupBy(). */
 static struct kap_group *find_group(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     const struct kap_dims dims = kap_grouper_dims(&s->grouper, p->tags);
@@ -147,7 +169,8 @@ static void route_key(struct kap_node *n, void *state, struct kap_route_key *ret
     ret->tag_value = s->tag_value;
 }
 
-/* A pure condition on tags alone has one result for the whole series; where that is an error, points find out. */
+/* Evaluates the condition for a whole series, which is possible if it is pure and reads only tags. Otherwise, and after
+ * an error, it returns KAP_MAYBE_WANTED, so that each point is evaluated. */
 static enum kap_wanted evaluate_for_series(struct kap_node *n, struct state *s, const struct kap_point *series)
 {
     if (!get_condition(s))
@@ -176,8 +199,8 @@ static enum kap_wanted route(struct kap_node *n, void *state, const struct kap_p
     return wanted;
 }
 
-/* The condition has dropped a point of a series that is wanted. Of others nothing is said, as the index keeps them from
- * this node. */
+/* Returns true if the time of a point that the condition has dropped is to be reported to the nodes below as progress.
+ * Nothing is reported for series that the node does not read at all, since the router normally keeps those away. */
 static bool should_report_progress(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     if (!kap_node_progress_wanted(n))
@@ -186,6 +209,7 @@ static bool should_report_progress(struct kap_node *n, struct state *s, const st
     return !(tag && !kap_str_eq(*tag, s->tag_value)) && evaluate_for_series(n, s, p) != KAP_UNWANTED;
 }
 
+/* Applies truncate() and round() to a time. */
 static inline int64_t adjust_time(const struct state *s, int64_t time_ns)
 {
     if (__builtin_expect((s->cfg->truncate_ns | s->cfg->round_ns) == 0, 1))
@@ -193,7 +217,8 @@ static inline int64_t adjust_time(const struct state *s, int64_t time_ns)
     return kap_time_round(kap_time_truncate(time_ns, s->cfg->truncate_ns), s->cfg->round_ns);
 }
 
-/* The condition is false. */
+/* Handles a point for which the condition is false. Its time may still end the waiting of nodes below, so it is emitted
+ * as progress. */
 static __attribute__((noinline)) void drop_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     if (!should_report_progress(n, s, p))
@@ -203,6 +228,7 @@ static __attribute__((noinline)) void drop_point(struct kap_node *n, struct stat
     kap_group_unref(kap_node_groups(n), g);
 }
 
+/* Applies the condition and the maximum age to a point, and emits it with its group and its adjusted time. */
 static inline void process_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     if (!passes_condition(n, s, p)) {
@@ -225,17 +251,21 @@ static inline void process_point(struct kap_node *n, struct state *s, const stru
     kap_group_unref(kap_node_groups(n), q.group);
 }
 
+/* Processes the delayed points that are due, or `all` of them, in order of time. */
 static __attribute__((noinline)) void release_delayed(struct kap_node *n, struct state *s, bool all)
 {
     for (struct kap_point *p; (p = kap_late_next(&s->late, all)); kap_late_free_point(n, p))
         process_point(n, s, p);
 }
 
+/* The ID of the timer that releases the delayed points when no more arrive. */
 enum { IDLE_TIMER = 1 };
 
+/* Adds a point to the delayed ones for lateness(), and processes those that are due. */
 static __attribute__((noinline)) void delay_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
-    if (kap_node_is_far_ahead(n, p->time_ns)) { /* all others would be late */
+    /* A point that is dated far ahead of the clock is not sorted in, since it would make all others late. */
+    if (kap_node_is_far_ahead(n, p->time_ns)) {
         process_point(n, s, p);
         return;
     }
@@ -252,11 +282,12 @@ static __attribute__((noinline)) void delay_point(struct kap_node *n, struct sta
     release_delayed(n, s, false);
 }
 
-/* The last points are not held back until others come. */
+/* Releases all delayed points when none has arrived for the duration of lateness(), so that the last points do not wait
+ * for ever. */
 static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     struct state *s = state;
-    s->late.arrived_ns = KAP_MIN(s->late.arrived_ns, now_ns); /* the clock may have been set back */
+    s->late.arrived_ns = KAP_MIN(s->late.arrived_ns, now_ns); /* The clock may have been set back. */
     const int64_t due_ns = s->late.arrived_ns + s->cfg->lateness_ns;
     if (now_ns < due_ns)
         kap_node_set_timer(n, IDLE_TIMER, due_ns);
@@ -280,7 +311,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         process_point(n, s, p);
 }
 
-/* Emits the rows that have passed among the first `done` ones, up to the first that may be too old. */
+/* Emits the rows in `passed`, up to the first one that may be too old. They are those of the first `done` rows of `r`
+ * that fulfil the condition. Returns how many rows of `r` are processed by that. */
 static uint32_t emit_recent(struct kap_node *n, struct state *s, const struct kap_rows *r, struct kap_rows passed,
                             uint32_t done)
 {
@@ -293,6 +325,8 @@ static uint32_t emit_recent(struct kap_node *n, struct state *s, const struct ka
     return done;
 }
 
+/* The fast path for several points at once. Returns how many it has processed, which is 0 if an option needs single
+ * points. */
 static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     struct state *s = state;
@@ -317,7 +351,8 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
     return done;
 }
 
-/* The times of series are saved where the node has no other state. Earlier releases, and a node without the option, skip them there. */
+/* Saves the node-wide state. The newest times of the series are saved only if the node has no other state, because only
+ * then do earlier releases, and a node without a maximum age, skip the data. */
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct state *s = state;
@@ -367,7 +402,8 @@ static enum kap_status set_where(void *config, struct kap_arena *arena, const st
     struct kap_expr *and = KAP_ARENA_NEW(arena, struct kap_expr);
     and->kind = KAP_EXPR_BINARY;
     and->op = KAP_OP_AND;
-    and->left = (struct kap_expr *)(uintptr_t)c->where; /* trees of a graph do not change */
+    /* Casting away const is safe, since the expression trees of a graph are never modified. */
+    and->left = (struct kap_expr *)(uintptr_t)c->where;
     and->right = (struct kap_expr *)(uintptr_t)args[0].lambda;
     and->depth = KAP_MAX(and->left->depth, and->right->depth) + 1;
     if (and->depth > KAP_LAMBDA_DEPTH)
@@ -459,6 +495,7 @@ static void visit_expressions(const struct kap_graph_node *node, void (*fn)(void
         fn(ctx, cfg->where);
 }
 
+/* Returns true if the node may emit from its timer, as it does with lateness(). */
 static bool emits_async(const struct kap_graph_node *node)
 {
     return ((const struct kap_from *)node->config)->lateness_ns > 0;

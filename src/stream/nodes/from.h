@@ -1,22 +1,30 @@
-/* from(): what a task selects from the stream of points; read by the engine's router. */
+/* The configuration of the from node, which selects and groups the points that a stream task reads. It is public so
+ * that other modules can find out what a task reads without running it. from.c has the run-time code. */
 #ifndef KAP_STREAM_NODES_FROM_H
 #define KAP_STREAM_NODES_FROM_H
 
 #include "stream/runtime/util.h"
 
+/* The properties of a from node. The table in from.c documents them for users. */
 struct kap_from {
-    struct kap_str database, retention_policy, measurement; /* empty: any */
-    const struct kap_expr *where;                           /* NULL: none; repeated calls are joined with AND */
+    /* The names to select. An empty one matches any. */
+    struct kap_str database, retention_policy, measurement;
+    /* The condition, or NULL if there is none. Repeated calls of where() are joined with AND. */
+    const struct kap_expr *where;
     struct kap_group_by group_by;
-    int64_t truncate_ns, round_ns; /* truncate comes first */
+    /* Times are first truncated and then rounded to multiples of these durations. 0 leaves them unchanged. */
+    int64_t truncate_ns, round_ns;
+    /* How long points are delayed to sort late ones into their order, or 0. */
     int64_t lateness_ns;
+    /* The script calls maxAge(), whose argument is `max_age_ns`. */
     bool has_max_age;
     int64_t max_age_ns;
 };
 
 extern const struct kap_node_type kap_node_stream, kap_node_from;
 
-/* That of the script, or of the configuration where it applies; 0: there is no limit. */
+/* Returns how much older than the newest point of its series a point may be, or 0 if there is no limit. The limit is
+ * that of maxAge(), or else [task] max-point-age of the server's configuration if that applies to the node. */
 int64_t kap_from_max_age(const struct kap_graph_node *node);
 
 #endif

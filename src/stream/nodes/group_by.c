@@ -1,6 +1,7 @@
-/* groupBy: another grouping for what follows. Points only change their group. The points of batches are sorted into
- * new batches, which are held back until a batch of another time begins: parts of several batches of one time, one
- * for each old group, come together. */
+/* The groupBy node: gives its input another grouping. A point of a stream only changes its group. The points of batches
+ * are sorted into new batches, one for each new group. A new batch may get points from several incoming batches of the
+ * same time, one for each old group. So the new batches are *pending* until a batch of another time begins. The
+ * callbacks are those of stream/runtime/node.h. */
 #include "base/map.h"
 #include "base/mem.h"
 #include "stream/runtime/columns.h"
@@ -8,21 +9,31 @@
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
+/* A new batch that is still being filled. */
 struct pending_batch {
+    /* The new group. A reference is held. */
     struct kap_group *group;
     struct kap_batch batch;
+    /* The memory that is charged to the node for the batch. */
     size_t bytes;
-    bool is_deleted; /* the group is to be forgotten below, after its batch */
+    /* The group was deleted, which is reported to the children after its batch. */
+    bool is_deleted;
 };
 
+/* Node-wide state. */
 struct state {
     struct kap_grouper grouper;
-    struct kap_map *pending; /* group pointer -> struct pending_batch, in order of appearance */
-    bool has_time;           /* last_ns is set */
+    /* Maps the address of each new group to its struct pending_batch, in order of appearance. */
+    struct kap_map *pending;
+    /* `last_ns` is set. */
+    bool has_time;
+    /* The time of the pending batches. */
     int64_t last_ns;
-    struct kap_batch_begin begin; /* of the batch that arrives; its group is borrowed until its end */
+    /* The header of the batch that is arriving. Its group is borrowed until the end of the batch. */
+    struct kap_batch_begin begin;
 };
 
+/* Returns the bytes of the pointer *g as a map key. */
 static struct kap_str make_key(struct kap_group *const *g)
 {
     return kap_strn((const char *)g, sizeof(struct kap_group *));
@@ -54,6 +65,8 @@ static void close_group_by(struct kap_node *n, void *state)
     kap_grouper_close(&s->grouper);
 }
 
+/* Returns the new dimensions for a point with these tags. A grouping by measurement is inherited from the `old`
+ * group. */
 static struct kap_dims compute_dims(struct state *s, const struct kap_group *old, const struct kap_tags *tags)
 {
     struct kap_dims d = kap_grouper_dims(&s->grouper, tags);
@@ -71,7 +84,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     kap_group_unref(kap_node_groups(n), q.group);
 }
 
-/* The time is t_ns: batches of another time are complete. */
+/* Advances the time to `t_ns`. If that differs from the time of the pending batches, they are complete, and are
+ * emitted. */
 static void flush_pending(struct kap_node *n, struct state *s, int64_t t_ns)
 {
     if (s->has_time && t_ns == s->last_ns)
@@ -101,7 +115,7 @@ static void on_batch_begin(struct kap_node *n, void *state, void *gs, const stru
     s->begin = *b;
 }
 
-/* Progress of one parent group has no meaning for the groups here. */
+/* Passes on progress that applies to all groups. The progress of one old group says nothing about the new groups. */
 static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     if (p->group)
@@ -111,6 +125,7 @@ static void on_progress(struct kap_node *n, void *state, void *gs, const struct 
     kap_emit_progress(n, p);
 }
 
+/* Copies a point into the pending batch of its new group. */
 static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
@@ -138,6 +153,7 @@ static void on_batch_point(struct kap_node *n, void *state, void *gs, const stru
     kap_group_unref(kap_node_groups(n), g);
 }
 
+/* Does nothing, so that the end of the incoming batch is not passed on. */
 static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
 }
@@ -150,6 +166,8 @@ static bool is_same_grouping(const struct kap_grouper *g, const struct kap_dims 
     return same;
 }
 
+/* Emits pending batches of another time. The barrier itself is passed on only if its group is also a group of the new
+ * grouping. */
 static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     struct state *s = state;
@@ -162,7 +180,8 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
 static void on_finish(struct kap_node *n, void *state, int in)
 {
     struct state *s = state;
-    s->has_time = false; /* nothing more comes, of whatever time */
+    /* The input has ended, so this makes the next call emit the pending batches whatever their time. */
+    s->has_time = false;
     flush_pending(n, s, s->last_ns);
 }
 
@@ -206,7 +225,8 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
             kap_free(pb);
             break;
         }
-        pb->group = pb->batch.begin.group; /* the reference came with the batch */
+        /* The batch was loaded with a reference to its group, which is taken over. */
+        pb->group = pb->batch.begin.group;
         for (size_t i = 0; i < pb->batch.n; i++)
             pb->bytes += kap_point_bytes(pb->batch.points[i]) + sizeof(void *);
         kap_node_charge(n, (int64_t)pb->bytes);

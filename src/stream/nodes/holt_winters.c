@@ -1,6 +1,8 @@
-/* holtWinters: forecasts a series by triple exponential smoothing with a damped trend (Hyndman and Athanasopoulos,
- * "Forecasting: principles and practice", multiplicative seasons). The parameters are fitted to the batch by least
- * squares, from a grid of starting points, as InfluxQL does it, so that forecasts agree. */
+/* The holtWinters() and holtWintersWithFit() nodes. They forecast a series by triple exponential smoothing with a
+ * damped trend and multiplicative seasons (Hyndman and Athanasopoulos, "Forecasting: principles and practice"). The
+ * parameters are fitted to the batch by least squares, with a simplex search (minimize.h) from a grid of starting
+ * points. InfluxQL does it in the same way, so the forecasts agree. The nodes are reducers, whose callbacks reduce.h
+ * describes. */
 #include <math.h>
 
 #include "base/activity.h"
@@ -10,25 +12,32 @@
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 
+/* The accumulator of a group: all values of the batch, with their times. */
 struct acc {
     struct kap_samples samples;
 };
 
-/* Forecasts cost (batch + season) per step of the search: what a script may ask for. */
+/* The limits for the length of a season, the number of forecast values, and the length of the series. Each step of the
+ * search costs time in proportion to the series plus the season. */
 #define SEASON_MAX 10000
 #define HORIZON_MAX 1000000
 #define SERIES_MAX 1000000
-/* The work for each of the 16 starting points, in steps of the series: some seconds. It is counted, so all replicas give up alike. */
+/* The budget of work for each of the 16 starting points, in steps of the series, which amounts to some seconds. Work is
+ * counted instead of timed, so that all replicas of a task give up alike. */
 #define STEPS_PER_START 40000000L
-#define SIMPLEX_CELLS_PER_STEP 32 /* An iteration also reads the whole simplex. */
+/* An iteration also reads the whole simplex. This many of its cells count as one step. */
+#define SIMPLEX_CELLS_PER_STEP 32
 
+/* Indexes into the vector of parameters: the smoothing factors of level, trend and season, the damping factor, the
+ * initial level and trend, and the first of the seasonal factors. */
 enum { ALPHA, BETA, GAMMA, PHI, LEVEL, TREND, SEASONS };
 
+/* The series to which the parameters are fitted. */
 struct fit {
-    const double *y; /* the series at even steps; NaN: missing */
+    const double *y; /* The `n` values at even intervals, with NaN for missing ones. */
     size_t n;
-    size_t season;    /* 0: not seasonal */
-    double *forecast; /* n, for the search */
+    size_t season;    /* Number of values in a season, or 0 if the series is not seasonal. */
+    double *forecast; /* Scratch space for the `n` values that the search computes for each attempt. */
 };
 
 static double clamp(double x)
@@ -36,8 +45,8 @@ static double clamp(double x)
     return x > 1 ? 1 : x < 0 ? 0 : x;
 }
 
-/* n values from the start of the series on. The seasons in `params` rotate as a ring meanwhile: the search
- * continues with the result. */
+/* Computes `n` values of the model, from the start of the series on. It modifies `params`: the four factors are
+ * clamped, and the seasonal factors are updated as a ring. The search continues with the modified values. */
 static void run_model(const struct fit *f, double *params, double *out, size_t n)
 {
     for (int i = ALPHA; i <= PHI; i++)
@@ -67,6 +76,7 @@ static void run_model(const struct fit *f, double *params, double *out, size_t n
     }
 }
 
+/* The objective of the search: the sum of squared differences between the model and the series. */
 static double squared_error(void *ctx, double *params)
 {
     const struct fit *f = ctx;
@@ -90,7 +100,8 @@ static int64_t round_time(int64_t t_ns, int64_t interval_ns)
     return steps * interval_ns;
 }
 
-/* The samples at even steps. False: there is nothing to forecast from. */
+/* Arranges the samples at even intervals in a new array *ret of *n values, which the caller frees. Adds the number of
+ * skipped samples to *unused. Returns false if there is nothing to forecast from. */
 static bool make_even_series(const struct kap_samples *s, const struct kap_reduce_config *c, double **ret, size_t *n,
                              size_t *unused)
 {
@@ -109,7 +120,7 @@ static bool make_even_series(const struct kap_samples *s, const struct kap_reduc
     for (size_t i = 1; i < s->n; i++) {
         const int64_t rounded_ns = round_time(s->v[i].time_ns, interval_ns);
         if (rounded_ns <= t_ns || (rounded_ns - t_ns) / interval_ns > SERIES_MAX - (int64_t)*n) {
-            ++*unused; /* the same step, or a point far out of order */
+            ++*unused; /* The sample is in the same interval as the previous one, or far out of order. */
             continue;
         }
         for (t_ns += interval_ns; t_ns != rounded_ns; t_ns += interval_ns) {
@@ -123,7 +134,7 @@ static bool make_even_series(const struct kap_samples *s, const struct kap_reduc
     return true;
 }
 
-/* Starting values of level, trend and seasons. */
+/* Sets the starting values of level, trend and seasonal factors. */
 static void init_params(const struct fit *f, double *params)
 {
     const double *y = f->y, weight = 0.5;
@@ -144,14 +155,16 @@ static void init_params(const struct fit *f, double *params)
         params[SEASONS + i] = isnan(y[i]) ? 0 : y[i] / params[LEVEL];
 }
 
-/* The best fit from a grid of starting points. False: it is too much work. */
+/* Stores in `best` the best parameters that searches from a grid of starting points find. Returns false if that is too
+ * much work. */
 static bool search_best_fit(struct fit *f, double *start, size_t nparams, double *best)
 {
     static const double grid[] = { 0.3, 0.7 };
     const double epsilon = 1e-4;
     const long iterations = (STEPS_PER_START - (long)(nparams * f->n)) /
                             (long)(2 * f->n + nparams * nparams / SIMPLEX_CELLS_PER_STEP);
-    if (iterations < KAP_MIN((long)nparams, 1000L)) /* The search could not even move each vertex once. */
+    /* The search could not even move each vertex of the simplex once. */
+    if (iterations < KAP_MIN((long)nparams, 1000L))
         return false;
     long left = 0;
     double min = INFINITY, *found = KAP_ARRAY(double, nparams);
@@ -171,6 +184,8 @@ static bool search_best_fit(struct fit *f, double *start, size_t nparams, double
     return left >= 0;
 }
 
+/* Adds the values `v` with their times to the results. The first `fitted` of the `n` values are for the past, and are
+ * included only `with_fit`. */
 static void add_results(const struct kap_samples *s, const struct kap_reduce_config *c, bool with_fit, const double *v,
                         size_t fitted, size_t n, struct kap_results *out)
 {
@@ -182,6 +197,7 @@ static void add_results(const struct kap_samples *s, const struct kap_reduce_con
                                                              .time_ns = from_ns + c->interval_ns * (int64_t)step });
 }
 
+/* Fits the model to the accumulated samples, and adds its forecast to the results. */
 static void fit_and_forecast(void *acc, const struct kap_reduce_config *c, bool with_fit, struct kap_results *out)
 {
     const struct kap_samples *s = &((struct acc *)acc)->samples;

@@ -1,3 +1,7 @@
+/* The httpOut node: keeps the latest point or batch of each group, and passes its input on. It *publishes* the kept
+ * data by giving them as one JSON document to the server, which serves it at /kapacitor/v1/tasks/TASK/ENDPOINT. With
+ * `publish_on_request` of the services, the node publishes when it is woken for a request. Otherwise it publishes after
+ * changes, at a limited rate. The callbacks are those of stream/runtime/node.h. */
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/rows.h"
@@ -9,25 +13,36 @@ struct config {
     struct kap_str endpoint;
 };
 
-/* The whole result is written anew when it is shown, so at most this often. */
+/* The least time between two publications after changes, since each one writes the whole document anew. */
 #define PUBLISH_EVERY_NS INT64_C(50000000)
 enum { PUBLISH_TIMER = 1 };
 
+/* Node-wide state. */
 struct state {
     const struct config *cfg;
-    bool has_data; /* "series" is null until there was a group */
+    /* Data have arrived. Until then "series" is null in the document, and not an empty array. */
+    bool has_data;
+    /* PUBLISH_TIMER is running; the data have changed since the last request. */
     bool is_timer_set, has_changes;
+    /* The earliest wall-clock time for the next publication after a change. */
     int64_t next_publish_ns;
+    /* Scratch buffer for the document. */
     struct kap_buf json;
 };
 
+/* Group state. At most one of `point` and `row` is set. */
 struct group {
-    struct kap_point *point; /* the last one; or */
-    struct kap_row *row;     /* the last batch */
-    struct kap_batch batch;  /* that is arriving */
+    /* A copy of the latest point. */
+    struct kap_point *point;
+    /* The latest batch, as a row of a query result. */
+    struct kap_row *row;
+    /* The batch that is arriving. */
+    struct kap_batch batch;
+    /* The bytes that are charged to the node for `point` or `row`. */
     size_t charged;
 };
 
+/* Writes the document with the data of all groups, and gives it to the server. */
 static void publish(struct kap_node *n, struct state *s)
 {
     const struct kap_services *services = kap_node_services(n);
@@ -61,13 +76,15 @@ static void publish(struct kap_node *n, struct state *s)
     s->next_publish_ns = kap_node_now(n) + PUBLISH_EVERY_NS;
 }
 
+/* Records a change of the data. Unless the node publishes on request, it publishes at once or sets the timer. */
 static void note_change(struct kap_node *n, struct state *s)
 {
     s->has_data = s->has_changes = true;
     if (s->is_timer_set || kap_node_services(n)->publish_on_request)
         return;
     const int64_t now_ns = kap_node_now(n);
-    if (now_ns >= s->next_publish_ns || s->next_publish_ns > now_ns + PUBLISH_EVERY_NS) { /* the clock was set back */
+    /* The second condition detects a clock that was set back. */
+    if (now_ns >= s->next_publish_ns || s->next_publish_ns > now_ns + PUBLISH_EVERY_NS) {
         publish(n, s);
         return;
     }
@@ -82,7 +99,7 @@ static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_n
     publish(n, s);
 }
 
-/* A request for the result. */
+/* Handles a request for the document, by publishing it if the data have changed. */
 static bool on_wake(struct kap_node *n, void *state)
 {
     struct state *s = state;
@@ -145,7 +162,7 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     kap_emit_point(n, p);
 }
 
-/* The columns of the points where all fields are numbers. */
+/* Stores the cells of each field in `columns`. Returns false unless all fields are numbers. */
 static bool get_number_columns(const struct kap_rows *r, const union kap_cell **columns)
 {
     for (uint32_t i = 0; i < r->nfields; i++) {
@@ -156,7 +173,8 @@ static bool get_number_columns(const struct kap_rows *r, const union kap_cell **
     return true;
 }
 
-/* Where nothing but numbers differs from the point that is kept, they are put into it. */
+/* Overwrites the numbers and the time of the kept point with those of the row `at`, which avoids a new copy. Returns
+ * false if the row differs in anything else. */
 static bool update_in_place(struct kap_point *kept, const struct kap_rows *r, const union kap_cell *const *columns,
                             uint8_t at)
 {
@@ -167,13 +185,16 @@ static bool update_in_place(struct kap_point *kept, const struct kap_rows *r, co
     for (uint32_t i = 0; i < r->nfields; i++)
         if (kept->fields[i].key != r->fields[i].key || kept->fields[i].v.type != r->fields[i].type)
             return false;
-    struct kap_field *fields = (struct kap_field *)(uintptr_t)kept->fields; /* behind it, its own */
+    /* The fields are in the point's own allocation, so they may be modified. */
+    struct kap_field *fields = (struct kap_field *)(uintptr_t)kept->fields;
     for (uint32_t i = 0; i < r->nfields; i++)
         fields[i].v.i = columns[i][at].i;
     kept->time_ns = p->time_ns[at];
     return true;
 }
 
+/* The fast path for several points at once, which only a node without children takes. Returns how many points it has
+ * processed. */
 static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     const union kap_cell *columns[KAP_ROWS_FIELDS];
@@ -221,6 +242,7 @@ static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct
     kap_emit_end(n, b);
 }
 
+/* Schedules a publication, which must happen after the runtime has freed the group's state. */
 static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
 {
     struct state *s = state;
@@ -238,10 +260,11 @@ static void on_finish(struct kap_node *n, void *state, int in)
     publish(n, state);
 }
 
-/* --- state: the result of each group, so that a restart shows the same, in the same order --- */
+/* --- Snapshots, so that a restarted task shows the same data in the same order --- */
 
 enum { SAVED_POINT = 1, SAVED_ROW };
 
+/* Writes a row of a query result. Its first column is the time. */
 static void save_row(struct kap_snap *w, const struct kap_row *row)
 {
     kap_snap_sym(w, row->name);

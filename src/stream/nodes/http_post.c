@@ -1,3 +1,9 @@
+/* The httpPost node: posts each point or batch to a URL. The callbacks are those of stream/runtime/node.h.
+ *
+ * The worker must not wait for a response. So each message is copied into a queue (stream/runtime/delayed_messages.h),
+ * and its request runs as a background job. Without codeField() the message is passed on at once. With it, the message
+ * is passed on when its response has arrived, with the status in that field. In a cluster a request is a *shared call*:
+ * one replica of the task makes it, and all replicas get its status. */
 #include <stdio.h>
 #include <strings.h>
 
@@ -12,6 +18,7 @@
 #include "stream/runtime/util.h"
 #include "lang/template/template.h"
 
+/* The argument and properties of the node. The table `props` documents the properties. */
 struct config {
     struct kap_strings urls, endpoints;
     struct kap_keyed_values headers;
@@ -20,21 +27,32 @@ struct config {
     bool capture_response;
 };
 
+/* Node-wide state. */
 struct state {
+    /* The messages that wait for their requests. It must be the first member. */
     struct kap_delayed backlog;
     const struct config *cfg;
-    struct kap_template *url, *row;   /* row NULL: the body is JSON */
-    struct kap_str url_pattern;       /* what `url` was made of */
-    struct kap_buf headers;           /* each "Name: value" with a zero byte, our own last */
-    const struct kap_sym *code_field; /* NULL: the status is not kept */
+    /* The templates of the URL and of the body. `row` is NULL if the body is JSON. */
+    struct kap_template *url, *row;
+    /* The source text of the template `url`. */
+    struct kap_str url_pattern;
+    /* The header lines, each "Name: value" with a zero byte after it. */
+    struct kap_buf headers;
+    /* The field for the status of the response, or NULL without codeField(). */
+    const struct kap_sym *code_field;
+    /* Scratch buffer for the fields of an emitted point. */
     struct kap_field_buf fields;
-    struct kap_arena *arena, *node_arena; /* of one request; of the headers */
-    uint64_t caller;                      /* differs for each start of the node */
-    char *last_error; /* of this member's latest failed attempt since the last response; NULL: none */
+    /* `arena` is reset for each request. `node_arena` holds the headers and `url_pattern`. */
+    struct kap_arena *arena, *node_arena;
+    /* Identifies this start of the node in shared calls. */
+    uint64_t caller;
+    /* The error of this member's latest failed attempt since the last response, or NULL. Owned. */
+    char *last_error;
 };
 
+/* Group state. */
 struct group {
-    struct kap_batch batch; /* that is arriving */
+    struct kap_batch batch; /* The batch that is arriving. */
 };
 
 static size_t start_request(struct kap_node *n, void *state, struct kap_delayed_message *m);
@@ -53,7 +71,8 @@ static void close_post(struct kap_node *n, void *state)
     kap_arena_free(s->node_arena);
 }
 
-/* The endpoint's headers, the content type, then those of the script. */
+/* Builds `s->headers` from the endpoint's headers and credentials, the content type, and the script's headers. Later
+ * ones replace earlier ones of the same name. `e` may be NULL. */
 static void make_headers(struct state *s, const struct kap_httppost_endpoint *e)
 {
     struct kap_headers all = { 0 };
@@ -71,7 +90,7 @@ static void make_headers(struct state *s, const struct kap_httppost_endpoint *e)
         kap_buf_addn(&s->headers, *line, strlen(*line) + 1);
 }
 
-/* The endpoint's template for rows, if it has one. */
+/* Compiles the endpoint's template for the body, if it has one. */
 static enum kap_status open_row_template(struct state *s, const struct kap_httppost_endpoint *e, struct kap_error *err)
 {
     if (e->row_template.n)
@@ -85,6 +104,7 @@ static enum kap_status open_row_template(struct state *s, const struct kap_httpp
     return kap_template_new("row", kap_buf_str(&text), KAP_TEMPLATE_JSON, &s->row, err);
 }
 
+/* Looks up the endpoint, compiles the templates, and creates the queue of requests. */
 static enum kap_status configure_node(struct kap_node *n, struct state *s, struct kap_error *err)
 {
     const struct kap_services *services = kap_node_services(n);
@@ -120,6 +140,7 @@ static enum kap_status open_post(struct kap_node *n, void *state, struct kap_err
     return status;
 }
 
+/* Writes the body of a request: the rendered template, whose data are `dot`, or else the row as JSON. */
 static enum kap_status make_body(struct state *s, const struct kap_row *row, struct kap_tvalue dot,
                                  struct kap_buf *body, struct kap_error *err)
 {
@@ -140,7 +161,7 @@ static enum kap_status make_body(struct state *s, const struct kap_row *row, str
     return ok ? KAP_OK : kap_fail(err, KAP_EINVAL, "failed to marshal row data json: json: unsupported value: NaN");
 }
 
-/* No tag or field chooses where it goes. */
+/* Returns the rendered URL with the values from the data escaped, so that no tag or field can redirect the request. */
 static struct kap_str escape_url_values(const struct state *s, struct kap_str url, const struct kap_row *row)
 {
     const size_t cells = row->nvalues * row->ncolumns;
@@ -156,17 +177,23 @@ static struct kap_str escape_url_values(const struct state *s, struct kap_str ur
     return kap_escape_data_in_url(url, s->url_pattern, values, n, s->arena);
 }
 
+/* A background job that makes one request. */
 struct request {
     struct kap_node_job job;
     const struct kap_services *services;
+    /* Identifies the request among those of all replicas. */
     struct kap_request_origin origin;
     struct kap_str url, body, headers;
     int64_t timeout_ns;
+    /* The HTTP status of the response, or 0 if there was none. */
     int status;
-    char *error_text; /* the beginning of the response or the error, unless the status is 2xx */
-    char texts[];     /* the strings above */
+    /* The beginning of the response body or the error text, or NULL if the status is 2xx. Owned. */
+    char *error_text;
+    /* Storage for the strings of `origin`, `url`, `body` and `headers`. */
+    char texts[];
 };
 
+/* Returns a NULL-terminated array of pointers to the zero-terminated lines in `all`. */
 static const char **split_headers(struct kap_str all, struct kap_arena *arena)
 {
     size_t n = 0;
@@ -179,6 +206,7 @@ static const char **split_headers(struct kap_str all, struct kap_arena *arena)
     return lines;
 }
 
+/* Makes the request, on a background thread. Returns false if it was cancelled. */
 static bool send_request(struct kap_node_job *job, const _Atomic bool *cancel)
 {
     enum { REPLY_BYTES = 512 };
@@ -204,7 +232,8 @@ static void free_request(struct kap_node_job *job)
     kap_free(job);
 }
 
-/* A copy that owns its strings. */
+/* Returns a copy of the request that owns its strings, and its size in *ret_bytes. The strings of `r` then point into
+ * the copy too. */
 static struct kap_node_job *copy_request(struct request *r, size_t *ret_bytes)
 {
     struct kap_str *const texts[] = { &r->origin.task, &r->origin.name, &r->url, &r->body, &r->headers };
@@ -219,6 +248,8 @@ static struct kap_node_job *copy_request(struct request *r, size_t *ret_bytes)
     return &copy->job;
 }
 
+/* Renders the request for a message, and starts it as `m->job`. Returns the bytes of the job, or 0 if rendering
+ * failed. */
 static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row *row, struct kap_delayed_message *m)
 {
     KAP_AUTO_BUF struct kap_buf url = { 0 }, body = { 0 }, name = { 0 };
@@ -251,12 +282,14 @@ static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row 
     return bytes;
 }
 
-/* A recovered point whose request may have been made gets no request and no status, but must not overtake the points that wait. */
+/* Returns true if the message is replayed from the input log and its request may already have been made. Such a message
+ * gets no request and no status. It is queued nevertheless, so that it does not overtake the messages that wait. */
 static bool may_have_been_posted(const struct kap_node *n)
 {
     return kap_node_is_replaying(n) && (n->instance->recovery != KAP_RECOVERY_MOVED || n->instance->replay.has_gap);
 }
 
+/* Starts the request of a message that was just queued or loaded. Returns the bytes of its job, or 0 if it has none. */
 static size_t start_request(struct kap_node *n, void *state, struct kap_delayed_message *m)
 {
     if (may_have_been_posted(n))
@@ -267,12 +300,14 @@ static size_t start_request(struct kap_node *n, void *state, struct kap_delayed_
     return bytes;
 }
 
-/* With codeField() any status is a result that the task deals with, and no problem of the server. */
+/* Reports a failed request as an error of the node, and as a problem of the server. With codeField() any status is a
+ * result that the task deals with, so only a missing response is a problem then. */
 static void report_response(struct kap_node *n, struct state *s, const struct request *r, const struct kap_group *kg)
 {
     char status[32];
     snprintf(status, sizeof status, "status %d", r->status);
-    if (r->status || r->error_text[0]) { /* A failure of another member comes without a cause. */
+    /* A failure on another member arrives without a cause, and leaves the known one in place. */
+    if (r->status || r->error_text[0]) {
         kap_free(s->last_error);
         s->last_error = r->status ? NULL : kap_strndup(r->error_text, strlen(r->error_text));
     }
@@ -290,6 +325,7 @@ static void report_response(struct kap_node *n, struct state *s, const struct re
     kap_delayed_report_result(&s->backlog, r->error_text && !s->code_field ? status : NULL);
 }
 
+/* Returns a copy of the point with the status field. Its fields are valid until the next call. */
 static struct kap_point add_status_field(struct state *s, const struct kap_point *p, int code)
 {
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
@@ -297,6 +333,7 @@ static struct kap_point add_status_field(struct state *s, const struct kap_point
     return kap_point_with(p, &s->fields);
 }
 
+/* Handles the oldest queued message once its request is done. With codeField() it passes the message on. */
 static bool finish_request(struct kap_node *n, void *state, struct kap_delayed_message *m)
 {
     struct state *s = state;
@@ -411,6 +448,7 @@ static struct kap_str get_response_field(const struct kap_graph_node *node)
     return ((const struct config *)node->config)->code_field;
 }
 
+/* The callbacks and flags that the node has both with and without codeField(). */
 #define COMMON_RUN \
     .response_field = get_response_field, .on_past = KAP_PAST_PASSES, .may_repeat = true, .omits_empty_state = true, \
     .state_size = sizeof(struct state), .group_size = sizeof(struct group), .open = open_post, .close = close_post, \
@@ -418,6 +456,8 @@ static struct kap_str get_response_field(const struct kap_graph_node *node)
     .end = on_batch_end, .wake = kap_delayed_wake, .drain = kap_delayed_drain, .prepare_save = kap_delayed_prepare, \
     .save = kap_delayed_save, .load = kap_delayed_load
 
+/* With codeField() the output is delayed, so barriers, progress and deletions of groups have to pass through the queue
+ * too. */
 static const struct kap_node_run run_with_code = {
     COMMON_RUN,
     .runs_in_recovery = true,

@@ -1,3 +1,10 @@
+/* The influxDBOut node: writes its input to InfluxDB. It formats points as line protocol, collects them by database and
+ * retention policy, and *submits* them to the server's InfluxDB writer, which sends and retries them in the background.
+ * The callbacks are those of stream/runtime/node.h.
+ *
+ * A request is complete when it has buffer() points or flushInterval() has passed. If the writer stores what it gets
+ * safely (`influxdb_keeps` of the services), the node submits the lines of a request in earlier parts too, so that a
+ * crash does not lose them. */
 #include "base/mem.h"
 #include "base/completion.h"
 #include "base/data/line.h"
@@ -6,6 +13,7 @@
 #include "stream/runtime/services.h"
 #include "stream/runtime/util.h"
 
+/* The properties of the node. The table `props` documents them. */
 struct config {
     struct kap_str cluster, database, retention_policy, measurement, precision, consistency;
     struct kap_keyed_values tags;
@@ -13,51 +21,72 @@ struct config {
     bool create;
 };
 
+/* Indexes into `counters`. */
 enum { POINTS_WRITTEN, WRITE_ERRORS };
 static const char *const counters[] = { "points_written", "write_errors", NULL };
-enum { FLUSH_TIMER = 1, PART_TIMER };
-#define PART_DELAY_NS \
-    INT64_C(300000000) /* points are handed over after this time, also when their request is not complete */
 
-/* The result for the points, which another thread reports, also after the node has ended. */
+/* IDs of the timers that complete the requests, and that submit the parts of incomplete ones. */
+enum { FLUSH_TIMER = 1, PART_TIMER };
+
+/* Lines are submitted after this time even if their request is not complete. */
+#define PART_DELAY_NS INT64_C(300000000)
+
+/* Receives the results of writes. The writer reports them on another thread, possibly after the node was closed, so
+ * this struct is reference-counted through `completion`. */
 struct write_results {
     struct kap_completion completion;
+    /* Guards the following fields. */
     kap_mutex lock;
-    struct kap_node *node; /* NULL: it is closed */
+    /* The node to wake, or NULL once it is closed. */
+    struct kap_node *node;
+    /* Written points and errors that are not added to the node's counters yet. */
     int64_t written, errors;
 };
 
-/* Lines for one database and retention policy. */
+/* The request that is being collected for one database and retention policy. */
 struct target {
     const struct kap_sym *db, *rp;
-    struct kap_buf lines; /* not handed over yet */
+    /* The lines that are not submitted yet. */
+    struct kap_buf lines;
+    /* The number of these lines, and their earliest and latest times. */
     int64_t n, first_ns, last_ns;
-    int64_t submitted; /* points of the same request */
+    /* Number of points of the same request that were submitted in earlier parts. */
+    int64_t submitted;
 };
 
+/* The key of a field, and where the point has that field. */
 struct column {
     const struct kap_sym *key;
-    uint32_t index; /* in the fields of a point */
+    uint32_t index; /* Index in the fields of the point. */
 };
 
+/* Node-wide state. */
 struct state {
     const struct config *cfg;
-    const struct kap_sym *db, *rp, *name; /* NULL: the point's */
+    /* The database, retention policy and measurement to write to. NULL stands for that of each point. */
+    const struct kap_sym *db, *rp, *name;
+    /* The precision of written times. */
     int64_t unit_ns;
     struct target *targets;
     size_t ntargets, cap;
+    /* Which of the two timers are set. */
     bool is_flush_timer_set, is_part_timer_set;
-    /* After a crash one member replays its input log. The others make no lines until its state is saved, and they take it. */
+    /* No other replica of the task makes these lines. After a crash one member replays its input log. The others make
+     * no lines until that member has saved its state and they have received it. */
     bool is_single;
+    /* Scratch buffer for the tags of a point. */
     struct kap_tag_buf tags;
-    struct kap_field_buf fields; /* of the latest point, sorted by key */
-    struct column *columns;      /* one for each of them */
+    /* The fields of the latest point, sorted by key. */
+    struct kap_field_buf fields;
+    /* The origin of each of these fields. */
+    struct column *columns;
     size_t columns_cap;
     struct write_results *results;
 };
 
-/* --- the outlet --- */
+/* --- Results of writes --- */
 
+/* Records the result of a write, and wakes the node. It is called on the writer's thread. */
 static void on_write_result(struct kap_completion *r, int64_t done, int64_t errors)
 {
     struct write_results *results = (struct write_results *)(void *)r;
@@ -85,6 +114,7 @@ static struct write_results *new_results(struct kap_node *n)
     return results;
 }
 
+/* Adds the reported results to the node's counters. */
 static bool on_wake(struct kap_node *n, void *state)
 {
     struct write_results *results = ((struct state *)state)->results;
@@ -97,7 +127,7 @@ static bool on_wake(struct kap_node *n, void *state)
     return false;
 }
 
-/* --- life --- */
+/* --- Opening, submitting and closing --- */
 
 static const struct kap_sym *intern_or_null(struct kap_str s)
 {
@@ -116,7 +146,7 @@ static enum kap_status open_out(struct kap_node *n, void *state, struct kap_erro
     s->db = intern_or_null(c->database);
     s->rp = intern_or_null(c->retention_policy);
     s->name = intern_or_null(c->measurement);
-    s->unit_ns = KAP_MAX(kap_line_precision(c->precision), 1); /* an unknown word: nanoseconds */
+    s->unit_ns = KAP_MAX(kap_line_precision(c->precision), 1); /* An unknown precision means nanoseconds. */
     s->results = new_results(n);
     struct kap_error create_err;
     if (c->create &&
@@ -125,6 +155,8 @@ static enum kap_status open_out(struct kap_node *n, void *state, struct kap_erro
     return KAP_OK;
 }
 
+/* Submits the target's lines to the writer. `more` says that further lines of the same request will follow. Otherwise
+ * the request is completed, even if all its lines were submitted before. */
 static void submit_lines(struct kap_node *n, struct state *s, struct target *t, bool more)
 {
     const struct kap_services *services = kap_node_services(n);
@@ -191,7 +223,8 @@ static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_n
     submit_all_lines(n, s, id == PART_TIMER);
 }
 
-/* A task that continues from the saved state does not make the lines again that are still here. */
+/* Submits all lines before a snapshot is taken, because a task that continues from that snapshot will not make them
+ * again. */
 static bool prepare_saving(struct kap_node *n, void *state)
 {
     struct state *s = state;
@@ -201,6 +234,7 @@ static bool prepare_saving(struct kap_node *n, void *state)
     return true;
 }
 
+/* Returns the target for a database and retention policy, and creates it if it is new. */
 static struct target *get_target(struct state *s, const struct kap_sym *db, const struct kap_sym *rp)
 {
     for (size_t i = 0; i < s->ntargets; i++)
@@ -218,6 +252,7 @@ static int compare_columns(const void *a, const void *b)
     return kap_sym_cmp(x->key, y->key);
 }
 
+/* Returns true if the point has the same field keys in the same order as the previous one. */
 static bool has_same_keys(const struct state *s, const struct kap_point *p)
 {
     bool same = s->fields.n == p->nfields;
@@ -226,7 +261,8 @@ static bool has_same_keys(const struct state *s, const struct kap_point *p)
     return same;
 }
 
-/* Sets s->fields to the fields of the point in the order of their keys. Most points have the keys of the one before. */
+/* Copies the fields of the point to `s->fields`, in the order of their keys. Most points have the keys of the previous
+ * one, and need no new sort. */
 static void sort_fields(struct state *s, const struct kap_point *p)
 {
     if (!has_same_keys(s, p)) {
@@ -241,6 +277,7 @@ static void sort_fields(struct state *s, const struct kap_point *p)
         s->fields.v[i] = p->fields[s->columns[i].index];
 }
 
+/* Appends the line of a point to its target, and returns that target. */
 static struct target *write_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     s->is_single |= kap_node_is_replaying(n);
@@ -259,7 +296,7 @@ static struct target *write_point(struct kap_node *n, struct state *s, const str
     if (s->cfg->tags.n)
         kap_tags_unref(q.tags);
     kap_node_charge(n, (int64_t)(t->lines.n - before));
-    if (t->lines.n > before) { /* a point of nothing but nulls has no line */
+    if (t->lines.n > before) { /* A point that has only null fields gives no line. */
         t->first_ns = t->n ? KAP_MIN(t->first_ns, p->time_ns) : p->time_ns;
         t->last_ns = t->n ? KAP_MAX(t->last_ns, p->time_ns) : p->time_ns;
         t->n++;
@@ -269,6 +306,7 @@ static struct target *write_point(struct kap_node *n, struct state *s, const str
     return t;
 }
 
+/* Completes the target's request if it is full, and otherwise sets the timers. */
 static void flush_or_set_timers(struct kap_node *n, struct state *s, struct target *t)
 {
     const struct kap_services *services = kap_node_services(n);
@@ -294,7 +332,7 @@ static void on_batch_point(struct kap_node *n, void *state, void *gs, const stru
     write_point(n, state, p);
 }
 
-/* A batch is not cut: the size is looked at when it is whole. */
+/* Checks the size of the requests only at the end of a batch, so that a batch is not split. */
 static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
@@ -352,7 +390,7 @@ static const struct kap_prop props[] = {
 static const struct kap_node_run run = {
     .on_past = KAP_PAST_PASSES,
     .may_repeat = true,
-    .is_idempotent = true, /* InfluxDB stores a repeated point once. */
+    .is_idempotent = true, /* InfluxDB stores a repeated point only once. */
     .state_size = sizeof(struct state),
     .open = open_out,
     .close = close_out,
@@ -366,6 +404,7 @@ static const struct kap_node_run run = {
     .counters = counters,
 };
 
+/* Reports a precision or write consistency that InfluxDB does not know. */
 static enum kap_status precheck(const struct kap_graph_node *node, struct kap_error *err)
 {
     static const char *const consistencies[] = { "", "any", "one", "quorum", "all" };

@@ -1,8 +1,14 @@
-/* join: puts the points (or batches) of several parents that have one time together into one, group by group. */
+/* The join node: merges the points or batches of several parents that have the same time and group into one. This file
+ * has the node's definition and its callbacks (stream/runtime/node.h), and join_impl.h lists the other files.
+ *
+ * The messages of one time and group wait in a *set*, until each parent has contributed or has moved past that time. An
+ * *inner* join drops an incomplete set, and an *outer* join, which has fill(), completes it with fill values. With
+ * on(), messages first pass through join_on.c. */
 #include "stream/nodes/join_impl.h"
 #include "stream/nodes/nodes.h"
 
-/* 1 did not say what parents have to do with a group, 2 how far time had come, 3 which finer ones had met a coarser one */
+/* Version 2 added whether each parent has or has deleted a group, version 3 the progress of each parent for all groups,
+ * and version 4 the flag `is_in_set` of queued messages. */
 enum { SNAPSHOT_VERSION = 4 };
 
 static int compare_names(const void *a, const void *b)
@@ -10,6 +16,7 @@ static int compare_names(const void *a, const void *b)
     return kap_sym_cmp(*(const struct kap_sym *const *)a, *(const struct kap_sym *const *)b);
 }
 
+/* Interprets the argument of fill(). */
 static enum kap_status open_fill(struct state *s, struct kap_error *err)
 {
     const struct kap_value *f = &s->cfg->fill;
@@ -100,8 +107,9 @@ static void group_close(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_free(g->columns);
 }
 
-/* ---- messages ---- */
+/* --- Processing messages --- */
 
+/* Takes over a message from parent `in`, and passes it to the matching of on() or to its set. */
 static void accept_message(struct kap_node *n, struct state *s, struct group *g, int in, struct kap_message m)
 {
     g->stays[in] = KAP_GROUP_ACTIVE;
@@ -111,7 +119,8 @@ static void accept_message(struct kap_node *n, struct state *s, struct group *g,
         join_collect(n, s, g, (size_t)in, kap_time_round(kap_message_time(&m), s->cfg->tolerance_ns), m);
 }
 
-/* The point is all that the oldest set lacks, so it need not be kept. */
+/* Completes the oldest set with a point, which is all that it lacks, and emits the set. The point is only borrowed,
+ * which saves a copy. */
 static void complete_oldest_set(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p,
                                 size_t in)
 {
@@ -163,6 +172,8 @@ static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct
     accept_message(n, s, gs, in, kap_message_batch(n, &s->arriving[in]));
 }
 
+/* Handles the progress of parent `src` in one group, to the rounded time `t_ns`. Emits the sets that no longer have to
+ * wait. `g` may be NULL. */
 static void advance_group(struct kap_node *n, struct state *s, struct group *g, const struct kap_progress *p,
                           size_t src, int64_t t_ns)
 {
@@ -179,8 +190,9 @@ static void advance_group(struct kap_node *n, struct state *s, struct group *g, 
     join_release_sets(n, s, g, false);
 }
 
-/* The time that all sides have reached in the group, except idle ones; values close to others have been emitted.
- * JOIN_NEVER: an inner join still waits for a side to begin. */
+/* Returns the time that all parents have reached in the group, apart from idle ones. It is no later than a set that
+ * still waits for messages within the tolerance. Returns JOIN_NEVER if an inner join still waits for the first message
+ * of a parent. `o` may be NULL. */
 static int64_t compute_reached_time(const struct state *s, const struct group *g, const struct on_group *o)
 {
     int64_t reached_ns = join_find_near_wait(s, g), idle_ns = JOIN_NEVER;
@@ -197,7 +209,8 @@ static int64_t compute_reached_time(const struct state *s, const struct group *g
     return reached_ns;
 }
 
-/* It is passed on when it is true for all sides. */
+/* Advances the time of parent `in`. A barrier is emitted only if the time that all parents have reached has
+ * advanced. */
 static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     struct state *s = state;
@@ -212,7 +225,7 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
     join_note_time(s, g, (size_t)in, b->time_ns);
     join_release_sets(n, s, g, false);
     const int64_t now_ns = compute_reached_time(s, g, o);
-    if (now_ns > before_ns && on != b->group) { /* nothing comes out for the coarser group */
+    if (now_ns > before_ns && on != b->group) { /* With on(), a coarse group has no output, and so gets no barrier. */
         struct kap_group *below = kap_group_renamed(n, b->group, s->stream_name);
         kap_emit_barrier(n, &(struct kap_barrier){ KAP_MIN(now_ns, b->time_ns), below });
         kap_group_unref(groups, below);
@@ -221,6 +234,8 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
         kap_group_unref(groups, on);
 }
 
+/* Handles the progress of parent `src` in all groups, to the rounded time `t_ns`. Emits the sets that no longer have to
+ * wait. */
 static void advance_all_groups(struct kap_node *n, struct state *s, size_t src, int64_t t_ns)
 {
     s->progress_ns[src] = t_ns;
@@ -234,6 +249,8 @@ static void advance_all_groups(struct kap_node *n, struct state *s, size_t src, 
             join_release_sets(n, s, kap_node_group_state(n, kg), false);
 }
 
+/* Advances the time of parent `in`, and reports to the children the time before which the join will emit nothing
+ * more. */
 static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     struct state *s = state;
@@ -262,6 +279,8 @@ static void on_progress(struct kap_node *n, void *state, void *gs, const struct 
     kap_group_unref(kap_node_groups(n), out.group);
 }
 
+/* Handles the deletion of a group by parent `in`. The group stays until all its parents have deleted it, unless
+ * deleteAll() is set. Then its waiting sets are emitted or dropped. */
 static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in)
 {
     struct state *s = state;
@@ -269,7 +288,7 @@ static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct ka
     if (g && !s->cfg->delete_all) {
         g->stays[in] = KAP_GROUP_ENDED;
         if (!kap_group_has_ended(n, g->stays, kg)) {
-            g->latest_ns[in] = INT64_MAX; /* this side is no longer waited for */
+            g->latest_ns[in] = INT64_MAX; /* This parent is no longer waited for. */
             join_release_sets(n, s, g, false);
             return false;
         }
@@ -284,6 +303,7 @@ static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct ka
     return true;
 }
 
+/* Emits or drops all waiting sets once the input of every parent has ended. */
 static void on_finish(struct kap_node *n, void *state, int in)
 {
     struct state *s = state;
@@ -294,16 +314,17 @@ static void on_finish(struct kap_node *n, void *state, int in)
         join_release_sets(n, s, g, true);
 }
 
-/* ---- snapshots ---- */
+/* --- Snapshots --- */
 
-/* The latest time of a parent is saved as it came, and not rounded, so that a restored join decides the same. Members of earlier
- * releases compare the saved time with rounded times R. They do the same for all times in (R - tolerance, R], so all times that round
- * to R are moved there. */
+/* Returns the amount that is subtracted from the latest time of a parent in snapshots. That time is saved without
+ * rounding, so that a restored join decides in the same way. Earlier releases compare the saved time with rounded times
+ * R, and treat all times in (R - tolerance, R] alike. The shift moves all times that round to R into that range. */
 static int64_t get_snapshot_shift(const struct state *s)
 {
     return s->cfg->tolerance_ns ? (s->cfg->tolerance_ns + 1) / 2 - 1 : 0;
 }
 
+/* Returns the latest time of a parent in the group, in the form that snapshots have. */
 static int64_t encode_parent_time(const struct state *s, const struct group *g, size_t src)
 {
     int64_t time_ns = g->latest_ns[src];
@@ -340,6 +361,7 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
             }
 }
 
+/* Restores the latest time of a parent from the result of encode_parent_time(). */
 static void decode_parent_time(struct state *s, struct group *g, size_t src, int64_t time_ns)
 {
     if (time_ns == JOIN_NEVER || time_ns == INT64_MAX ||
@@ -377,14 +399,15 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     join_load_queue(&r, n, s, &values);
     for (size_t i = 0; i < values.n; i++) {
         const size_t src = (size_t)values.v[i].src;
-        s->buffered_bytes -= (int64_t)values.v[i].m.bytes; /* the set has it from here on */
+        /* The temporary queue has counted these bytes, and join_set_put() counts them again. */
+        s->buffered_bytes -= (int64_t)values.v[i].m.bytes;
         join_set_put(s, join_set_find(n, s, g, join_queued_time(s, &values.v[i]), src), src, values.v[i].m);
     }
     kap_free(values.v);
     return kap_snap_end(&r, err);
 }
 
-/* ---- definition ---- */
+/* --- Node definition --- */
 
 static void init_config(void *config)
 {

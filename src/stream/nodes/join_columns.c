@@ -1,19 +1,26 @@
-/* The columns that the parents of an outer join have, group by group: what is filled in for one that is absent. Most groups have
- * the same columns, so groups share lists of them, and refer to a list by its number. */
+/* Remembers which columns (field names with their types) each parent of an outer join has sent in each group. When a
+ * parent has no point for some time, the join fills in these columns. Most groups have the same columns, so groups
+ * share *lists* of them, and refer to a list by its *number*. That is its index plus 1, and 0 means no list. Lists
+ * never change: a group with a new column switches to another list. The exported functions are documented in
+ * join_impl.h. */
 #include "stream/nodes/join_impl.h"
 
 #include "base/mem.h"
 
+/* A list of columns. */
 struct list {
-    struct join_column *v; /* NULL: the number is free */
+    struct join_column *v; /* The columns, or NULL if this slot is free. */
     size_t n, cap;
-    size_t users; /* groups */
+    size_t users; /* Number of groups that use the list. */
 };
 
+/* All lists of a join node. */
 struct join_columns {
     size_t nparents;
-    struct kap_map *loaded; /* kap_group pointer -> struct loaded_group; NULL: none */
-    struct lists {          /* of a parent */
+    /* While a snapshot is loaded: maps the address of a group to its struct loaded_group. May be NULL. */
+    struct kap_map *loaded;
+    /* The lists of each parent. */
+    struct lists {
         struct list *v;
         size_t n, cap;
     } by_parent[];
@@ -26,6 +33,7 @@ struct join_columns *join_columns_new(size_t nparents)
     return c;
 }
 
+/* Charges the memory of a list to the node, or gives it back if `sign` is -1. */
 static void charge_list(struct kap_node *n, const struct list *l, int sign)
 {
     kap_node_charge(n, sign * (int64_t)(l->cap * sizeof *l->v));
@@ -51,14 +59,16 @@ const struct join_column *join_columns_get(const struct join_columns *c, size_t 
     return number ? c->by_parent[parent].v[number - 1].v : NULL;
 }
 
-/* ---- what a point adds ---- */
+/* --- Adding the columns of a point --- */
 
-/* A field that is a float at times is one: integers are what some clients make of 5.0. */
+/* Returns the type of a column after a value of `type`. A float column stays one when an integer arrives, because some
+ * clients write 5.0 as 5. */
 static enum kap_type merge_type(enum kap_type old, enum kap_type type)
 {
     return type == KAP_MISSING || (type == KAP_INT && old == KAP_FLOAT) ? old : type;
 }
 
+/* Returns the column of a field, or NULL. The index `likely` is tried first. */
 static struct join_column *find_column(const struct list *l, const struct kap_field *f, size_t likely)
 {
     if (likely < l->n && l->v[likely].field == f->key)
@@ -69,6 +79,7 @@ static struct join_column *find_column(const struct list *l, const struct kap_fi
     return NULL;
 }
 
+/* Returns true if the point would neither add a column to the list nor change the type of one. */
 static bool covers_point(const struct list *l, const struct kap_point *p)
 {
     for (uint32_t i = 0; i < p->nfields; i++) {
@@ -79,6 +90,7 @@ static bool covers_point(const struct list *l, const struct kap_point *p)
     return true;
 }
 
+/* Returns a new list with the columns of `l` and those of the point. */
 static struct list extend_list(const struct list *l, const struct kap_point *p)
 {
     struct list all = { KAP_ARRAY(struct join_column, l->n + p->nfields), .n = l->n, .cap = l->n + p->nfields };
@@ -102,7 +114,8 @@ static bool is_same(const struct list *a, const struct list *b)
     return same;
 }
 
-/* The number of a list with the same columns, or of this one, which is added; 0: there are too many. */
+/* Takes over the list `all`, and returns its number, or that of an equal list that exists already. Returns 0 if it is
+ * empty or there are too many lists. */
 static uint16_t intern_list(struct kap_node *n, struct lists *lists, struct list all)
 {
     size_t free_index = lists->n;
@@ -126,6 +139,7 @@ static uint16_t intern_list(struct kap_node *n, struct lists *lists, struct list
     return (uint16_t)(free_index + 1);
 }
 
+/* Switches a group from the list *number to the list `with`, unless that is 0. */
 static void switch_list(struct kap_node *n, struct join_columns *c, size_t parent, uint16_t *number, uint16_t with)
 {
     if (!with)
@@ -145,19 +159,23 @@ void join_columns_add(struct kap_node *n, struct join_columns *c, size_t parent,
         switch_list(n, c, parent, number, intern_list(n, lists, extend_list(l, p)));
 }
 
-/* ---- snapshots ---- */
+/* --- Snapshots --- */
 
-/* Each list is a point that waits in a group of this measurement. Servers that do not know of it keep it as any other, and no
- * point ever meets it. The last field of the point has the groups that use the list. Earlier versions had no such field: the
- * numbers of lists were in the upper bits of the bytes that have enum kap_group_status. */
+/* For compatibility, the lists are saved in the form of a group of on() with this measurement. Each list is a point
+ * that waits there, with one field for each column. Releases that do not know this keep the group like any other, and
+ * no real point ever matches it. The last field of the point, USERS_FIELD, has the groups that use the list. Earlier
+ * releases wrote no such field, but put the numbers of the lists into the upper bits of each group's bytes of enum
+ * kap_group_status. */
 #define COLUMNS_GROUP "\1columns"
 #define USERS_FIELD "\1groups"
 
-struct loaded_group { /* the lists of a group that is not loaded yet, which count as used */
+/* The lists of a group whose own state is not loaded yet. They already count as used. */
+struct loaded_group {
     struct kap_group *group;
-    uint16_t numbers[]; /* by parent */
+    uint16_t numbers[]; /* By parent: the number of the list. */
 };
 
+/* Returns the bytes of the pointer *g as a map key. */
 static struct kap_str make_key(struct kap_group *const *g)
 {
     return kap_strn((const char *)g, sizeof *g);
@@ -196,6 +214,7 @@ size_t join_columns_count_groups(const struct join_columns *c)
     return 0;
 }
 
+/* Writes one list as a queued point of the group `g`. `users` has the encoded groups that use the list. */
 static void save_list(struct kap_snap *w, size_t parent, const struct list *l, struct kap_str users,
                       struct kap_group *g)
 {
@@ -216,7 +235,8 @@ static void save_list(struct kap_snap *w, size_t parent, const struct list *l, s
     kap_free(fields);
 }
 
-/* The groups that use each list of a parent, in the order of the lists. */
+/* Returns an array with one buffer for each list of a parent, which has the encoded groups that use the list. The
+ * caller frees the buffers and the array. */
 static struct kap_buf *encode_users(struct kap_node *n, const struct join_columns *c, size_t parent)
 {
     struct kap_buf *users = KAP_ARRAY(struct kap_buf, c->by_parent[parent].n + 1);
@@ -265,6 +285,7 @@ void join_columns_save(struct kap_node *n, const struct join_columns *c, struct 
     kap_group_unref(kap_node_groups(n), g);
 }
 
+/* Returns the entry of a group in `c->loaded`, and creates it if it is new. */
 static struct loaded_group *get_loaded_group(struct join_columns *c, struct kap_group *g)
 {
     if (!c->loaded)
@@ -278,6 +299,7 @@ static struct loaded_group *get_loaded_group(struct join_columns *c, struct kap_
     return l;
 }
 
+/* Restores a list from the point that save_list() wrote, and records which groups use it. */
 static void load_list(struct kap_node *n, struct join_columns *c, size_t parent, const struct kap_point *saved)
 {
     static const struct list none = { 0 };

@@ -1,11 +1,14 @@
-/* What comes out of a set of a join: one point or one batch with the fields of all parents, each under its parent's prefix. An
- * outer join fills in the columns of a parent that has nothing: those that it has sent before, in their types. */
+/* Builds the output of a join from a *set*, which holds at most one message of each parent for one time and group (see
+ * join_impl.h). The output is one point or batch with the fields of all parents, each with its parent's prefix. For a
+ * parent without a message, an outer join fills in the columns that this parent has sent before, in their types. A set
+ * of batches is split into *rows*, which are sets of the points with one time. */
 #include "stream/nodes/join_impl.h"
 
 #include <math.h>
 
-/* ---- points ---- */
+/* --- Joining points --- */
 
+/* Returns the name of a parent's field in the output, with prefix and delimiter. The names are cached. */
 static const struct kap_sym *get_joined_name(struct state *s, size_t parent, const struct kap_sym *field)
 {
     struct names *names = &s->names[parent];
@@ -27,7 +30,8 @@ static void add_fields(struct state *s, size_t parent, const struct kap_point *p
         kap_field_buf_set(&s->fields, get_joined_name(s, parent, p->fields[i].key), p->fields[i].v);
 }
 
-/* A number is no value of a text or a boolean, whose columns get nulls. */
+/* Returns the fill value for a column of this type. A number is converted to the type of a numeric column. String and
+ * boolean columns get null. */
 static struct kap_value make_fill_value(const struct state *s, enum kap_type type)
 {
     const struct kap_value *v = &s->fill_value;
@@ -38,8 +42,8 @@ static struct kap_value make_fill_value(const struct state *s, enum kap_type typ
     return type == KAP_FLOAT || type == KAP_INT ? *v : (struct kap_value){ .type = KAP_MISSING };
 }
 
-/* What a parent that has nothing contributes. As long as nothing has ever come from it, its fields are taken to be those of
- * `like`, a point of another parent. */
+/* Adds the fill values for a parent that has no point. If that parent has never sent anything in the group, it gets the
+ * field names of `like`, which is a point of another parent. */
 static void add_fill(struct state *s, const struct group *g, size_t parent, const struct kap_point *like)
 {
     size_t n;
@@ -56,7 +60,8 @@ void join_note_unmatched(struct kap_node *n, size_t points)
     kap_node_note_dropped(n, points, "another side has no point of its time and group");
 }
 
-/* Makes the fields of what comes out of a set of points; false: an inner join drops it. */
+/* Builds the output fields of a set of points in `s->fields`. Returns false if the set is incomplete and an inner join
+ * drops it. */
 static bool build_fields(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
 {
     if (set->size < s->nparents && s->fill == FILL_NONE) {
@@ -76,7 +81,8 @@ static bool build_fields(struct kap_node *n, struct state *s, struct group *g, c
     return true;
 }
 
-/* Of a parent that has sent nothing before this set, the next one of the group may have something. */
+/* Learns the columns of each parent that has sent nothing before this set, from its first message in this set or a
+ * later one of the group. */
 static void learn_columns_ahead(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
 {
     for (size_t i = 0; g->columns && i < s->nparents; i++)
@@ -89,6 +95,7 @@ static void learn_columns_ahead(struct kap_node *n, struct state *s, struct grou
         }
 }
 
+/* Returns an output point, which borrows `s->fields`. */
 static struct kap_point make_joined_point(const struct state *s, int64_t time_ns, const struct kap_sym *name,
                                           struct kap_group *g)
 {
@@ -104,8 +111,9 @@ static struct kap_point make_joined_point(const struct state *s, int64_t time_ns
     };
 }
 
-/* ---- batches ---- */
+/* --- Joining batches --- */
 
+/* Returns an empty row in the node's scratch arena. */
 static struct set *new_row(struct kap_node *n, const struct state *s)
 {
     struct set *row = kap_arena_alloc(kap_node_scratch(n), sizeof *row + s->nparents * sizeof *row->v);
@@ -120,7 +128,8 @@ static void clear_row(const struct state *s, struct set *row)
     memset(row->v, 0, s->nparents * sizeof *row->v);
 }
 
-/* Fills the row with the next points of the batches that have one time, the earliest; indexes move past them. */
+/* Fills the empty `row` with the next points of the set's batches that have the earliest time. `index` has the position
+ * in each parent's batch, and is advanced past these points. Returns false if no points are left. */
 static bool read_next_row(const struct state *s, const struct set *set, size_t *index, struct set *row)
 {
     for (size_t i = 0; i < s->nparents; i++) {
@@ -131,7 +140,8 @@ static bool read_next_row(const struct state *s, const struct set *set, size_t *
         const int64_t t_ns = kap_time_round(p->time_ns, s->cfg->tolerance_ns);
         if (row->size && t_ns > row->time_ns)
             continue;
-        if (row->size && t_ns < row->time_ns) { /* those taken so far are later: their turn comes again */
+        /* The points taken so far are later than this one, so they are put back. */
+        if (row->size && t_ns < row->time_ns) {
             for (size_t k = 0; k < i; k++)
                 index[k] -= row->v[k].kind != KAP_MESSAGE_NONE;
             clear_row(s, row);
@@ -145,7 +155,8 @@ static bool read_next_row(const struct state *s, const struct set *set, size_t *
     return row->size;
 }
 
-struct output_batch { /* that comes out */
+/* The measurement and group of the batch that is being emitted. */
+struct output_batch {
     const struct kap_sym *name;
     struct kap_group *group;
 };
@@ -159,7 +170,8 @@ static void emit_row(struct kap_node *n, struct state *s, struct group *g, const
     kap_emit_batch_point(n, &q);
 }
 
-/* All rows are there before those that are near to each other are joined. */
+/* Emits the rows of a set of batches with a tolerance. All rows are built first, so that an incomplete one can take
+ * points from the next ones. */
 static void emit_near_rows(struct kap_node *n, struct state *s, struct group *g, const struct set *set, size_t *index,
                            const struct output_batch *out)
 {
@@ -175,6 +187,7 @@ static void emit_near_rows(struct kap_node *n, struct state *s, struct group *g,
     }
 }
 
+/* Emits one batch for a set of batches. */
 static void emit_joined_batch(struct kap_node *n, struct state *s, struct group *g, const struct set *set,
                               const struct output_batch *out)
 {
@@ -191,7 +204,7 @@ static void emit_joined_batch(struct kap_node *n, struct state *s, struct group 
     kap_emit_end(n, &begin);
 }
 
-/* ---- sets ---- */
+/* --- Emitting a set --- */
 
 void join_set_emit(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
 {

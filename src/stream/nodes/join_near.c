@@ -1,8 +1,11 @@
-/* tolerance() of a join. Times that round to the same multiple of it are joined first. What is then left over is joined when
- * it is less apart than the tolerance, so that it does not matter where a multiple begins. */
+/* Implements tolerance() of a join. Messages whose times round to the same multiple of the tolerance are joined first,
+ * in one *set* (see join_impl.h). A set that stays incomplete then takes messages from the sets of the next multiple,
+ * if they are *near*: less than the tolerance away from all its messages. So it does not matter where a multiple
+ * begins. With a tolerance of 10s, for example, points at 4s and 6s are still joined. */
 #include "stream/nodes/join_impl.h"
 
-/* The value is near to all that the set has, and to those that were found for it so far. */
+/* Returns true if `time_ns` is near to all messages of the set, and to those that `s->near` has for the parents below
+ * `nfound`. */
 static bool is_near_all(const struct state *s, const struct set *set, size_t nfound, int64_t time_ns)
 {
     for (size_t i = 0; i < s->nparents; i++) {
@@ -13,7 +16,8 @@ static bool is_near_all(const struct state *s, const struct set *set, size_t nfo
     return true;
 }
 
-/* The next set that is incomplete and has such a value of this parent; NULL: none. */
+/* Returns the next incomplete set of a later time whose message of parent `src` is near to `set`, or NULL if there is
+ * none. */
 static struct set *find_near(const struct state *s, const struct set *set, size_t src)
 {
     const uint64_t tolerance_ns = (uint64_t)s->cfg->tolerance_ns;
@@ -24,7 +28,8 @@ static struct set *find_near(const struct state *s, const struct set *set, size_
     return NULL;
 }
 
-/* All parents that have nothing in the set are past its time. */
+/* Returns true if the set will stay incomplete, because all parents that it lacks are past its time. Only then may its
+ * messages be taken. */
 static bool is_left_over(const struct state *s, const struct group *g, const struct set *set)
 {
     for (size_t i = 0; i < s->nparents; i++)
@@ -33,12 +38,13 @@ static bool is_left_over(const struct state *s, const struct group *g, const str
     return true;
 }
 
-/* The next value of the parent, which does not round to the time of the set, may be near to what the set has. */
+/* Returns true if parent `src` may still send a message that rounds to a later time than the set, and is near to it. */
 static bool may_near_arrive(const struct state *s, const struct group *g, const struct set *set, size_t src)
 {
     const int64_t half_ns = s->cfg->tolerance_ns / 2;
     int64_t next_ns = g->latest_ns[src] == INT64_MAX ? INT64_MAX : g->latest_exact_ns[src];
-    if (s->progress_ns[src] > INT64_MIN + half_ns) /* that is rounded */
+    /* The progress is rounded, so the real time may be half a tolerance earlier. */
+    if (s->progress_ns[src] > INT64_MIN + half_ns)
         next_ns = KAP_MAX(next_ns, s->progress_ns[src] - half_ns);
     return is_near_all(s, set, 0, KAP_MAX(next_ns, set->time_ns + half_ns));
 }
@@ -57,7 +63,7 @@ bool join_complete_near(const struct state *s, const struct group *g, struct set
         size += s->near[i] != NULL;
     }
     if (size < s->nparents && s->fill == FILL_NONE)
-        return true; /* it is dropped in any case; others may need them */
+        return true; /* An inner join drops the set in any case, so the messages stay where later sets may need them. */
     for (size_t i = 0; i < s->nparents; i++)
         if (s->near[i]) {
             set->v[i] = s->near[i]->v[i];

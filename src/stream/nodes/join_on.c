@@ -1,7 +1,13 @@
-/* on() of a join, whose parents differ in their grouping: points of the coarse one are kept until those of the finer ones that
- * belong to them have come, and are joined in the groups of the finer ones. */
+/* Implements on() of a join, whose parents differ in their grouping. A *coarse* message is grouped only by the tags of
+ * on(), and a *fine* message by more tags. With on('host'), for example, a point of a host is joined with the points of
+ * each of its disks.
+ *
+ * Both kinds wait in the queues of a struct on_group until no more matches can arrive. Messages that match are copied
+ * into a *set* of the fine message's group, from which the ordinary join continues. join_impl.h explains sets and
+ * documents the exported functions. This file also saves the node-wide state of all joins. */
 #include "stream/nodes/join_impl.h"
 
+/* Frees and removes the messages from index `from` up to, but not including, `to`. */
 static void queue_drop(struct kap_node *n, struct state *s, struct queue *q, size_t from, size_t to)
 {
     if (from == to)
@@ -21,7 +27,8 @@ static void queue_pop(struct kap_node *n, struct state *s, struct queue *q, size
     queue_drop(n, s, q, 0, count);
 }
 
-/* Returns its copy in the queue, which is valid until the queue changes. */
+/* Inserts a message in order of time, and takes it over. Returns its entry in the queue, which is valid until the queue
+ * changes. */
 static struct queued *queue_push(struct state *s, struct queue *q, const struct queued *item)
 {
     const int64_t t_ns = join_queued_time(s, item);
@@ -35,7 +42,7 @@ static struct queued *queue_push(struct state *s, struct queue *q, const struct 
     return &q->v[at];
 }
 
-/* The first of that time or a later one. */
+/* Returns the index of the first message whose rounded time is `t_ns` or later. */
 static size_t queue_find(const struct state *s, const struct queue *q, int64_t t_ns)
 {
     size_t from = 0, to = q->n;
@@ -60,8 +67,9 @@ void join_on_free(struct kap_node *n, struct state *s, struct on_group *o)
     kap_free(o);
 }
 
-/* ---- matching ---- */
+/* --- Matching fine and coarse messages --- */
 
+/* Returns a copy of the message that belongs to the group `g`. */
 static struct kap_message copy_to_group(struct kap_node *n, const struct kap_message *m, struct kap_group *g)
 {
     if (m->kind == KAP_MESSAGE_POINT) {
@@ -77,7 +85,8 @@ static struct kap_message copy_to_group(struct kap_node *n, const struct kap_mes
     return kap_message_batch(n, &b);
 }
 
-/* Puts one of both, which may be of the next time within the tolerance, into a set of the finer one's group and time. */
+/* Puts a copy of `q` into a set with the group and time of `fine`. `q` is either `fine` itself or a coarse message,
+ * whose time may differ within the tolerance. */
 static void put_into_set(struct kap_node *n, struct state *s, const struct queued *fine, const struct queued *q)
 {
     struct kap_group *kg = kap_message_group(&fine->m);
@@ -87,6 +96,7 @@ static void put_into_set(struct kap_node *n, struct state *s, const struct queue
                  copy_to_group(n, &q->m, kg));
 }
 
+/* Puts a fine message into its set, unless that was done before. */
 static void put_fine(struct kap_node *n, struct state *s, struct queued *fine)
 {
     if (!fine->is_in_set)
@@ -94,7 +104,7 @@ static void put_fine(struct kap_node *n, struct state *s, struct queued *fine)
     fine->is_in_set = true;
 }
 
-/* A set of that time has nothing of this parent yet. */
+/* Returns true if the group has a set of that time without a message of parent `src`. */
 static bool is_awaited(const struct group *g, int64_t t_ns, int src)
 {
     const struct set *set = g->last;
@@ -103,7 +113,8 @@ static bool is_awaited(const struct group *g, int64_t t_ns, int src)
     return set && set->time_ns == t_ns;
 }
 
-/* Of several coarser ones of one parent and time the first one is joined. */
+/* Adds a coarse message to the set of a fine one. Of several coarse messages of one parent and time, only the first is
+ * joined. */
 static void put_coarse(struct kap_node *n, struct state *s, const struct queued *fine, struct queued *coarse)
 {
     coarse->is_unmatched = false;
@@ -111,12 +122,14 @@ static void put_coarse(struct kap_node *n, struct state *s, const struct queued 
         put_into_set(n, s, fine, coarse);
 }
 
+/* Emits the sets of the fine message's group that are done. */
 static void release_fine_group(struct kap_node *n, struct state *s, const struct queued *fine)
 {
     join_release_sets(n, s, kap_node_group_state(n, kap_message_group(&fine->m)), false);
 }
 
-/* No coarser one of its time comes any more: those that are near to it are taken. */
+/* Finishes a fine message for which no more coarse messages of its time will arrive. Joins it with those within the
+ * tolerance, if there are any. */
 static void finish_fine(struct kap_node *n, struct state *s, const struct on_group *o, struct queued *fine)
 {
     const int64_t t_ns = join_queued_time(s, fine), tolerance_ns = s->cfg->tolerance_ns;
@@ -129,7 +142,6 @@ static void finish_fine(struct kap_node *n, struct state *s, const struct on_gro
     release_fine_group(n, s, fine);
 }
 
-/* The group of the dimensions that are joined on; a reference. */
 struct kap_group *join_on_get_group(struct kap_node *n, const struct state *s, const struct kap_group *g,
                                     const struct kap_sym *name)
 {
@@ -137,6 +149,7 @@ struct kap_group *join_on_get_group(struct kap_node *n, const struct state *s, c
     return kap_groups_get(kap_node_groups(n), &d, name, g->tags);
 }
 
+/* Returns the struct on_group that a message belongs to, and creates it if it is new. */
 static struct on_group *get_on_group(struct kap_node *n, struct state *s, const struct kap_message *m)
 {
     struct kap_group *g = join_on_get_group(n, s, kap_message_group(m), kap_message_name(m));
@@ -147,7 +160,7 @@ static struct on_group *get_on_group(struct kap_node *n, struct state *s, const 
         return o;
     }
     o = KAP_NEW(struct on_group);
-    o->group = g; /* takes the reference */
+    o->group = g; /* The reference is taken over. */
     o->latest_ns = KAP_ARRAY(int64_t, s->nparents);
     for (size_t i = 0; i < s->nparents; i++)
         o->latest_ns[i] = s->progress_ns[i];
@@ -155,7 +168,7 @@ static struct on_group *get_on_group(struct kap_node *n, struct state *s, const 
     return o;
 }
 
-/* The oldest of the parents' last times, once all parents have reported at all. */
+/* Returns the time that all parents have reached in `o`. Returns JOIN_NEVER until each parent has reported a time. */
 static int64_t compute_reached_time(const struct state *s, const struct on_group *o)
 {
     int64_t low_ns = s->nreported == s->nparents ? INT64_MAX : JOIN_NEVER;
@@ -164,6 +177,8 @@ static int64_t compute_reached_time(const struct state *s, const struct on_group
     return low_ns;
 }
 
+/* Joins a new fine message with the waiting coarse messages of its time. Then it queues the message if more may match,
+ * and otherwise frees it. `low_ns` is the time that all parents have reached. */
 static void match_fine(struct kap_node *n, struct state *s, struct on_group *o, struct queued *q, int64_t low_ns)
 {
     const int64_t t_ns = join_queued_time(s, q);
@@ -176,13 +191,15 @@ static void match_fine(struct kap_node *n, struct state *s, struct on_group *o, 
         release_fine_group(n, s, q);
     const bool passed = t_ns < low_ns;
     if (!passed && (!q->is_in_set || s->nparents > 2)) {
-        queue_push(s, &o->fine, q); /* its match may still come */
+        queue_push(s, &o->fine, q); /* A matching coarse message may still arrive. */
         return;
     }
     finish_fine(n, s, o, q);
     kap_message_done(n, &q->m);
 }
 
+/* Joins a new coarse message with the waiting fine messages of its time. With two parents these are then complete, and
+ * leave the queue. */
 static void match_coarse(struct kap_node *n, struct state *s, struct on_group *o, struct queued *q)
 {
     const int64_t t_ns = join_queued_time(s, q);
@@ -203,7 +220,8 @@ static void mark_reported(struct state *s, size_t src)
     s->has_reported[src] = true;
 }
 
-/* Sides that are idle are taken for as far as they are waited for. */
+/* Advances the time of each idle parent to `idle_ns` before the latest time, so that it is not waited for any longer.
+ * Coarse messages before that time are then dropped. */
 static void advance_idle_parents(struct kap_node *n, struct state *s, struct on_group *o)
 {
     bool any = false;
@@ -224,7 +242,8 @@ static void advance_idle_parents(struct kap_node *n, struct state *s, struct on_
     queue_pop(n, s, &o->coarse, old);
 }
 
-/* Points without a match are emitted alone. */
+/* Finishes and removes the fine messages whose time all parents have passed, with or without a match. Returns the time
+ * that all parents have reached. */
 static int64_t finish_passed_fine(struct kap_node *n, struct state *s, struct on_group *o)
 {
     const int64_t low_ns = compute_reached_time(s, o);
@@ -267,7 +286,6 @@ void join_on_advance(struct kap_node *n, struct state *s, struct on_group *o, si
     (void)finish_passed_fine(n, s, o);
 }
 
-/* Points of a finer group that is going do not wait for their match any more. */
 void join_on_end_group(struct kap_node *n, struct state *s, struct kap_group *kg)
 {
     struct kap_group *g = join_on_get_group(n, s, kg, kg->dims->name);
@@ -293,7 +311,7 @@ void join_on_end_group(struct kap_node *n, struct state *s, struct kap_group *kg
     kap_group_unref(kap_node_groups(n), g);
 }
 
-/* ---- snapshots ---- */
+/* --- Snapshots --- */
 
 static void save_queue(struct kap_snap *w, const struct queue *q)
 {

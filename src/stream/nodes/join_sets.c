@@ -1,9 +1,11 @@
-/* Sets of a join: the values of its parents with the same time, in one group. A set is emitted when it is complete,
- * or when all parents have shown a later time: then an inner join drops it, and an outer one fills it. */
+/* Collects the messages of a join's parents in *sets*. A set holds at most one message of each parent, for one time and
+ * group. It is emitted when it is complete, or when all parents have shown a later time or are idle. In that case an
+ * inner join drops it, and an outer join, which has fill(), fills it. join_impl.h explains the terms and documents the
+ * exported functions. */
 #include "stream/nodes/join_impl.h"
 
-/* Sets that lack a side from which nothing comes are kept for it, beyond the time that an idle side is waited for, as long as
- * all that waits is less than this. */
+/* An inner join keeps waiting for an idle parent as long as all waiting sets and messages use no more memory than
+ * this. */
 #define BUFFERED_BYTES_MAX (INT64_C(64) << 20)
 
 static size_t set_bytes(const struct state *s)
@@ -11,6 +13,7 @@ static size_t set_bytes(const struct state *s)
     return sizeof(struct set) + s->nparents * sizeof(struct kap_message);
 }
 
+/* Returns a zeroed set, and reuses the group's spare one if there is one. */
 static struct set *new_set(struct kap_node *n, const struct state *s, struct group *g)
 {
     struct set *set = g->spare;
@@ -47,9 +50,8 @@ void join_set_pop(struct kap_node *n, struct state *s, struct group *g)
     g->spare = set;
 }
 
-/* ---- sets of a group ---- */
+/* --- The sets of a group --- */
 
-/* Something of this time has come from a parent. */
 void join_note_time(struct state *s, struct group *g, size_t src, int64_t time_ns)
 {
     g->latest_ns[src] = join_round(s, time_ns);
@@ -57,7 +59,6 @@ void join_note_time(struct state *s, struct group *g, size_t src, int64_t time_n
         g->latest_exact_ns[src] = time_ns;
 }
 
-/* The latest time of any side in the group. */
 int64_t join_find_latest_time(const struct state *s, const struct group *g)
 {
     int64_t latest_ns = JOIN_NEVER;
@@ -67,8 +68,6 @@ int64_t join_find_latest_time(const struct state *s, const struct group *g)
     return latest_ns;
 }
 
-/* An outer join continues without a side that is idle. An inner one has no output without it, and waits longer:
- * history may be written one measurement after the other. */
 bool join_skips_idle_parents(const struct state *s)
 {
     return s->fill != FILL_NONE || s->buffered_bytes > BUFFERED_BYTES_MAX;
@@ -80,7 +79,8 @@ bool join_is_idle(const struct state *s, int64_t since_ns, int64_t latest_ns)
     return latest_ns != JOIN_NEVER && !__builtin_sub_overflow(latest_ns, since_ns, &ahead_ns) && ahead_ns > s->idle_ns;
 }
 
-/* The oldest set will get nothing more: all parents are past it, or idle. */
+/* Returns true if the oldest set will get no more messages of its time, because all parents are past it or are no
+ * longer waited for. */
 static bool is_oldest_set_passed(const struct state *s, const struct group *g)
 {
     const int64_t t_ns = g->first->time_ns;
@@ -91,13 +91,13 @@ static bool is_oldest_set_passed(const struct state *s, const struct group *g)
     return true;
 }
 
-/* The time of the oldest set when it only waits for values that may be near to it; INT64_MAX: none does. */
 int64_t join_find_near_wait(const struct state *s, const struct group *g)
 {
     return s->cfg->tolerance_ns && g->first && is_oldest_set_passed(s, g) ? g->first->time_ns : INT64_MAX;
 }
 
-/* A set that an inner join drops; `waited`: not as the data or the group have ended. */
+/* Reports that an inner join drops the oldest set, by emitting its time as progress. It is also an error of the node if
+ * a parent never reached that time, unless `waited` is false because the input or the group has ended. */
 static void report_dropped(struct kap_node *n, const struct state *s, const struct group *g, bool waited)
 {
     const struct set *set = g->first;
@@ -117,7 +117,7 @@ void join_release_sets(struct kap_node *n, struct state *s, struct group *g, boo
         const bool incomplete_too = all || is_oldest_set_passed(s, g);
         const int64_t oldest_ns = g->first->time_ns;
         while (g->first && g->first->time_ns == oldest_ns) {
-            if (g->first->size == 0) { /* its values went to the one before it */
+            if (g->first->size == 0) { /* An earlier set has taken all its messages, within the tolerance. */
                 join_set_pop(n, s, g);
                 continue;
             }
@@ -136,7 +136,6 @@ void join_release_sets(struct kap_node *n, struct state *s, struct group *g, boo
     }
 }
 
-/* The first set of that time which lacks this parent; a new one after those when there is none. */
 struct set *join_set_find(struct kap_node *n, struct state *s, struct group *g, int64_t t_ns, size_t src)
 {
     struct set *after = g->last;
@@ -173,7 +172,6 @@ void join_set_put(struct state *s, struct set *set, size_t src, struct kap_messa
     set->size++;
 }
 
-/* Takes the message, which belongs to the set of t_ns. */
 void join_collect(struct kap_node *n, struct state *s, struct group *g, size_t src, int64_t t_ns, struct kap_message m)
 {
     join_note_time(s, g, src, kap_message_time(&m));

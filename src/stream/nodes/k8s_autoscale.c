@@ -1,8 +1,11 @@
+/* Defines the TICKscript node k8sAutoscale(), which scales a Kubernetes workload: its defaults, properties and their
+ * validation. The run-time code is shared with the other autoscale nodes, and is explained in autoscale.h. */
 #include "stream/nodes/autoscale.h"
 
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 
+/* The kinds of workloads that can be scaled. */
 static const char *const kinds[] = { "deployments", "replicasets", "replicationcontrollers" };
 
 static void init_config(void *config)
@@ -16,6 +19,8 @@ static void init_config(void *config)
     };
 }
 
+/* Validates the properties. Unless exactly one of resourceName and resourceNameTag is set, that error is reported
+ * before an invalid kind. */
 static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct kap_autoscale_config *c = node->config;

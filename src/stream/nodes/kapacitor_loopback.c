@@ -1,23 +1,33 @@
+/* The TICKscript node kapacitorLoopback(). It writes each point that it receives back into the server's input, under
+ * another database and retention policy, so that other tasks can process it. The callbacks (stream/runtime/node.h) run
+ * on the task's worker thread. */
 #include "base/random.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/util.h"
 
+/* The properties that the script has set. */
 struct config {
     struct kap_str database, retention_policy, measurement;
     struct kap_keyed_values tags;
 };
 
+/* Index into `counters`. */
 enum { POINTS_WRITTEN };
 static const char *const counters[] = { "points_written", NULL };
 
+/* The state of the running node. */
 struct state {
     const struct config *cfg;
-    const struct kap_sym *db, *rp, *name; /* name NULL: it stays */
+    /* The destination of the points. If `name` is NULL, they keep their measurement. */
+    const struct kap_sym *db, *rp, *name;
+    /* Reused buffer for the tags of the point that is being written. */
     struct kap_tag_buf tags;
+    /* Identifies this node, so that a cluster can recognize the equal points that replicas of the task write. */
     struct kap_loop_origin origin;
 };
 
+/* Starts the node. Fails if the task itself reads the destination, which would be an endless loop. */
 static enum kap_status open_loopback(struct kap_node *n, void *state, struct kap_error *err)
 {
     struct state *s = state;
@@ -40,6 +50,7 @@ static void close_loopback(struct kap_node *n, void *state)
     kap_tag_buf_done(&((struct state *)state)->tags);
 }
 
+/* Writes a copy of the point with the configured destination and tags. A failure counts as an error of the node. */
 static void write_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     const struct kap_services *services = kap_node_services(n);
@@ -74,6 +85,7 @@ static void on_batch_point(struct kap_node *n, void *state, void *gs, const stru
     write_point(n, state, p);
 }
 
+/* Handles the property tag(key, value). */
 static enum kap_status set_tag(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                struct kap_error *err)
 {

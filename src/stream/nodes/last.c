@@ -1,8 +1,11 @@
+/* The TICKscript node last(), which selects the point with the latest time. This file supplies the function as a struct
+ * kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node around it. Code shared with first() is in select.h. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 #include "stream/nodes/select.h"
 
-/* Of points of one time the largest value. */
+/* Selects the point if it is later than the one selected so far. Among points with equal times the largest value
+ * wins. */
 static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_config *c, struct kap_value v,
                                         const struct kap_point *p)
 {
@@ -11,6 +14,7 @@ static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_confi
     return a->has_value && !is_better ? KAP_REDUCE_PASS : kap_select_set(a, &v, p->time_ns);
 }
 
+/* The accumulator: what one group has computed so far. */
 struct acc {
     struct kap_select chosen;
 };

@@ -1,8 +1,11 @@
+/* Implements the reorder buffer of lateness.h as a min-heap of copied points, ordered by time. */
 #include "stream/nodes/lateness.h"
 #include "base/mem.h"
 
+/* An item of the heap. */
 struct buffered_point {
     struct kap_point *p;
+    /* Arrival number, which orders points that are otherwise equal. */
     uint64_t seq;
 };
 
@@ -29,7 +32,8 @@ static int compare_fields(const struct kap_point *a, const struct kap_point *b)
     return a->nfields < b->nfields ? -1 : a->nfields > b->nfields;
 }
 
-/* Points of one time are in an order of their own, not in that of their arrival. */
+/* Orders the heap by time. Points with equal times are ordered by measurement, tags and fields, so that the result does
+ * not depend on the order of arrival. */
 static int compare_points(const void *a, const void *b)
 {
     const struct buffered_point *x = a, *y = b;
@@ -62,6 +66,7 @@ void kap_late_close(struct kap_late_points *l, struct kap_node *n)
     kap_heap_done(&l->waiting);
 }
 
+/* Adds a point to the heap, which takes ownership, and charges its memory to the node. */
 static void push_point(struct kap_late_points *l, struct kap_node *n, struct kap_point *p)
 {
     struct buffered_point *w = KAP_NEW(struct buffered_point);

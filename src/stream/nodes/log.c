@@ -1,15 +1,21 @@
+/* The TICKscript node log(). It writes a line to the server's log for each point, and for the beginning and end of each
+ * batch, and passes all messages on unchanged. The callbacks (stream/runtime/node.h) run on the task's worker
+ * thread. */
 #include "base/log.h"
 #include "base/gotime.h"
 #include "base/number.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/util.h"
 
+/* The properties that the script has set. */
 struct config {
     struct kap_str level, prefix;
 };
 
+/* The state of the running node. */
 struct state {
     const struct config *cfg;
+    /* The parsed level; INFO if the script's text is not a valid level. */
     enum kap_log_level level;
 };
 
@@ -22,6 +28,7 @@ static enum kap_status open_log(struct kap_node *n, void *state, struct kap_erro
     return KAP_OK;
 }
 
+/* Converts a field value to a key-value pair for the log. */
 static struct kap_kv make_value_kv(struct kap_arena *a, const char *key, const struct kap_value *v)
 {
     switch (v->type) {
@@ -33,12 +40,15 @@ static struct kap_kv make_value_kv(struct kap_arena *a, const char *key, const s
     }
 }
 
+/* A log line under construction: `n` key-value pairs in the node's scratch arena. */
 struct line {
     struct kap_arena *arena;
     struct kap_kv *v;
     size_t n;
 };
 
+/* Starts a line with the task, node and prefix. `extra_pairs` is the number of tags, fields and dimensions that the
+ * caller will add; space for the fixed pairs is included. */
 static struct line line_new(struct kap_node *n, const struct state *s, size_t extra_pairs)
 {
     struct kap_arena *a = kap_node_scratch(n);
@@ -62,6 +72,7 @@ static void add_fields(struct line *l, const struct kap_point *p)
                                      &p->fields[i].v);
 }
 
+/* Appends the time of the data, terminates the list of pairs and logs it with the message `msg`. */
 static void write_line(struct line *l, const struct state *s, const char *msg, int64_t time_ns)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -89,6 +100,7 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     kap_emit_point(n, p);
 }
 
+/* Logs the beginning or the end of a batch. */
 static void log_batch(struct kap_node *n, const struct state *s, const struct kap_batch_begin *b, const char *msg)
 {
     if (!kap_log_enabled(s->level))

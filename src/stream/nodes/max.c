@@ -1,6 +1,9 @@
+/* The TICKscript node max(), which selects the point with the largest value of a field. The functions are shared with
+ * min() in extreme.h. KAP_REDUCE_NODE (reduce.h) builds the node from `reducer` and `struct acc`. */
 #include "stream/nodes/extreme.h"
 #include "stream/nodes/nodes.h"
 
+/* The accumulator: what one group has computed so far. */
 struct acc {
     struct kap_extreme extreme;
 };

@@ -1,10 +1,16 @@
+/* The TICKscript node mean(), which computes the arithmetic mean of a field. This file supplies the callbacks of a
+ * struct kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node around them. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/sliding.h"
 
+/* The accumulator: what one group has computed so far. */
 struct acc {
+    /* All values so far are integers, and are summed in `sum_i` instead of `sum_f`. */
     bool is_int;
-    int64_t n, sum_i; /* integers are added up as such: no rounding before the end */
+    /* Number of values, and their sum as an integer, which avoids rounding until the division. */
+    int64_t n, sum_i;
     double sum_f;
+    /* Partial sums that reduce_column() reuses for the next, overlapping window. */
     struct kap_sliding sliding;
 };
 
@@ -28,6 +34,7 @@ static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_confi
     return KAP_REDUCE_PASS;
 }
 
+/* Switches to the float sum, because a float has followed integers. */
 static void convert_to_floats(void *acc)
 {
     struct acc *a = acc;
@@ -42,6 +49,7 @@ static void compute_result(void *acc, const struct kap_reduce_config *c, struct 
     kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_f(sum / (double)a->n) });
 }
 
+/* Computes the mean of a whole window at once from its column of values. */
 static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                           struct kap_results *out)
 {

@@ -1,4 +1,5 @@
-/* Evaluates the parts of a condition to find the comparison that decides it. */
+/* Implements measure.h. It evaluates each operand of an alert condition's AND and OR operators to find the comparison
+ * that decides the result. A *timer* is a stateDuration or stateCount node above the alert node. */
 #include "stream/nodes/measure.h"
 
 #include "base/duration.h"
@@ -7,6 +8,7 @@
 
 #include <math.h>
 
+/* Caps the limit of a timer, in nanoseconds or points, so that it fits into an int64_t. */
 #define TIMER_MAX 1e18
 
 bool kap_measure_evaluate(const struct kap_lambda_env *point, const struct kap_expr *e, struct kap_value *ret)
@@ -28,9 +30,11 @@ bool kap_measure_evaluate_number(const struct kap_lambda_env *point, const struc
     return isfinite(*ret);
 }
 
-/* --- comparisons --- */
+/* --- Finding the deciding comparison --- */
 
-static bool reads_name(const struct kap_expr *e, const struct kap_str *name) /* NULL: any name but the time */
+/* Returns whether the expression refers to the field or tag `name`. If `name` is NULL, any name except "time"
+ * counts. */
+static bool reads_name(const struct kap_expr *e, const struct kap_str *name)
 {
     if (!e || e->kind == KAP_EXPR_LITERAL)
         return false;
@@ -42,21 +46,26 @@ static bool reads_name(const struct kap_expr *e, const struct kap_str *name) /* 
     return reads_name(e->left, name) || reads_name(e->right, name);
 }
 
+/* The result of evaluating a part of a condition. */
 struct outcome {
+    /* The comparison that decides this part, if there is one. */
     struct kap_comparison comparison;
-    enum {
-        EXCLUDED,
-        UNKNOWN,
-        NOT_REACHED,
-        SATISFIED
-    } result; /* EXCLUDED: false at any value, as a condition for another host is */
+    /* How near the part is to being true, in ascending order:
+     * - EXCLUDED: false whatever the measured value is, such as a test for another host.
+     * - UNKNOWN: it cannot be evaluated.
+     * - NOT_REACHED: false because the value has not reached the limit.
+     * - SATISFIED: true. */
+    enum { EXCLUDED, UNKNOWN, NOT_REACHED, SATISFIED } result;
 };
 
+/* Returns the operator for swapped operands: a < b becomes b > a. */
 static enum kap_op mirror_operator(enum kap_op op)
 {
     return op == KAP_OP_LT ? KAP_OP_GT : op == KAP_OP_LE ? KAP_OP_GE : op == KAP_OP_GT ? KAP_OP_LT : KAP_OP_LE;
 }
 
+/* Evaluates an expression that is neither AND nor OR. The outcome has a comparison only if the expression compares two
+ * numbers and reads the point. */
 static struct outcome evaluate_operand(const struct kap_lambda_env *point, const struct kap_expr *e)
 {
     struct kap_value truth;
@@ -76,6 +85,8 @@ static struct outcome evaluate_operand(const struct kap_lambda_env *point, const
     return (struct outcome){ c, truth.b ? SATISFIED : NOT_REACHED };
 }
 
+/* Returns whether `a` is nearer to being true than `b`. If their results are equal, an outcome with a comparison wins,
+ * and then the smaller distance to the limit. */
 static bool is_nearer(const struct outcome *a, const struct outcome *b)
 {
     if (a->result != b->result)
@@ -83,7 +94,8 @@ static bool is_nearer(const struct outcome *a, const struct outcome *b)
     return a->comparison.e && (!b->comparison.e || a->comparison.distance < b->comparison.distance);
 }
 
-/* For AND the operand that is farthest from being true decides, for OR the nearest one. */
+/* Evaluates a condition recursively. For AND the operand that is farthest from being true decides, for OR the nearest
+ * one. */
 static struct outcome evaluate_condition(const struct kap_lambda_env *point, const struct kap_expr *e)
 {
     if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_AND && e->op != KAP_OP_OR))
@@ -101,9 +113,10 @@ struct kap_comparison kap_comparison_find(const struct kap_lambda_env *point, co
     return evaluate_condition(point, condition).comparison;
 }
 
-/* --- timers --- */
+/* --- Following timers --- */
 
-/* The nearest timer above the node whose field the expression reads. A join renames fields, so the search ends there. */
+/* Returns the nearest timer above the node whose field the expression reads, or NULL. The search ends at a node with
+ * several parents, because a join renames fields. */
 static const struct kap_tracking_config *find_timer(const struct kap_graph_node *node, const struct kap_expr *e)
 {
     while (node->nparents == 1) {
@@ -127,8 +140,9 @@ struct kap_measure kap_measure_find(const struct kap_graph_node *alert, const st
 {
     const struct kap_comparison direct = kap_comparison_find(point, condition);
     const struct kap_tracking_config *timer = find_timer(alert, direct.e ? direct.measured : condition);
-    if (!timer || direct.op == KAP_OP_LT ||
-        direct.op == KAP_OP_LE) /* An upper limit does not ask for the timer's condition. */
+    /* An upper limit on the timer's field can be met while the timer's condition is false, so that condition is not
+     * followed. */
+    if (!timer || direct.op == KAP_OP_LT || direct.op == KAP_OP_LE)
         return (struct kap_measure){ condition, direct };
     struct kap_measure m = { timer->expression, kap_comparison_find(point, timer->expression) };
     if (!direct.e || direct.measured->kind != KAP_EXPR_REFERENCE || direct.limit < 0)
@@ -140,7 +154,7 @@ struct kap_measure kap_measure_find(const struct kap_graph_node *alert, const st
     return m;
 }
 
-/* --- texts --- */
+/* --- Writing descriptions --- */
 
 void kap_comparison_write_name(const struct kap_comparison *c, struct kap_buf *out)
 {

@@ -1,16 +1,20 @@
+/* The TICKscript node median(). It collects all values of a field, and emits the middle one as a float. This file
+ * supplies a struct kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node around it. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/quickselect.h"
 
+/* The accumulator: the values that one group has collected. */
 struct acc {
     struct kap_samples samples;
 };
 
-/* The mean of two neighbours. */
+/* Returns the mean of the two middle values, `lo` and `hi`, as a float. */
 static double compute_midpoint(enum kap_type type, union kap_ring_cell lo, union kap_ring_cell hi)
 {
     return type == KAP_INT ? (double)lo.i + (double)kap_sub_wrap(hi.i, lo.i) / 2 : lo.f + (hi.f - lo.f) / 2;
 }
 
+/* Sorts the collected values and adds their median to `out`. */
 static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     struct kap_samples *s = &((struct acc *)acc)->samples;
@@ -22,12 +26,14 @@ static void compute_result(void *acc, const struct kap_reduce_config *c, struct 
         const union kap_ring_cell lo = { .i = s->v[s->n / 2 - 1].i }, hi = { .i = s->v[s->n / 2].i };
         m = compute_midpoint(s->type, lo, hi);
     }
-    /* A single float is the result itself, with its time, as InfluxQL has it. */
+    /* As in InfluxQL, the median of a single float keeps the time of its point. */
     const bool has_time = s->n == 1 && s->type == KAP_FLOAT;
     kap_results_add(
         out, (struct kap_reduce_result){ .v = kap_value_f(m), .has_time = has_time, .time_ns = s->v[0].time_ns });
 }
 
+/* Computes the median of a whole window from its column of values, by quickselect instead of sorting. A single value
+ * goes through compute_result(), which may keep its time. */
 static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                           struct kap_results *out)
 {

@@ -1,6 +1,9 @@
+/* The TICKscript node min(), which selects the point with the smallest value of a field. The functions are shared with
+ * max() in extreme.h. KAP_REDUCE_NODE (reduce.h) builds the node from `reducer` and `struct acc`. */
 #include "stream/nodes/extreme.h"
 #include "stream/nodes/nodes.h"
 
+/* The accumulator: what one group has computed so far. */
 struct acc {
     struct kap_extreme extreme;
 };

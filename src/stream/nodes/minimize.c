@@ -1,3 +1,6 @@
+/* Implements the Nelder-Mead search of minimize.h. A simplex is a set of n + 1 vertices in n dimensions. Each step
+ * replaces the vertex with the largest value of the objective function by a better one, or shrinks the simplex. The
+ * steps follow InfluxQL's implementation exactly, so that forecasts are equal. */
 #include "stream/nodes/minimize.h"
 
 #include <math.h>
@@ -7,13 +10,20 @@
 enum { ITERATIONS_MAX = 1000 };
 
 struct simplex {
+    /* The objective function, which is called with `ctx`. */
     kap_objective_fn fn;
     void *ctx;
+    /* Number of dimensions. */
     size_t n;
-    double *v; /* n + 1 vertices of n coordinates */
-    double *f; /* the objective at each */
+    /* The n + 1 vertices, with n coordinates each. */
+    double *v;
+    /* The value of the objective function at each vertex. */
+    double *f;
+    /* Work vectors: the centroid of all vertices but the worst, the worst vertex reflected through it, and the
+     * candidate of an expansion or contraction. */
     double *centroid, *reflected, *trial;
-    size_t worst, best, second_worst; /* second: the largest value below the worst */
+    /* Indexes of the vertices with the largest, the smallest and the second largest value. */
+    size_t worst, best, second_worst;
 };
 
 static double *get_vertex(const struct simplex *s, size_t i)
@@ -26,6 +36,7 @@ static double evaluate_objective(const struct simplex *s, double *x)
     return s->fn(s->ctx, x);
 }
 
+/* Builds a regular simplex with one vertex at `start` and edges of length `scale`, and evaluates its vertices. */
 static void init_simplex(struct simplex *s, const double *start, double scale)
 {
     const double n = (double)s->n, root = sqrt(n + 1);
@@ -37,6 +48,7 @@ static void init_simplex(struct simplex *s, const double *start, double scale)
         s->f[i] = evaluate_objective(s, get_vertex(s, i));
 }
 
+/* Finds the worst, the best and the second worst vertex, and computes the centroid. */
 static void rank_vertices(struct simplex *s)
 {
     s->worst = s->best = 0;
@@ -66,6 +78,8 @@ static void replace_worst(struct simplex *s, const double *x, double f)
     s->f[s->worst] = f;
 }
 
+/* Tries a point twice as far from the centroid as the reflected one. The better of the two replaces the worst
+ * vertex. */
 static void expand_simplex(struct simplex *s, double f_reflected)
 {
     for (size_t j = 0; j < s->n; j++)
@@ -77,6 +91,9 @@ static void expand_simplex(struct simplex *s, double f_reflected)
         replace_worst(s, s->reflected, f_reflected);
 }
 
+/* Tries the point halfway from the centroid to the reflected or the worst vertex, whichever is better. If that is no
+ * improvement, shrinks the simplex by half toward the best vertex. Only the two worst vertices are then evaluated
+ * again. */
 static void contract_simplex(struct simplex *s, double f_reflected)
 {
     const double *worst = get_vertex(s, s->worst);
@@ -96,6 +113,7 @@ static void contract_simplex(struct simplex *s, double f_reflected)
     s->f[s->second_worst] = evaluate_objective(s, get_vertex(s, s->second_worst));
 }
 
+/* Returns whether the standard deviation of the values at the vertices is below `epsilon`. */
 static bool has_converged(const struct simplex *s, double epsilon)
 {
     double sum = 0, square = 0;
@@ -107,6 +125,7 @@ static bool has_converged(const struct simplex *s, double epsilon)
     return sqrt(square) < epsilon;
 }
 
+/* Runs one iteration: reflects the worst vertex through the centroid, and then accepts, expands or contracts. */
 static void run_iteration(struct simplex *s)
 {
     rank_vertices(s);
@@ -143,8 +162,8 @@ double kap_minimize(kap_objective_fn fn, void *ctx, const double *start, size_t 
             at = i;
     for (size_t j = 0; j < n; j++)
         best[j] = get_vertex(&s, at)[j];
-    const double min = evaluate_objective(&s,
-                                          get_vertex(&s, at)); /* changes the vertex, not the vector that is returned */
+    /* The objective function may change the vertex, so `best` is copied first. */
+    const double min = evaluate_objective(&s, get_vertex(&s, at));
     kap_free(memory);
     return min;
 }

@@ -1,3 +1,5 @@
+/* Implements missing_data_warnings.h. It searches a task's graph for nodes whose alerts can be misled by points without
+ * the expected fields, by old points, or by series that a query no longer returns. */
 #include "stream/nodes/missing_data_warnings.h"
 
 #include "base/mem.h"
@@ -15,6 +17,8 @@ static bool has_alert(const struct kap_graph *g)
     return false;
 }
 
+/* Returns whether nodes of this type may send data out of the task other than as alerts: sinks, httpPost and user
+ * defined functions. */
 static bool is_output(const struct kap_node_type *type)
 {
     return type->no_children || type == &kap_node_http_post || type->uses_host || type->accepts_any_option ||
@@ -43,6 +47,7 @@ bool kap_serves_only_alerts(const struct kap_graph_node *node)
     return true;
 }
 
+/* Returns whether the node is a `from` directly below `stream` that accepts points of any age. */
 static bool accepts_old_points(const struct kap_graph_node *node)
 {
     const struct kap_from *from = node->config;
@@ -50,7 +55,8 @@ static bool accepts_old_points(const struct kap_graph_node *node)
            !from->lateness_ns && kap_from_max_age(node) == 0;
 }
 
-/* The from or query node whose points reach the alert with the fields that they came with; NULL: there is none. */
+/* Returns the `from` or query node whose points reach the alert node with their original fields, or NULL if there is
+ * none. */
 static const struct kap_graph_node *find_source_of_fields(const struct kap_graph_node *alert)
 {
     const struct kap_graph_node *node = alert->parents[0];
@@ -61,7 +67,8 @@ static const struct kap_graph_node *find_source_of_fields(const struct kap_graph
     return is_source ? node : NULL;
 }
 
-/* Telegraf writes these measurements in lines with different fields. */
+/* Returns whether the node reads a measurement that Telegraf writes as several lines with different fields. Some of its
+ * points then always lack the fields of a condition. */
 static bool has_varying_fields(const struct kap_graph_node *source)
 {
     const struct kap_from *from = source->config;
@@ -70,6 +77,8 @@ static bool has_varying_fields(const struct kap_graph_node *source)
             kap_str_is(from->measurement, "net"));
 }
 
+/* Returns whether the node is an alert that a point without the fields of its conditions would reset to OK. Without
+ * `has_config` only the known Telegraf measurements count. */
 static bool may_recover_on_error(const struct kap_graph_node *node, bool has_config)
 {
     const struct kap_graph_node *source = node->type == &kap_node_alert && kap_alert_recovers_on_error(node)

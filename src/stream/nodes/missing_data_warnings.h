@@ -1,16 +1,20 @@
-/* Data that say nothing about the present may change the level of an alert, or keep it for ever. The options against that are off by
- * default, as Kapacitor has none of them. Threads: all; graphs are only read. */
+/* Warns about alerts that are not protected against absent or old data. Such data can change the level of an alert
+ * wrongly, or leave it unchanged for ever. The options against that (keepLevelOnError, maxAge and fillAbsent) are off
+ * by default, because Kapacitor 1.5.7 has none of them. `kapacitor check` and the console show the warnings.
+ *
+ * The functions only read the task's graph, so any thread may call them. */
 #ifndef KAP_STREAM_NODES_MISSING_DATA_WARNINGS_H
 #define KAP_STREAM_NODES_MISSING_DATA_WARNINGS_H
 
 #include "lang/pipeline/graph.h"
 
-/* The task has an alert, and the node's data leave it only through alerts. The defaults of the configuration apply to such nodes
- * alone, so that what other tasks write stays complete and real. */
+/* Returns whether the task has an alert node, and the data of `node` leave the task only through alerts. The server's
+ * defaults for maxAge and fillAbsent apply only to such nodes, so that data written elsewhere are neither dropped nor
+ * invented. */
 bool kap_serves_only_alerts(const struct kap_graph_node *node);
 
-/* Calls fn for each node whose alerts lack such an option. Without `has_config` the defaults of the server are not known, and only what
- * is particular to the script is reported. */
+/* Calls `fn` with the node and the text of each warning. If `has_config` is false, the server's defaults are unknown,
+ * and only risks that are particular to this script are reported. */
 void kap_graph_missing_data_warnings(const struct kap_graph *g, bool has_config,
                                      void (*fn)(void *ctx, const struct kap_graph_node *node, const char *text),
                                      void *ctx);

@@ -1,6 +1,9 @@
+/* The TICKscript node mode(). It collects all values of a field, and emits the most frequent one. This file supplies a
+ * struct kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node around it. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 
+/* The accumulator: the values that one group has collected. */
 struct acc {
     struct kap_samples samples;
 };
@@ -10,8 +13,9 @@ static bool are_samples_equal(const struct kap_samples *s, size_t a, size_t b)
     return s->type == KAP_INT ? s->v[a].i == s->v[b].i : s->v[a].f == s->v[b].f;
 }
 
-/* The value that occurs most often; of several the one that was seen first, as InfluxQL counts it: a run of equal
- * values starts to count with its second one, but for the smallest value. */
+/* Returns the index of the most frequent value in the sorted samples. As in InfluxQL, a tie goes to the value that was
+ * seen first, and a run of equal values competes only from its second sample on, except for the run of the smallest
+ * value. So the smallest value wins if none is repeated. */
 static size_t find_most_frequent(const struct kap_samples *s)
 {
     int64_t mode_count = 0, run_length = 0, mode_ns = s->v[0].time_ns, run_ns = s->v[0].time_ns;
@@ -33,6 +37,8 @@ static size_t find_most_frequent(const struct kap_samples *s)
     return mode;
 }
 
+/* Sorts the collected values and adds their mode to `out`. The result for a single value keeps the time of its
+ * point. */
 static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     struct kap_samples *s = &((struct acc *)acc)->samples;
@@ -45,6 +51,7 @@ static void compute_result(void *acc, const struct kap_reduce_config *c, struct 
     kap_results_add(out, r);
 }
 
+/* Computes the mode of a whole window, from a temporary copy of its column of values. */
 static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                           struct kap_results *out)
 {

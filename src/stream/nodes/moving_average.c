@@ -1,16 +1,26 @@
+/* The TICKscript node movingAverage(). For each point it emits the mean of the latest values of a field, from a ring
+ * buffer and a running sum. This file supplies a struct kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node
+ * around it. The configuration's `n` is the size of the window. */
 #include <math.h>
 
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 
+/* The largest window that a script may request, in points. */
 #define WINDOW_MAX 1000000
 
+/* The accumulator: the window of one group. */
 struct acc {
-    struct kap_value *v; /* the last c->n values, a ring that is full before anything is emitted */
+    /* Ring buffer of the latest values. Nothing is emitted until it is full. */
+    struct kap_value *v;
+    /* Number of values, allocated slots, and the slot for the next value. */
     size_t n, cap, pos;
-    size_t ninfinite; /* values that are */
+    /* Number of infinite values in the ring. */
+    size_t ninfinite;
+    /* All values so far are integers, and are summed in `sum_i` instead of `sum_f`. */
     bool is_int;
+    /* The sum of the ring's integers, and the time of the latest point. */
     int64_t sum_i, time_ns;
     double sum_f;
 };
@@ -24,7 +34,8 @@ static void reset_acc(void *acc, const struct kap_reduce_config *c, enum kap_typ
     a->sum_f = 0;
 }
 
-/* An infinite value would otherwise stay in the sum for ever. */
+/* Computes the float sum anew from the ring. Subtracting an infinite value does not make the running sum finite
+ * again. */
 static void recompute_sum(struct acc *a)
 {
     a->sum_f = 0;
@@ -32,6 +43,7 @@ static void recompute_sum(struct acc *a)
         a->sum_f += a->v[i].f;
 }
 
+/* Adds a value to the ring and the sum. If the ring is full, the value replaces the oldest one. */
 static void push_value(struct acc *a, const struct kap_reduce_config *c, struct kap_value v)
 {
     if (a->n < (size_t)c->n) {
@@ -65,6 +77,7 @@ static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_confi
     return KAP_REDUCE_PASS;
 }
 
+/* Converts the ring and the sum to floats, because a float has followed integers. */
 static void convert_to_floats(void *acc)
 {
     struct acc *a = acc;
@@ -95,7 +108,8 @@ static void save_acc(const void *acc, struct kap_snap *w)
     kap_snap_i64(w, a->time_ns);
     kap_snap_u64(w, a->pos);
     kap_snap_i64(w, a->sum_i);
-    kap_snap_f64(w, a->sum_f); /* not added up again: rounding depends on the whole past */
+    /* The sum is saved, not recomputed, because its rounding depends on all earlier values. */
+    kap_snap_f64(w, a->sum_f);
     kap_snap_u64(w, a->n);
     for (size_t i = 0; i < a->n; i++)
         kap_snap_value(w, &a->v[i]);
@@ -117,6 +131,7 @@ static void load_acc(void *acc, struct kap_snap *r)
     a->pos = r->bad ? 0 : (size_t)pos;
 }
 
+/* Reports how many past points are needed to rebuild the state. */
 static void get_lookback(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->points = c->n;

@@ -1,3 +1,4 @@
+/* The list of all built-in TICKscript node types, which nodes.h declares. Each type is defined in its own file. */
 #include "stream/nodes/nodes.h"
 
 const struct kap_node_type *const kap_node_types[] = {

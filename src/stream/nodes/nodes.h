@@ -1,10 +1,12 @@
-/* All node kinds. One file each; adding one touches this list only. */
+/* Declares the built-in node types of TICKscript, such as window(), where() and alert(). Each is a constant descriptor
+ * (lang/pipeline/descriptor.h) with the node's properties and run-time callbacks, defined in a file of this folder. To
+ * add a type, declare it here and list it in nodes.c. */
 #ifndef KAP_STREAM_NODES_NODES_H
 #define KAP_STREAM_NODES_NODES_H
 
 #include "stream/runtime/node.h"
 
-/* Ends with NULL. */
+/* All built-in types, for the registry in which the names of a script are looked up. The list ends with NULL. */
 extern const struct kap_node_type *const kap_node_types[];
 
 extern const struct kap_node_type kap_node_alert;
@@ -22,11 +24,13 @@ extern const struct kap_node_type kap_node_shift, kap_node_sample, kap_node_deri
 extern const struct kap_node_type kap_node_combine, kap_node_barrier, kap_node_stats, kap_node_deadman,
     kap_node_kapacitor_loopback, kap_node_influxdb_out, kap_node_k8s_autoscale, kap_node_swarm_autoscale,
     kap_node_ec2_autoscale;
-/* A point for which no condition can be evaluated counts as OK, and the script does not say that it should. */
+/* Returns whether the alert node treats a point for which no condition can be evaluated as OK, although the script has
+ * not explicitly chosen that. */
 bool kap_alert_recovers_on_error(const struct kap_graph_node *alert);
-/* For deadman: the alert takes no notice of points for which `when` does not hold; NULL: of all. */
+/* Makes the alert node ignore points for which `when` is false; deadman() uses this for its extra conditions. If `when`
+ * is NULL, no point is ignored. Call it only while the graph is being built. */
 void kap_alert_set_filter(struct kap_graph_node *alert, const struct kap_expr *when);
-/* Made by stats and deadman only: takes the place of a child where a node has none. */
+/* The child that stats() and deadman() add below a node without children. Scripts cannot create it. */
 extern const struct kap_node_type kap_node_noop;
 
 #endif

@@ -1,6 +1,9 @@
+/* A node that does nothing. stats() and deadman() count the points that a node emits, so they add a noop as the child
+ * of a node that has none (see stats.h). Scripts cannot create it. */
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
 
+/* Adds nothing, as the node reads no fields. Without this callback, a window above would have to keep all fields. */
 static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
 }

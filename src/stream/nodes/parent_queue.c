@@ -1,9 +1,12 @@
+/* Implements parent_queue.h: copies of points, batches, barriers and group deletions that a node buffers, their memory
+ * accounting and snapshot format, and the helpers that union and join share. */
 #include "stream/nodes/parent_queue.h"
 #include "base/mem.h"
 #include "base/duration.h"
 #include "stream/runtime/plan.h"
 #include "stream/runtime/util.h"
 
+/* Charges the message's memory to the node, and returns the message. */
 static struct kap_message charge_message(struct kap_node *n, struct kap_message m)
 {
     kap_node_charge(n, (int64_t)m.bytes);
@@ -91,6 +94,8 @@ void kap_message_rename(struct kap_node *n, struct kap_message *m, const struct 
         m->batch->begin.name = name;
 }
 
+/* Emits a buffered batch. Its points get the batch's measurement and group, which kap_message_rename() may have
+ * changed. */
 static void emit_batch(struct kap_node *n, const struct kap_batch *b)
 {
     struct kap_batch_begin begin = b->begin;

@@ -1,13 +1,17 @@
+/* The TICKscript node percentile(), which selects the point at a given percentile of a field's values. This file
+ * supplies a struct kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node around it. */
 #include <math.h>
 
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/quickselect.h"
 
+/* The accumulator: the values that one group has collected. */
 struct acc {
     struct kap_samples samples;
 };
 
+/* A value with its index in the order of arrival, by which its point is found after sorting. */
 struct indexed_sample {
     struct kap_sample sample;
     size_t index;
@@ -25,7 +29,8 @@ static int compare_floats(const void *a, const void *b)
     return x->sample.f < y->sample.f ? -1 : x->sample.f > y->sample.f;
 }
 
-/* Nearest rank, no interpolation; nothing when the rank is out of range. */
+/* Computes the zero-based rank of the percentile among `n` values, by the nearest-rank method without interpolation.
+ * Returns false if the rank is out of range; the node then emits nothing. */
 static bool compute_rank(const struct kap_reduce_config *c, size_t n, size_t *ret)
 {
     const double rank = floor((double)n * c->percent / 100.0 + 0.5) - 1;
@@ -35,6 +40,8 @@ static bool compute_rank(const struct kap_reduce_config *c, size_t n, size_t *re
     return true;
 }
 
+/* Sorts a copy of the collected values, and sets `*ret` to the index of the point at the percentile. Returns false if
+ * there is no such point. */
 static bool choose_point(void *acc, const struct kap_reduce_config *c, size_t *ret)
 {
     const struct kap_samples *s = &((struct acc *)acc)->samples;
@@ -50,6 +57,7 @@ static bool choose_point(void *acc, const struct kap_reduce_config *c, size_t *r
     return true;
 }
 
+/* Like choose_point(), but for a whole window's column of values, and by quickselect instead of sorting. */
 static bool pick_from_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                              size_t *ret)
 {

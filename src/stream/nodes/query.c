@@ -1,3 +1,5 @@
+/* Implements query.h: the properties of the TICKscript node query(), their validation, and the construction of the
+ * InfluxQL statement. The queries themselves are run by inputs/batch. */
 #include "stream/nodes/query.h"
 
 #include "base/cron.h"
@@ -25,6 +27,7 @@ enum kap_status kap_query_check_schedule(int64_t every_ns, struct kap_str cron_t
     return KAP_OK;
 }
 
+/* Applies groupBy(), alignGroup() and fill() to the parsed statement, and checks the schedule. */
 static enum kap_status apply_properties(const struct kap_query *q, struct kap_influxql *influxql, struct kap_error *err)
 {
     if (q->ntimes > 1)
@@ -55,6 +58,7 @@ enum kap_status kap_query_parse(const struct kap_query *q, struct kap_influxql *
     return st;
 }
 
+/* Returns whether the source's database and retention policy are among `dbrps`. */
 static bool is_allowed_source(const struct kap_influxql_source *s, const struct kap_dbrp *dbrps, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -75,6 +79,7 @@ enum kap_status kap_query_check_dbrps(const struct kap_influxql *q, const struct
     return KAP_OK;
 }
 
+/* Checks that each measurement of the statement names its database, and that the task may read it. */
 static enum kap_status check_sources(const struct kap_influxql *q, const struct kap_graph *g, struct kap_error *err)
 {
     size_t n;
@@ -83,9 +88,12 @@ static enum kap_status check_sources(const struct kap_influxql *q, const struct 
         if (sources[i].db.n == 0)
             return kap_fail(err, KAP_EINVAL,
                             "a measurement needs its database and retention policy: \"DB\".\"RP\".\"MEASUREMENT\"");
-    return g->ndbrps ? kap_query_check_dbrps(q, g->dbrps, g->ndbrps, err) : KAP_OK; /* else they are not known yet */
+    /* The check is skipped while the task's databases are not known yet. */
+    return g->ndbrps ? kap_query_check_dbrps(q, g->dbrps, g->ndbrps, err) : KAP_OK;
 }
 
+/* Finds mistakes that the definition of a task accepts, but that make the query fail or lose its GROUP BY. They become
+ * warnings. */
 static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     struct kap_influxql *influxql;
@@ -110,6 +118,7 @@ enum kap_status kap_query_precheck_state(const struct kap_graph_node *node, bool
     return kap_fail(err, KAP_EINVAL, "its state is reset by each query; .acrossBatches() keeps it");
 }
 
+/* Only validates the query, so that a task with an invalid one fails to start. */
 static enum kap_status open_query(struct kap_node *n, void *state, struct kap_error *err)
 {
     struct kap_influxql *influxql;
@@ -128,7 +137,7 @@ static enum kap_status parse_args(void *config, struct kap_graph_node *node, str
     return KAP_OK;
 }
 
-/* A list beside other dimensions stands for what is in it. */
+/* Returns the arguments with each list replaced by its elements, and updates `*nargs`. The result is in the arena. */
 static const struct kap_arg *flatten_lists(struct kap_arena *arena, const struct kap_arg *args, size_t *nargs)
 {
     size_t n = 0;
@@ -145,6 +154,7 @@ static const struct kap_arg *flatten_lists(struct kap_arena *arena, const struct
     return all;
 }
 
+/* Handles groupBy(). All dimensions go to `dims` for the statement; those other than time also go to `group_by`. */
 static enum kap_status set_group_by(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                     struct kap_error *err)
 {
@@ -233,12 +243,15 @@ static const struct kap_prop props[] = {
 const char *const kap_query_counters[] = {
     [KAP_QUERY_BATCHES] = "batches_queried", [KAP_QUERY_POINTS] = "points_queried", NULL
 };
+
+/* Returns the time between two queries, or INT64_MAX for a cron schedule, whose intervals vary. */
 static int64_t get_interval_ns(const struct kap_graph_node *node)
 {
     const struct kap_query *q = node->config;
     return q->cron.n ? INT64_MAX : q->every_ns;
 }
 
+/* Returns how much older than its batch a point may be. */
 static int64_t get_span_ns(const struct kap_graph_node *node)
 {
     return ((const struct kap_query *)node->config)->period_ns;

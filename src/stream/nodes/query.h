@@ -1,4 +1,7 @@
-/* query: what a batch task asks InfluxDB for, and when; read by the batch source of the engine. */
+/* The TICKscript node query(), which describes an InfluxQL query of a batch task and its schedule. The node itself
+ * sends no requests: inputs/batch reads this configuration, runs the queries and emits the results through the node.
+ *
+ * The configuration is read-only once the task's graph is built, so any thread may call these functions. */
 #ifndef KAP_STREAM_NODES_QUERY_H
 #define KAP_STREAM_NODES_QUERY_H
 
@@ -6,34 +9,49 @@
 #include "stream/nodes/absent.h"
 #include "stream/runtime/util.h"
 
+/* The argument and the properties of a query node. */
 struct kap_query {
-    struct kap_str text; /* InfluxQL as written */
+    /* The InfluxQL statement as written in the script. */
+    struct kap_str text;
+    /* The length of the queried time range, the time between queries, and how far before now the range ends. */
     int64_t period_ns, every_ns, offset_ns;
+    /* The schedule in cron's format; empty if `every_ns` is used instead. */
     struct kap_str cron;
+    /* Whether queries run at multiples of `every_ns`, and whether time buckets begin at the start of the range. */
     bool align, align_group;
-    struct kap_group_by group_by;  /* tags or *, by_name */
-    struct kap_influxql_dim *dims; /* tags, * and time(..) in the order of the script */
+    /* The tags or * of groupBy(), and the flag of groupByMeasurement(). */
+    struct kap_group_by group_by;
+    /* All arguments of groupBy() in the script's order: tags, * and time(..). */
+    struct kap_influxql_dim *dims;
     size_t ndims;
-    size_t ntimes;          /* time(..) dimensions; more than one is an error when enabled */
-    struct kap_value fill;  /* MISSING: not given; STRING, INT or FLOAT */
-    struct kap_str cluster; /* empty: the default one */
+    /* Number of time(..) dimensions. With more than one, enabling the task fails. */
+    size_t ntimes;
+    /* The argument of fill(): a string or a number, or KAP_MISSING if not set. */
+    struct kap_value fill;
+    /* Name of the [[influxdb]] section; empty for the default one. */
+    struct kap_str cluster;
+    /* What fillAbsent() emits for series that a response no longer has. */
     struct kap_absent absent;
 };
 
-enum kap_query_counter { KAP_QUERY_BATCHES, KAP_QUERY_POINTS }; /* counted by who queries */
+/* Indexes into `kap_query_counters`, the statistics of all query nodes. The code that runs the queries increments
+ * them. */
+enum kap_query_counter { KAP_QUERY_BATCHES, KAP_QUERY_POINTS };
 extern const char *const kap_query_counters[];
 
 extern const struct kap_node_type kap_node_query;
 
-/* A warning for nodes whose state begins anew with each batch, where the batches are those of a query that covers no more
- * than the time since the one before. */
+/* A precheck for a node that resets its state with each batch, such as stateDuration. Returns an error, which the user
+ * sees as a warning, if the batches come from a query whose period is no longer than its interval, and `across_batches`
+ * is false. */
 enum kap_status kap_query_precheck_state(const struct kap_graph_node *node, bool across_batches, struct kap_error *err);
-/* "must define one of 'every' or 'cron'" and its like. */
+/* Checks that exactly one of `every_ns` and `cron` is set, and that it is valid. */
 enum kap_status kap_query_check_schedule(int64_t every_ns, struct kap_str cron, struct kap_error *err);
-/* The InfluxQL with its dimensions and fill. Enabling a task checks in the reference's order: text, dimensions,
- * fill, schedule. Owned by the caller. */
+/* Parses the statement, and applies the node's groupBy() and fill(). The caller frees `*ret` with kap_influxql_free().
+ * Errors are detected in the order of Kapacitor 1.5.7: text, dimensions, fill, schedule. */
 enum kap_status kap_query_parse(const struct kap_query *q, struct kap_influxql **ret, struct kap_error *err);
-/* "batch query is not allowed to request data from \"other\".\"rp\"": a task queries its own databases only. */
+/* Fails if the statement reads a database and retention policy that is not in `dbrps`. A task may query only its
+ * own. */
 enum kap_status kap_query_check_dbrps(const struct kap_influxql *q, const struct kap_dbrp *dbrps, size_t n,
                                       struct kap_error *err);
 

@@ -1,14 +1,18 @@
+/* Defines the TICKscript node queryFlux() of query_flux.h: its properties and the validation of its schedule. The
+ * queries themselves are run by inputs/batch. */
 #include "stream/nodes/query_flux.h"
 
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
 
+/* Checks the schedule when the task is defined. An error becomes a warning. */
 static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct kap_query_flux *q = node->config;
     return kap_query_check_schedule(q->every_ns, q->cron, err);
 }
 
+/* Only validates the schedule, so that a task with an invalid one fails to start. */
 static enum kap_status open_query(struct kap_node *n, void *state, struct kap_error *err)
 {
     const struct kap_query_flux *q = kap_node_config(n);
@@ -50,6 +54,7 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
+/* Returns the time between two queries, or INT64_MAX for a cron schedule, whose intervals vary. */
 static int64_t get_interval_ns(const struct kap_graph_node *node)
 {
     const struct kap_query_flux *q = node->config;

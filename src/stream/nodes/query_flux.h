@@ -1,20 +1,32 @@
-/* queryFlux: what a batch task asks InfluxDB 2 for, in Flux, and when; read by the batch source of the engine. */
+/* The TICKscript node queryFlux(), which describes a Flux query of a batch task to InfluxDB 2, and its schedule. The
+ * node itself sends no requests: inputs/batch reads this configuration, runs the queries and emits the results through
+ * the node. The configuration is read-only once the task's graph is built. */
 #ifndef KAP_STREAM_NODES_QUERY_FLUX_H
 #define KAP_STREAM_NODES_QUERY_FLUX_H
 
 #include "stream/nodes/absent.h"
 #include "stream/runtime/util.h"
 
+/* The argument and the properties of a queryFlux node. */
 struct kap_query_flux {
-    struct kap_str text; /* Flux as written; its now() is the end of the queried span */
-    int64_t period_ns;   /* for the reader of the script: the query says itself what it covers */
+    /* The Flux query as written. Its now() is the end of the queried time range. */
+    struct kap_str text;
+    /* Informational only, as the query selects its own time range. */
+    int64_t period_ns;
+    /* The time between queries, and how far in the past the query's now() is. */
     int64_t every_ns, offset_ns;
+    /* The schedule in cron's format; empty if `every_ns` is used instead. */
     struct kap_str cron;
+    /* Queries run at multiples of `every_ns`. */
     bool align;
-    struct kap_str cluster, org, org_id; /* empty: the default one; not sent */
+    /* The name of the [[influxdb]] section (empty for the default one), and the name and ID of the organization (not
+     * sent if empty). */
+    struct kap_str cluster, org, org_id;
+    /* What fillAbsent() emits for series that a response no longer has. */
     struct kap_absent absent;
 };
 
-extern const struct kap_node_type kap_node_query_flux; /* counters: enum kap_query_counter */
+/* The node type. Its counters are indexed by enum kap_query_counter (query.h). */
+extern const struct kap_node_type kap_node_query_flux;
 
 #endif

@@ -1,4 +1,5 @@
-/* The definition of queryProm, and the defaults that it takes from its [[prometheus]] section. */
+/* Defines the TICKscript node queryProm() of query_prom.h: its properties, and the defaults that it takes from its
+ * [[prometheus]] section of the configuration (the *store*). The queries themselves are run by inputs/batch. */
 #include "stream/nodes/query_prom.h"
 
 #include "stream/nodes/nodes.h"
@@ -46,6 +47,7 @@ bool kap_graph_needs_dbrp(const struct kap_graph *g)
     return !kap_graph_find_query_prom(g);
 }
 
+/* Handles the argument of queryProm(), the PromQL expression. */
 static enum kap_status set_expression(void *config, struct kap_graph_node *node, struct kap_arena *arena,
                                       const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
@@ -58,6 +60,7 @@ static enum kap_status set_expression(void *config, struct kap_graph_node *node,
     return KAP_OK;
 }
 
+/* Handles offset(). It records that the property was set, so that an explicit 0s overrides the store's default. */
 static enum kap_status set_offset(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                   struct kap_error *err)
 {

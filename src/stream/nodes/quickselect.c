@@ -1,14 +1,17 @@
+/* Implements quickselect.h. Integers and floats are first mapped to unsigned keys with the same order, so that one
+ * selection routine serves both types. */
 #include "stream/nodes/quickselect.h"
 #include "base/mem.h"
 
+/* A range of up to this many keys is sorted instead of partitioned. */
 enum { SORT_THRESHOLD = 16 };
 
-/* The bits as an unsigned number of the same order. */
+/* Maps a value to an unsigned key, so that keys compare as their values do. */
 static uint64_t make_key(union kap_ring_cell v, enum kap_type type)
 {
     uint64_t u;
     if (type == KAP_FLOAT)
-        v.f += 0.0; /* -0 is 0 */
+        v.f += 0.0; /* Turns -0 into 0. */
     memcpy(&u, &v, sizeof u);
     const uint64_t sign = UINT64_C(1) << 63;
     if (type == KAP_FLOAT && (u & sign))
@@ -48,10 +51,11 @@ static uint64_t median_of_3(uint64_t a, uint64_t b, uint64_t c)
     return KAP_MAX(low, KAP_MIN(high, c));
 }
 
-/* The key at rank k; keys before it are not larger, keys behind it not smaller. */
+/* Returns the key with rank `k`. Reorders the keys so that none before index `k` is larger, and none after it is
+ * smaller. The number of partitioning rounds is limited to about 2 log2(n), which prevents quadratic time. */
 static uint64_t select_key(uint64_t *keys, size_t n, size_t k)
 {
-    size_t low = 0, high = n; /* [low, high) is not in order yet */
+    size_t low = 0, high = n; /* The range [low, high) contains rank `k`, and is not in order yet. */
     unsigned rounds_left = 2 * (64 - (unsigned)__builtin_clzll(n | 1));
     while (high - low > SORT_THRESHOLD && rounds_left--) {
         const uint64_t pivot = median_of_3(keys[low], keys[low + (high - low) / 2], keys[high - 1]);
@@ -67,7 +71,8 @@ static uint64_t select_key(uint64_t *keys, size_t n, size_t k)
             keys[i++] = keys[j];
             keys[j--] = t;
         }
-        const size_t split = i > j ? i : i + 1; /* [low, split) <= pivot <= [split - 1, high) */
+        /* Keys before `split` are at most the pivot, and the others are at least the pivot. */
+        const size_t split = i > j ? i : i + 1;
         if (k < split)
             high = split;
         else

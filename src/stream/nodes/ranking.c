@@ -1,9 +1,12 @@
+/* Implements ranking.h, the accumulator of top() and bottom(). The best points so far are in a binary heap with the
+ * worst of them at the root, which a better point replaces. `sign` is 1 for top() and -1 for bottom(). */
 #include "stream/nodes/ranking.h"
 #include "base/mem.h"
 
 #include <inttypes.h>
 
-/* > 0: a ranks above b. Of equal values the earlier point does. */
+/* Returns a positive number if `a` ranks above `b`, and otherwise a negative one. For equal values the earlier point
+ * ranks higher. */
 static int compare_ranks(const struct kap_ranked *a, const struct kap_ranked *b, int sign)
 {
     int c = 0;
@@ -18,6 +21,7 @@ static int compare_ranks(const struct kap_ranked *a, const struct kap_ranked *b,
     return a->seq < b->seq ? 1 : -1;
 }
 
+/* Frees what an entry owns. */
 static void release_entry(struct kap_ranked *x)
 {
     kap_tags_unref(x->tags);
@@ -55,12 +59,14 @@ static void swap_entries(struct kap_ranked *a, struct kap_ranked *b)
     *b = t;
 }
 
+/* Moves the last entry up to its position in the heap. */
 static void sift_up(struct kap_ranking *r, int sign)
 {
     for (size_t i = r->n - 1; i > 0 && compare_ranks(&r->v[i], &r->v[(i - 1) / 2], sign) < 0; i = (i - 1) / 2)
         swap_entries(&r->v[i], &r->v[(i - 1) / 2]);
 }
 
+/* Moves the entry at index `i` down to its position in the heap. */
 static void sift_down(struct kap_ranking *r, size_t i, int sign)
 {
     for (;;) {
@@ -75,7 +81,8 @@ static void sift_down(struct kap_ranking *r, size_t i, int sign)
     }
 }
 
-/* The values that the point has under the further names, each with its length, so that no two lists look alike. */
+/* Sets the entry's key to the values that the point has for the fields or tags in `names`. Each string is prefixed with
+ * its length, so that different lists of values never give the same key. */
 static void set_key(struct kap_ranked *x, const struct kap_strings *names, const struct kap_point *p)
 {
     struct kap_buf b = { 0 };
@@ -93,7 +100,7 @@ static void set_key(struct kap_ranked *x, const struct kap_strings *names, const
     x->key = kap_buf_take(&b);
 }
 
-/* The place of the point that has the same key; r->n: there is none. */
+/* Returns the index of the entry with the same key as `x`. Returns `r->n` if there is none, or if `x` has no key. */
 static size_t find_key(const struct kap_ranking *r, const struct kap_ranked *x)
 {
     size_t i = x->key ? 0 : r->n;
@@ -118,7 +125,8 @@ enum kap_reduce_choice kap_ranking_add(struct kap_ranking *r, const struct kap_r
         sift_up(r, sign);
         return KAP_REDUCE_PASS;
     }
-    const size_t at = same_key_index < r->n ? same_key_index : 0; /* whose place it may take */
+    /* The new point competes with the entry that has its key, or else with the worst one. */
+    const size_t at = same_key_index < r->n ? same_key_index : 0;
     if (compare_ranks(&x, &r->v[at], sign) > 0) {
         swap_entries(&x, &r->v[at]);
         sift_down(r, at, sign);
@@ -127,6 +135,7 @@ enum kap_reduce_choice kap_ranking_add(struct kap_ranking *r, const struct kap_r
     return KAP_REDUCE_PASS;
 }
 
+/* Orders the output by time, and for equal times the best entry first. */
 static int compare_for_output(const void *a, const void *b, void *sign)
 {
     const struct kap_ranked *x = a, *y = b;

@@ -1,3 +1,8 @@
+/* Implements reduce.h: the node that runs an InfluxQL function (a *reducer*) on each group. It passes the values of one
+ * field to the reducer's accumulator, and emits the results at the end of a batch, when the time of a stream changes,
+ * or, for a transformation, after each point. A *selector* emits one of the input points instead of a computed value.
+ *
+ * Throughout the file, `g` is this node's state for a group, and `kg` is the group itself. */
 #include "stream/nodes/reduce.h"
 #include "base/mem.h"
 #include "stream/nodes/empty_sum.h"
@@ -5,9 +10,11 @@
 
 #include <math.h>
 
-/* 1 kept points one by one, 2 had no further names in top and bottom, 3 did not know late points in elapsed. */
+/* Older versions are still read. Version 1 stored kept points one by one, 2 lacked the further fields and tags of top
+ * and bottom, and 3 lacked the late points of elapsed. */
 enum { SNAPSHOT_VERSION = 4 };
 
+/* Reasons for dropped points, which are shown to users who ask why a node emits nothing. */
 #define REASON_NAN "its value is NaN"
 #define REASON_NO_RESULT "the function needs more points with earlier times"
 
@@ -52,7 +59,8 @@ void kap_reduce_group_close(struct kap_node *n, void *state, void *gs, struct ka
         s->reducer->done(g->acc);
 }
 
-/* The type of the field decides which form of the function is used until the next reset. */
+/* Resets the accumulator for the type of `v`, the first value of a reduction. Reports an error and returns false if the
+ * value is missing, or if the function does not accept its type. */
 static bool init_accumulator(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
                              const struct kap_value *v, const struct kap_group *kg)
 {
@@ -74,12 +82,15 @@ static bool init_accumulator(struct kap_node *n, struct kap_reduce_state *s, str
     return true;
 }
 
-/* One in a window would make all of its sums and bounds undefined, and no alert could come of them. */
+/* Returns whether the value is a NaN that must be skipped. A single one would make all sums and bounds of its window
+ * undefined, so that no alert could be raised from them. */
 static bool is_skipped_nan(const struct kap_reduce_state *s, const struct kap_value *v)
 {
     return v && v->type == KAP_FLOAT && isnan(v->f) && !s->reducer->ignores_values;
 }
 
+/* Stores a copy of `p`, including its strings, as the selector's chosen point. The text buffer is reserved first, so
+ * that it does not move while pointers into it are made. */
 static void store_chosen_point(struct kap_reduce_group *g, const struct kap_point *p)
 {
     size_t text_bytes = 0;
@@ -103,7 +114,8 @@ static void store_chosen_point(struct kap_reduce_group *g, const struct kap_poin
     g->chosen_ns = p->time_ns;
 }
 
-/* Integers and floats of one field go together, as floats. */
+/* Converts the accumulator and `v` to floats when a field has both integers and floats. Returns false if either type is
+ * not a number. */
 static bool promote_to_floats(const struct kap_reducer *r, struct kap_reduce_group *g, struct kap_value *v)
 {
     if ((v->type != KAP_INT && v->type != KAP_FLOAT) || (g->type != KAP_INT && g->type != KAP_FLOAT))
@@ -115,6 +127,8 @@ static bool promote_to_floats(const struct kap_reducer *r, struct kap_reduce_gro
     return true;
 }
 
+/* Passes a value to the reducer, and stores its point if the selector needs it. A missing value or a wrong type is
+ * reported as an error that begins with `error_prefix`. */
 static void add_value(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
                       const struct kap_value *given, const struct kap_point *p, const char *error_prefix)
 {
@@ -136,6 +150,8 @@ static void add_value(struct kap_node *n, struct kap_reduce_state *s, struct kap
     }
 }
 
+/* Returns the time to emit a result with: its own `time_ns` if it has one and the function or usePointTimes() calls for
+ * it, and otherwise the time of the batch. */
 static int64_t get_result_time(const struct kap_reduce_state *s, const struct kap_reduce_group *g, bool has_time,
                                int64_t time_ns)
 {
@@ -143,7 +159,8 @@ static int64_t get_result_time(const struct kap_reduce_state *s, const struct ka
     return uses_own_time && has_time ? time_ns : g->time_ns;
 }
 
-/* A selector's point, whose fields stand in s->fields. */
+/* Emits a selector's point, whose fields the caller has put into `s->fields`. The selected field is renamed to
+ * `s->as`. */
 static void emit_chosen(struct kap_node *n, struct kap_reduce_state *s, const struct kap_reduce_group *g,
                         struct kap_group *kg, const struct kap_tags *tags, int64_t time_ns)
 {
@@ -167,6 +184,7 @@ static void emit_chosen(struct kap_node *n, struct kap_reduce_state *s, const st
     kap_emit_point(n, &q);
 }
 
+/* Emits the point at `index` of the ring as the selector's result. Returns false if there is no such point. */
 static bool emit_indexed(struct kap_node *n, struct kap_reduce_state *s, const struct kap_reduce_group *g,
                          struct kap_group *kg, const struct kap_ring *ring, size_t index)
 {
@@ -178,6 +196,7 @@ static bool emit_indexed(struct kap_node *n, struct kap_reduce_state *s, const s
     return true;
 }
 
+/* Emits the point that a selector has chosen, if any, and releases the stored points. */
 static void emit_selected(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
                           struct kap_group *kg)
 {
@@ -196,7 +215,7 @@ static void emit_selected(struct kap_node *n, struct kap_reduce_state *s, struct
     kap_ring_done(&g->ring);
 }
 
-/* The tags of a result's point, with those of the group that the point lacks. A reference. */
+/* Returns a new reference to `tags`, completed by those tags of the group that they lack. `tags` may be NULL. */
 static const struct kap_tags *merge_tags(const struct kap_tags *group, const struct kap_tags *tags)
 {
     if (!tags || tags->n == 0)
@@ -215,6 +234,7 @@ static const struct kap_tags *merge_tags(const struct kap_tags *group, const str
     return ret;
 }
 
+/* Returns a point with the group's tags and the result as its only field. It borrows `s->fields`. */
 static struct kap_point make_result_point(struct kap_reduce_state *s, const struct kap_reduce_group *g,
                                           struct kap_group *kg, const struct kap_reduce_result *r)
 {
@@ -232,6 +252,7 @@ static struct kap_point make_result_point(struct kap_reduce_state *s, const stru
     };
 }
 
+/* Emits all of `s->results` as one batch, whose time is no earlier than that of any result. */
 static void emit_batch(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g, struct kap_group *kg)
 {
     struct kap_batch_begin b = {
@@ -251,6 +272,7 @@ static void emit_batch(struct kap_node *n, struct kap_reduce_state *s, struct ka
     kap_emit_end(n, &b);
 }
 
+/* Emits `s->results`: as a batch for functions such as top(), and otherwise as a single point. */
 static void emit_results(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
                          struct kap_group *kg)
 {
@@ -264,6 +286,7 @@ static void emit_results(struct kap_node *n, struct kap_reduce_state *s, struct 
     }
 }
 
+/* Gets the results from the reducer, and emits them. A failure of the reducer ends the task. */
 static void compute_and_emit(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
                              struct kap_group *kg)
 {
@@ -282,6 +305,7 @@ static void compute_and_emit(struct kap_node *n, struct kap_reduce_state *s, str
     emit_results(n, s, g, kg);
 }
 
+/* Begins a new reduction at this time. The accumulator itself is reset by the first usable value. */
 static void reset_group(struct kap_reduce_group *g, int64_t time_ns)
 {
     g->time_ns = time_ns;
@@ -291,6 +315,7 @@ static void reset_group(struct kap_reduce_group *g, int64_t time_ns)
     g->chosen_tags = NULL;
 }
 
+/* Sets the group's measurement and time, if this is its first message. */
 static void start_group(struct kap_reduce_group *g, const struct kap_sym *name, int64_t time_ns)
 {
     if (g->is_started)
@@ -331,7 +356,7 @@ void kap_reduce_begin(struct kap_node *n, void *state, void *gs, const struct ka
     g->previous_type = g->type;
     reset_group(g, b->time_ns);
     if (s->reducer->is_transform) {
-        g->name = b->name; /* a union has batches of several measurements */
+        g->name = b->name; /* After a union, the batches of a group may have different measurements. */
         struct kap_batch_begin nb = *b;
         nb.size_hint = 0;
         kap_emit_begin(n, &nb);
@@ -364,7 +389,8 @@ void kap_reduce_batch_point(struct kap_node *n, void *state, void *gs, const str
     kap_emit_batch_point(n, &q);
 }
 
-/* The result over no values. Its type is that of the group's previous batch. */
+/* Emits the result of a batch without values. If that has to have the field's type, the type is taken from the group's
+ * previous batch, or else from the window above. */
 static void emit_empty(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g, struct kap_group *kg)
 {
     g->type = s->reducer->has_typed_zero ? g->previous_type : KAP_FLOAT;
@@ -395,7 +421,8 @@ void kap_reduce_end(struct kap_node *n, void *state, void *gs, const struct kap_
     compute_and_emit(n, s, g, b->group);
 }
 
-/* Begins a batch that comes as a column. False: it has to come point by point. */
+/* Begins a batch that is processed as a whole column. Returns false, without any change, if the column's type or a NaN
+ * requires processing point by point. */
 static bool begin_column(const struct kap_reduce_state *s, struct kap_reduce_group *g, const struct kap_batch_begin *b,
                          const struct kap_reduce_column *col)
 {
@@ -405,7 +432,7 @@ static bool begin_column(const struct kap_reduce_state *s, struct kap_reduce_gro
     start_group(g, b->name, b->time_ns);
     reset_group(g, b->time_ns);
     kap_ring_done(&g->ring);
-    if (s->reducer->has_typed_zero) { /* for the next batch, also after a snapshot */
+    if (s->reducer->has_typed_zero) { /* The type is kept for an empty batch that may follow, also across a snapshot. */
         g->type = col->type;
         s->reducer->reset(g->acc, s->cfg, col->type);
     }
@@ -453,7 +480,7 @@ static bool has_stream_input(const struct kap_node *n)
     return kap_node_graph(n)->parents[0]->edge == KAP_EDGE_STREAM;
 }
 
-/* Of a stream: the points of one time are complete when a later one has begun. */
+/* Emits the pending result of a stream's group if `time_ns` is later than its points, as no more of them can follow. */
 static void advance_time(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
 {
     struct kap_reduce_state *s = state;
@@ -477,7 +504,8 @@ void kap_reduce_progress(struct kap_node *n, void *state, void *gs, const struct
     const bool is_stream = has_stream_input(n);
     if (is_stream)
         kap_progress_groups(n, state, gs, p, advance_time);
-    if (is_stream || !s->cfg->point_times) /* a point's own time may be older than that of its batch */
+    /* Progress is withheld if results of batches keep their points' times, which may be older than the batch. */
+    if (is_stream || !s->cfg->point_times)
         kap_emit_progress(n, p);
 }
 
@@ -562,7 +590,7 @@ void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_co
     }
 }
 
-/* On batches each one begins anew. */
+/* Only a stream needs past data, because each batch begins with a new accumulator. */
 void kap_reduce_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct kap_reduce_config *cfg = node->config;

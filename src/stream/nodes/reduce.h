@@ -1,11 +1,17 @@
-/* The InfluxQL functions: what they have in common. On batches a function reduces each batch; on a stream it reduces
- * the points of one identical time and emits when the time changes. Transformations (difference, elapsed, ..) give
- * one result per point instead.
+/* The common implementation of the nodes for InfluxQL functions: mean(), max(), difference() and so on. Each function
+ * is a *reducer* (struct kap_reducer) in a file of its own, and KAP_REDUCE_NODE builds a node type around it. A reducer
+ * keeps its intermediate result for one group in an *accumulator*, which starts zeroed and is then reset, given values
+ * and read.
  *
- * A function is a struct kap_reducer in a file of its own: an accumulator that is reset, fed and read (zeroed at first). The first usable
- * value fixes the type; values of another type are errors, and NaN is no value. Selectors (min, first, percentile, ..) keep the chosen
- * point's other fields and tags.
- * Threads: the shard's worker. */
+ * There are three kinds of functions:
+ * - An aggregate (mean, sum) reduces each batch. On a stream it reduces the points with one identical time, and emits
+ *   when the time changes.
+ * - A *selector* (min, first, percentile) works likewise, but emits one of the points, with its other fields and tags.
+ * - A *transformation* (difference, elapsed) gives a result for each point.
+ *
+ * The first usable value fixes the type. Integers and floats may mix, other changes of type are errors, and NaN is
+ * skipped. A window stores its points in columns (stream/runtime/window_ring.h), and a reducer may process a whole
+ * column at once. All callbacks run on the task's worker thread. */
 #ifndef KAP_STREAM_NODES_REDUCE_H
 #define KAP_STREAM_NODES_REDUCE_H
 
@@ -15,107 +21,161 @@
 
 struct kap_reducer;
 
+/* The arguments and properties of a node. Each function uses only some of the fields. */
 struct kap_reduce_config {
     const struct kap_reducer *reducer;
+    /* The names of the input field and of the result field. */
     struct kap_str field, as;
+    /* The property usePointTimes(): a result keeps the time of its point instead of the batch's. */
     bool point_times;
-    int64_t n;                            /* top, bottom, movingAverage: number of points */
-    double percent;                       /* percentile */
-    int64_t unit_ns;                      /* elapsed */
-    bool has_batch_input;                 /* the same */
-    int64_t horizon, season, interval_ns; /* holtWinters */
+    /* For top, bottom and movingAverage: the number of points. */
+    int64_t n;
+    /* For percentile: the percentile, from 0 to 100. */
+    double percent;
+    /* For elapsed: the unit of the result. */
+    int64_t unit_ns;
+    /* For elapsed: the input consists of batches, not a stream. */
+    bool has_batch_input;
+    /* For holtWinters: the number of steps to forecast, the number of steps in a season, and the length of a step. */
+    int64_t horizon, season, interval_ns;
+    /* For holtWintersWithFit: the fitted values are emitted too. */
     bool with_fit;
-    struct kap_strings fields_and_tags; /* top, bottom */
+    /* For top and bottom: the further fields and tags that the script names. */
+    struct kap_strings fields_and_tags;
 };
 
+/* One result of a function. */
 struct kap_reduce_result {
     struct kap_value v;
-    bool has_time; /* the result has a time of its own */
+    bool has_time; /* The result has a time of its own, `time_ns`. */
     int64_t time_ns;
-    const struct kap_tags *tags; /* borrowed; NULL: the group's */
+    const struct kap_tags *tags; /* The tags of the result; borrowed. If NULL, it gets those of the group. */
 };
 
-/* Results of one emission; kept by the node and used again. */
+/* The results that a reducer returns from one call. The node reuses the array. */
 struct kap_results {
     struct kap_reduce_result *v;
     size_t n, cap;
-    size_t unused_points; /* points that a function of even steps has left out */
-    const char *failure;  /* a constant that ends the task; NULL: none */
+    size_t unused_points; /* Number of input points that holtWinters could not use for its evenly spaced series. */
+    const char *failure;  /* A constant error text with which the task fails, or NULL. */
 };
+
+/* Appends a result. */
 void kap_results_add(struct kap_results *r, struct kap_reduce_result v);
 
-enum kap_reduce_choice { KAP_REDUCE_PASS, KAP_REDUCE_CHOOSE }; /* CHOOSE: a selector takes this point */
+/* The result of add_value(). With KAP_REDUCE_CHOOSE a selector makes this point its choice so far, and the node copies
+ * it. */
+enum kap_reduce_choice { KAP_REDUCE_PASS, KAP_REDUCE_CHOOSE };
 
+/* Bit masks of value types, for `accepts` and `column_accepts`. */
 #define KAP_ACCEPT(type) (1U << (type))
 #define KAP_ACCEPT_NUMBERS (KAP_ACCEPT(KAP_FLOAT) | KAP_ACCEPT(KAP_INT))
 #define KAP_ACCEPT_ALL (KAP_ACCEPT_NUMBERS | KAP_ACCEPT(KAP_STRING) | KAP_ACCEPT(KAP_BOOL))
 
-/* One field of a whole batch: every point has it, with one type that the function accepts. */
+/* The values of the field `key` in a whole window. Every point has that field, with the same `type`, which the function
+ * accepts. */
 struct kap_reduce_column {
     const struct kap_ring *ring;
     const struct kap_sym *key;
     enum kap_type type;
 };
 
+/* Describes a function. In the callbacks, `acc` is the accumulator of one group. */
 struct kap_reducer {
+    /* The function's name, which is also the default name of the result field. */
     const char *name;
+    /* The value types that the function accepts, as KAP_ACCEPT() bits. */
     unsigned accepts;
-    bool has_empty_result; /* has a result over no values */
-    bool has_typed_zero;   /* that result has the type of the field */
-    bool ignores_values;   /* of the values only that they are there: also NaN */
+    /* An empty batch has a result too, such as a count of 0. */
+    bool has_empty_result;
+    /* The result of an empty batch has the type of the field. */
+    bool has_typed_zero;
+    /* Only the presence of a value matters, so NaN counts too. */
+    bool ignores_values;
+    /* The kind of the function. If neither is set, it is an aggregate. */
     bool is_selector, is_transform;
-    enum kap_rank rank; /* of a selector */
-    bool reads_tags;    /* results carry the tags of points */
-    /* a selector whose choice is known only at the end: points are kept in a ring, store_chosen_point() returns the one */
+    /* Which points a selector prefers. A window uses this to discard the other fields of points that cannot be
+     * selected. */
+    enum kap_rank rank;
+    /* Results carry the tags of their points, so a window above must keep tags. */
+    bool reads_tags;
+    /* The selector can choose only at the end. The node keeps all points, and then calls store_chosen_point(). */
     bool keeps_points;
-    bool keeps_own_times; /* results always have their own times */
+    /* Results keep their own times even without usePointTimes(). */
+    bool keeps_own_times;
+    /* Prepares the accumulator for a new sequence of values of this type. */
     void (*reset)(void *acc, const struct kap_reduce_config *c, enum kap_type type);
+    /* Adds `v`, the value of the field in the point `p`. */
     enum kap_reduce_choice (*add)(void *acc, const struct kap_reduce_config *c, struct kap_value v,
                                   const struct kap_point *p);
-    /* What was added as integers is from now on a float: the field has both. NULL: it makes no difference. */
+    /* Converts the integers added so far to floats, because a float follows. May be NULL if the type makes no
+     * difference. */
     void (*to_floats)(void *acc);
+    /* Adds the results for the values so far to `out`. Selectors do not have this callback. */
     void (*emit)(void *acc, const struct kap_reduce_config *c, struct kap_results *out);
-    bool (*choose)(void *acc, const struct kap_reduce_config *c, size_t *ret); /* index of the chosen point */
-    /* The same function over a whole column, with results that are equal to the last bit. It may keep data about a
-     * window in the accumulator for the next one. NULL: point by point. `results` takes one result, or pick_column
-     * returns the index of the chosen point (false: none). */
+    /* With `keeps_points`: sets `*ret` to the index of the chosen point. Returns false if there is none. */
+    bool (*choose)(void *acc, const struct kap_reduce_config *c, size_t *ret);
+    /* Optional fast paths for a whole column, whose results must equal those of adding point by point to the last bit.
+     * They may cache data in the accumulator for the next window. column() adds one result to `out`. pick_column() is
+     * for selectors: it sets `*ret` to the index of the chosen point, or returns false if there is none. */
     void (*column)(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                    struct kap_results *out);
     bool (*pick_column)(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col, size_t *ret);
-    unsigned column_accepts; /* types, of those accepted, that the two can read */
-    void (*done)(void *acc); /* frees what the accumulator holds */
-    /* For transformations of a stream: see struct kap_node_run. */
+    /* The subset of `accepts` that the two fast paths can read. */
+    unsigned column_accepts;
+    /* Frees the memory that the accumulator owns. May be NULL. */
+    void (*done)(void *acc);
+    /* For transformations of a stream: how much past data the state depends on, and the time of the latest point in it.
+     * They implement the callbacks of the same names in struct kap_node_run, and may be NULL. */
     void (*lookback)(const struct kap_reduce_config *c, struct kap_node_lookback *ret);
     int64_t (*latest_ns)(const void *acc);
+    /* Write the accumulator to a snapshot, and read it back. The node calls reset_group() before load(). */
     void (*save)(const void *acc, struct kap_snap *w);
     void (*load)(void *acc, struct kap_snap *r);
 };
 
-/* The node around a reducer; a group's state is the head below and the accumulator. */
+/* The node-wide state of a running node. */
 struct kap_reduce_state {
     const struct kap_reduce_config *cfg;
     const struct kap_reducer *reducer;
+    /* The interned names of the input field and of the result field. */
     const struct kap_sym *field, *as;
-    bool needs_type; /* see kap_zero_needs_type() */
+    /* An empty batch gives no result while the field's type is unknown, because InfluxDB would keep a guessed type
+     * (empty_sum.h). */
+    bool needs_type;
+    /* For selectors: the fields that have to be kept of stored points. */
     struct kap_columns keep;
+    /* Reused buffers for the results, and for the fields of the point that is being emitted. */
     struct kap_results results;
     struct kap_field_buf fields;
 };
+
+/* The state of one group, followed by the reducer's accumulator. */
 struct kap_reduce_group {
+    /* The group has received a point or a batch. */
     bool is_started;
+    /* The measurement of the results. */
     const struct kap_sym *name;
+    /* The time of the current batch, or of the stream's points that are being reduced. */
     int64_t time_ns;
-    enum kap_type type;          /* MISSING: no usable value yet */
-    enum kap_type previous_type; /* within a batch: `type` of the batch before */
-    size_t batch_points;         /* of the batch */
-    struct kap_field_buf chosen; /* of a selector, with its strings */
+    /* The type of the values; KAP_MISSING until the first usable one. */
+    enum kap_type type;
+    /* During a batch: the `type` of the previous batch. */
+    enum kap_type previous_type;
+    /* Number of points of the current batch that were passed on for adding. */
+    size_t batch_points;
+    /* The fields of a selector's chosen point. The next three members hold its string values, its tags (a reference, or
+     * NULL if no point is chosen) and its time. */
+    struct kap_field_buf chosen;
     struct kap_buf chosen_text;
     const struct kap_tags *chosen_tags;
     int64_t chosen_ns;
+    /* All points so far, if the reducer has `keeps_points`. */
     struct kap_ring ring;
     _Alignas(8) char acc[];
 };
 
+/* The callbacks of struct kap_node_run (stream/runtime/node.h) that all these nodes share. */
 enum kap_status kap_reduce_open(struct kap_node *n, void *state, struct kap_error *err);
 void kap_reduce_close(struct kap_node *n, void *state);
 void kap_reduce_group_close(struct kap_node *n, void *state, void *gs, struct kap_group *g);
@@ -132,21 +192,27 @@ void kap_reduce_progress(struct kap_node *n, void *state, void *gs, const struct
 void kap_reduce_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out);
 enum kap_status kap_reduce_load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                                 struct kap_error *err);
-/* Completes the columns of a window if its only child is a selector that passes other fields on. */
+/* If the only child of `window` is a selector that passes all fields on, records in `c` which field it selects by and
+ * which points it prefers. The window can then discard the other fields of points that cannot be selected. */
 void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_columns *c);
+/* Further callbacks of struct kap_node_run: the fields that are read, the past data that the state depends on, and the
+ * time of a group's latest point. */
 void kap_reduce_needed_columns(const struct kap_graph_node *node, struct kap_columns *c);
 void kap_reduce_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret);
 int64_t kap_reduce_latest(const void *state, const void *gs);
 
+/* Initializes a struct kap_reduce_config for the reducer. */
 void kap_reduce_init(void *config, const struct kap_reducer *r);
-/* (field string) */
+/* Parses the arguments of a function whose only argument is the name of the field. */
 enum kap_status kap_reduce_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
                                 const struct kap_arg *args, size_t nargs, struct kap_error *err);
-/* The number of arguments must be `n`; the first is the field. */
+/* Checks that there are `n` arguments, and stores the first one as the name of the field. */
 enum kap_status kap_reduce_args_n(struct kap_reduce_config *c, struct kap_arena *arena, const struct kap_arg *args,
                                   size_t nargs, size_t n, struct kap_error *err);
+/* The properties that all these nodes have: as() and usePointTimes(). */
 extern const struct kap_prop kap_reduce_props[];
 
+/* The initializer of a struct kap_node_run for a reducer whose accumulator has the type `acc`. */
 #define KAP_REDUCE_RUN(acc) \
     { \
         .wait_reason = "it takes what has the same time, and waits for a later one", \
@@ -159,7 +225,9 @@ extern const struct kap_prop kap_reduce_props[];
         .latest_ns = kap_reduce_latest, \
     }
 
-/* Defines kap_node_IDENT from `reducer` and `struct acc` of the file. */
+/* Defines the node type kap_node_IDENT from the variable `reducer` and the `struct acc` of the calling file. The other
+ * parameters are the TICKscript method, the kind of output edge, the signature, the argument parser and the
+ * documentation. */
 #define KAP_REDUCE_NODE(ident, method, edge, sig, args_fn, text) \
     static void init_##ident(void *config) \
     { \
@@ -181,18 +249,20 @@ extern const struct kap_prop kap_reduce_props[];
         .run = &run_##ident, \
     }
 
-/* kap_reducer.lookback of those that need the value before. */
+/* The lookback callback of reducers that need only the previous value. */
 static inline void kap_lookback_one_point(const struct kap_reduce_config *c, struct kap_node_lookback *ret)
 {
     ret->points = 1;
 }
 
+/* Converts an integer value to a float value, and returns others unchanged. */
 static inline struct kap_value kap_as_float(struct kap_value v)
 {
     return v.type == KAP_INT ? kap_value_f((double)v.i) : v;
 }
 
-/* Values with their times, for functions that must see all of them. */
+/* A number with its time. Functions that need all values at once, such as median(), collect them in a struct
+ * kap_samples. */
 struct kap_sample {
     int64_t time_ns;
     union {
@@ -200,6 +270,9 @@ struct kap_sample {
         int64_t i;
     };
 };
+
+/* A growing array of samples, all KAP_INT or all KAP_FLOAT. The functions below that take a `void *` are reducer
+ * callbacks for an accumulator that begins with this struct. */
 struct kap_samples {
     struct kap_sample *v;
     size_t n, cap;
@@ -208,22 +281,23 @@ struct kap_samples {
 void kap_samples_reset(void *samples, const struct kap_reduce_config *c, enum kap_type type);
 enum kap_reduce_choice kap_samples_add(void *samples, const struct kap_reduce_config *c, struct kap_value v,
                                        const struct kap_point *p);
-/* All values of a column; kap_samples_done() gives the memory back. */
+/* Replaces the samples by all values of the column. kap_samples_done() frees the memory. */
 void kap_samples_fill(struct kap_samples *s, const struct kap_reduce_column *col);
 void kap_samples_to_floats(void *samples);
 void kap_samples_done(void *samples);
 void kap_samples_save(const void *samples, struct kap_snap *w);
 void kap_samples_load(void *samples, struct kap_snap *r);
+/* Returns the value of sample `i` as a double. */
 double kap_sample_f(const struct kap_samples *s, size_t i);
-/* By value; equal values stay in the order of arrival. */
+/* Sorts the samples by value. Equal values stay in the order of arrival. */
 void kap_samples_sort(struct kap_samples *s);
 
-/* The value as a double, for functions whose result is a float. */
+/* Returns an integer or float value as a double. */
 static inline double kap_as_double(struct kap_value v)
 {
     return v.type == KAP_INT ? (double)v.i : v.f;
 }
-/* Go's integers wrap around. */
+/* These add and subtract with wraparound on overflow, as Go's integers do in Kapacitor 1.5.7. */
 static inline int64_t kap_add_wrap(int64_t a, int64_t b)
 {
     return (int64_t)((uint64_t)a + (uint64_t)b);

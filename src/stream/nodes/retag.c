@@ -1,3 +1,6 @@
+/* Implements retag.h, the message callbacks of the nodes default() and delete(). Each point is emitted with the fields
+ * and tags that the node's `ops` compute. The group of a batch is determined once at its beginning, and applies to all
+ * its points. */
 #include "stream/nodes/retag.h"
 
 void kap_retag_done(struct kap_retag *r)

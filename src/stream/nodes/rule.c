@@ -1,4 +1,5 @@
-/* The definition of the node `rule`. */
+/* Defines the TICKscript node rule(), an alerting rule of Prometheus: its properties and their validation. rule.h
+ * explains the node, and rule_run.c runs it. */
 #include "stream/nodes/rule.h"
 
 #include "base/mem.h"
@@ -11,6 +12,7 @@ bool kap_rule_reserves_field(struct kap_str name)
     return kap_str_is(name, KAP_RULE_VALUE) || kap_str_is(name, KAP_RULE_FIRING) || kap_str_is(name, KAP_RULE_UPDATED);
 }
 
+/* Handles the argument of rule(), the name of its alerts. */
 static enum kap_status set_name(void *config, struct kap_graph_node *node, struct kap_arena *arena,
                                 const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
@@ -21,6 +23,8 @@ static enum kap_status set_name(void *config, struct kap_graph_node *node, struc
     return KAP_OK;
 }
 
+/* Handles a call of label() or annotation(), whose name is `method`. Checks that the template parses, and stores it in
+ * `to`, where it replaces an entry of the same name. */
 static enum kap_status set_entry(struct kap_str rule, struct kap_rule_entries *to, const char *method,
                                  struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                  struct kap_error *err)
@@ -62,6 +66,7 @@ static enum kap_status set_annotation(void *config, struct kap_arena *arena, con
     return KAP_OK;
 }
 
+/* Handles group(file, name). */
 static enum kap_status set_group(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                  struct kap_error *err)
 {
@@ -75,7 +80,8 @@ static enum kap_status set_group(void *config, struct kap_arena *arena, const st
     return KAP_OK;
 }
 
-/* The node finds its state after an edit, and its open alerts, by its task and name. */
+/* Validates the node. Rule names must be unique within a task, because the node finds its open alerts, and its state
+ * after an edit of the script, by task and name. */
 static enum kap_status check_rule(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct kap_rule_config *c = node->config;

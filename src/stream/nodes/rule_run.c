@@ -1,11 +1,13 @@
-/* The pending and firing alerts of a rule. The node collects the series of a response, and decides when that is complete:
+/* Runs the node rule() of rule.h, an alerting rule of Prometheus. An *instance* is one label set that is pending or
+ * firing. The node collects the series of a query's response, and updates the instances when the response is complete:
  *
- *   a label set is new                        it is pending
- *   it has been present for `for`             it fires
- *   it is pending and missing                 it is forgotten
- *   it fires, missing for `keepFiringFor`     it ends, and its group is deleted
+ *   the label set is new                        it becomes pending
+ *   it has been present for `for`               it fires
+ *   it is pending and missing                   it is forgotten
+ *   it fires, and is missing for keepFiringFor  it ends, and its group is deleted
  *
- * After an outage of the store a missing series shows nothing, and its alert stays as it is. */
+ * For a while after an outage of the queried server, responses may be incomplete. A missing series then changes
+ * nothing. */
 #include "stream/nodes/rule.h"
 
 #include "alerts/state/labels.h"
@@ -18,27 +20,38 @@
 #include <math.h>
 
 #define SNAPSHOT_VERSION 1
+/* The most series that a response may have, unless the script sets limit(). */
 enum { DEFAULT_LIMIT = 10000 };
 
+/* The response that is being collected. */
 struct response {
-    struct kap_map *instances; /* like state.instances; NULL: it has had no series */
+    /* An instance for each series, by alert ID. NULL until the first series. */
+    struct kap_map *instances;
+    /* The evaluation time of the query, and the number of samples so far. */
     int64_t time_ns, nsamples;
-    char *duplicate_id; /* the ID of an alert that it has twice; NULL: none */
+    /* An alert ID that two samples have produced, which is an error; or NULL. */
+    char *duplicate_id;
 };
 
+/* The state of the running node. */
 struct state {
     const struct kap_rule_config *cfg;
-    struct kap_rule_texts *texts; /* NULL: not needed yet; most rules never have a series */
-    struct kap_map *instances;    /* struct kap_rule_instance by its ID */
+    /* The parsed templates. NULL until needed, as most rules never get a series. */
+    struct kap_rule_texts *texts;
+    /* The pending and firing instances (struct kap_rule_instance), by alert ID. */
+    struct kap_map *instances;
     struct response response;
+    /* Time of the latest response that was applied; 0 if none since the task started. */
     int64_t evaluated_ns;
-    int64_t incomplete_until_ns; /* see kap_instance.incomplete_until_ns */
+    /* Responses up to this time may lack series because of an outage; 0 if there was none. */
+    int64_t incomplete_until_ns;
+    /* Reused buffer for the fields of an emitted point. */
     struct kap_field_buf fields;
 };
 
-/* --- instances --- */
+/* --- Alert instances --- */
 
-/* Takes the point. */
+/* Returns a new pending instance that takes ownership of the point. Its memory is charged to the node. */
 static struct kap_rule_instance *new_instance(struct kap_node *n, struct kap_point *p, double value)
 {
     struct kap_rule_instance *a = KAP_NEW(struct kap_rule_instance);
@@ -64,6 +77,7 @@ static void free_instances(struct kap_node *n, struct kap_map *instances)
     kap_map_free(instances);
 }
 
+/* Returns the alert ID for these labels, allocated in the node's scratch arena. */
 static struct kap_str make_id(struct kap_node *n, const struct state *s, const struct kap_tags *labels)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 };
@@ -71,7 +85,8 @@ static struct kap_str make_id(struct kap_node *n, const struct state *s, const s
     return kap_arena_str(kap_node_scratch(n), kap_buf_str(&id));
 }
 
-/* Copies a point that has its time, tags and fields, and groups it by all tags. */
+/* Returns an owned copy of `p`, of which only the time, tags and fields must be set. The copy has the rule's name as
+ * its measurement, and is grouped by all its tags. */
 static struct kap_point *make_instance_point(struct kap_node *n, const struct state *s, struct kap_point p)
 {
     struct kap_dims dims = { .n = p.tags->n };
@@ -81,7 +96,8 @@ static struct kap_point *make_instance_point(struct kap_node *n, const struct st
     p.db = p.rp = kap_sym_empty;
     p.name = kap_sym(s->cfg->name);
     p.group = kap_groups_get(kap_node_groups(n), &dims, p.name, p.tags);
-    if (kap_tags_eq(p.tags, p.group->tags)) /* Nodes below cache by the address of the tags. */
+    /* The group's own tag set is used, because nodes below cache by the address of the tags. */
+    if (kap_tags_eq(p.tags, p.group->tags))
         p.tags = p.group->tags;
     struct kap_point *copy = kap_point_copy(&p);
     kap_group_unref(kap_node_groups(n), p.group);
@@ -95,8 +111,9 @@ static const struct kap_rule_texts *get_texts(const struct kap_node *n, struct s
     return s->texts;
 }
 
-/* --- collecting a response --- */
+/* --- Collecting a response --- */
 
+/* Discards what was collected, and starts an empty response for this evaluation time. */
 static void begin_response(struct kap_node *n, struct state *s, int64_t time_ns)
 {
     free_instances(n, s->response.instances);
@@ -109,6 +126,7 @@ static int64_t get_limit(const struct state *s)
     return s->cfg->limit ? s->cfg->limit : DEFAULT_LIMIT;
 }
 
+/* Handles the beginning of a batch, which is one series. A different time means that a new response has begun. */
 static void begin_series(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
@@ -118,6 +136,8 @@ static void begin_series(struct kap_node *n, void *state, void *gs, const struct
         s->response.instances = kap_map_new();
 }
 
+/* Expands the labels and annotations for a sample, and adds the instance to the response. Once the response has
+ * exceeded the limit or has a duplicate, samples are only counted. */
 static void collect_sample(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
@@ -136,7 +156,7 @@ static void collect_sample(struct kap_node *n, void *state, void *gs, const stru
     kap_tags_unref(alert.tags);
 }
 
-/* Batches and their groups end at this node. */
+/* This callback and delete_series() do nothing, so that the input's batches and group deletions are not passed on. */
 static void end_series(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
 }
@@ -146,10 +166,13 @@ static bool delete_series(struct kap_node *n, void *state, void *gs, struct kap_
     return true;
 }
 
-/* --- alerts that are open when the task starts ---
- * The alert table may have alerts that the state lacks: the task was disabled, or the server has crashed before its checkpoint. They
- * fire without a new `for`, and end if they are missing. An alert that Prometheus or another task has opened is only continued. */
+/* --- Alerts that are already open when the task starts ---
+ *
+ * The server's alert table may have open alerts that the node's state lacks, because the task was disabled, or the
+ * server crashed before a checkpoint. These fire without waiting for `for` again, and end if their series is missing.
+ * An alert that Prometheus or another task has opened is adopted only if the response has its series. */
 
+/* Builds an instance from the event of an open alert. It counts as active since `for` before the alert began. */
 static struct kap_rule_instance *restore_instance(struct kap_node *n, struct state *s, const struct kap_event *ev)
 {
     struct kap_field *fields = KAP_ARENA_ARRAY(kap_node_scratch(n), struct kap_field, ev->nfields + 1);
@@ -163,6 +186,8 @@ static struct kap_rule_instance *restore_instance(struct kap_node *n, struct sta
     return a;
 }
 
+/* Marks the instance of an open alert as firing, and creates it if necessary. `is_own` is true if this task has raised
+ * the alert. */
 static void adopt_alert(void *node, const struct kap_event *ev, bool is_own)
 {
     struct kap_node *n = node;
@@ -170,7 +195,8 @@ static void adopt_alert(void *node, const struct kap_event *ev, bool is_own)
     const struct kap_str id = make_id(n, s, ev->tags);
     const bool is_present = s->response.instances && kap_map_get(s->response.instances, id);
     const int64_t since_ns = ev->time_ns - ev->duration_ns;
-    /* A replica that is ahead may have opened it at a later tick. */
+    /* An own alert that began after this response is skipped: a replica that is ahead has opened it at a later
+     * evaluation. */
     if (is_own ? since_ns > s->response.time_ns : !is_present)
         return;
     struct kap_rule_instance *a = kap_map_get(s->instances, id);
@@ -182,8 +208,10 @@ static void adopt_alert(void *node, const struct kap_event *ev, bool is_own)
     a->is_firing = true;
 }
 
-/* --- deciding --- */
+/* --- Applying a response --- */
 
+/* Emits the point of an instance, with the time of the response. `is_firing` is false in the point that ends the
+ * alert. */
 static void emit_instance(struct kap_node *n, struct state *s, const struct kap_rule_instance *a, bool is_firing)
 {
     const struct kap_str link = kap_rule_texts_get_link(get_texts(n, s));
@@ -200,18 +228,21 @@ static void emit_instance(struct kap_node *n, struct state *s, const struct kap_
     kap_emit_point(n, &p);
 }
 
+/* Returns whether at least `ns` lie between `since_ns` and `time_ns`. */
 static bool has_lasted(int64_t since_ns, int64_t time_ns, int64_t ns)
 {
     return (uint64_t)time_ns - (uint64_t)since_ns >= (uint64_t)ns;
 }
 
-/* False: the alert is over. */
+/* Updates an instance whose series the response lacks, and emits its point if it was firing. Returns false if the
+ * instance has ended; the caller then frees it. Nothing changes or is emitted while responses may be incomplete. */
 static bool update_missing_instance(struct kap_node *n, struct state *s, struct kap_rule_instance *a)
 {
     const int64_t time_ns = s->response.time_ns;
     if (s->incomplete_until_ns && time_ns <= s->incomplete_until_ns)
         return true;
-    a->missing_ns = a->is_missing ? KAP_MIN(a->missing_ns, time_ns) : time_ns; /* The clock may have been set back. */
+    /* The minimum is taken because the clock may have been set back. */
+    a->missing_ns = a->is_missing ? KAP_MIN(a->missing_ns, time_ns) : time_ns;
     const bool is_kept = a->is_firing && !has_lasted(a->missing_ns, time_ns, s->cfg->keep_firing_ns);
     n->instance->needs_checkpoint |= !a->is_missing || !is_kept;
     a->is_missing = true;
@@ -232,7 +263,8 @@ static bool have_equal_annotations(const struct kap_point *a, const struct kap_p
     return a->nfields == b->nfields;
 }
 
-/* `a` is from the response, and replaces `old`, which may be NULL. */
+/* Updates the instance `a`, which comes from the response and replaces `old` (NULL if it is new). Emits its point if it
+ * fires. */
 static void update_present_instance(struct kap_node *n, struct state *s, struct kap_rule_instance *a,
                                     const struct kap_rule_instance *old)
 {
@@ -246,6 +278,8 @@ static void update_present_instance(struct kap_node *n, struct state *s, struct 
         emit_instance(n, s, a, true);
 }
 
+/* Merges the complete response into the instances: first those that are missing, then those that are present. The first
+ * response after a start also adopts the open alerts. */
 static void apply_response(struct kap_node *n, struct state *s)
 {
     const struct kap_services *sv = kap_node_services(n);
@@ -268,12 +302,14 @@ static void apply_response(struct kap_node *n, struct state *s)
     kap_node_set_cardinality(n, (int64_t)kap_map_len(s->instances));
 }
 
+/* Is called when all series of a successful response have arrived. Applies the response, unless it has a duplicate
+ * alert or too many series, which is an error and changes no instance. */
 static void end_response(struct kap_node *n, void *state, int64_t time_ns)
 {
     struct state *s = state;
     if (time_ns != s->response.time_ns)
         begin_response(n, s, time_ns);
-    if (time_ns < s->evaluated_ns) /* The clock was set back. */
+    if (time_ns < s->evaluated_ns) /* The clock was set back, so the stored end of the outage no longer applies. */
         s->incomplete_until_ns = 0;
     n->instance->needs_checkpoint |= n->instance->incomplete_until_ns > s->incomplete_until_ns &&
                                      kap_map_len(s->instances);
@@ -288,7 +324,7 @@ static void end_response(struct kap_node *n, void *state, int64_t time_ns)
     begin_response(n, s, time_ns);
 }
 
-/* --- snapshots --- */
+/* --- Snapshots --- */
 
 static void save_rule(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
@@ -333,7 +369,7 @@ static enum kap_status load_rule(struct kap_node *n, void *state, void *gs, stru
     return kap_snap_end(&r, err);
 }
 
-/* --- the node --- */
+/* --- Opening and closing the node --- */
 
 static enum kap_status open_rule(struct kap_node *n, void *state, struct kap_error *err)
 {
@@ -350,6 +386,8 @@ static void close_rule(struct kap_node *n, void *state)
     kap_field_buf_done(&s->fields);
 }
 
+/* Reports that the state depends on the past `for` plus `keepFiringFor`, and that the node requests its own
+ * checkpoints. */
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct kap_rule_config *c = node->config;

@@ -1,4 +1,5 @@
-/* Expands the templates of a rule, and merges labels as Prometheus does. */
+/* Implements rule_texts.h: expands the label and annotation templates of an alerting rule, and merges labels as
+ * Prometheus does. An *entry* is a label or an annotation of the rule; the labels are numbered first. */
 #include "stream/nodes/rule_texts.h"
 
 #include "base/mem.h"
@@ -9,10 +10,14 @@
 
 struct kap_rule_texts {
     const struct kap_rule_config *cfg;
+    /* The external labels of the [[prometheus]] section; a reference. */
     const struct kap_tags *external_labels;
+    /* The URL of the expression's graph. */
     struct kap_buf link;
-    size_t url_bytes;                 /* The link begins with the external URL. */
-    struct kap_template *templates[]; /* of the labels, then of the annotations; NULL: the text is constant */
+    /* Length of the external URL, with which `link` begins. */
+    size_t url_bytes;
+    /* The parsed template of each entry, or NULL if its text is constant. */
+    struct kap_template *templates[];
 };
 
 static const struct kap_tag *get_entry(const struct kap_rule_config *c, size_t i)
@@ -20,6 +25,7 @@ static const struct kap_tag *get_entry(const struct kap_rule_config *c, size_t i
     return i < c->labels.n ? &c->labels.v[i] : &c->annotations.v[i - c->labels.n];
 }
 
+/* Takes the external labels from the [[prometheus]] section, and builds the link to the graph of `expression`. */
 static void read_store(struct kap_rule_texts *t, const struct kap_prometheus_store *store, struct kap_str expression)
 {
     const struct kap_strings labels = store->external_labels;
@@ -46,12 +52,13 @@ struct kap_rule_texts *kap_rule_texts_new(const struct kap_graph_node *rule)
     t->cfg = c;
     for (size_t i = 0; i < n; i++) {
         const struct kap_str text = get_entry(c, i)->val;
-        if (memmem(text.p, text.n, "{{", 2)) /* The definition has parsed it before. */
+        /* Parsing cannot fail here, as it has succeeded when the task was defined. */
+        if (memmem(text.p, text.n, "{{", 2))
             (void)kap_rule_template_new(c->name, text, &t->templates[i], &err);
     }
     if (store)
         read_store(t, store, ((const struct kap_query_prom *)rule->parents[0]->config)->text);
-    else /* `kapacitor test` needs no configuration. */
+    else /* `kapacitor test` runs rules without a configuration. */
         t->external_labels = kap_tags_ref(kap_tags_empty);
     return t;
 }
@@ -72,6 +79,7 @@ struct kap_str kap_rule_texts_get_link(const struct kap_rule_texts *t)
     return kap_buf_str(&t->link);
 }
 
+/* Returns the $labels of the templates: the tags of the series, and __name__ if the series has a metric name. */
 static struct kap_tvalue list_series_labels(const struct kap_point *series, struct kap_arena *scratch)
 {
     struct kap_tpair *v = KAP_ARENA_ARRAY(scratch, struct kap_tpair, series->tags->n + 1);
@@ -83,18 +91,21 @@ static struct kap_tvalue list_series_labels(const struct kap_point *series, stru
     return kap_t_string_map(scratch, v, n);
 }
 
+/* Returns entry `i` with its template expanded into `scratch`. */
 static struct kap_tag expand_entry(const struct kap_rule_texts *t, size_t i, const struct kap_rule_data *data,
                                    struct kap_arena *scratch)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_tag entry = *get_entry(t->cfg, i);
     if (t->templates[i]) {
-        (void)kap_rule_template_expand(t->templates[i], data, scratch, &text); /* An error becomes the text. */
+        /* On failure the error message becomes the text. */
+        (void)kap_rule_template_expand(t->templates[i], data, scratch, &text);
         entry.val = kap_arena_str(scratch, kap_buf_str(&text));
     }
     return entry;
 }
 
+/* Returns whether the rule has a label of this name. */
 static bool sets_label(const struct kap_rule_config *c, const struct kap_sym *key)
 {
     for (size_t i = 0; i < c->labels.n; i++)
@@ -103,14 +114,15 @@ static bool sets_label(const struct kap_rule_config *c, const struct kap_sym *ke
     return false;
 }
 
-/* `alertname` is the name of the point. */
+/* Appends a label, unless it is empty or is `alertname`, which the point's measurement carries instead. */
 static void add_label(struct kap_rule_entries *to, struct kap_tag label)
 {
     if (label.val.n && !kap_str_is(kap_sym_str(label.key), "alertname"))
         to->v[to->n++] = label;
 }
 
-/* Of equal names the last one counts. */
+/* Returns a new tag set with the external labels, those of the series, and those of the rule. For equal names the later
+ * one in this order wins. */
 static const struct kap_tags *merge_labels(const struct kap_rule_texts *t, const struct kap_tags *series,
                                            const struct kap_rule_data *data, struct kap_arena *scratch)
 {

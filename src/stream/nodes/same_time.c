@@ -1,3 +1,6 @@
+/* Implements same_time.h, which collects the points that count as simultaneous within a tolerance. A *bucket* is the
+ * set of points whose times round to the same multiple of the tolerance. A second bucket is buffered only while one of
+ * its points might be paired with a point of the first. */
 #include "stream/nodes/same_time.h"
 
 #include "base/gotime.h"
@@ -9,11 +12,13 @@ bool kap_is_near(int64_t a_ns, int64_t b_ns, int64_t tolerance_ns)
     return distance < (uint64_t)tolerance_ns;
 }
 
+/* Returns the rounded time of the buffered point `i`. */
 static int64_t get_rounded_time(const struct kap_same_time *s, size_t i, int64_t tolerance_ns)
 {
     return kap_time_round(s->v[i].point->time_ns, tolerance_ns);
 }
 
+/* Emits and removes the first `count` points as one set. The remaining points become the earlier bucket. */
 static void emit_points(struct kap_same_time *s, struct kap_node *n, size_t count, int64_t time_ns,
                         const struct kap_same_time_fns *fns)
 {
@@ -25,14 +30,16 @@ static void emit_points(struct kap_same_time *s, struct kap_node *n, size_t coun
     s->nearlier = s->n;
 }
 
-/* Two points of neighbouring multiples go together when nothing else is of their multiples. */
+/* Returns whether two points of neighbouring buckets may be paired: they are near in time and of different series. They
+ * are paired only if each turns out to be alone in its bucket. */
 static bool can_pair(const struct kap_point *a, const struct kap_point *b, int64_t tolerance_ns,
                      const struct kap_same_time_fns *fns)
 {
     return kap_is_near(a->time_ns, b->time_ns, tolerance_ns) && fns->differ(fns->ctx, a, b);
 }
 
-/* All points of the later time are known: one that is alone goes with another that is alone, or the earlier ones go. */
+/* Emits the earlier bucket, once no more points can join the later one. If both have just one point and these can be
+ * paired, emits the two together. */
 static void emit_earlier_bucket(struct kap_same_time *s, struct kap_node *n, int64_t tolerance_ns,
                                 const struct kap_same_time_fns *fns)
 {
@@ -40,7 +47,8 @@ static void emit_earlier_bucket(struct kap_same_time *s, struct kap_node *n, int
     emit_points(s, n, is_pair ? 2 : s->nearlier, get_rounded_time(s, 0, tolerance_ns), fns);
 }
 
-/* The point is of another multiple, and it is not known yet which go together. */
+/* Returns whether only one bucket is buffered, and `p`, a point of another bucket, can be paired with one of its
+ * points. The bucket must then wait until it is known whether both points are alone. */
 static bool has_pair_candidate(const struct kap_same_time *s, const struct kap_point *p, int64_t tolerance_ns,
                                const struct kap_same_time_fns *fns)
 {

@@ -1,17 +1,24 @@
+/* The TICKscript node sample(). It passes on every n-th point of each group or batch, or the points whose time is a
+ * multiple of a duration, and drops the others. The callbacks (stream/runtime/node.h) run on the task's worker
+ * thread. */
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
+/* The argument of sample(). Only one of the two fields is set. */
 struct config {
-    int64_t n;           /* every n-th point; or */
-    int64_t duration_ns; /* points whose time is a multiple of this */
+    int64_t n;           /* Every n-th point is kept. */
+    int64_t duration_ns; /* Points whose time is a multiple of this are kept. */
 };
 
+/* The state of one group. */
 struct group {
+    /* Number of points so far; each batch starts again at 0. */
     int64_t count;
 };
 
+/* Checks the rate. An error is a warning when the task is defined, and makes its start fail. */
 static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
@@ -25,6 +32,7 @@ static enum kap_status open_sample(struct kap_node *n, void *state, struct kap_e
     return precheck_config(kap_node_graph(n), err);
 }
 
+/* Counts a point, and returns whether it is passed on. */
 static bool should_keep_point(struct kap_node *n, struct group *g, int64_t time_ns)
 {
     const struct config *c = kap_node_config(n);
@@ -40,6 +48,7 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         kap_emit_point(n, p);
 }
 
+/* Restarts the count, and passes the beginning of the batch on without its size, which is no longer known. */
 static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_batch_begin nb = *b;
@@ -88,11 +97,13 @@ static enum kap_status parse_args(void *config, struct kap_graph_node *node, str
     return KAP_OK;
 }
 
+/* Reports the fields that are needed of the input: only those that the nodes below read. */
 static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_below(node, c);
 }
 
+/* Returns the time between two emitted points of a group, or 0 if the node samples by count. */
 static int64_t get_interval_ns(const struct kap_graph_node *node)
 {
     return ((const struct config *)node->config)->duration_ns;

@@ -1,3 +1,5 @@
+/* Implements select.h, the accumulator of first() and last(). For a whole window it finds the earliest or latest point
+ * with sliding.h, which combines cached results for *parts* of the window. The result of a part is its best point. */
 #include "stream/nodes/select.h"
 
 void kap_select_reset(void *acc, const struct kap_reduce_config *c, enum kap_type type)
@@ -65,6 +67,8 @@ static inline bool is_larger(union kap_ring_cell v, union kap_ring_cell than, en
     return type == KAP_INT ? v.i > than.i : v.f > than.f;
 }
 
+/* Returns whether `v` is preferred to `than`: it is later (with `wants_last`) or earlier, or has the same time and a
+ * larger value. */
 static inline bool is_better(bool wants_last, const struct kap_sliding_part *v, const struct kap_sliding_part *than,
                              enum kap_type type)
 {
@@ -73,6 +77,7 @@ static inline bool is_better(bool wants_last, const struct kap_sliding_part *v, 
     return wants_last ? v->time_ns > than->time_ns : v->time_ns < than->time_ns;
 }
 
+/* Updates the best point `p` with the points of a span, whose first point has the position `at`. */
 static inline void scan_span(struct kap_sliding_part *p, bool wants_last, const struct kap_ring_span *span,
                              enum kap_type type, uint64_t at)
 {
@@ -95,6 +100,7 @@ static void scan_last(struct kap_sliding_part *p, const struct kap_ring_span *sp
     scan_span(p, true, span, type, at);
 }
 
+/* This and join_last() replace the best point `p` by that of a later part, if that is better. */
 static void join_first(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
     if (is_better(false, later, p, type))
@@ -107,6 +113,7 @@ static void join_last(struct kap_sliding_part *p, const struct kap_sliding_part 
         *p = *later;
 }
 
+/* Sets `*ret` to the index of the best point in the column, as defined by `ops`. */
 static bool pick_point(struct kap_select *a, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
                        size_t *ret)
 {

@@ -1,3 +1,6 @@
+/* The TICKscript node shift(). It adds a fixed duration to the time of every message that passes through, for example
+ * to compare data with those of a week ago. The node has no state. Its callbacks (stream/runtime/node.h) run on the
+ * task's worker thread. */
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/util.h"
@@ -5,9 +8,11 @@
 #include <stdlib.h>
 
 struct config {
+    /* The duration to add; negative to shift into the past. */
     int64_t shift_ns;
 };
 
+/* Checks the duration. An error is a warning when the task is defined, and makes its start fail. */
 static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     if (((const struct config *)node->config)->shift_ns == 0)
@@ -20,6 +25,7 @@ static enum kap_status open_shift(struct kap_node *n, void *state, struct kap_er
     return precheck_config(kap_node_graph(n), err);
 }
 
+/* Returns the time plus the node's shift. An overflow wraps around. */
 static int64_t shift_time(struct kap_node *n, int64_t time_ns)
 {
     return (int64_t)((uint64_t)time_ns + (uint64_t)((const struct config *)kap_node_config(n))->shift_ns);
@@ -73,12 +79,14 @@ static enum kap_status parse_args(void *config, struct kap_graph_node *node, str
     return KAP_OK;
 }
 
+/* Reports the fields that are needed of the input: only those that the nodes below read. */
 static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_below(node, c);
 }
 
-/* Data are joined with others that are so much older or newer. */
+/* Reports the size of the shift as the past that the task depends on, because shifted data are joined with data that
+ * are that much older or newer. */
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const int64_t shift_ns = ((const struct config *)node->config)->shift_ns;

@@ -1,3 +1,6 @@
+/* The TICKscript node sideload(), which adds fields and tags from a *source*: a folder of files or a URL, with a map of
+ * values for each path (sideload_source.h). For each point it expands the templates of order() with the point's tags,
+ * and takes each value from the first of these paths that has it. The callbacks run on the task's worker thread. */
 #include "stream/nodes/sideload.h"
 
 #include <math.h>
@@ -10,18 +13,27 @@
 #include "stream/runtime/util.h"
 #include "lang/template/template.h"
 
+/* The properties that the script has set. */
 struct config {
     struct kap_str source;
+    /* Templates for the paths to search, the most specific one first. */
     struct kap_strings order;
+    /* The keys to add as fields and as tags, each with its default value. */
     struct kap_keyed_values fields, tags;
 };
 
+/* The state of the running node. */
 struct state {
     const struct config *cfg;
+    /* The node's registration for reloads, which owns the source. */
     struct kap_sideload_user *user;
-    const struct kap_sideload_source *source; /* of one point */
+    /* The values for the current point; borrowed from `user`. */
+    const struct kap_sideload_source *source;
+    /* The parsed templates of order(). */
     struct kap_template **order;
-    struct kap_str *paths; /* of one point */
+    /* The templates of `order`, expanded for the current point. */
+    struct kap_str *paths;
+    /* Reused buffers for the fields and tags of the emitted point. */
     struct kap_field_buf fields;
     struct kap_tag_buf tags;
 };
@@ -38,6 +50,7 @@ static void close_sideload(struct kap_node *n, void *state)
     kap_tag_buf_done(&s->tags);
 }
 
+/* Loads the source, registers the node for reloads, and parses the path templates. */
 static enum kap_status load_source_and_templates(struct kap_node *n, struct state *s, struct kap_error *err)
 {
     struct kap_sideload_source *source;
@@ -60,6 +73,7 @@ static enum kap_status open_sideload(struct kap_node *n, void *state, struct kap
     return status;
 }
 
+/* Expands the path templates with the point's tags into `s->paths`. */
 static enum kap_status expand_paths(struct kap_node *n, struct state *s, const struct kap_point *p,
                                     struct kap_error *err)
 {
@@ -73,6 +87,7 @@ static enum kap_status expand_paths(struct kap_node *n, struct state *s, const s
     return KAP_OK;
 }
 
+/* Parses a boolean in the spellings of Go's strconv.ParseBool. Returns false for any other text. */
 static bool parse_bool(struct kap_str s, struct kap_value *ret)
 {
     static const char *const yes[] = { "1", "t", "T", "true", "TRUE", "True" };
@@ -86,7 +101,7 @@ static bool parse_bool(struct kap_str s, struct kap_value *ret)
     return false;
 }
 
-/* A value in the type of the default; false: it cannot be converted. */
+/* Converts a loaded value to `type`, the type of its default. Returns false if that is not possible. */
 static bool convert_value(const struct kap_value *v, enum kap_type type, struct kap_value *ret)
 {
     *ret = *v;
@@ -116,6 +131,8 @@ static bool convert_value(const struct kap_value *v, enum kap_type type, struct 
     return ret->type == type;
 }
 
+/* Returns the value of the key `d` from the first path that has it, in the type of its default. Returns the default if
+ * no path has the key, or if the value cannot be converted, which is also reported as an error. */
 static struct kap_value look_up_value(struct kap_node *n, struct state *s, const struct kap_keyed_value *d,
                                       const struct kap_group *g)
 {
@@ -134,7 +151,8 @@ static struct kap_value look_up_value(struct kap_node *n, struct state *s, const
     return d->v;
 }
 
-/* p with what was loaded; tags are a reference. */
+/* Returns `p` with the loaded fields and tags. The fields are valid until the next call, and the caller releases the
+ * reference to the tags. If a path template fails, the point is returned unchanged. */
 static struct kap_point add_loaded_values(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     struct kap_error err;
@@ -170,6 +188,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     kap_tags_unref(q.tags);
 }
 
+/* Passes a barrier on, unless the node sets a tag that the data are grouped by. The points may then move to other
+ * groups, for which the barrier has no meaning. */
 static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     const struct state *s = state;

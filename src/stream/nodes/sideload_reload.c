@@ -1,4 +1,6 @@
-/* Reads the sources of sideload nodes again in the background, and hands the new values to the nodes. */
+/* Implements sideload_reload.h. A reload reads each distinct source once on background threads, and stores the result
+ * with each *user* (sideload node) of that source. Applying the reload queues the result as a new version, to which the
+ * node switches when its input has passed the version's time. */
 #include "stream/nodes/sideload_reload.h"
 
 #include "base/data/binary.h"
@@ -9,47 +11,71 @@
 #include "base/problems.h"
 #include "stream/runtime/node.h"
 
+/* The most threads that read sources for one reload. */
 enum { READ_THREADS_MAX = 32 };
-#define OVERDUE_NS \
-    KAP_MINUTE /* Values apply then whatever the time of the input is, as its clock may have been set back. */
 
+/* A version takes effect after this long whatever the time of the input is, because the input's clock may have been set
+ * back. */
+#define OVERDUE_NS KAP_MINUTE
+
+/* The source of one sideload node, and its reloads in progress. Protected by `lock`. */
 struct kap_sideload_user {
+    /* Links of the list `users`. `at` is the address of the pointer to this user. */
     struct kap_sideload_user *next, **at;
-    struct kap_sideload_source *current;   /* Only the node changes it. */
-    struct kap_sideload_source *unapplied; /* not applied yet; may be NULL */
+    /* The values in use. Only the node changes this, so it reads it without the lock. */
+    struct kap_sideload_source *current;
+    /* Values that were read but not applied yet, or NULL. */
+    struct kap_sideload_source *unapplied;
     struct version {
         struct kap_sideload_source *source;
+        /* The version is for input later than `after_ns`. `applied_ns` is the monotonic time at which it was queued. */
         int64_t after_ns, applied_ns;
-    } queued[2]; /* the oldest and the newest reload that the node has not reached */
+        /* The oldest and the newest applied version that the node has not switched to yet. */
+    } queued[2];
     size_t nqueued;
-    char *error; /* for the node; may be NULL */
+    /* The error of a failed reload that the node has not reported yet, or NULL. */
+    char *error;
+    /* The latest reload could not read the source. */
     bool has_failed;
+    /* Whether there may be a version or an error for the node, and whether the node has found a value that it cannot
+     * convert. They are atomic, so that the node needs no lock for an ordinary point. */
     _Atomic bool has_update, has_wrong_type;
 };
 
+/* The reading of one source during a reload. */
 struct reading {
-    struct kap_sideload_source *old, *fresh; /* fresh: NULL until it has succeeded */
+    /* The source to read again, and the result, which is NULL until reading has succeeded. */
+    struct kap_sideload_source *old, *fresh;
+    /* Why there is no result. It starts as a timeout, for a read that does not finish. */
     struct kap_error err;
 };
 
-struct reload { /* A thread that hangs may outlive the call. */
+/* One call of kap_sideload_read_sources(). It is reference-counted, because a thread that hangs may outlive the
+ * call. */
+struct reload {
     struct kap_services services;
-    struct kap_map *readings; /* by the keys of the sources */
+    /* A struct reading for each source, by the source's key. */
+    struct kap_map *readings;
+    /* The position of the next reading to start in the map, the number of unfinished readings, and the reference
+     * count. */
     size_t next, unfinished, refs;
+    /* The caller has stopped waiting, so no further reading is started. */
     bool is_over;
 };
 
 static kap_mutex lock = KAP_MUTEX("nodes/sideload"); /* Protects all users and reloads. */
+/* Signalled whenever a reading has finished. */
 static pthread_cond_t was_read = PTHREAD_COND_INITIALIZER;
 static struct kap_sideload_user *users;
 
+/* Releases the source in `*at`, and stores `source`, whose reference it takes over. */
 static void replace_source(struct kap_sideload_source **at, struct kap_sideload_source *source)
 {
     kap_sideload_source_unref(*at);
     *at = source;
 }
 
-/* --- nodes --- */
+/* --- Functions for the nodes --- */
 
 struct kap_sideload_user *kap_sideload_add_user(struct kap_sideload_source *source)
 {
@@ -63,6 +89,8 @@ struct kap_sideload_user *kap_sideload_add_user(struct kap_sideload_source *sour
     return u;
 }
 
+/* Ends the problem that the server shows for the source `name`, unless one of its users still has a failed reload or a
+ * value of the wrong type. The caller holds the lock. */
 static void end_problem_if_solved(struct kap_str name)
 {
     for (const struct kap_sideload_user *u = users; u; u = u->next)
@@ -127,8 +155,11 @@ void kap_sideload_report_wrong_type(struct kap_sideload_user *u, struct kap_str 
     kap_unlock(&lock);
 }
 
-/* --- reading; under the lock, except for the thread's function and the public one --- */
+/* --- Reading the sources ---
+ *
+ * The callers of these functions hold the lock, except for read_sources_thread() and kap_sideload_read_sources(). */
 
+/* Drops a reference to the reload, and frees it with the last one. */
 static void release_reload(struct reload *r)
 {
     void *reading;
@@ -143,6 +174,8 @@ static void release_reload(struct reload *r)
     kap_free(r);
 }
 
+/* Runs on a background thread, and reads sources until none is left or the reload is over. The lock is released while
+ * reading. */
 static void read_sources_thread(void *reload)
 {
     struct reload *r = reload;
@@ -160,6 +193,7 @@ static void read_sources_thread(void *reload)
     kap_unlock(&lock);
 }
 
+/* Adds a reading for each distinct source that uses the reload's services. */
 static void list_sources(struct reload *r)
 {
     for (const struct kap_sideload_user *u = users; u; u = u->next) {
@@ -174,6 +208,7 @@ static void list_sources(struct reload *r)
     }
 }
 
+/* Gives each user the new values of its source, or the error if there are none. */
 static void distribute_results(const struct reload *r)
 {
     for (struct kap_sideload_user *u = users; u; u = u->next) {
@@ -189,6 +224,8 @@ static void distribute_results(const struct reload *r)
     }
 }
 
+/* Raises a problem for each source that could not be read, and appends its key and the problem's text to `failures`.
+ * Ends the problems of earlier reloads. */
 static void report_failures(const struct reload *r, struct kap_buf *failures)
 {
     const uint64_t mark = kap_problems_new_generation();
@@ -227,8 +264,9 @@ void kap_sideload_read_sources(const struct kap_services *services, struct kap_b
     kap_unlock(&lock);
 }
 
-/* --- applying --- */
+/* --- Applying what was read --- */
 
+/* Returns whether the list of failures has the source with this key. */
 static bool has_failure(struct kap_str failures, struct kap_str key)
 {
     for (struct kap_reader r = { .in = failures }; r.in.n; (void)kap_get_bytes(&r, "text"))

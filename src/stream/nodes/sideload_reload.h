@@ -1,29 +1,41 @@
-/* The sources of all sideload nodes of the process, and their reload. A reload has two steps, so that no worker waits for a file or a URL,
- * and all replicas change their values between the same two points: each member reads, and then all apply what they have read.
- * A list of *failures* is bytes that may be concatenated and sent to other members. Threads: all, but one at a time for a user. */
+/* Reloads the sources (sideload_source.h) of all running sideload nodes of the process. Each node registers as a *user*
+ * of its source.
+ *
+ * A reload has two steps. First each member of the cluster reads the sources, and then all members apply what they have
+ * read. So no worker thread waits for a file or a URL, and all replicas of a task switch values between the same two
+ * points. A list of *failures* names the sources that could not be read. It is a byte string; lists may be
+ * concatenated, and sent to other members.
+ *
+ * The functions are thread-safe, but only one thread at a time may use a given user. */
 #ifndef KAP_STREAM_NODES_SIDELOAD_RELOAD_H
 #define KAP_STREAM_NODES_SIDELOAD_RELOAD_H
 
 #include "base/duration.h"
 #include "stream/nodes/sideload_source.h"
 
+/* How long a reload waits for the sources to be read. */
 #define KAP_SIDELOAD_READ_NS (15 * KAP_S)
 
 struct kap_sideload_user;
 
-struct kap_sideload_user *kap_sideload_add_user(struct kap_sideload_source *source); /* takes the reference */
-void kap_sideload_remove_user(struct kap_sideload_user *u);                          /* NULL is fine */
-/* The values for the node's present message; borrowed until the next call. Reports a failed reload as an error of the node. */
+/* Registers a node's use of a source, and takes over the caller's reference to it. */
+struct kap_sideload_user *kap_sideload_add_user(struct kap_sideload_source *source);
+void kap_sideload_remove_user(struct kap_sideload_user *u); /* Unregisters and frees a user. Accepts NULL. */
+/* Returns the values for the message that the node is processing, borrowed until the next call. It switches to reloaded
+ * values when they are due, and reports a failed reload as an error of the node. */
 const struct kap_sideload_source *kap_sideload_get_values(struct kap_sideload_user *u, struct kap_node *n);
-/* The present values have one that the node cannot convert. That is a problem until the next reload. */
+/* Reports that the node cannot convert the value of `key` in `path` to `type`. The server shows that as a problem until
+ * the next reload. */
 void kap_sideload_report_wrong_type(struct kap_sideload_user *u, struct kap_str path, const char *key,
                                     const char *type);
 
-/* Reads each source that was opened with the http() of these services once, and waits for KAP_SIDELOAD_READ_NS at most. */
+/* The first step of a reload. Reads each distinct source that was opened with the http() function of `services`, and
+ * appends those that fail to `failures`. Blocks for at most KAP_SIDELOAD_READ_NS. */
 void kap_sideload_read_sources(const struct kap_services *services, struct kap_buf *failures);
-/* What was read applies to input with a later time than `after_ns` (0: to all). Sources among the failures keep their values. */
+/* The second step of a reload. The values that were read apply to input with a time later than `after_ns`, or to all
+ * input if that is 0. Sources in `failures` keep their previous values. */
 void kap_sideload_apply_sources(int64_t after_ns, struct kap_str failures);
-enum kap_status kap_sideload_check_failures(struct kap_str failures,
-                                            struct kap_error *err); /* describes the first one */
+/* Returns KAP_OK if the list of failures is empty, and otherwise an error that describes the first one. */
+enum kap_status kap_sideload_check_failures(struct kap_str failures, struct kap_error *err);
 
 #endif

@@ -1,3 +1,6 @@
+/* Implements sideload_source.h: reads a folder of JSON and YAML files, or a URL, into maps of values by path. Each
+ * value is kept both with its parsed type and as it was written, because a tag needs the original spelling of a number
+ * such as 0100. */
 #include "stream/nodes/sideload_source.h"
 
 #include <ctype.h>
@@ -17,27 +20,37 @@
 #include "base/yaml.h"
 #include "stream/runtime/util.h"
 
+/* Limits for a folder: the size of a file, the number of files, and the depth of subfolders. */
 #define FILE_BYTES_MAX (16 * 1024 * 1024)
 #define FILES_MAX 100000
 #define DEPTH_MAX 32
 
+/* The value of one key: with its parsed type, and with a number or boolean as the text that was written. */
 struct entry {
     struct kap_value typed, text;
 };
 
-struct values { /* one complete load */
+/* All values of a source. */
+struct values {
+    /* Owns the entries and their strings. */
     struct kap_arena *arena;
-    struct kap_map *files;          /* path -> kap_map of key -> struct entry */
-    const struct kap_map *previous; /* while loading: `files` of the load before, or NULL */
+    /* Maps each path to a struct kap_map of struct entry by key. */
+    struct kap_map *files;
+    /* Only while loading: the `files` of the previous load, or NULL. */
+    const struct kap_map *previous;
 };
 
 struct kap_sideload_source {
     _Atomic unsigned refs;
-    __typeof__(((struct kap_services *)0)->http) http; /* with which it was read; a test has its own */
-    uint64_t key;                                      /* little-endian */
-    char *dir;                                         /* file sources; else NULL */
+    /* The function with which the source was loaded. Task tests have their own. */
+    __typeof__(((struct kap_services *)0)->http) http;
+    /* Hash of the folder or URL and the credentials; little-endian, as members exchange it. */
+    uint64_t key;
+    /* The folder of a file source. If it is NULL, `url` is set instead. */
+    char *dir;
     char *url;
-    char *authorization; /* a header line; NULL: none */
+    /* The complete Authorization header for the URL, or NULL. */
+    char *authorization;
     struct values values;
 };
 
@@ -56,6 +69,7 @@ static struct values values_new(void)
     return (struct values){ .arena = kap_arena_new(), .files = kap_map_new() };
 }
 
+/* Converts a JSON scalar, and copies a string into the arena. Null, arrays and objects become KAP_MISSING. */
 static struct kap_value convert_json_value(struct kap_arena *arena, const json_t *j)
 {
     if (json_is_integer(j))
@@ -69,7 +83,8 @@ static struct kap_value convert_json_value(struct kap_arena *arena, const json_t
     return (struct kap_value){ .type = KAP_MISSING };
 }
 
-/* `texts` is the same object, with its numbers and booleans as strings. */
+/* Stores the members of `object` as the values of `path`. `texts` is the same object with its numbers and booleans as
+ * strings. */
 static void put_object(struct values *v, struct kap_str path, json_t *object, const json_t *texts)
 {
     struct kap_map *file = kap_map_new();
@@ -86,7 +101,7 @@ static void put_object(struct values *v, struct kap_str path, json_t *object, co
     kap_map_free(kap_map_put(v->files, path, file));
 }
 
-/* Copies valid JSON, with quotes around its numbers, booleans and nulls. */
+/* Appends valid JSON to `out`, with quotes around its numbers, booleans and nulls. */
 static void quote_scalars(struct kap_str json, struct kap_buf *out)
 {
     bool in_string = false, in_scalar = false;
@@ -103,12 +118,14 @@ static void quote_scalars(struct kap_str json, struct kap_buf *out)
     }
 }
 
+/* Makes kap_yaml_read() keep the values of all keys as text. */
 static bool is_any_key(const char *key)
 {
     return true;
 }
 
-/* Reads a document twice, as the parsers do not keep the spelling of numbers. The caller releases both trees, also after a failure. */
+/* Parses a document twice, because the parsers do not keep the spelling of numbers: into `*typed` as usual, and into
+ * `*texts` with all scalars as strings. The caller releases both trees, also after a failure. */
 static enum kap_status read_trees(struct kap_str text, bool is_yaml, json_t **typed, json_t **texts,
                                   struct kap_error *err)
 {
@@ -124,7 +141,8 @@ static enum kap_status read_trees(struct kap_str text, bool is_yaml, json_t **ty
     return kap_json_read(kap_buf_str(&quoted), texts, err);
 }
 
-/* An empty YAML file has no values; what is nested has none that a point could take. */
+/* Parses the text of a file, and stores its values under `path`. An empty YAML file is valid and has no values. Nested
+ * objects and arrays are stored as missing values, as a point cannot carry them. */
 static enum kap_status parse_file(struct values *v, struct kap_str path, bool is_yaml, struct kap_buf *text,
                                   struct kap_error *err)
 {
@@ -148,6 +166,7 @@ static enum kap_status parse_file(struct values *v, struct kap_str path, bool is
                : kap_wrap(err, "failed to unmarshal %s values \"%.*s\"", is_yaml ? "yaml" : "json", KAP_STR_ARG(path));
 }
 
+/* Appends the rest of the file to `text`. Fails if that exceeds the buffer's maximum size. */
 static enum kap_status read_file(int fd, const char *path, struct kap_buf *text, struct kap_error *err)
 {
     for (;;) {
@@ -163,6 +182,8 @@ static enum kap_status read_file(int fd, const char *path, struct kap_buf *text,
     }
 }
 
+/* Loads the file `name` in the open folder `dir`, and stores its values under the path `rel`. Files that are neither
+ * JSON nor YAML are skipped. */
 static enum kap_status load_file(struct values *v, int dir, const char *name, const char *rel, struct kap_error *err)
 {
     const struct kap_str path = kap_str(rel);
@@ -182,7 +203,8 @@ static enum kap_status load_file(struct values *v, int dir, const char *name, co
     return status;
 }
 
-/* An entry cannot be read. That is an error only if it had values before, so that lost+found does no harm. */
+/* Decides whether a file or folder that cannot be read fails the load. It does only if it still exists and had values
+ * in the previous load, so that a folder such as lost+found does no harm. `error` is the errno. */
 static enum kap_status check_unreadable(const struct values *v, const char *rel, int error, struct kap_error *err)
 {
     const struct kap_str prefix = kap_str(rel);
@@ -194,9 +216,10 @@ static enum kap_status check_unreadable(const struct values *v, const char *rel,
     return KAP_OK;
 }
 
+/* Loads a folder and its subfolders, and closes `fd`. `prefix` is the folder's path relative to the source. */
 static enum kap_status load_dir(struct values *v, int fd, const char *prefix, int depth, struct kap_error *err)
 {
-    DIR *dir = fdopendir(fd); /* takes fd */
+    DIR *dir = fdopendir(fd); /* The stream takes ownership of `fd`. */
     enum kap_status status = KAP_OK;
     if (!dir) {
         close(fd);
@@ -230,7 +253,8 @@ static enum kap_status load_files(const struct kap_sideload_source *s, struct va
     return kap_wrap(err, "failed to update sideload cache for source file \"%s\"", s->dir);
 }
 
-/* A response has an object for each path. One with nothing but other values is a message, such as {"error": ".."}. */
+/* Stores the values of a URL's response, which has an object for each path. Fails if the response has other values but
+ * no such object, because it is then a message such as {"error": ".."}. */
 static enum kap_status put_response(struct values *v, json_t *doc, const json_t *texts, struct kap_error *err)
 {
     const char *path, *other = NULL;
@@ -247,6 +271,7 @@ static enum kap_status put_response(struct values *v, json_t *doc, const json_t 
     return other && !kap_map_len(v->files) ? kap_fail(err, KAP_EINVAL, "\"%s\" is not an object", other) : KAP_OK;
 }
 
+/* Fetches the source's URL, and stores the values of the response in `v`. */
 static enum kap_status load_url(const struct kap_sideload_source *s, void *ctx, struct values *v, struct kap_error *err)
 {
     const char *const headers[] = { s->authorization, NULL };
@@ -268,6 +293,7 @@ static enum kap_status load_url(const struct kap_sideload_source *s, void *ctx, 
     return KAP_OK;
 }
 
+/* Computes the source's key, and loads its values. `previous` has the files of the previous load, or is NULL. */
 static enum kap_status load_values(struct kap_sideload_source *s, const struct kap_services *services,
                                    const struct kap_map *previous, struct kap_error *err)
 {
@@ -281,6 +307,7 @@ static enum kap_status load_values(struct kap_sideload_source *s, const struct k
     return status;
 }
 
+/* Sets the folder, or the URL and its credentials, from the text of the script's source() property. */
 static enum kap_status resolve_location(struct kap_sideload_source *s, const struct kap_services *services,
                                         struct kap_str source, struct kap_error *err)
 {

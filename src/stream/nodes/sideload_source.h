@@ -1,6 +1,8 @@
-/* The values that sideload nodes look up: flat maps by path, from the .json, .yml and .yaml files below a folder, or
- * from one JSON document of maps behind a URL.
- * Ownership: counted; values are borrowed from their source. Threads: all, as a source never changes. */
+/* Loads the values that sideload() nodes add to points. A *source* has a flat map of keys and values for each *path*.
+ * It comes either from the .json, .yml and .yaml files below a folder, with their relative names as paths, or from a
+ * URL that returns one JSON object with a member for each path.
+ *
+ * A source is reference-counted and never changes, so any thread may use it. Values are borrowed from their source. */
 #ifndef KAP_STREAM_NODES_SIDELOAD_SOURCE_H
 #define KAP_STREAM_NODES_SIDELOAD_SOURCE_H
 
@@ -10,21 +12,25 @@
 
 struct kap_sideload_source;
 
-/* `source`: file:///folder, http(s)://.. or the name of a [[httppost]] endpoint. Loads it. */
+/* Loads a source, and blocks while it reads. `source` is file:///folder, an HTTP or HTTPS URL, or the name of a
+ * [[httppost]] endpoint. On success the caller owns one reference to `*ret`. */
 enum kap_status kap_sideload_source_new(const struct kap_services *services, struct kap_str source,
                                         struct kap_sideload_source **ret, struct kap_error *err);
 struct kap_sideload_source *kap_sideload_source_ref(struct kap_sideload_source *s);
-void kap_sideload_source_unref(struct kap_sideload_source *s); /* NULL is fine */
-/* Loads the same folder or URL into a new source. The error does not contain the URL. */
+void kap_sideload_source_unref(struct kap_sideload_source *s); /* Accepts NULL. */
+/* Loads the folder or URL of `old` into a new source, and blocks while it reads. The error text does not contain the
+ * URL. */
 enum kap_status kap_sideload_source_read_again(const struct kap_sideload_source *old,
                                                const struct kap_services *services, struct kap_sideload_source **ret,
                                                struct kap_error *err);
+/* Returns whether the source was loaded with the http() function of `services`. Task tests have their own. */
 bool kap_sideload_source_uses_services(const struct kap_sideload_source *s, const struct kap_services *services);
-struct kap_str
-kap_sideload_source_get_key(const struct kap_sideload_source *s); /* equal for sources of the same values */
-struct kap_str
-kap_sideload_source_get_name(const struct kap_sideload_source *s); /* the folder, or the host of the URL */
-/* `as_text`: numbers and booleans as they are written, such as 0100 or NO. NULL: there is none. */
+/* Returns a binary key that is equal for sources with the same folder, or the same URL and credentials. */
+struct kap_str kap_sideload_source_get_key(const struct kap_sideload_source *s);
+/* Returns a name for messages: the folder, or the host of the URL. */
+struct kap_str kap_sideload_source_get_name(const struct kap_sideload_source *s);
+/* Returns the value of `key` in `path`, or NULL if there is none. With `as_text`, numbers and booleans are returned as
+ * strings in their original spelling, such as 0100 or NO. */
 const struct kap_value *kap_sideload_source_get(const struct kap_sideload_source *s, struct kap_str path,
                                                 struct kap_str key, bool as_text);
 

@@ -1,9 +1,13 @@
+/* Implements sliding.h, which defines the terms. The aggregate of a window is combined from four parts: its oldest
+ * chunk of points, the cached front, the cached back, and its newest chunk. The oldest and the newest chunk may be
+ * incomplete, so they are scanned each time. */
 #include "stream/nodes/sliding.h"
 #include "base/mem.h"
 
-/* Up to so many chunks going through all of them costs less than keeping parts. */
+/* For a window of up to this many chunks, scanning all points is cheaper than caching. */
 enum { DIRECT_CHUNKS = 8 };
 
+/* Returns the number of the ring's oldest chunk, counted from the first chunk that the ring ever had. */
 static uint64_t get_first_chunk(const struct kap_ring *r)
 {
     return r->chunks - (r->skip + r->n + KAP_RING_CHUNK - 1) / KAP_RING_CHUNK;
@@ -20,6 +24,7 @@ void kap_sliding_done(struct kap_sliding *s)
     *s = (struct kap_sliding){ 0 };
 }
 
+/* Returns the aggregate of the whole column without using a cache. */
 static struct kap_sliding_part scan_column(const struct kap_part_ops *ops, const struct kap_reduce_column *col)
 {
     struct kap_sliding_part all = { 0 };
@@ -29,6 +34,7 @@ static struct kap_sliding_part scan_column(const struct kap_part_ops *ops, const
     return all;
 }
 
+/* Returns the aggregate of one span, which belongs to the chunk with the number `chunk`. */
 static struct kap_sliding_part scan_chunk(const struct kap_part_ops *ops, const struct kap_reduce_column *col,
                                           const struct kap_ring_span *span, uint64_t chunk)
 {
@@ -37,6 +43,7 @@ static struct kap_sliding_part scan_chunk(const struct kap_part_ops *ops, const 
     return p;
 }
 
+/* Merges the aggregate `later` into `p`. Either may be empty. */
 static void join_parts(const struct kap_part_ops *ops, const struct kap_reduce_column *col, struct kap_sliding_part *p,
                        const struct kap_sliding_part *later)
 {
@@ -46,7 +53,7 @@ static void join_parts(const struct kap_part_ops *ops, const struct kap_reduce_c
         ops->join(p, later, col->type);
 }
 
-/* All whole chunks, first to end - 1, become the front. */
+/* Rebuilds the front from the complete chunks `first` to `end` - 1, and empties the back. */
 static void make_front(struct kap_sliding *s, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
                        uint64_t first, uint64_t end)
 {
@@ -56,7 +63,7 @@ static void make_front(struct kap_sliding *s, const struct kap_part_ops *ops, co
         s->front = kap_realloc(s->front, s->cap * sizeof *s->front);
     }
     struct kap_ring_span span = { 0 };
-    (void)kap_ring_next_span(col->ring, col->key, &span); /* the first chunk is not whole */
+    (void)kap_ring_next_span(col->ring, col->key, &span); /* Skips the oldest chunk, which may be incomplete. */
     for (size_t i = 0; i < n && kap_ring_next_span(col->ring, col->key, &span); i++)
         s->front[i] = scan_chunk(ops, col, &span, first + i);
     for (size_t i = n - 1; i-- > 0;)
@@ -68,6 +75,7 @@ static void make_front(struct kap_sliding *s, const struct kap_part_ops *ops, co
     s->last_span = span;
 }
 
+/* Adds the chunks that were completed since the last call to the back, up to chunk `end` - 1. */
 static void grow_back(struct kap_sliding *s, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
                       uint64_t end)
 {

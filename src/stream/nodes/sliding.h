@@ -1,47 +1,66 @@
-/* Aggregates over sliding windows at O(1) amortised per point: for functions that can be put together from parts of the
- * window in order (smallest, largest, first, last, integer sums), so that the result is that of going through all points.
- * Where that is not so (sums of floats depend on the order of the additions) all points are gone through, as contiguous
- * columns. There is no NaN in them.
+/* Computes aggregates over a sliding window in O(1) amortized time per point, by reusing partial results of the
+ * previous window. This works for functions that can be combined exactly from consecutive *parts* of the window: min,
+ * max, first, last and integer sums. Float sums depend on the order of the additions, so they always read the whole
+ * column. Columns have no NaN.
  *
- * The parts are the chunks of the window's ring. As with a queue made of two stacks, the front holds for each chunk the
- * aggregate from there to the front's end, the back one aggregate that grows at the end; when the front is used up, the
- * back becomes the front. An aggregate of a chunk of 32 points is kept, nothing for a short window.
- * Ownership: embedded by value in the state of a group. Threads: the shard's worker. */
+ * The parts are the chunks of 32 points in which the window stores its data (stream/runtime/window_ring.h). The method
+ * is that of a queue made of two stacks. The *front* covers the older chunks, and has for each of them the aggregate
+ * from that chunk to the end of the front. The *back* is one aggregate of the newer chunks. When the window has moved
+ * past the front, the front is rebuilt from all complete chunks. Nothing is cached for a short window.
+ *
+ * Chunk numbers and *positions* of points count from the first point that the window's ring ever had. A struct
+ * kap_sliding is embedded in the state of a group, and only the task's worker thread uses it. */
 #ifndef KAP_STREAM_NODES_SLIDING_H
 #define KAP_STREAM_NODES_SLIDING_H
 
 #include "stream/nodes/reduce.h"
 
+/* The aggregate of some consecutive points. A zeroed struct stands for no points. */
 struct kap_sliding_part {
+    /* The part has at least one point. */
     bool has_points;
-    uint64_t at; /* of a chosen point: its place in all that went through the ring */
+    /* For a function that selects a point: the position of that point. */
+    uint64_t at;
+    /* The time of the selected point. */
     int64_t time_ns;
-    union kap_ring_cell v, w; /* what the function needs */
+    /* Values whose meaning the function defines, such as the minimum and the maximum. */
+    union kap_ring_cell v, w;
 };
 
+/* Defines an aggregate function. */
 struct kap_part_ops {
-    /* Adds the points of a span, in order, exactly as the function does point by point; the first is at position
-     * `at`. */
+    /* Adds the points of a span to `p` in order, exactly as the function does point by point. The first has the
+     * position `at`. */
     void (*scan)(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at);
-    /* Adds the result of a later part. */
+    /* Merges the aggregate of a later part into `p`. Neither is empty. */
     void (*join)(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type);
 };
 
+/* The cached partial results for one window. A zeroed struct is empty. */
 struct kap_sliding {
-    struct kap_sliding_part *front; /* front[i]: chunk first + i to the front's end */
+    /* Element i is the aggregate of the chunks `first` + i to `end` - 1. */
+    struct kap_sliding_part *front;
     size_t cap;
-    uint64_t first, end, back_end; /* numbers of chunks */
+    /* Chunk numbers: the front covers [first, end), and the back covers [end, back_end). */
+    uint64_t first, end, back_end;
+    /* The value type of the cached results. */
     enum kap_type type;
-    struct kap_sliding_part back;   /* chunks end .. back_end - 1 */
-    struct kap_ring_span last_span; /* of chunk back_end - 1 */
+    /* The aggregate of all chunks of the back. */
+    struct kap_sliding_part back;
+    /* The span of chunk `back_end` - 1, from which reading continues. */
+    struct kap_ring_span last_span;
 };
 
+/* Returns the aggregate of a column, which must not be empty, and updates the cache. All calls for `s` must pass the
+ * same `ops` and the same window. */
 struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_part_ops *ops,
                                               const struct kap_reduce_column *col);
-/* The index in the column of the point at `at`. */
+/* Converts the position `at` of a point to its index in the column. */
 size_t kap_sliding_index(const struct kap_reduce_column *col, uint64_t at);
-/* The sum of a column of numbers, of its type: of integers from parts, of floats one after the other, from 0. */
+/* Returns the sum of a column of numbers, in the column's type. Integer sums use the cache. Floats are added one by
+ * one, starting from 0. */
 struct kap_value kap_sliding_sum(struct kap_sliding *s, const struct kap_reduce_column *col);
+/* Frees the cache. */
 void kap_sliding_done(struct kap_sliding *s);
 
 #endif

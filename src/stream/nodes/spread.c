@@ -1,12 +1,18 @@
+/* The TICKscript node spread(), which computes the difference between the largest and the smallest value of a field.
+ * This file supplies the callbacks of a struct kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node around
+ * them. */
 #include <math.h>
 
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/sliding.h"
 
+/* The accumulator: the smallest and the largest value of one group so far. */
 struct acc {
+    /* All values so far are integers, so `min_i` and `max_i` are used instead of the floats. */
     bool is_int;
     int64_t min_i, max_i;
     double min_f, max_f;
+    /* Partial results that reduce_column() reuses for the next, overlapping window. */
     struct kap_sliding sliding;
 };
 
@@ -41,6 +47,7 @@ static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_confi
     return KAP_REDUCE_PASS;
 }
 
+/* Switches to the float bounds, because a float has followed integers. */
 static void convert_to_floats(void *acc)
 {
     struct acc *a = acc;
@@ -56,7 +63,8 @@ static void compute_result(void *acc, const struct kap_reduce_config *c, struct 
                                                                     : kap_value_f(a->max_f - a->min_f) });
 }
 
-/* v: the smallest, w: the largest. */
+/* Adds the values of a span to the result for a part of the window (sliding.h), whose `v` is the minimum and `w` the
+ * maximum. */
 static void scan_span(struct kap_sliding_part *p, const struct kap_ring_span *span, enum kap_type type, uint64_t at)
 {
     struct acc a;
@@ -80,6 +88,7 @@ static void scan_span(struct kap_sliding_part *p, const struct kap_ring_span *sp
     }
 }
 
+/* Merges the minimum and maximum of a later part into `p`. */
 static void join_parts(struct kap_sliding_part *p, const struct kap_sliding_part *later, enum kap_type type)
 {
     if (type == KAP_INT) {
@@ -91,6 +100,7 @@ static void join_parts(struct kap_sliding_part *p, const struct kap_sliding_part
     }
 }
 
+/* Computes the spread of a whole window at once from its column of values. */
 static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                           struct kap_results *out)
 {

@@ -1,3 +1,5 @@
+/* Defines the TICKscript node stateCount(), which adds a field with the number of consecutive points for which a
+ * condition has been true. The run-time code is shared with stateDuration(), and is explained in state_tracking.h. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/state_tracking.h"
 

@@ -1,3 +1,5 @@
+/* Defines the TICKscript node stateDuration(), which adds a field with the time for which a condition has been true.
+ * The run-time code is shared with stateCount(), and is explained in state_tracking.h. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/state_tracking.h"
 

@@ -1,3 +1,6 @@
+/* Implements state_tracking.h, the nodes stateDuration() and stateCount(). For each group it tracks the current
+ * *streak*: the consecutive points for which the condition is true. A *late* point is older than the newest one of its
+ * group. */
 #include "base/mem.h"
 #include "stream/nodes/state_tracking.h"
 #include "stream/runtime/columns.h"
@@ -5,27 +8,41 @@
 #include "stream/runtime/lookback.h"
 #include "stream/runtime/snapshot.h"
 
-enum { SNAPSHOT_VERSION = 3 }; /* 1 did not know which points were seen, 2 not those that came late */
+/* Older versions are still read. Version 1 lacked the time of the latest point, and 2 lacked the streak of late
+ * points. */
+enum { SNAPSHOT_VERSION = 3 };
 
+/* The node-wide state. */
 struct state {
     const struct kap_tracking_config *cfg;
+    /* The name of the added field. */
     const struct kap_sym *as;
+    /* The compiled condition. */
     struct kap_lambda *lambda;
+    /* Reused buffer for the fields of the emitted point. */
     struct kap_field_buf fields;
 };
 
+/* A streak of points. */
 struct streak {
+    /* The condition was true for the latest point. */
     bool is_true;
+    /* The time of the streak's first point, and its number of points. */
     int64_t since_ns, count;
-    int64_t last_ns; /* the latest point */
+    /* The time of the latest point. */
+    int64_t last_ns;
 };
 
-/* Points that come late are followed by themselves, so that they end nothing. */
+/* The state of one group. Late points have a streak of their own, so that they do not end the current one. */
 struct group {
+    /* The state of stateful functions in the condition, or NULL. */
     struct kap_lambda_state *lambda;
-    bool has_points, was_late;          /* seen: there is a last_ns; late: the latest point came late */
-    struct streak current, late_streak; /* held: of the late ones */
-    int64_t covered_until_ns;           /* with acrossBatches(): the latest point of the batches before */
+    /* Whether the group has had a point, so that `current.last_ns` is valid, and whether the latest point was late. */
+    bool has_points, was_late;
+    /* The streak of the points that arrived in order, and that of the late points. */
+    struct streak current, late_streak;
+    /* With acrossBatches(): the time of the latest point of the earlier batches. */
+    int64_t covered_until_ns;
 };
 
 static enum kap_status open_tracking(struct kap_node *n, void *state, struct kap_error *err)
@@ -53,6 +70,8 @@ static void close_group(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_lambda_state_free(((struct group *)gs)->lambda);
 }
 
+/* Adds a point to the streak, and returns the value of the added field. `is_true` is the condition's result for the
+ * point. */
 static struct kap_value update_streak(const struct state *s, struct streak *r, int64_t time_ns, bool is_true)
 {
     if (is_true && !r->is_true) {
@@ -66,7 +85,9 @@ static struct kap_value update_streak(const struct state *s, struct streak *r, i
     return kap_value_f(is_true ? (double)KAP_MAX(time_ns - r->since_ns, 0) / (double)s->cfg->unit_ns : -1);
 }
 
-/* A late point shows that the state was different in between. */
+/* Returns the value of the added field for a late point. A point for which the condition is true may join the current
+ * streak. If it is false for a point within the current streak, that was interrupted, and restarts at its latest point.
+ * Points that do not join the current streak are tracked in the streak of late points. */
 static struct kap_value track_late(const struct state *s, struct group *g, int64_t time_ns, bool is_true)
 {
     struct streak *current = &g->current;
@@ -83,7 +104,8 @@ static struct kap_value track_late(const struct state *s, struct group *g, int64
     return update_streak(s, &g->late_streak, time_ns, is_true);
 }
 
-/* The points of a batch by itself are taken in their order. */
+/* Tracks a point, and returns the value of the added field. With `in_batch`, the point is of a batch that has its own
+ * state. Such points are taken in their order, and are never late. */
 static struct kap_value track_point(const struct state *s, struct group *g, int64_t time_ns, bool is_true,
                                     bool in_batch)
 {
@@ -95,7 +117,8 @@ static struct kap_value track_point(const struct state *s, struct group *g, int6
     return v;
 }
 
-/* The point with the new field; false: it is dropped and the state stays. */
+/* Evaluates the condition, and sets `*q` to the point with the added field. If the evaluation fails, returns false; the
+ * point is then dropped, and the streaks do not change. */
 static bool make_output_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p,
                               bool in_batch, struct kap_point *q)
 {
@@ -118,6 +141,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         kap_emit_point(n, &q);
 }
 
+/* Ends the streak at a new batch. With acrossBatches() it instead notes which points the earlier batches have
+ * covered. */
 static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct group *g = gs;
@@ -128,6 +153,8 @@ static void on_batch_begin(struct kap_node *n, void *state, void *gs, const stru
     kap_emit_begin(n, b);
 }
 
+/* Emits a point of a batch with the added field. With acrossBatches() it skips points that earlier batches have
+ * covered. */
 static void on_batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     const bool across = ((const struct state *)state)->cfg->across_batches;
@@ -183,6 +210,7 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     return kap_snap_end(&r, err);
 }
 
+/* Reports the fields that are needed of the input: those that the condition or the nodes below read. */
 static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct kap_tracking_config *cfg = node->config;
@@ -196,11 +224,14 @@ static void visit_expressions(const struct kap_graph_node *node, void (*fn)(void
     fn(ctx, ((const struct kap_tracking_config *)node->config)->expression);
 }
 
+/* The least amount of past data that is used to rebuild the state: one hour. */
 #define LOOKBACK_MIN_NS (3600 * INT64_C(1000000000))
+/* Caps a limit from a condition, in nanoseconds or points, so that it fits into an int64_t. */
 #define COMPARED_MAX 1e18
 
-/* A state may have lasted for any time. What matters is whether it has reached the values that conditions ask for. The margin
- * contains the first point of such a state. */
+/* Reports how much past data is needed to rebuild the state. A streak can be of any length, but it matters only whether
+ * it has reached the largest constant that nodes below compare the field with. A margin is added, so that the data
+ * include the first point of such a streak. */
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct kap_tracking_config *cfg = node->config;

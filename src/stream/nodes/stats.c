@@ -1,3 +1,6 @@
+/* Implements stats.h, the node stats(). It counts the points that another node (its *source*) emits for each group, and
+ * a timer reports the totals at each multiple of the interval (a *tick*). While the source has no groups, the node
+ * reports 0 for a *placeholder* group without tags, so that a deadman alert fires even if no data ever arrive. */
 #include "stream/nodes/stats.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/plan.h"
@@ -5,34 +8,45 @@
 #include "stream/runtime/util.h"
 
 struct config {
+    /* The node whose output is counted. */
     const struct kap_graph_node *source;
     int64_t interval_ns;
-    bool align; /* kept for scripts: times are multiples of the interval in any case, alike on every member */
+    /* Accepted but without effect: ticks are always multiples of the interval, so that all members have the same
+     * ones. */
+    bool align;
 };
 
+/* The node-wide state. */
 struct state {
-    uint64_t ticks;        /* since the start */
-    bool is_resumed;       /* what was loaded is of this moment: there was no start in between */
-    uint64_t ticks_before; /* of the run that ended before this start */
-    bool has_placeholder;  /* the latest report may have been that of report_placeholder() */
-    bool had_placeholder;  /* the snapshot says so */
+    uint64_t ticks;        /* Number of ticks since the task started. */
+    bool is_resumed;       /* The loaded snapshot continues without a gap, so loading it does not count as a restart. */
+    uint64_t ticks_before; /* The `ticks` of the loaded snapshot. */
+    bool has_placeholder;  /* The latest report may have been that of the placeholder. */
+    bool had_placeholder;  /* The loaded snapshot says that the latest report was that of the placeholder. */
 };
 
-struct group { /* that the source has emitted */
+/* The state of a group that the source has emitted. */
+struct group {
+    /* Total number of points. */
     int64_t points;
-    bool is_silent; /* since the start; it was there before */
+    /* The group comes from a snapshot, and has had no points since the restart. */
+    bool is_silent;
 };
 
+/* The ID of the node's timer. */
 enum { TICK = 1 };
-/* A silent group is also kept across the next restart if this process ran too briefly to report it. */
+/* A group that has been silent since one restart is forgotten at the next, but only if there were this many ticks in
+ * between. Otherwise the process may have run too briefly to report its silence. */
 #define REPORTED_TICKS 3
 
+/* Sets the timer to the next multiple of the interval. */
 static void schedule_next_tick(struct kap_node *n)
 {
     const struct config *c = kap_node_config(n);
     kap_node_set_timer(n, TICK, kap_time_truncate(kap_node_now(n), c->interval_ns) + c->interval_ns);
 }
 
+/* Checks the interval. An error is a warning when the task is defined, and makes its start fail. */
 static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     if (((const struct config *)node->config)->interval_ns <= 0)
@@ -49,6 +63,7 @@ static enum kap_status open_stats(struct kap_node *n, void *state, struct kap_er
     return KAP_OK;
 }
 
+/* Emits a point whose field "emitted" has the count of a group. */
 static void emit_count(struct kap_node *n, struct kap_group *g, int64_t time_ns, int64_t points)
 {
     struct kap_field emitted = { .key = kap_sym_c("emitted"), .v = kap_value_i(points) };
@@ -65,13 +80,14 @@ static void emit_count(struct kap_node *n, struct kap_group *g, int64_t time_ns,
     kap_emit_point(n, &p);
 }
 
-/* A node that has emitted nothing has no groups, but is reported too: a deadman waits for exactly that. */
+/* Returns a reference to the placeholder group, which has no tags. */
 static struct kap_group *get_placeholder(struct kap_node *n)
 {
     const struct kap_dims none = { 0 };
     return kap_groups_get(kap_node_groups(n), &none, NULL, kap_tags_empty);
 }
 
+/* Reports a count of 0 for a source that has no groups, which is exactly what a deadman has to detect. */
 static void report_placeholder(struct kap_node *n, int64_t time_ns)
 {
     struct kap_group *g = get_placeholder(n);
@@ -79,7 +95,8 @@ static void report_placeholder(struct kap_node *n, int64_t time_ns)
     kap_group_unref(kap_node_groups(n), g);
 }
 
-/* No further point would end an alert about it. */
+/* Deletes the placeholder in the nodes below, as it gets no further point that could end its alert. Does nothing if the
+ * source really has a group without tags. */
 static void delete_placeholder(struct kap_node *n)
 {
     struct kap_group *g = get_placeholder(n), *kg;
@@ -92,6 +109,7 @@ static void delete_placeholder(struct kap_node *n)
     kap_group_unref(kap_node_groups(n), g);
 }
 
+/* Handles a tick: reports the count of each group, or the placeholder if there is no group. */
 static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     const struct config *c = kap_node_config(n);
@@ -112,6 +130,7 @@ static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_n
     schedule_next_tick(n);
 }
 
+/* Is called when the source has emitted points of a group. */
 static void on_source_emitted(struct kap_node *n, void *state, void *gs, int64_t points)
 {
     struct group *g = gs;
@@ -119,13 +138,15 @@ static void on_source_emitted(struct kap_node *n, void *state, void *gs, int64_t
     g->is_silent = false;
 }
 
+/* Brings the counts up to date before a snapshot, as the output of a `stream` node is counted only on demand. */
 static bool prepare_save(struct kap_node *n, void *state)
 {
     kap_node_update_watchers(n, ((const struct config *)kap_node_config(n))->source);
     return true;
 }
 
-/* The later version has the same contents. It says that the latest report was that of the placeholder. */
+/* Snapshot versions. Both have the same contents; the higher one says that the latest report was that of the
+ * placeholder. */
 enum { VERSION = 2, PLACEHOLDER_VERSION = 3 };
 
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
@@ -141,6 +162,9 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
         kap_snap_u64(&w, s->ticks);
     }
 }
+
+/* Loads the node-wide part of a snapshot. If the counts continue without a gap, the timer is set to the first tick
+ * after the snapshot. */
 static enum kap_status load_node_state(struct kap_node *n, struct state *s, struct kap_snap *r, struct kap_error *err)
 {
     const int64_t interval_ns = ((const struct config *)kap_node_config(n))->interval_ns;
@@ -148,8 +172,9 @@ static enum kap_status load_node_state(struct kap_node *n, struct state *s, stru
     s->ticks_before = kap_snap_get_u64(r);
     s->is_resumed = kap_stats_can_resume(n, kap_node_graph(n), saved_ns);
     s->had_placeholder = r->version == PLACEHOLDER_VERSION;
-    s->has_placeholder = s->had_placeholder ||
-                         !s->is_resumed; /* it may have been reported since, unless there are groups */
+    /* After a gap the placeholder may have been reported since the snapshot. Loading a group takes this assumption
+     * back. */
+    s->has_placeholder = s->had_placeholder || !s->is_resumed;
     if (s->is_resumed) {
         s->ticks = s->ticks_before;
         kap_node_set_timer(n, TICK, kap_time_truncate(saved_ns, interval_ns) + interval_ns);
@@ -157,6 +182,8 @@ static enum kap_status load_node_state(struct kap_node *n, struct state *s, stru
     return kap_snap_end(r, err);
 }
 
+/* Loads the node-wide state (if `kg` is NULL) or that of a group. After a restart it marks the group as silent, or
+ * forgets it if it was already silent for long enough. */
 static enum kap_status load_snapshot(struct kap_node *n, void *state, void *gs, struct kap_group *kg,
                                      struct kap_str data, struct kap_error *err)
 {
@@ -176,8 +203,9 @@ static enum kap_status load_snapshot(struct kap_node *n, void *state, void *gs, 
     return kap_snap_end(&r, err);
 }
 
-/* Whether the node emits the same in a recovery as it has live, and for the same points. Nodes that wait for the clock or for a
- * response do not, nor do those with outputs. Their counts would be too low, and a deadman would alert. */
+/* Returns whether the node emits the same points during crash recovery as it did live. That is not so if it or a node
+ * above waits for the clock or a response, or has outputs. The counts would then be too low, and a deadman would raise
+ * a false alert. */
 static bool emits_in_recovery(const struct kap_graph_node *node)
 {
     for (; node->nparents == 1; node = node->parents[0])
@@ -218,6 +246,7 @@ enum kap_status kap_stats_add(struct kap_graph_node *node, int64_t interval_ns, 
     return KAP_OK;
 }
 
+/* Handles stats(interval) in a script, by adding a stats node for `parent`. */
 static enum kap_status expand_stats_call(struct kap_graph_node *parent, const struct kap_arg *args, size_t nargs,
                                          struct kap_graph_node **ret, struct kap_error *err)
 {
@@ -239,8 +268,8 @@ static int64_t get_interval_ns(const struct kap_graph_node *node)
     return ((const struct config *)node->config)->interval_ns;
 }
 
-/* The node learns the groups from the past, so that a deadman reports one that stopped just before. The points of the whole
- * stream are in one group. */
+/* Requests two intervals of past data, from which the node learns the groups, so that a deadman also reports a group
+ * that stopped just before the start. A source without parents needs none, as all its points are in one group. */
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct config *c = node->config;

@@ -1,13 +1,17 @@
+/* The TICKscript node stddev(), which computes the sample standard deviation of a field. This file supplies a struct
+ * kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node around it. */
 #include <math.h>
 
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
 
+/* The accumulator: the values that one group has collected. */
 struct acc {
     struct kap_samples samples;
 };
 
-/* Two passes, the mean as it goes along: the sample's standard deviation without cancellation. */
+/* Adds the standard deviation of the collected values to `out`. The first pass computes a running mean, and the second
+ * one the squared deviations, which avoids the cancellation error of a one-pass formula. */
 static void compute_result(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
 {
     const struct kap_samples *s = &((struct acc *)acc)->samples;
@@ -23,7 +27,7 @@ static void compute_result(void *acc, const struct kap_reduce_config *c, struct 
     kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_f(s->n < 2 ? 0 : sqrt(variance / (n - 1))) });
 }
 
-/* The same over a column, where nothing has to be copied. */
+/* Computes the same result directly from a window's column of values, without copying them. */
 static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                           struct kap_results *out)
 {

@@ -1,3 +1,5 @@
+/* Defines `stream`, the root node of a stream task in TICKscript. It stands for all points of the task's databases,
+ * from which its `from` children (from.h) select. The node does no work of its own, so it has no callbacks. */
 #include "stream/nodes/from.h"
 
 static const struct kap_node_run run = { 0 };

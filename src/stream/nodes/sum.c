@@ -1,8 +1,13 @@
+/* The TICKscript node sum(), which adds up the values of a field. This file supplies the callbacks of a struct
+ * kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node around them. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/sliding.h"
 
+/* The accumulator: what one group has computed so far. */
 struct acc {
-    struct kap_value v; /* FLOAT or INT */
+    /* The sum: a float, or an integer that wraps around on overflow. */
+    struct kap_value v;
+    /* Partial sums that reduce_column() reuses for the next, overlapping window. */
     struct kap_sliding sliding;
 };
 
@@ -22,6 +27,7 @@ static enum kap_reduce_choice add_value(void *acc, const struct kap_reduce_confi
     return KAP_REDUCE_PASS;
 }
 
+/* Converts the sum to a float, because a float has followed integers. */
 static void convert_to_floats(void *acc)
 {
     struct acc *a = acc;
@@ -33,6 +39,7 @@ static void compute_result(void *acc, const struct kap_reduce_config *c, struct 
     kap_results_add(out, (struct kap_reduce_result){ .v = ((struct acc *)acc)->v });
 }
 
+/* Computes the sum of a whole window at once from its column of values. */
 static void reduce_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                           struct kap_results *out)
 {

@@ -1,3 +1,5 @@
+/* Defines the TICKscript node swarmAutoscale(), which scales a service of Docker Swarm: its defaults, properties and
+ * their validation. The run-time code is shared with the other autoscale nodes, and is explained in autoscale.h. */
 #include "stream/nodes/autoscale.h"
 #include "stream/nodes/nodes.h"
 

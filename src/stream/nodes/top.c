@@ -1,6 +1,10 @@
+/* The TICKscript node top(), which emits the points with the largest values of a field as a batch. The work is done by
+ * ranking.h, where the sign 1 selects the largest values. KAP_REDUCE_NODE (reduce.h) builds the node from `reducer` and
+ * `struct acc`. */
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/ranking.h"
 
+/* The accumulator: the best points of one group so far. */
 struct acc {
     struct kap_ranking ranking;
 };

@@ -1,13 +1,20 @@
+/* The TICKscript node trickle(), which turns each batch into a stream of its points. The callbacks
+ * (stream/runtime/node.h) run on the task's worker thread. */
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/columns.h"
 #include "stream/runtime/plan.h"
 #include "stream/runtime/util.h"
 
+/* The state of the running node. */
 struct state {
+    /* The measurement of the current batch, which its points get. */
     const struct kap_sym *name;
-    bool sorts_points; /* rows of a query, which may begin with the newest; points of a window keep their order */
-    struct kap_batch buffered; /* then */
+    /* True in a batch task, whose points are sorted by time because a query may return the newest first. The points of
+     * a window keep their order. */
+    bool sorts_points;
+    /* With `sorts_points`: the points of the current batch, until its end. */
+    struct kap_batch buffered;
 };
 
 static enum kap_status open_trickle(struct kap_node *n, void *state, struct kap_error *err)
@@ -42,6 +49,7 @@ static void on_batch_point(struct kap_node *n, void *state, void *gs, const stru
         emit_stream_point(n, s, p);
 }
 
+/* Emits the buffered points in time order. There are none unless `sorts_points` is set. */
 static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
@@ -51,7 +59,8 @@ static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct
     kap_batch_clear(kap_node_groups(n), &s->buffered);
 }
 
-/* It was reported for batches, whose points are older. */
+/* Passes on how far the time of the data has advanced. That time refers to batches, whose points may be older, so it is
+ * moved back by the span of a batch. Nothing is passed on if the span is unknown. */
 static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     struct kap_progress out = *p;
@@ -60,6 +69,7 @@ static void on_progress(struct kap_node *n, void *state, void *gs, const struct 
         kap_emit_progress(n, &out);
 }
 
+/* Reports the fields that are needed of the input: only those that the nodes below read. */
 static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_below(node, c);

@@ -1,3 +1,12 @@
+/* Implements udf.h: the node that runs a user defined function (UDF), and the node types that scripts see.
+ *
+ * Each running node has a *session* with its own process or connection (stream/udf/session.h). It sends its input as
+ * *frames* of the UDF protocol without waiting, and is woken on the task's worker thread when output has arrived. A UDF
+ * responds to a *keepalive* in order, so the response proves that it has processed all earlier input. The node blocks
+ * only if no other task needs the thread: in replays and tests, and while the task stops.
+ *
+ * In a cluster each replica of the task has its own UDF, whose output may differ. stream/runtime/agreed_outputs.h makes
+ * the replicas emit the same output. */
 #include "stream/nodes/udf.h"
 
 #include "base/data/binary.h"
@@ -12,37 +21,53 @@
 
 #include <stdatomic.h>
 
-/* What may wait for one use of a UDF; more is left out. */
+/* The most input that may be queued for the UDF of one node. Further input is dropped. */
 #define QUEUE_MAX_BYTES ((size_t)16 << 20)
-/* What comes out is worked off in parts: other tasks run on the same worker. */
+/* Output is processed in portions of this many frames, because other tasks run on the same worker. */
 enum { FRAMES_AT_ONCE = 512 };
-enum { MARK_FRAMES = 32 }; /* With the usual timeout a function that emits nothing may need 0.3 s for a point. */
-enum {
-    UNAGREED_MAX_BYTES = 4 << 20
-}; /* While so many outputs wait for the other replicas, the UDF is not read from. */
-enum { SNAPSHOT_WITHOUT_REPLICAS = 1, SNAPSHOT_VERSION = 2 };
-/* The stop of a task waits so long for the UDF to process its input. Changes of other tasks wait for the stop. */
-#define STOP_WAIT_NS (15 * KAP_S)
-enum { SNAPSHOT_FAILURES_MAX = 2 }; /* of a function that ends without an error when it is asked for one */
 
+/* A keepalive is inserted after this many input frames, so that a busy UDF that emits nothing does not time out. With
+ * the usual timeout it may then take 0.3 s for each point. */
+enum { MARK_FRAMES = 32 };
+/* While this much output waits for agreement with the other replicas, no more is read from the UDF. */
+enum { UNAGREED_MAX_BYTES = 4 << 20 };
+/* Snapshot versions. The higher one also has the state of the agreement between replicas. */
+enum { SNAPSHOT_WITHOUT_REPLICAS = 1, SNAPSHOT_VERSION = 2 };
+/* How long the stop of a task waits for the UDF to process its input. Changes of other tasks wait for that stop. */
+#define STOP_WAIT_NS (15 * KAP_S)
+/* A UDF that exits this many times in a row when asked for a snapshot, without an error message, is not asked again. */
+enum { SNAPSHOT_FAILURES_MAX = 2 };
+
+/* Index into `counters`. */
 enum { POINTS_DROPPED };
 static const char *const counters[] = { "points_dropped", NULL };
 
+/* A configured UDF, shared by all nodes that use it. Its *info* says which edges and options it has. */
 struct function {
     const struct kap_udf_program *program;
     struct kap_udf_host *host;
+    /* Protects `info_session`, `error` and `arena`, and serializes requests for the info. */
     kap_mutex lock;
-    struct kap_udf_session *info_session; /* the answer is still to be read */
-    char *file;                           /* where its answer is kept; NULL: nowhere */
-    struct type *_Atomic confirmed_type;  /* NULL: it has not answered */
-    struct type *_Atomic stored_type;     /* what it was, while it does not answer */
-    struct type *unusable_type;           /* refuses to be called, with `why` */
-    _Atomic unsigned failed_snapshots;    /* in a row; SNAPSHOT_FAILURES_MAX: it is not asked for them any more */
+    /* The initial request for the info, until its response is read; then NULL. */
+    struct kap_udf_session *info_session;
+    /* The file in which the info is stored, or NULL. */
+    char *file;
+    /* The type built from the UDF's response; NULL until it has responded. */
+    struct type *_Atomic confirmed_type;
+    /* The type built from the stored info, used while the UDF does not respond; or NULL. */
+    struct type *_Atomic stored_type;
+    /* A type whose use in a script fails with `error`. */
+    struct type *unusable_type;
+    /* Consecutive failed snapshots. At SNAPSHOT_FAILURES_MAX no more are requested. */
+    _Atomic unsigned failed_snapshots;
+    /* Why the latest request for the info has failed. */
     struct kap_error error;
+    /* Owns the types. */
     struct kap_arena *arena;
 };
 
-struct type { /* what graphs see of a function */
+/* The node type of a UDF. Graphs point to `type`, which is the first member, so that a cast finds the UDF. */
+struct type {
     struct kap_node_type type;
     struct function *function;
 };
@@ -52,32 +77,57 @@ struct kap_udf_functions {
     size_t n;
 };
 
-/* ---- one use of it ---- */
+/* --- The running node --- */
 
-/* Data goes to the UDF in FLOWING only; else it is held until the UDF has answered. */
+/* The phase of a node's session. Input is sent only while FLOWING; in the other phases it is buffered.
+ * - STARTING: the options were sent, and the response is awaited.
+ * - RESTORING: a saved state was sent, and the response is awaited.
+ * - FLOWING: normal operation.
+ * - SNAPSHOTTING: a snapshot was requested.
+ * - SNAPSHOT_READY: the snapshot has arrived. No output is processed until it is saved.
+ * - ENDED: the UDF has exited or failed, and input is discarded. */
 enum phase { STARTING, RESTORING, FLOWING, SNAPSHOTTING, SNAPSHOT_READY, ENDED };
 
+/* The state of a running node. */
 struct state {
     struct kap_udf_session *session;
-    unsigned nsessions; /* that were started; `session` is the latest */
+    /* Number of sessions started so far; `session` is the latest. */
+    unsigned nsessions;
     enum phase phase;
-    struct kap_buf snapshot; /* of the UDF: to be restored, or to be saved */
-    struct kap_buf frame;    /* being written */
+    /* The UDF's own state, waiting to be restored or saved. */
+    struct kap_buf snapshot;
+    /* The frames that are being encoded. */
+    struct kap_buf frame;
+    /* Input that waits for the phase FLOWING. */
     struct kap_buf buffered_input;
-    struct kap_buf received; /* what came; the first `processed_bytes` bytes are worked off */
+    /* Frames from the UDF, of which the first `processed_bytes` have been handled. */
+    struct kap_buf received;
     size_t processed_bytes;
-    struct kap_buf batch;  /* the points of a batch that has no end yet */
-    uint32_t batch_points; /* how many they are */
+    /* The point frames of an output batch whose end has not arrived yet. */
+    struct kap_buf batch;
+    /* Number of points in `batch`. */
+    uint32_t batch_points;
+    /* Whether an output batch has begun, and whether it is grouped by measurement. */
     bool is_batch_open, batch_by_name;
-    bool is_dropping_batch;                     /* the arriving batch is left out */
-    int64_t keepalive_sent, keepalive_returned; /* numbers of keepalives that show when all input is processed */
+    /* The current input batch is being dropped. */
+    bool is_dropping_batch;
+    /* The numbers of the latest keepalive that was sent, and of the latest that has returned. If they are equal, the
+     * UDF has processed all input before that keepalive. */
+    int64_t keepalive_sent, keepalive_returned;
+    /* Bytes that are charged to the node. */
     int64_t charged;
-    struct kap_arena *arena; /* of one message */
+    /* Memory for encoding or decoding one message. */
+    struct kap_arena *arena;
+    /* The UDF has produced output during the current on_wake(). */
     bool has_output;
-    size_t frames_since_mark; /* frames since the latest KAP_UDF_PROGRESS_TIME */
+    /* Input frames since the latest keepalive with KAP_UDF_PROGRESS_TIME. */
+    size_t frames_since_mark;
+    /* Makes the replicas agree on the output. */
     struct kap_agreed *agreed;
-    bool is_only_draining;    /* SNAPSHOTTING ends with the keepalive, as the function has no snapshots */
-    int64_t stop_deadline_ns; /* see STOP_WAIT_NS; 0: the task is not being stopped */
+    /* The UDF has no snapshots, so SNAPSHOTTING ends as soon as the keepalive returns. */
+    bool is_only_draining;
+    /* Monotonic deadline for a stopping task (STOP_WAIT_NS); 0 until the node first blocks. */
+    int64_t stop_deadline_ns;
 };
 
 static struct function *get_function(const struct kap_node *n)
@@ -85,6 +135,7 @@ static struct function *get_function(const struct kap_node *n)
     return ((const struct type *)(const void *)kap_node_graph(n)->type)->function;
 }
 
+/* Updates the memory that is charged to the node to the present size of its buffers. */
 static void update_charge(struct kap_node *n, struct state *s)
 {
     const int64_t bytes = (int64_t)(kap_udf_session_queued_bytes(s->session) + s->buffered_input.cap + s->received.cap +
@@ -95,18 +146,20 @@ static void update_charge(struct kap_node *n, struct state *s)
     s->charged = bytes;
 }
 
+/* Is called on the UDF host's thread when the session has output, or has ended. */
 static void wake_node(void *ctx)
 {
     kap_node_wake(ctx);
 }
 
+/* Sends and clears `s->frame`. `kind` is the response that must arrive within the timeout, or KAP_UDF_NONE. */
 static void send_request(struct state *s, enum kap_udf_kind kind)
 {
     kap_udf_session_send(s->session, kap_buf_str(&s->frame), kind);
     kap_buf_reset(&s->frame);
 }
 
-/* Sends the options in the order of the script. */
+/* Sends the initialization request, with the options in the order of the script. */
 static void init_udf(struct kap_node *n, struct state *s)
 {
     size_t count = 0;
@@ -125,6 +178,7 @@ static void init_udf(struct kap_node *n, struct state *s)
     kap_arena_reset(s->arena);
 }
 
+/* Starts a new session, and initializes the UDF. */
 static void start_session(struct kap_node *n, struct state *s)
 {
     const struct function *f = get_function(n);
@@ -166,6 +220,7 @@ static void close_udf(struct kap_node *n, void *state)
     kap_arena_free(s->arena);
 }
 
+/* Enters the phase FLOWING: discards the snapshot, and sends the buffered input. */
 static void resume_input(struct state *s)
 {
     s->phase = FLOWING;
@@ -175,8 +230,9 @@ static void resume_input(struct state *s)
     kap_buf_done(&s->buffered_input);
 }
 
-/* ---- what comes out of it ---- */
+/* --- Output of the UDF --- */
 
+/* Ends the session's work, and fails the task with `why` followed by `detail`. */
 static void fail_task(struct kap_node *n, struct state *s, const char *why, struct kap_str detail)
 {
     s->phase = ENDED;
@@ -193,12 +249,15 @@ static void emit_point(struct kap_node *n, const struct kap_udf_message *m)
     kap_tags_unref(p.tags);
 }
 
-struct batch { /* what has come before the end of a batch */
+/* The part of an output batch that precedes its end: the frames of its points, their number, and whether it is grouped
+ * by measurement. */
+struct batch {
     struct kap_str frames;
     uint32_t points;
     bool by_name;
 };
 
+/* Decodes the point frames in `left`, and emits them as the points of the batch `b`. */
 static void emit_batch_points(struct kap_node *n, struct state *s, struct kap_str left, const struct kap_batch_begin *b)
 {
     size_t bytes = 0;
@@ -218,7 +277,8 @@ static void emit_batch_points(struct kap_node *n, struct state *s, struct kap_st
     }
 }
 
-/* The time of a batch comes with its end, and is needed at its beginning. */
+/* Emits a complete output batch. It had to be buffered, because the UDF sends a batch's time with its end, while nodes
+ * need it at the beginning. */
 static void emit_batch(struct kap_node *n, struct state *s, const struct batch *batch,
                        const struct kap_udf_message *end)
 {
@@ -241,6 +301,7 @@ static void emit_batch(struct kap_node *n, struct state *s, const struct batch *
     kap_tags_unref(tags);
 }
 
+/* Emits one *output*: the stream point `last`, or the batch whose end is `last`. */
 static void emit_output(struct kap_node *n, struct state *s, const struct batch *batch,
                         const struct kap_udf_message *last)
 {
@@ -251,6 +312,7 @@ static void emit_output(struct kap_node *n, struct state *s, const struct batch 
         emit_point(n, last);
 }
 
+/* Decodes and emits an output that the replicas have agreed on, in the encoding of submit_output(). */
 static void emit_agreed(struct kap_node *n, void *state, struct kap_str output)
 {
     struct state *s = state;
@@ -268,7 +330,7 @@ static void emit_agreed(struct kap_node *n, void *state, struct kap_str output)
         kap_node_error(n, NULL, "an output of another replica cannot be read");
 }
 
-/* It does not depend on the order of the tags. */
+/* Returns a hash of the group of a stream point, or of a batch's end. It does not depend on the order of the tags. */
 static uint64_t hash_group(const struct kap_udf_message *m)
 {
     uint64_t hash = 0;
@@ -282,7 +344,8 @@ static uint64_t hash_group(const struct kap_udf_message *m)
     return hash;
 }
 
-/* For a point of a stream, or the end of a batch. */
+/* Handles a complete output, whose last frame is a stream point or the end of a batch. Emits it at once if there are no
+ * replicas to agree with, and otherwise encodes and queues it for the agreement. */
 static void submit_output(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *last)
 {
     const struct batch batch = { kap_buf_str(&s->batch), s->batch_points, s->batch_by_name };
@@ -301,6 +364,8 @@ static void submit_output(struct kap_node *n, struct state *s, struct kap_str fr
     s->batch_points = 0;
 }
 
+/* Handles a point, or the beginning or end of a batch, from the UDF. Fails the task if it does not fit the kind of
+ * output that the UDF has declared. */
 static void handle_data(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *m)
 {
     const bool emits_batches = kap_node_graph(n)->edge == KAP_EDGE_BATCH;
@@ -324,6 +389,8 @@ static void handle_data(struct kap_node *n, struct state *s, struct kap_str fram
     }
 }
 
+/* Handles the response to the initialization: restores the saved state if there is one, or else starts sending
+ * input. */
 static void handle_init_response(struct kap_node *n, struct state *s, const struct kap_udf_message *m)
 {
     if (!m->success) {
@@ -337,15 +404,17 @@ static void handle_init_response(struct kap_node *n, struct state *s, const stru
     }
 }
 
+/* Replaces the session by a new one without a saved state. */
 static void restart_session(struct kap_node *n, struct state *s)
 {
     kap_buf_done(&s->snapshot);
-    s->processed_bytes = s->received.n; /* the rest of what the old one has said */
+    s->processed_bytes = s->received.n; /* Discards the remaining output of the old session. */
     kap_udf_session_free(s->session);
     start_session(n, s);
 }
 
-/* Many functions know no snapshots, and end when they are asked for one. */
+/* Handles an error in response to a snapshot request. Many UDFs do not support snapshots, and exit when asked for one.
+ * The UDF is restarted without its state, and is not asked again. */
 static void disable_snapshots(struct kap_node *n, struct state *s, struct kap_str why)
 {
     atomic_store(&get_function(n)->failed_snapshots, SNAPSHOT_FAILURES_MAX);
@@ -353,7 +422,7 @@ static void disable_snapshots(struct kap_node *n, struct state *s, struct kap_st
     restart_session(n, s);
 }
 
-/* One that does not take its own state back begins anew without it. */
+/* Handles the response to a restore request. A UDF that refuses its saved state is restarted without it. */
 static void handle_restore_response(struct kap_node *n, struct state *s, const struct kap_udf_message *m)
 {
     if (m->success) {
@@ -364,12 +433,14 @@ static void handle_restore_response(struct kap_node *n, struct state *s, const s
     restart_session(n, s);
 }
 
-/* A failure belongs to the request for a snapshot only if the UDF has processed all input before that request. */
+/* Returns whether the UDF has processed all input before a pending snapshot request. Only then is a failure attributed
+ * to that request. */
 static bool is_taking_snapshot(const struct state *s)
 {
     return s->phase == SNAPSHOTTING && s->keepalive_returned == s->keepalive_sent;
 }
 
+/* Handles one decoded message from the UDF. Responses that do not fit the phase are ignored. */
 static void handle_message(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *m)
 {
     switch (m->kind) {
@@ -389,7 +460,7 @@ static void handle_message(struct kap_node *n, struct state *s, struct kap_str f
         atomic_store(&get_function(n)->failed_snapshots, 0);
         break;
     case KAP_UDF_KEEPALIVE:
-        if (m->time == s->keepalive_sent) /* the session sends keepalives of its own as well */
+        if (m->time == s->keepalive_sent) /* Other keepalives are ignored, as the session also sends its own. */
             s->keepalive_returned = m->time;
         if (s->is_only_draining && is_taking_snapshot(s))
             s->phase = SNAPSHOT_READY;
@@ -408,7 +479,8 @@ static void handle_message(struct kap_node *n, struct state *s, struct kap_str f
     }
 }
 
-/* Works off what has come, up to a snapshot: what is behind that is no part of it. False: there is more. */
+/* Handles up to `max_frames` of the received frames. Stops after a snapshot, because later output is not part of it.
+ * Returns false if the limit has left frames unhandled. */
 static bool process_received(struct kap_node *n, struct state *s, size_t max_frames)
 {
     struct kap_error err;
@@ -436,13 +508,15 @@ static bool process_received(struct kap_node *n, struct state *s, size_t max_fra
     return true;
 }
 
-/* Takes what has come and works off up to `most` of it. False: there is more. */
+/* Fetches output from the session and handles it, in portions of up to `max_frames`. Also detects that the UDF has
+ * ended. Returns false if the limit has left frames unhandled. */
 static bool poll_session(struct kap_node *n, struct state *s, size_t max_frames)
 {
     struct kap_error err;
     if (s->phase == ENDED || s->phase == SNAPSHOT_READY)
         return true;
-    if (!process_received(n, s, max_frames)) /* what is here already comes first, and keeps the UDF waiting */
+    /* Frames that were fetched earlier come first. Not fetching more meanwhile makes a fast UDF wait. */
+    if (!process_received(n, s, max_frames))
         return false;
     if (s->phase == SNAPSHOT_READY || s->phase == ENDED)
         return true;
@@ -450,7 +524,8 @@ static bool poll_session(struct kap_node *n, struct state *s, size_t max_frames)
     const enum kap_status st = kap_udf_session_receive(s->session, &s->received, &err);
     if (!process_received(n, s, max_frames))
         return false;
-    if (s->nsessions != session || s->phase == ENDED || st == KAP_OK) /* the status is of the session before */
+    /* If the session was replaced meanwhile, the status belongs to the old one. */
+    if (s->nsessions != session || s->phase == ENDED || st == KAP_OK)
         return true;
     if (is_taking_snapshot(s))
         atomic_fetch_add(&get_function(n)->failed_snapshots, 1);
@@ -460,6 +535,8 @@ static bool poll_session(struct kap_node *n, struct state *s, size_t max_frames)
     return true;
 }
 
+/* Handles a portion of the UDF's output, emits what the replicas have agreed on, and wakes the node again if more can
+ * be done. Returns whether there was output. */
 static bool on_wake(struct kap_node *n, void *state)
 {
     struct state *s = state;
@@ -473,7 +550,8 @@ static bool on_wake(struct kap_node *n, void *state)
     return s->has_output;
 }
 
-/* No other task needs the thread. A snapshot may take the function's whole timeout. */
+/* Blocks until the UDF has sent something, and handles it. Call it only if no other task needs the thread. A live task
+ * fails once it has waited for STOP_WAIT_NS, except that a snapshot may take the UDF's whole timeout. */
 static void await_output(struct kap_node *n, struct state *s)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
@@ -491,9 +569,9 @@ static void await_output(struct kap_node *n, struct state *s)
     kap_agreed_drain_outputs(s->agreed);
 }
 
-/* ---- what goes into it ---- */
+/* --- Input of the UDF --- */
 
-/* The answer to it shows that the UDF has processed all earlier input. */
+/* Appends a numbered keepalive to `s->frame`. Its response shows that the UDF has processed all earlier input. */
 static void write_keepalive(struct state *s)
 {
     if (s->keepalive_sent == 0)
@@ -501,8 +579,8 @@ static void write_keepalive(struct state *s)
     kap_udf_write_keepalive(&s->frame, ++s->keepalive_sent);
 }
 
-/* No other task needs the thread: waits until the UDF has processed everything that was sent, so that its output
- * comes before the next message, each time. */
+/* Blocks until the UDF has processed all input so far, so that its output always precedes the next input. Call it only
+ * if no other task needs the thread. */
 static void await_processed_input(struct kap_node *n, struct state *s)
 {
     write_keepalive(s);
@@ -515,9 +593,13 @@ static void await_processed_input(struct kap_node *n, struct state *s)
         await_output(n, s);
 }
 
+/* Sends the input in `s->frame`, or buffers it until the phase is FLOWING. `is_complete` is true for a stream point or
+ * the end of a batch, after which the node waits for the output if it may block. */
 static void send_frame(struct kap_node *n, struct state *s, bool is_complete)
 {
-    if (is_complete) /* The beginning of a batch has no time. */
+    /* Replicas recognize a common start by their first input. The beginning of a batch has no time, so it cannot serve
+     * for that. */
+    if (is_complete)
         kap_agreed_note_input(s->agreed, kap_buf_str(&s->frame));
     if (++s->frames_since_mark >= MARK_FRAMES && is_complete && !kap_node_may_block(n)) {
         kap_udf_write_keepalive(&s->frame, KAP_UDF_PROGRESS_TIME);
@@ -533,7 +615,8 @@ static void send_frame(struct kap_node *n, struct state *s, bool is_complete)
     update_charge(n, s);
 }
 
-/* Points and whole batches are left out when too much waits: other tasks must not wait for a slow UDF. */
+/* Returns whether more input may be queued, and reports the overflow if not. The caller then drops the point or the
+ * whole batch, because other tasks must not wait for a slow UDF. */
 static bool check_queue_capacity(struct kap_node *n, struct state *s, const struct kap_group *g)
 {
     if (kap_udf_session_queued_bytes(s->session) + s->buffered_input.n < QUEUE_MAX_BYTES)
@@ -599,11 +682,13 @@ static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct
     if (s->is_dropping_batch)
         return;
     kap_arena_reset(s->arena);
-    if (kap_udf_write_end(&s->frame, b, s->arena, NULL) == KAP_OK) /* as its beginning was */
+    /* This succeeds, since the beginning of the batch could be encoded. */
+    if (kap_udf_write_end(&s->frame, b, s->arena, NULL) == KAP_OK)
         send_frame(n, s, true);
 }
 
-/* What comes out is a stream of its own, later than what went in: these end here, as in the reference. */
+/* Barriers and group deletions are not passed on, as in Kapacitor 1.5.7. The UDF's output is a separate stream that
+ * lags behind its input. */
 static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
 }
@@ -613,7 +698,8 @@ static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct ka
     return true;
 }
 
-/* False: there is no function that could have results. */
+/* Blocks until the UDF has started and restored its state. Returns false if it is unreachable or not running, so that
+ * no output can be expected. */
 static bool wait_for_start(struct kap_node *n, struct state *s)
 {
     while ((s->phase == STARTING || s->phase == RESTORING) && !kap_udf_session_is_unreachable(s->session))
@@ -621,6 +707,7 @@ static bool wait_for_start(struct kap_node *n, struct state *s)
     return s->phase == FLOWING;
 }
 
+/* Is called when the task stops. Blocks until the UDF has processed its input, and emits the output. */
 static void wait_for_results(struct kap_node *n, void *state)
 {
     if (((struct state *)state)->phase == SNAPSHOT_READY)
@@ -629,7 +716,7 @@ static void wait_for_results(struct kap_node *n, void *state)
         await_processed_input(n, state);
 }
 
-/* The UDF may process what it has, and what comes of it is waited for. */
+/* Handles the end of a finite input, such as a replay. Closes the UDF's input, and emits its output until it exits. */
 static void on_finish(struct kap_node *n, void *state, int in)
 {
     struct state *s = state;
@@ -640,10 +727,12 @@ static void on_finish(struct kap_node *n, void *state, int in)
         await_output(n, s);
 }
 
-/* ---- its state ---- */
+/* --- Snapshots --- */
 
-/* The state of the UDF is the one after everything that was sent to it. Input that arrives meanwhile is held, and
- * saved with it. A UDF that has not started yet has the state that it is to get. */
+/* Requests a snapshot of the UDF's state after all input sent so far, and returns true once the node can be saved.
+ * Input that arrives meanwhile is buffered, and saved with the snapshot. For a UDF that has not started yet, the state
+ * that it was going to get is saved. If a UDF has no snapshots but the task has replicas, the node still waits for its
+ * pending output. */
 static bool prepare_save(struct kap_node *n, void *state)
 {
     struct state *s = state;
@@ -661,6 +750,7 @@ static bool prepare_save(struct kap_node *n, void *state)
     return s->phase != SNAPSHOTTING;
 }
 
+/* Writes the UDF's state, the buffered input and any incomplete output batch, and then resumes sending input. */
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     struct state *s = state;
@@ -678,7 +768,7 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
     if (s->phase != SNAPSHOT_READY)
         return;
     resume_input(s);
-    kap_node_wake(n); /* for what has come behind the snapshot */
+    kap_node_wake(n); /* Handles the output that has arrived after the snapshot. */
 }
 
 static enum kap_status load_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
@@ -699,6 +789,7 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     return kap_snap_end(&r, err);
 }
 
+/* Reports that the state cannot be rebuilt from past data, as a UDF may depend on all points that it ever had. */
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     ret->is_unlimited = true;
@@ -725,8 +816,9 @@ static const struct kap_node_run run = {
     .counters = counters,
 };
 
-/* ---- functions as types ---- */
+/* --- Node types for scripts --- */
 
+/* The argument parser of `unusable_type`. It always fails, with the reason why the UDF cannot be used. */
 static enum kap_status refuse_use(void *config, struct kap_graph_node *node, struct kap_arena *arena,
                                   const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
@@ -737,6 +829,7 @@ static enum kap_status refuse_use(void *config, struct kap_graph_node *node, str
     return st;
 }
 
+/* Returns a new node type for the UDF, without options and for any kind of edge. The UDF's arena owns it. */
 static struct type *new_type(struct function *f)
 {
     struct type *t = KAP_ARENA_NEW(f->arena, struct type);
@@ -755,6 +848,7 @@ static struct type *new_type(struct function *f)
     return t;
 }
 
+/* Returns the options in the UDF's info as a list of node properties, allocated in the arena. */
 static const struct kap_prop *make_option_props(struct kap_arena *arena, const struct kap_udf_message *info)
 {
     struct kap_prop *props = KAP_ARENA_ARRAY(arena, struct kap_prop, info->noptions + 1);
@@ -770,7 +864,8 @@ static const struct kap_prop *make_option_props(struct kap_arena *arena, const s
     return props;
 }
 
-/* With the lock held. */
+/* Waits for the UDF's info, and returns the type built from it, or else from the stored info. Returns `unusable_type`
+ * if there is neither. The caller holds `f->lock`. */
 static const struct type *request_type(struct function *f)
 {
     struct kap_udf_message info;
@@ -789,6 +884,7 @@ static const struct type *request_type(struct function *f)
     return t;
 }
 
+/* Returns the UDF's type. Unless the UDF has responded before, it asks for the info and blocks. */
 static const struct type *get_type(struct function *f)
 {
     kap_lock(&f->lock);
@@ -797,7 +893,8 @@ static const struct type *get_type(struct function *f)
     return t;
 }
 
-/* The control loop reads scripts only to find their handlers, and must not wait for a function to answer. */
+/* Returns the type as far as it is known, or the generic one, without blocking. This is for the control loop, which
+ * reads scripts only to find their handlers and must not wait for a UDF. */
 static const struct kap_node_type *get_type_without_waiting(const struct function *f)
 {
     const struct type *t = f->confirmed_type ? f->confirmed_type : f->stored_type;

@@ -1,8 +1,12 @@
-/* union: merges the messages of its parents in the order of time. A message is emitted once every parent has shown
- * one at or after its time; those with the same time are ordered by the rank of their parents (turns.h).
+/* The TICKscript node union(), which merges the messages of its parents in time order. It keeps a *source*, a queue of
+ * messages, for each parent. A message is emitted once every parent has reached its time, or has been idle for too
+ * long. Messages with equal times are ordered by the *rank* of their parents (union_order.h).
  *
- * There may be a thousand parents, each with a message for each point. So only the deciding ones are examined: the
- * parent with the earliest message, and the one whose time is least advanced among those without a message. */
+ * There may be a thousand parents, each with a message for each point. So two heaps provide the only sources that
+ * matter: the one with the earliest message, and the empty one whose time is least advanced.
+ *
+ * The deletion of a group is passed on only when the group has ended at all parents. The callbacks
+ * (stream/runtime/node.h) run on the task's worker thread. */
 #include "base/heap.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -14,49 +18,74 @@
 #include "stream/runtime/amplification.h"
 #include "stream/runtime/util.h"
 
+/* The properties that the script has set. */
 struct config {
+    /* The measurement of the output; empty to keep the names. */
     struct kap_str rename;
+    /* How far an empty parent may lag until it is no longer waited for; 0 selects the default. */
     int64_t idle_ns;
 };
 
+/* The queue and the time of one parent. */
 struct source {
-    struct kap_message *v; /* a queue: first .. first + n of v */
+    /* The queued messages are `n` elements from index `first`. */
+    struct kap_message *v;
     size_t first, n, cap;
-    size_t heap_index; /* in state.waiting or state.quiet */
-    /* Of one time the nodes that union() was given come first, in their order, then the one that it was called on, which is the
-     * first parent. */
+    /* Index in the heap `nonempty` or `empty`. */
+    size_t heap_index;
+    /* The order among messages with equal times. The arguments of union() come first, in their order. The node that
+     * union() was called on comes last, although it is parent 0. */
     size_t rank;
-    /* while there are no messages; see also apply_idle_time() */
+    /* Whether `mark_ns` is set. It matters only while the queue is empty. */
     bool has_mark;
-    int64_t mark_ns;     /* time of the last message that was at the head */
-    int64_t progress_ns; /* the time that it has reported; INT64_MIN: none */
+    /* Time of the last message taken from the queue, or a later time stored by apply_idle_time(). */
+    int64_t mark_ns;
+    /* The time up to which the parent has reported progress; INT64_MIN if none. */
+    int64_t progress_ns;
 };
 
-/* The parents that have a group. */
+/* Tracks at which parents a group is still active. */
 struct group_tracker {
-    struct kap_group *group;        /* as the parents have it */
-    struct kap_group *output_group; /* what rename() makes of it, maybe of others too */
-    uint8_t statuses[];             /* by parent: enum kap_group_status */
+    struct kap_group *group;        /* The group as the parents send it; a reference. */
+    struct kap_group *output_group; /* The group after rename(), which other groups may share; a reference. */
+    uint8_t statuses[];             /* An enum kap_group_status for each parent. */
 };
 
-enum { SNAPSHOT_VERSION = 3 }; /* 1 had no holders, 2 did not contain the time of sources */
+/* Older versions are still read. Version 1 lacked the groups, and 2 lacked the progress of the sources and
+ * `latest_ns`. */
+enum { SNAPSHOT_VERSION = 3 };
 
+/* The state of the running node. */
 struct state {
-    const struct kap_sym *rename; /* NULL: names stay */
+    /* The measurement of the output, or NULL to keep the names. */
+    const struct kap_sym *rename;
     struct source *sources;
+    /* Number of parents, and of those whose finite input has ended. */
     size_t nsources, nfinished;
-    struct kap_heap nonempty;            /* sources with messages, by the time of the first one */
-    struct kap_heap empty;               /* the others, by their own times */
-    struct kap_batch *open_batches;      /* of each source: the arriving batch */
-    int64_t latest_ns;                   /* of the messages of all sources; INT64_MIN: none came */
-    int64_t idle_ns;                     /* a source that is further behind the latest one is not waited for */
-    struct kap_map *trackers;            /* kap_group pointer -> struct group_tracker; NULL: groups do not end */
-    struct kap_map *output_group_counts; /* kap_group pointer -> number of struct group_tracker with that `below` */
+    /* Sources with messages, ordered by the time of the first one. */
+    struct kap_heap nonempty;
+    /* Sources without messages, ordered by get_source_time(). */
+    struct kap_heap empty;
+    /* For each source, the batch that is still arriving. */
+    struct kap_batch *open_batches;
+    /* The latest time of any message; INT64_MIN before the first. */
+    int64_t latest_ns;
+    /* An empty source that lags further behind `latest_ns` is not waited for. */
+    int64_t idle_ns;
+    /* A struct group_tracker for each group, by the group's address. NULL if no node above ends groups. */
+    struct kap_map *trackers;
+    /* The number of trackers for each output group, by that group's address. */
+    struct kap_map *output_group_counts;
+    /* Ends the task if messages multiply without limit, as in repeated unions of a node with itself. */
     struct kap_amplification amplification;
-    struct kap_union_order order; /* of up to KAP_UNION_ORDER_PARENTS */
+    /* Orders messages with equal times. Unused (`nparents` is 0) if there are more than KAP_UNION_ORDER_PARENTS
+     * parents. */
+    struct kap_union_order order;
+    /* The input of all parents has ended, so none is waited for. */
     bool is_draining;
 };
 
+/* Returns the time of the first queued message. The queue must not be empty. */
 static int64_t get_head_time(const struct source *src)
 {
     return kap_message_time(&src->v[src->first]);
@@ -71,7 +100,8 @@ static int compare_nonempty(const void *a, const void *b)
     return x->rank < y->rank ? -1 : x->rank > y->rank;
 }
 
-/* INT64_MIN: not known. */
+/* Returns the time that an empty source has reached by its messages or its progress, or INT64_MIN if that is
+ * unknown. */
 static int64_t get_source_time(const struct source *src)
 {
     return src->has_mark ? KAP_MAX(src->mark_ns, src->progress_ns) : src->progress_ns;
@@ -88,11 +118,13 @@ static void set_heap_index(void *item, size_t index)
     ((struct source *)item)->heap_index = index;
 }
 
+/* Takes a source out of its heap. Call it before changing the source's queue or times, and add_to_heap() afterwards. */
 static void remove_from_heap(struct state *s, struct source *src)
 {
     kap_heap_remove(src->n ? &s->nonempty : &s->empty, src->heap_index);
 }
 
+/* Puts a source into the heap that matches its queue. */
 static void add_to_heap(struct state *s, struct source *src)
 {
     kap_heap_push(src->n ? &s->nonempty : &s->empty, src);
@@ -103,12 +135,13 @@ static struct source *get_source_by_rank(const struct state *s, size_t rank)
     return &s->sources[(rank + 1) % s->nsources];
 }
 
+/* Returns the bytes of the pointer `*g` as a map key. */
 static struct kap_str make_key(struct kap_group *const *g)
 {
     return kap_strn((const char *)g, sizeof *g);
 }
 
-/* Returns how many there are then. */
+/* Adds `delta` to the number of trackers with this output group, and returns the new number. */
 static uintptr_t count_output_group(struct state *s, struct kap_group *output_group, int delta)
 {
     const uintptr_t count = (uintptr_t)kap_map_get(s->output_group_counts, make_key(&output_group)) + (uintptr_t)delta;
@@ -120,7 +153,7 @@ static uintptr_t count_output_group(struct state *s, struct kap_group *output_gr
     return count;
 }
 
-/* True: no other group has the same one below. */
+/* Frees a tracker. Returns true if it was the last one with its output group. */
 static bool tracker_free(struct kap_node *n, struct state *s, struct group_tracker *h)
 {
     const bool is_last = count_output_group(s, h->output_group, -1) == 0;
@@ -153,6 +186,7 @@ static void close_union(struct kap_node *n, void *state)
     kap_map_free(s->output_group_counts);
 }
 
+/* Creates and registers the tracker of a group. */
 static struct group_tracker *tracker_new(struct kap_node *n, struct state *s, struct kap_group *g)
 {
     struct group_tracker *h = kap_calloc(1, sizeof *h + s->nsources);
@@ -163,6 +197,7 @@ static struct group_tracker *tracker_new(struct kap_node *n, struct state *s, st
     return h;
 }
 
+/* Records the status of a group at parent `in`, if groups are tracked. */
 static void set_group_status(struct kap_node *n, struct state *s, struct kap_group *g, size_t in,
                              enum kap_group_status status)
 {
@@ -174,7 +209,8 @@ static void set_group_status(struct kap_node *n, struct state *s, struct kap_gro
     h->statuses[in] = status;
 }
 
-/* The group has ended on this side; true: now on all, and no other one has the same name below. */
+/* Records that the group has ended at parent `in`. Returns true if the deletion should be passed on: the group has
+ * ended at all parents, and no other group shares its output group. */
 static bool end_group_at_parent(struct kap_node *n, struct state *s, struct kap_group *g, size_t in)
 {
     set_group_status(n, s, g, in, KAP_GROUP_ENDED);
@@ -187,7 +223,8 @@ static bool end_group_at_parent(struct kap_node *n, struct state *s, struct kap_
     return tracker_free(n, s, h);
 }
 
-/* The groups of a source change in the order of time too: a message after the end of a group begins it again. */
+/* Emits and frees a message of parent `in`. The status of its group is updated here and not on arrival, so that it
+ * changes in time order too. Data that follow a deletion make the group active again. */
 static void emit_message(struct kap_node *n, struct state *s, size_t in, struct kap_message *m)
 {
     if (m->kind == KAP_MESSAGE_POINT || m->kind == KAP_MESSAGE_BATCH)
@@ -200,13 +237,15 @@ static void emit_message(struct kap_node *n, struct state *s, size_t in, struct 
     kap_message_done(n, m);
 }
 
+/* The `emit` callback of struct kap_union_order. */
 static void emit_ordered(struct kap_node *n, void *ctx, size_t rank, struct kap_message *m)
 {
     struct state *s = ctx;
     emit_message(n, s, (size_t)(get_source_by_rank(s, rank) - s->sources), m);
 }
 
-/* Its last message had that time, and it has not reported that there are no more. */
+/* Returns whether the parent with this rank may still send a message with this time: its last message had that time,
+ * and it has not reported progress up to it. */
 static bool may_send(void *ctx, size_t rank, int64_t time_ns)
 {
     const struct state *s = ctx;
@@ -244,7 +283,8 @@ static enum kap_status open_union(struct kap_node *n, void *state, struct kap_er
     return KAP_OK;
 }
 
-/* Messages whose time is ahead of the clock are emitted when others arrive behind them. */
+/* Emits the messages at the end of the queue that are dated far ahead of the clock, when a much older one with
+ * `time_ns` arrives. Otherwise a wrong timestamp would block the queue. */
 static void emit_future_messages(struct kap_node *n, struct state *s, struct source *src, int64_t time_ns)
 {
     size_t left = src->n;
@@ -265,7 +305,8 @@ static void append_message(struct source *s, struct kap_message m)
     s->v[s->first + s->n++] = m;
 }
 
-/* How far the time of a source without messages has come because it is not waited for. */
+/* Returns the time that every empty source is assumed to have reached, because no parent is waited for longer than
+ * `idle_ns`. Returns INT64_MIN if there is no such time yet. */
 static int64_t get_idle_time(const struct state *s)
 {
     int64_t idle_ns;
@@ -274,7 +315,7 @@ static int64_t get_idle_time(const struct state *s)
     return idle_ns;
 }
 
-/* A source without a message: its time is the one that it has reported, or it is not waited for. */
+/* Stores in `mark_ns` the time that an empty source has reached or, being idle, is assumed to have reached. */
 static void apply_idle_time(const struct state *s, struct source *src)
 {
     const int64_t time_ns = KAP_MAX(get_source_time(src), get_idle_time(s));
@@ -284,6 +325,8 @@ static void apply_idle_time(const struct state *s, struct source *src)
     src->mark_ns = time_ns;
 }
 
+/* Queues a message, of which it takes ownership, and updates `latest_ns`. If that was far ahead of the clock, it is set
+ * back. */
 static void queue_message(struct kap_node *n, struct state *state, struct source *s, struct kap_message m)
 {
     const int64_t time_ns = kap_message_time(&m);
@@ -296,7 +339,9 @@ static void queue_message(struct kap_node *n, struct state *state, struct source
     if (time_ns > state->latest_ns) {
         state->latest_ns = time_ns;
     } else if (kap_was_far_ahead(n, state->latest_ns, time_ns)) {
-        for (size_t i = 0; i < state->empty.n; i++) /* what has passed stays so; their order does too */
+        /* The empty sources keep the time that they have reached by being idle. This does not change their order in the
+         * heap. */
+        for (size_t i = 0; i < state->empty.n; i++)
             apply_idle_time(state, state->empty.items[i]);
         state->latest_ns = time_ns;
     }
@@ -304,7 +349,8 @@ static void queue_message(struct kap_node *n, struct state *state, struct source
     add_to_heap(state, s);
 }
 
-/* The time up to which all can go: false when nothing waits, or a parent has not shown anything yet. */
+/* Sets `*ret` to the time up to which messages can be emitted. Returns false if no message is queued, or if the time of
+ * an empty source is still unknown. With `drain`, empty sources are ignored. */
 static bool find_emit_limit(const struct state *s, bool drain, int64_t *ret)
 {
     const struct source *first = kap_heap_peek(&s->nonempty), *slowest = drain ? NULL : kap_heap_peek(&s->empty);
@@ -315,6 +361,7 @@ static bool find_emit_limit(const struct state *s, bool drain, int64_t *ret)
     return passed_ns != INT64_MIN;
 }
 
+/* Takes the messages up to `mark_ns` from a source, and emits them or passes them to `order`. */
 static void emit_up_to(struct kap_node *n, struct state *s, struct source *src, int64_t mark_ns)
 {
     remove_from_heap(s, src);
@@ -332,7 +379,7 @@ static void emit_up_to(struct kap_node *n, struct state *s, struct source *src, 
     add_to_heap(s, src);
 }
 
-/* How far all parents have come. */
+/* Returns the time that all parents have reached. */
 static int64_t get_common_time(const struct state *s)
 {
     const struct source *first = kap_heap_peek(&s->nonempty), *slowest = kap_heap_peek(&s->empty);
@@ -340,6 +387,7 @@ static int64_t get_common_time(const struct state *s)
                    slowest ? KAP_MAX(get_source_time(slowest), get_idle_time(s)) : INT64_MAX);
 }
 
+/* Emits all messages whose time every parent has reached. With `drain`, emits all queued messages. */
 static void emit_ready_messages(struct kap_node *n, struct state *s, bool drain)
 {
     int64_t mark_ns;
@@ -386,6 +434,7 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
     emit_ready_messages(n, s, false);
 }
 
+/* Records how far a parent's time has advanced without data, and emits the messages that have waited for that. */
 static void on_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
 {
     struct state *s = state;
@@ -406,7 +455,8 @@ static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_n
     kap_union_order_timer(&s->order, now_ns);
 }
 
-/* It waits its turn behind what came before it. */
+/* Queues the deletion of a group with the time of the parent's previous message, so that it does not overtake earlier
+ * data. */
 static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
 {
     struct state *s = state;
@@ -418,6 +468,7 @@ static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct ka
     return true;
 }
 
+/* Emits all remaining messages once the finite input of every parent has ended. */
 static void on_finish(struct kap_node *n, void *state, int in)
 {
     struct state *s = state;
@@ -436,7 +487,7 @@ static void save_trackers(const struct state *s, struct kap_snap *w)
     for (size_t i = 0; s->trackers && kap_map_next(s->trackers, &i, NULL, &v);) {
         const struct group_tracker *h = v;
         kap_snap_group(w, h->group);
-        kap_snap_u64(w, 0); /* was a number of ends that wait */
+        kap_snap_u64(w, 0); /* An unused field of the format, which once counted queued deletions. */
         for (size_t k = 0; k < s->nsources; k++)
             kap_snap_byte(w, h->statuses[k]);
     }
@@ -458,7 +509,7 @@ static void load_trackers(struct kap_node *n, struct state *s, struct kap_snap *
     }
 }
 
-/* What waits for its turn stands in front of what waits for time. */
+/* Writes the messages of a source: first those that wait in `order`, then those in its queue. */
 static void save_messages(const struct state *s, const struct source *src, struct kap_snap *w)
 {
     size_t count = src->n;
@@ -533,6 +584,7 @@ static enum kap_status parse_args(void *config, struct kap_graph_node *node, str
     return kap_link_nodes(node, args, nargs, err);
 }
 
+/* Reports the fields that are needed of the input: only those that the nodes below read. */
 static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_below(node, c);

@@ -1,27 +1,43 @@
+/* Implements union_order.h, which orders a union's messages with equal times and tags by the rank of their parents. For
+ * each *series* (set of tags) it records which parents have recently sent it, and keeps a list of its waiting messages.
+ * A *link* is an index into the array of waiting messages, plus 1. */
 #include "stream/nodes/union_order.h"
 
 #include "base/mem.h"
 #include "stream/runtime/util.h"
 
 enum {
-    HAS_SENT = 0x80, /* the parent had a message of the present time */
-    MISSES_MAX = 8,  /* so many times without one in a row: none is expected */
-    KEYS_MAX = 8,    /* kinds of tag sets that are distinguished for a parent */
+    /* Flag in `parents`: the parent has sent the series at its latest time. */
+    HAS_SENT = 0x80,
+    /* A parent that has missed a series this many times in a row is not waited for. */
+    MISSES_MAX = 8,
+    /* The most sets of tag keys that are recorded for a parent. */
+    KEYS_MAX = 8,
+    /* Old series are removed when the table has doubled, and has grown by this many more. */
     SWEEP_SERIES = 1000
 };
+
+/* A series without messages for this long (ten minutes of the data's time) may be removed. */
 #define SERIES_KEPT_NS INT64_C(600000000000)
+/* The longest time that a message waits, by the node's clock. */
 #define WAIT_NS INT64_C(1000000000)
 
-struct series { /* of one tag set */
+/* What is known about one set of tags. */
+struct series {
+    /* The hash of the tags, and that of their keys alone. */
     uint64_t hash, keys;
-    int64_t time_ns;   /* the last one with a message */
-    size_t first;      /* of those that wait, by rank: place + 1; 0: none */
-    uint8_t parents[]; /* by rank: times without a message since the last one, and SHOWN */
+    /* The latest time at which the series had a message. */
+    int64_t time_ns;
+    /* Link to the waiting message with the lowest rank; 0 if none waits. */
+    size_t first;
+    /* For each rank, either HAS_SENT or the number of consecutive times that the parent has missed. */
+    uint8_t parents[];
 };
 
+/* The hashes of the sets of tag keys that one parent has sent. */
 struct kap_union_order_keys {
     uint64_t v[KEYS_MAX];
-    size_t n; /* KEYS_MAX: there may be any */
+    size_t n; /* Number of hashes. At KEYS_MAX the parent is assumed to send any keys. */
 };
 
 void kap_union_order_open(struct kap_union_order *t, struct kap_node *n, size_t nparents)
@@ -37,6 +53,7 @@ static size_t get_series_bytes(const struct kap_union_order *t)
     return sizeof(struct series) + t->nparents;
 }
 
+/* Removes a series from the table, and frees it. */
 static void remove_series(struct kap_union_order *t, struct series *s)
 {
     kap_table_remove(&t->series, s->hash, s);
@@ -56,8 +73,9 @@ void kap_union_order_close(struct kap_union_order *t)
     kap_free(t->keys);
 }
 
-/* ---- series ---- */
+/* --- Tracking series --- */
 
+/* Returns a hash of the tag keys, without their values. */
 static uint64_t hash_keys(const struct kap_tags *tags)
 {
     uint64_t hash = tags->n;
@@ -66,6 +84,7 @@ static uint64_t hash_keys(const struct kap_tags *tags)
     return hash;
 }
 
+/* Returns whether the parent may send tags whose keys have this hash. */
 static bool has_keys(const struct kap_union_order_keys *k, uint64_t keys)
 {
     for (size_t i = 0; i < k->n; i++)
@@ -74,6 +93,7 @@ static bool has_keys(const struct kap_union_order_keys *k, uint64_t keys)
     return k->n == KEYS_MAX;
 }
 
+/* Removes the series that have no waiting message, and have had none for SERIES_KEPT_NS. */
 static void remove_old_series(struct kap_union_order *t)
 {
     struct series *s;
@@ -109,7 +129,8 @@ static struct series *find_series(const struct kap_union_order *t, const struct 
     return NULL;
 }
 
-/* The series at the present time. */
+/* Returns the series of these tags, and creates it if necessary. If the time has advanced since its last message,
+ * counts a miss for each parent that did not send it then. */
 static struct series *get_current_series(struct kap_union_order *t, const struct kap_tags *tags)
 {
     struct series *s = find_series(t, tags);
@@ -121,9 +142,10 @@ static struct series *get_current_series(struct kap_union_order *t, const struct
     return s;
 }
 
-/* ---- turns ---- */
+/* --- Waiting messages --- */
 
-/* A parent of lower rank may have one as well. */
+/* Returns whether a message of this rank must wait, because a parent of lower rank may still send the series at the
+ * current time. */
 static bool must_wait(const struct kap_union_order *t, const struct series *s, size_t rank)
 {
     for (size_t i = 0; i < rank; i++)
@@ -138,8 +160,8 @@ static void start_timer(struct kap_union_order *t, int64_t due_ns)
     kap_node_set_timer(t->node, KAP_UNION_ORDER_TIMER, due_ns);
 }
 
-/* Sorted by rank; those of one rank in the order of their arrival. The first of each rank has the place of its last, so that the
- * search takes one step for each rank. */
+/* Takes ownership of a message, and inserts it into the list of its series, which is sorted by rank and then by
+ * arrival. The first message of each rank links to the last one, so that the search takes one step for each rank. */
 static void add_waiting_message(struct kap_union_order *t, struct series *s, size_t rank, const struct kap_message *m)
 {
     if (t->n == 0) {
@@ -160,6 +182,7 @@ static void add_waiting_message(struct kap_union_order *t, struct series *s, siz
     *next = new_link;
 }
 
+/* Removes the first waiting message of the series, and emits it. */
 static void emit_first(struct kap_union_order *t, struct series *s)
 {
     struct kap_union_waiting *first = &t->v[s->first - 1];
@@ -172,6 +195,7 @@ static void emit_first(struct kap_union_order *t, struct series *s)
     t->emit(t->node, t->ctx, first->rank, &m);
 }
 
+/* Emits the waiting messages of the series up to the first one that must still wait. */
 static void emit_ready(struct kap_union_order *t, struct series *s)
 {
     while (s->first && !must_wait(t, s, t->v[s->first - 1].rank))
@@ -210,7 +234,7 @@ void kap_union_order_start_timer(struct kap_union_order *t)
 void kap_union_order_timer(struct kap_union_order *t, int64_t now_ns)
 {
     t->has_timer = false;
-    t->since_ns = KAP_MIN(t->since_ns, now_ns); /* the clock may have been set back */
+    t->since_ns = KAP_MIN(t->since_ns, now_ns); /* The clock may have been set back. */
     if (t->n && now_ns < t->since_ns + WAIT_NS)
         start_timer(t, t->since_ns + WAIT_NS);
     else
@@ -230,7 +254,7 @@ void kap_union_order_add(struct kap_union_order *t, size_t rank, struct kap_mess
         kap_union_order_flush(t);
         t->time_ns = time_ns;
     }
-    if (!has_tags || time_ns != t->time_ns) { /* late ones do not wait */
+    if (!has_tags || time_ns != t->time_ns) { /* Late messages, barriers and deletions do not wait. */
         t->emit(t->node, t->ctx, rank, m);
         return;
     }

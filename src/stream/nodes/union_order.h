@@ -1,52 +1,77 @@
-/* union(): the order of messages with the same time and the same tags. They are ordered by the rank of their
- * parents, whichever arrived first. A message waits while a parent of lower rank may still have one. That is
- * expected of parents that have recently sent such tags; for new tags, of all parents that have the same keys. A
- * message waits until time advances, at most a second of the node's clock.
- * Ownership: waiting messages belong to it. Threads: the shard's worker. */
+/* Orders the messages of a union() node that have the same time and the same tags. They are emitted by the *rank* of
+ * their parents (0 first), whichever arrived first, so that the output does not depend on timing.
+ *
+ * A message waits while a parent of lower rank may still send one with its time and tags. That is expected of parents
+ * that have recently sent these tags, and for new tags of all parents that have sent the same tag keys. A message waits
+ * until the time of the data advances, and for at most one second of the node's clock. A *series* is one set of tags.
+ *
+ * The struct owns the waiting messages. Only the task's worker thread uses it. */
 #ifndef KAP_STREAM_NODES_UNION_ORDER_H
 #define KAP_STREAM_NODES_UNION_ORDER_H
 
 #include "base/table.h"
 #include "stream/nodes/parent_queue.h"
 
-/* With more parents, none is waited for. */
+/* A union with more parents than this does not use this ordering. */
 enum { KAP_UNION_ORDER_PARENTS = 16 };
-enum { KAP_UNION_ORDER_TIMER = 1 }; /* ID of the node's timer that ends in kap_union_order_timer() */
+
+/* The ID of the node's timer, for which the node must call kap_union_order_timer(). */
+enum { KAP_UNION_ORDER_TIMER = 1 };
 
 struct kap_union_waiting;
 struct kap_union_order_keys;
 
 struct kap_union_order {
     struct kap_node *node;
+    /* Number of parents; 0 until the struct is opened. */
     size_t nparents;
-    void (*emit)(struct kap_node *n, void *ctx, size_t rank, struct kap_message *m); /* takes the message */
-    bool (*may_send)(void *ctx, size_t rank, int64_t time_ns);                       /* more of that time */
+    /* Emits a message, and takes ownership of it. */
+    void (*emit)(struct kap_node *n, void *ctx, size_t rank, struct kap_message *m);
+    /* Returns whether the parent with this rank may still send a message with this time. */
+    bool (*may_send)(void *ctx, size_t rank, int64_t time_ns);
+    /* Passed to both callbacks. */
     void *ctx;
-    int64_t time_ns; /* the present one */
+    /* The current time of the data, which all waiting messages have. */
+    int64_t time_ns;
+    /* The waiting messages, in the order of arrival. One that has been emitted has the kind KAP_MESSAGE_NONE. */
     struct kap_union_waiting *v;
-    size_t n, cap;    /* what waits, in the order in which it came; KAP_MESSAGE_NONE: it is gone */
-    int64_t since_ns; /* when the first of them came, by the node's clock */
+    /* Used and allocated elements of `v`. */
+    size_t n, cap;
+    /* When the first element of `v` arrived, by the node's clock. */
+    int64_t since_ns;
+    /* The node's timer is set. */
     bool has_timer;
+    /* The recent series, by the hash of their tags. */
     struct kap_table series;
-    size_t series_after_sweep;         /* series that were left when old ones were last forgotten */
-    struct kap_union_order_keys *keys; /* by rank */
+    /* Number of series that remained after old ones were last removed. */
+    size_t series_after_sweep;
+    /* For each rank, the sets of tag keys that the parent has sent. */
+    struct kap_union_order_keys *keys;
 };
 
+/* A waiting message. Those of a series form a list sorted by rank. Links are indexes into `v` of struct
+ * kap_union_order, plus 1. */
 struct kap_union_waiting {
     struct kap_message m;
     size_t rank;
-    size_t next; /* place + 1 in kap_union_order.v of the next one of the series; 0: none */
-    size_t last; /* of the first one of its rank in the series: place + 1 of the last one of that rank */
+    size_t next; /* Link to the next message of the series; 0 at the end. */
+    size_t last; /* In the first message of a rank: link to the last one of that rank. */
 };
 
+/* Initializes a zeroed struct. The caller then sets `emit`, `may_send` and `ctx`. */
 void kap_union_order_open(struct kap_union_order *t, struct kap_node *n, size_t nparents);
+/* Frees all memory, including the waiting messages, which are not emitted. */
 void kap_union_order_close(struct kap_union_order *t);
-/* A message whose time has come at all parents. Takes it. */
+/* Takes ownership of a message whose time all parents have reached, and emits it at once or lets it wait. */
 void kap_union_order_add(struct kap_union_order *t, size_t rank, struct kap_message *m);
-void kap_union_order_flush(struct kap_union_order *t); /* time advances: waiting messages are emitted */
-/* may_send() has become false for a parent: emits what waited for it only. */
+/* Emits all waiting messages. Call it when the time of the data advances. */
+void kap_union_order_flush(struct kap_union_order *t);
+/* Emits the messages that no longer have to wait. Call it when may_send() has become false for a parent. */
 void kap_union_order_recheck(struct kap_union_order *t);
-void kap_union_order_start_timer(struct kap_union_order *t); /* for messages of a snapshot, which may have waited */
+/* Starts the timer. Call it after loading a snapshot, whose messages may have been waiting. */
+void kap_union_order_start_timer(struct kap_union_order *t);
+/* Handles the timer: emits all waiting messages if the first has waited for a second, and otherwise sets the timer
+ * again. */
 void kap_union_order_timer(struct kap_union_order *t, int64_t now_ns);
 
 #endif

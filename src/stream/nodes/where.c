@@ -1,3 +1,5 @@
+/* The TICKscript node where(), which passes on only the points for which a lambda expression is true. The callbacks
+ * (stream/runtime/node.h) run on the task's worker thread. */
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/rows.h"
@@ -7,12 +9,15 @@ struct config {
     const struct kap_expr *expression;
 };
 
+/* The node-wide state: the compiled expression. */
 struct state {
     struct kap_lambda *lambda;
 };
 
+/* The state of one group. */
 struct group {
-    struct kap_lambda_state *lambda; /* NULL: the expression keeps nothing */
+    /* The state of functions such as count() in the expression; NULL if it has none. */
+    struct kap_lambda_state *lambda;
 };
 
 static enum kap_status open_where(struct kap_node *n, void *state, struct kap_error *err)
@@ -39,9 +44,11 @@ static void close_group(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_lambda_state_free(((struct group *)gs)->lambda);
 }
 
+/* The reason for dropped points, which is shown to users who ask why a node emits nothing. */
 #define REASON_FALSE "the condition was false"
 
-/* The edges count the points of a stream that are dropped, but not those within a batch. */
+/* Returns whether the expression is true for the point. A failed evaluation is reported, and counts as false. Dropped
+ * points of a batch are counted here; those of a stream already show in the counters of the edges. */
 static inline bool should_pass_point(struct kap_node *n, struct state *s, struct group *gs, const struct kap_point *p,
                                      bool in_batch)
 {
@@ -56,6 +63,7 @@ static inline bool should_pass_point(struct kap_node *n, struct state *s, struct
     return pass;
 }
 
+/* Emits the point if it passes. Otherwise emits only its time as progress, so that nodes below do not wait for it. */
 static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     if (should_pass_point(n, state, gs, p, false))
@@ -64,6 +72,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         kap_emit_progress(n, &(struct kap_progress){ p->time_ns, p->group });
 }
 
+/* The fast path for several points of a stream at once. Returns how many it has processed. It processes none if a node
+ * below needs progress, which only on_point() emits. */
 static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     struct kap_lambda_state *states[KAP_ROWS_MAX];
@@ -77,6 +87,7 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
     return done;
 }
 
+/* Passes the beginning of a batch on without its size, which is no longer known. */
 static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct kap_batch_begin nb = *b;
@@ -119,6 +130,7 @@ static void visit_expressions(const struct kap_graph_node *node, void (*fn)(void
     fn(ctx, ((const struct config *)node->config)->expression);
 }
 
+/* Reports the fields that are needed of the input: those that the expression or the nodes below read. */
 static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_add_expr(c, ((const struct config *)node->config)->expression);

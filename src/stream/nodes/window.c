@@ -1,12 +1,18 @@
-/* Windows over a stream, by time or by count of points.
+/* The TICKscript node window(). It collects the points of each group of a stream in a ring
+ * (stream/runtime/window_ring.h), and emits them as batches, by time or by count. The callbacks (stream/runtime/node.h)
+ * run on the task's worker thread.
  *
- * By time with every > 0 a window is [oldest, emit time): it is emitted when a point at or past the emit time arrives,
- * before that point goes in. With every 0 it is (oldest, now]: emitted at each point, the point included. Points stay
- * in the order of their arrival, late ones too; what is too old goes from the oldest end only.
+ * A window by time has an *end*, at which it is due. If `every` is positive, it covers [end - period, end), and is
+ * emitted when a point at or after the end arrives, before that point is added. If `every` is 0, it covers (time -
+ * period, time], and is emitted at each point, including that point. Points stay in the order of arrival, late ones
+ * too, and expire only from the oldest side.
  *
- * Two kinds of points are left out as errors: those from long before the window (is_imported), and those of a clock that is ahead
- * and would close the window for other hosts (is_premature). Both depend only on the group's state and on kap_node_now(), so
- * replicas agree. The usual point reaches neither test. */
+ * Two kinds of points are dropped as errors: those from long before the window (is_imported()), and those from a host
+ * whose clock is ahead, which would close the window for other hosts (is_premature()). "Ahead" means by more than
+ * KAP_AHEAD_NS, ten minutes. Both tests depend only on the group's state and on kap_node_now(), so all replicas of the
+ * task agree. An ordinary point reaches neither test.
+ *
+ * Throughout the file, `g` is this node's state for a group, and `kg` is the group itself. */
 #include "stream/nodes/window.h"
 
 #include "base/mem.h"
@@ -15,51 +21,80 @@
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/rows.h"
 
-/* 1 kept points one by one, 2 did not know windows that were emitted early, 3 not what came late for them. */
+/* Older versions are still read. Version 1 stored points one by one, 2 lacked `was_emitted_early`, and 3 lacked
+ * `keeps_late_points`. */
 enum { SNAPSHOT_VERSION = 4 };
 
+/* A reason for dropped points, which is shown to users who ask why a node emits nothing. */
 #define BETWEEN_WINDOWS "it lies between two windows, as they are shorter than their interval"
 
+/* The properties that the script has set; `props` below describes them. A window is by time if `period_ns` is not 0. */
 struct config {
     int64_t period_ns, every_ns;
     int64_t period_count, every_count;
     bool align, fill_period;
 };
 
+/* The node-wide state. */
 struct state {
     const struct config *cfg;
+    /* The fields that nodes below read. The windows store no others. */
     struct kap_columns keep;
-    struct kap_field_buf fields;            /* of the point that is being emitted */
-    const struct kap_sym *placeholder_name; /* name of a window before its first point */
-    struct kap_windows *windows;            /* in on_rows(): what is emitted goes there; else NULL */
-    int64_t span_ns;                        /* at most so long after a point the window is due that it is in */
-    uint64_t late_ns; /* a point is late if it is older than the end of the window by more than this */
-    uint64_t back_ns; /* up to this far before the end, a point is neither late nor far back */
-    uint64_t jump_ns; /* a point that is this far past the end may be of a clock that is ahead */
+    /* Reused buffer for the fields of a point that is read from a ring. */
+    struct kap_field_buf fields;
+    /* The measurement of a window that a barrier has started, until its first point. */
+    const struct kap_sym *placeholder_name;
+    /* During on_rows() it collects the emitted windows; otherwise NULL. */
+    struct kap_windows *windows;
+    /* The longest time from a point until the window that contains it is due. */
+    int64_t span_ns;
+    /* A point is late if it is older than the end of the window by more than this. */
+    uint64_t late_ns;
+    /* A point up to this far before the end is neither late nor is_far_back(). */
+    uint64_t back_ns;
+    /* A point at least this far after the end may come from a clock that is ahead. */
+    uint64_t jump_ns;
+    /* The interned tag name "host". */
     const struct kap_sym *host;
-    bool lacks_fields; /* a window has left out some */
-    bool has_gaps;     /* every is longer than period */
-    bool is_shifted;   /* the task moves times, so a time ahead of the clock may be right */
+    /* A window has left out fields, so snapshots must say which were kept. */
+    bool lacks_fields;
+    /* `every` is longer than `period`, so some points are in no window. */
+    bool has_gaps;
+    /* The task shifts times, so a time ahead of the clock may be correct. */
+    bool is_shifted;
 };
 
+/* The window of one group. */
 struct group {
+    /* The group has had a point or a barrier. */
     bool is_started;
-    bool was_emitted_early; /* the window that is due was emitted before a point came that is past it */
+    /* The window has already been emitted because of progress, although no point after its end has arrived yet. */
+    bool was_emitted_early;
+    /* The measurement of the emitted batches. */
     const struct kap_sym *name;
-    bool
-        keeps_late_points; /* points behind the first old_n came when their window had been emitted early or by a barrier */
+    /* The previous window was emitted by progress or a barrier, and had `emitted_points` points. Those after them in
+     * the ring have arrived since, and stay for the next window even if they are too old for it. */
+    bool keeps_late_points;
     size_t emitted_points;
-    int64_t next_emit_ns; /* by time */
-    union {               /* snapshots have these two numbers for both kinds of windows */
-        struct {          /* by count */
+    /* For a window by time: its end. */
+    int64_t next_emit_ns;
+    /* Snapshots store these two numbers for both kinds of windows. */
+    union {
+        /* For a window by count: the number of points so far, and the number at which it is emitted next. */
+        struct {
             int64_t count, next_emit_count;
         };
-        struct {                 /* by time */
-            int64_t runs_ahead;  /* not 0: the window follows a clock that is ahead */
-            int64_t set_back_ns; /* by the clock: when it was last taken back from such a clock; 0: never */
+        /* For a window by time. */
+        struct {
+            /* Not 0 if the window follows a clock that is ahead. */
+            int64_t runs_ahead;
+            /* When the window was last set back from such a clock, by the node's clock; 0 if never. */
+            int64_t set_back_ns;
         };
     };
+    /* The points of the window. */
     struct kap_ring ring;
+    /* Bytes of the ring that are charged to the node. */
     size_t charged;
 };
 
@@ -70,6 +105,7 @@ static enum kap_status check_period(const struct config *c, struct kap_error *er
     return KAP_OK;
 }
 
+/* Finds settings that the definition of a task accepts, but that cannot work. They become warnings. */
 static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct config *c = node->config;
@@ -107,6 +143,7 @@ static void close_window(struct kap_node *n, void *state)
     kap_field_buf_done(&s->fields);
 }
 
+/* Updates the memory that is charged to the node to the size of the ring, and notes if the ring leaves out fields. */
 static void update_charge(struct kap_node *n, struct state *s, struct group *g)
 {
     if (g->ring.bytes == g->charged)
@@ -124,13 +161,14 @@ static void close_group(struct kap_node *n, void *state, void *gs, struct kap_gr
     update_charge(n, state, g);
 }
 
-/* At the ends of time. */
+/* Returns the sum of a time and a duration, limited to the range of int64_t. */
 static int64_t add_saturating(int64_t t_ns, int64_t d_ns)
 {
     int64_t sum_ns;
     return !__builtin_add_overflow(t_ns, d_ns, &sum_ns) ? sum_ns : d_ns < 0 ? INT64_MIN : INT64_MAX;
 }
 
+/* Starts the first window of a group, whose first message has the time `t_ns`, and computes when it is due. */
 static void start_window(const struct kap_node *n, const struct config *c, struct group *g, const struct kap_sym *name,
                          int64_t t_ns)
 {
@@ -149,13 +187,15 @@ static void start_window(const struct kap_node *n, const struct config *c, struc
     const int64_t full_ns = add_saturating(t_ns, c->period_ns);
     g->next_emit_ns = full_ns;
     if (c->align) {
-        /* The first period is never a partial one: its first few points are left out. */
+        /* The first window must cover a whole period, so its end is rounded up. The first few points may be left
+         * out. */
         g->next_emit_ns = kap_time_truncate(full_ns, c->every_ns);
         if (g->next_emit_ns <= full_ns)
             g->next_emit_ns += c->every_ns;
     }
 }
 
+/* Emits the points of the ring as a batch with the time `tmax_ns`. */
 static void emit_window(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg, int64_t tmax_ns)
 {
     const struct kap_batch_begin b = {
@@ -170,7 +210,8 @@ static void emit_window(struct kap_node *n, struct state *s, struct group *g, st
         kap_emit_ring(n, &b, &g->ring, &s->fields);
 }
 
-/* Lets go what is older. What came too late for a window that was emitted early counts in the next one, as all late points do. */
+/* Removes the points before `oldest_ns` from the oldest side of the ring. Points that arrived after their window was
+ * emitted stay, and count in the next window as all late points do. */
 static void pop_before(struct group *g, int64_t oldest_ns)
 {
     if (!g->keeps_late_points) {
@@ -182,7 +223,8 @@ static void pop_before(struct group *g, int64_t oldest_ns)
     g->keeps_late_points = false;
 }
 
-/* The same where windows have gaps: counts the points between the previous window and this one. */
+/* Removes the expired points if there are gaps between windows, and counts those between the previous window and this
+ * one as dropped. */
 static __attribute__((noinline)) void pop_gap(struct kap_node *n, const struct config *c, struct group *g)
 {
     const bool keeps_late_points = g->keeps_late_points;
@@ -193,6 +235,7 @@ static __attribute__((noinline)) void pop_gap(struct kap_node *n, const struct c
     kap_node_note_dropped(n, before - g->ring.n, BETWEEN_WINDOWS);
 }
 
+/* Removes the expired points, and emits the window that ends at `next_emit_ns`. */
 static inline void emit_due(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg)
 {
     if (s->has_gaps)
@@ -202,7 +245,8 @@ static inline void emit_due(struct kap_node *n, struct state *s, struct group *g
     emit_window(n, s, g, kg, g->next_emit_ns);
 }
 
-/* The time has come to t_ns: emits the window if it is due. */
+/* Advances a window by time to `t_ns`. If it is due, emits it (unless progress has already done so), and starts the
+ * next one. */
 static void advance_time(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg, int64_t t_ns)
 {
     const struct config *c = s->cfg;
@@ -218,26 +262,27 @@ static void advance_time(struct kap_node *n, struct state *s, struct group *g, s
     }
     if (!was_emitted_early)
         emit_due(n, s, g, kg);
-    /* Counted from now, not from the last emission: windows that were missed are skipped. */
+    /* The next end is counted from `t_ns`, not from the previous end, so windows in a pause of the data are skipped. */
     g->next_emit_ns = add_saturating(t_ns, c->every_ns);
     if (c->align)
         g->next_emit_ns = kap_time_truncate(g->next_emit_ns, c->every_ns);
 }
 
-/* ---- points with unusual times ---- */
+/* --- Points with unusual times --- */
 
+/* Returns whether `a_ns` is more than `by_ns` later than `b_ns`, without overflow. */
 static inline bool is_later_by(int64_t a_ns, int64_t b_ns, uint64_t by_ns)
 {
     return a_ns > b_ns && (uint64_t)a_ns - (uint64_t)b_ns > by_ns;
 }
 
-/* So much older than the window that is due that its time may have been a mistake. */
+/* Returns whether `t_ns` is so far before the end of the window that a wrong timestamp may have set that end. */
 static inline bool is_far_back(const struct state *s, const struct group *g, int64_t t_ns)
 {
     return is_later_by(g->next_emit_ns, t_ns, (uint64_t)s->span_ns + (uint64_t)KAP_AHEAD_NS);
 }
 
-/* False: the time is within the window or soon after it. */
+/* Returns false for an ordinary time, which is within the window or soon after it, and needs no further checks. */
 static inline bool is_unusual(const struct state *s, const struct group *g, int64_t t_ns)
 {
     if (t_ns < g->next_emit_ns)
@@ -245,14 +290,16 @@ static inline bool is_unusual(const struct state *s, const struct group *g, int6
     return __builtin_expect((uint64_t)t_ns - (uint64_t)g->next_emit_ns >= s->jump_ns, 0);
 }
 
-/* The time is long before the window. It is also long ago, so a fast clock of another host is not the cause. */
+/* Returns whether the time is that of imported old data: long before the window, and also long ago by the node's clock.
+ * The second test rules out that another host's fast clock has moved the window. */
 static bool is_imported(const struct kap_node *n, const struct state *s, const struct group *g, int64_t t_ns)
 {
     return is_later_by(g->next_emit_ns, t_ns, s->late_ns + (uint64_t)KAP_AHEAD_NS) &&
            is_later_by(kap_node_now(n), t_ns, KAP_AHEAD_NS);
 }
 
-/* A point of the window has arrived after a much newer one. */
+/* Returns whether a point of the window has arrived after a much newer one, which shows that its senders' clocks
+ * differ. */
 static bool has_two_clocks(struct state *s, const struct group *g, struct kap_group *kg)
 {
     struct kap_point p = { .name = g->name, .group = kg };
@@ -265,8 +312,12 @@ static bool has_two_clocks(struct state *s, const struct group *g, struct kap_gr
     return false;
 }
 
-/* The time is past the end of the window. True: it is ahead of the clock, and other hosts may still send points for the window.
- * A group that has only the wrong clock must follow it, or it would get no results. `tags` are those of the point, or NULL. */
+/* For a time at or after the end of the window, returns whether it must be ignored: it is ahead of the clock, and other
+ * hosts may still send points for the window. A group that has only the wrong clock must follow it, or it would get no
+ * results. `tags` are those of the point, or NULL.
+ *
+ * Other hosts are assumed if the window was recently set back, if the time jumps ahead of points with a correct clock,
+ * or if the window already mixes two clocks. */
 static bool is_premature(const struct kap_node *n, struct state *s, const struct group *g, struct kap_group *kg,
                          const struct kap_tags *tags, int64_t t_ns)
 {
@@ -289,11 +340,13 @@ static void report_ahead(struct kap_node *n, const struct kap_group *kg)
     kap_node_error(n, kg, "dropped a point that is dated more than ten minutes ahead of the clock and of its group");
 }
 
-/* Takes the time back from points that are dated ahead of the clock, and them out. */
+/* Moves a window that has followed a clock that is ahead back to the time of `p`, and drops the points with such future
+ * times. */
 static void set_window_back(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
 {
     const struct config *c = s->cfg;
-    struct kap_ring kept = { .chunks = g->ring.chunks }; /* a reader has to begin again */
+    /* Continuing the chunk numbers invalidates the partial results that nodes below have cached (sliding.h). */
+    struct kap_ring kept = { .chunks = g->ring.chunks };
     struct kap_point q = { .name = g->name, .group = p->group };
     for (struct kap_ring_iter it = kap_ring_begin(&g->ring); kap_ring_next(&g->ring, &it, &s->fields, &q);)
         if (kap_was_far_ahead(n, q.time_ns, p->time_ns))
@@ -315,7 +368,7 @@ static void note_late(struct kap_node *n)
     kap_node_note_late(n, "it is older than the open window, and was added to it");
 }
 
-/* False: the point is left out. */
+/* Handles a point with an unusual time, which may set the window back. Returns false if the point is dropped. */
 static __attribute__((noinline)) bool admit_unusual_point(struct kap_node *n, struct state *s, struct group *g,
                                                           const struct kap_point *p)
 {
@@ -337,8 +390,10 @@ static __attribute__((noinline)) bool admit_unusual_point(struct kap_node *n, st
     return true;
 }
 
-/* ---- messages ---- */
+/* --- Handling messages --- */
 
+/* Adds a point to a window by count, removes the oldest one if the window is full, and emits the window if it is
+ * due. */
 static void add_point_by_count(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
 {
     const struct config *c = s->cfg;
@@ -375,7 +430,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
     update_charge(n, s, g);
 }
 
-/* The one number that is kept of the points; -1: it is another number of things. */
+/* Returns the index of the only field of the rows that the window keeps. Returns -1 unless the window keeps exactly one
+ * numeric field and no tags. */
 static int find_only_kept_number(const struct state *s, const struct kap_rows *r)
 {
     int kept = -1;
@@ -391,7 +447,8 @@ static int find_only_kept_number(const struct state *s, const struct kap_rows *r
     return kept;
 }
 
-/* Thousands of groups and their windows do not fit into the processor's caches. Loads that start some rows ahead overlap. */
+/* Prefetches the group states and rings of the rows that follow row `k`. Thousands of groups do not fit into the
+ * processor's caches, and loads that start some rows ahead overlap with the work. */
 static inline void prefetch_after(void *const *gs, uint32_t k, uint32_t n)
 {
     enum { RING_AHEAD = 4, GROUP_AHEAD = 8 };
@@ -405,6 +462,8 @@ static inline void prefetch_after(void *const *gs, uint32_t k, uint32_t n)
         kap_ring_prefetch(&((const struct group *)gs[k + RING_AHEAD])->ring);
 }
 
+/* The fast path for several points at once, for a window by time that keeps a single numeric field. Returns how many
+ * points it has processed. It stops at a point that needs admit_unusual_point(), which is left to on_point(). */
 static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     struct state *s = state;
@@ -414,7 +473,7 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
         return 0;
     const struct kap_sym *key = r->fields[field].key, *name = r->points->name;
     const enum kap_type type = r->fields[field].type;
-    struct kap_windows windows; /* most of it is filled as it is needed */
+    struct kap_windows windows; /* Not zeroed, as most of this large struct is filled on demand. */
     kap_windows_begin(&windows, n, r);
     uint32_t k = 0;
     s->windows = &windows;
@@ -451,7 +510,8 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
     return k;
 }
 
-/* A window by time takes a barrier for the passing of time; by count it lets it pass. */
+/* A window by time treats a barrier as the passing of time, and does not pass it on. A window by count only passes it
+ * on. */
 static void on_barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
 {
     struct state *s = state;
@@ -465,14 +525,15 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
     if (!g->is_started)
         start_window(n, s->cfg, g, b->group->dims->name ? b->group->dims->name : s->placeholder_name, b->time_ns);
     advance_time(n, s, g, b->group, b->time_ns);
-    if (opens_window && s->cfg->every_ns && !s->has_gaps) { /* for the points that are still under way */
+    /* Points older than the barrier may still arrive, and must count in the next window. */
+    if (opens_window && s->cfg->every_ns && !s->has_gaps) {
         g->keeps_late_points = true;
         g->emitted_points = g->ring.n;
     }
     update_charge(n, s, g);
 }
 
-/* The number of points in the ring that were in no emitted window. */
+/* Returns the number of points in the ring that have not been in any emitted window. */
 static size_t count_pending(struct state *s, const struct group *g, struct kap_group *kg)
 {
     const struct config *c = s->cfg;
@@ -490,6 +551,7 @@ static size_t count_pending(struct state *s, const struct group *g, struct kap_g
     return pending;
 }
 
+/* Counts the points that were never emitted as dropped, and passes the deletion of the group on. */
 static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in)
 {
     if (gs)
@@ -498,8 +560,9 @@ static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct ka
     return true;
 }
 
-/* The window that the next point would let out need not wait for it. Those that follow do: while no points come a window is
- * not emitted again. */
+/* Handles progress, the report that the time of the data has reached `time_ns` without a point. The window that is due
+ * is emitted early, as the next point would emit it anyway. Later windows are not: without new points a window is not
+ * emitted again. */
 static void apply_progress(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
 {
     struct state *s = state;
@@ -515,7 +578,8 @@ static void apply_progress(struct kap_node *n, void *state, void *gs, struct kap
         g->emitted_points = g->ring.n;
         update_charge(n, s, g);
     }
-    /* the batch that is due has that time itself */
+    /* The batch that is due has the time `due_ns` itself, so progress stops just before that until it has been
+     * emitted. */
     kap_emit_progress(n, &(struct kap_progress){ due_ns + g->was_emitted_early - 1, kg });
 }
 
@@ -543,21 +607,24 @@ enum kap_type kap_window_find_number_type(const struct kap_node *below, const st
     return type;
 }
 
-/* ---- the descriptor and snapshots ---- */
+/* --- The node type and snapshots --- */
 
+/* Returns the longest time between two batches of a group. */
 static int64_t get_interval_ns(const struct kap_graph_node *node)
 {
     const struct config *c = node->config;
     return c->fill_period ? KAP_MAX(c->every_ns, c->period_ns) : c->every_ns;
 }
 
+/* Returns how much older than its batch a point may be. */
 static int64_t get_span_ns(const struct kap_graph_node *node)
 {
     const int64_t period_ns = ((const struct config *)node->config)->period_ns;
-    return period_ns ? period_ns : INT64_MAX; /* it counts points */
+    return period_ns ? period_ns : INT64_MAX; /* It is unknown for a window by count. */
 }
 
-/* The next window covers the period before its end, which is still to come. */
+/* Reports how much past data rebuilds the state, and for how long the results are incomplete without it. The next
+ * window covers the period before its end, which is still in the future. */
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct config *c = node->config;
@@ -572,6 +639,7 @@ static int64_t get_latest_ns(const void *state, const void *gs)
     return kap_ring_newest_time(&((const struct group *)gs)->ring);
 }
 
+/* Reports the fields that are needed of the input: only those that the nodes below read. */
 static void add_needed_columns(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_below(node, c);
@@ -596,6 +664,7 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
     kap_ring_save(&g->ring, &w);
 }
 
+/* Returns whether a snapshot has all fields that the nodes below read, after the script has changed. */
 static bool accepts_state(const struct kap_graph_node *node, struct kap_str data)
 {
     struct kap_columns needed = { 0 };
@@ -701,7 +770,7 @@ const struct kap_node_type kap_node_window = {
            "(periodCount, everyCount). A window by time leaves out [imported points and those of wrong "
            "clocks](../guides/rules.md#late-points-and-wrong-clocks).",
     .signature = "()",
-    .wants = KAP_EDGE_ANY, /* a batch is refused by args, in the words users know */
+    .wants = KAP_EDGE_ANY, /* parse_args() refuses batches, with the error text that users know. */
     .provides = KAP_EDGE_BATCH,
     .config_size = sizeof(struct config),
     .args = parse_args,

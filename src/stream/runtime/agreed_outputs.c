@@ -1,4 +1,6 @@
-/* Offers a node's outputs to its other replicas in blocks, and emits the blocks that count. */
+/* Implements agreed_outputs.h, which makes the replicas of a node emit the same outputs. The node's own outputs wait in
+ * a queue. A background job offers the first of them as a block, in a shared call that is named after the number of the
+ * first output. The node then emits the block that the call returns, which may be that of another replica. */
 #include "stream/runtime/agreed_outputs.h"
 
 #include "base/data/binary.h"
@@ -9,36 +11,55 @@
 #include "stream/runtime/instance.h"
 
 enum {
-    BLOCK_OUTPUTS = 512,    /* Blocks end at multiples of it, so replicas that have used different blocks meet again. */
-    BLOCK_BYTES = 60 << 10, /* Such a block fits into an entry of the log. */
-    DISCARD_GROUPS_MAX = 1 << 16, /* A function that invents groups would add to `to_discard` for ever. */
+    /* Blocks end at multiples of this number of outputs, so that replicas which have used different blocks get aligned
+     * again. */
+    BLOCK_OUTPUTS = 512,
+    /* Maximum size of a block, so that it fits into an entry of the replicated log. */
+    BLOCK_BYTES = 60 << 10,
+    /* Limits the size of `to_discard`, which would grow for ever if a UDF invents new groups. */
+    DISCARD_GROUPS_MAX = 1 << 16,
 };
 
+/* The background job that offers one block to the other replicas. */
 struct offer {
     struct kap_node_job job;
     const struct kap_services *services;
+    /* The task's ID, the name of the shared call, and the block: first the offered one, afterwards the selected one. */
     struct kap_buf task, name, block;
-    bool yields, is_own; /* own: `block` is still the one that was offered */
+    /* With `yields`, the other replicas get a moment to supply their block first. `is_own` says that `block` is still
+     * the offered one. */
+    bool yields, is_own;
 };
 
 struct kap_agreed {
     struct kap_node *node;
     void (*emit)(struct kap_node *n, void *state, struct kap_str output);
-    uint64_t origin;            /* a hash of the first input; 0: there was none */
-    uint64_t emitted;           /* outputs since then */
-    struct kap_buf own;         /* outputs, each after its group and length, as in a block */
-    size_t consumed_bytes;      /* bytes of them that were emitted or discarded */
-    struct kap_map *to_discard; /* by group: the number of own outputs to discard */
+    /* Identifies the numbering of outputs, normally by a hash of the first input. Is 0 before that input. */
+    uint64_t origin;
+    /* Number of outputs emitted since that input. */
+    uint64_t emitted;
+    /* This replica's outputs, encoded as in a block: the group, the length and the bytes of each. */
+    struct kap_buf own;
+    /* Bytes at the start of `own` that were already emitted or discarded. */
+    size_t consumed_bytes;
+    /* For each group, the number of own outputs to discard, because those of another replica were emitted in their
+     * place. */
+    struct kap_map *to_discard;
     struct kap_jobs *jobs;
-    struct offer *offer; /* NULL: none is in progress */
+    /* The offer in progress, or NULL. */
+    struct offer *offer;
+    /* Whether the latest block was this replica's, and whether check_loaded_origin() has yet to check a loaded
+     * state. */
     bool has_supplied, was_loaded;
 };
 
+/* One decoded output of a block or of the queue. */
 struct output {
     uint64_t group;
     struct kap_str bytes;
 };
 
+/* Decodes the next output. Returns false at the end, or if the data are damaged. */
 static bool read_output(struct kap_reader *r, struct output *ret)
 {
     ret->group = kap_get_le64(r, "group");
@@ -46,6 +67,7 @@ static bool read_output(struct kap_reader *r, struct output *ret)
     return !r->bad;
 }
 
+/* Returns the own outputs that were neither emitted nor discarded yet. */
 static struct kap_str get_queued(const struct kap_agreed *a)
 {
     return a->consumed_bytes < a->own.n ? kap_strn(a->own.p + a->consumed_bytes, a->own.n - a->consumed_bytes)
@@ -65,9 +87,10 @@ static void set_discard_count(struct kap_agreed *a, uint64_t group, uint64_t out
         kap_map_put(a->to_discard, key, (void *)(uintptr_t)outputs);
 }
 
-/* --- the numbering --- */
+/* --- Numbering the outputs --- */
 
-/* A state that is not that of a running replica may lack input. Its numbers would then fetch old blocks in place of new outputs. */
+/* Restarts the numbering after a snapshot was loaded, unless that came from a running replica. Any other state may lack
+ * input, and its numbers would then fetch old blocks in place of new outputs. */
 static void check_loaded_origin(struct kap_agreed *a)
 {
     if (a->was_loaded && !kap_node_continues_replica(a->node)) {
@@ -110,8 +133,9 @@ size_t kap_agreed_count_bytes(const struct kap_agreed *a)
     return get_queued(a).n;
 }
 
-/* --- an offer, on its thread --- */
+/* --- Offering a block, on a background thread --- */
 
+/* Runs if the shared call selects this replica, and returns its block as the result for all. */
 static bool supply_block(void *offer, struct kap_shared_call_result *ret)
 {
     if (ret)
@@ -119,6 +143,8 @@ static bool supply_block(void *offer, struct kap_shared_call_result *ret)
     return true;
 }
 
+/* Makes the shared call, and replaces `block` if another replica has supplied the result. Returns false if it was
+ * cancelled. */
 static bool make_offer(struct kap_node_job *job, const _Atomic bool *cancel)
 {
     struct offer *o = (struct offer *)(void *)job;
@@ -150,8 +176,10 @@ static void free_offer(struct kap_node_job *job)
     kap_free(o);
 }
 
-/* --- blocks --- */
+/* --- Cutting and emitting blocks --- */
 
+/* Discards the outputs at the head of the queue that another replica's outputs have replaced. Compacts the queue when
+ * more than half of it is consumed. */
 static void discard_replaced(struct kap_agreed *a)
 {
     struct output out;
@@ -166,6 +194,8 @@ static void discard_replaced(struct kap_agreed *a)
     }
 }
 
+/* Returns the next block from the head of the queue. It ends at a multiple of BLOCK_OUTPUTS, at BLOCK_BYTES, or before
+ * an output that is to be discarded, but has at least one output if any is queued. */
 static struct kap_str cut_block(const struct kap_agreed *a)
 {
     const struct kap_str all = get_queued(a);
@@ -180,6 +210,7 @@ static struct kap_str cut_block(const struct kap_agreed *a)
     return kap_strn(all.p, bytes);
 }
 
+/* Starts a job that offers the next block, if outputs are queued. */
 static void start_offer(struct kap_agreed *a)
 {
     discard_replaced(a);
@@ -195,6 +226,8 @@ static void start_offer(struct kap_agreed *a)
     kap_jobs_add(a->jobs, &o->job);
 }
 
+/* Emits the block that the finished offer has returned. If it is another replica's, as many own outputs of each group
+ * will be discarded. */
 static void emit_block(struct kap_agreed *a)
 {
     struct offer *o = KAP_STEAL(a->offer);
@@ -229,7 +262,7 @@ void kap_agreed_drain_outputs(struct kap_agreed *a)
     while (a->offer && kap_jobs_await_job(a->jobs, &a->offer->job, until_ns));
 }
 
-/* --- life --- */
+/* --- Creation and snapshots --- */
 
 struct kap_agreed *kap_agreed_new(struct kap_node *n,
                                   void (*emit)(struct kap_node *n, void *state, struct kap_str output))

@@ -1,10 +1,15 @@
-/* Makes the replicas of a node emit the same outputs, although each computes its own, as a UDF does that reads a clock.
+/* Makes all replicas of a node emit the same outputs, although each computes its own and they may differ. The UDF node
+ * uses this, because a user-defined function may read a clock, for example. A replica is the same task on another
+ * member of the cluster.
  *
- * The outputs are numbered from the node's first input. A replica offers its next ones as a *block*, which is work that one replica does for
- * all (base/shared_call.h). All emit the block that the log has, and for each of its outputs discard an own one of the same group. So the
- * outputs that a failed member has not logged are still with the others. The member that has supplied a block is preferred for the next.
- * Replicas that have begun with different inputs share no blocks, and each emits its own outputs.
- * Ownership: the node's. Threads: its worker. */
+ * Outputs are numbered from the node's first input. Each replica offers its next outputs as a *block*, in a shared call
+ * (base/shared_call.h), so that the replicated log selects one offer for all. Every replica emits the selected block.
+ * For each output in a block of another replica it discards an own output of the same group. So if a member fails, the
+ * others still have the outputs that it had not logged. The member that supplied a block is preferred for the next one.
+ *
+ * Replicas that began with different inputs share no blocks, and each emits its own outputs.
+ *
+ * Ownership: the node owns the object. Threads: the worker of the node's task. */
 #ifndef KAP_STREAM_RUNTIME_AGREED_OUTPUTS_H
 #define KAP_STREAM_RUNTIME_AGREED_OUTPUTS_H
 
@@ -13,24 +18,32 @@
 
 struct kap_agreed;
 
-/* `emit` gets what a replica has passed to kap_agreed_add_output(). */
+/* Creates the object for node `n`. `emit` is called for each agreed output, with the bytes that some replica has passed
+ * to kap_agreed_add_output(). */
 struct kap_agreed *kap_agreed_new(struct kap_node *n,
                                   void (*emit)(struct kap_node *n, void *state, struct kap_str output));
 void kap_agreed_free(struct kap_agreed *a);
 
+/* Must be called for each input of the node. The first one starts the numbering of the outputs. */
 void kap_agreed_note_input(struct kap_agreed *a, struct kap_str input);
-void kap_agreed_note_loss(
-    struct kap_agreed *a); /* of input, so that the numbers are no longer those of the other replicas */
-/* For each output. True: there is nobody to agree with, and the caller emits it. Otherwise the caller adds it. */
+/* Reports that the node has lost input, so that its numbering no longer matches that of the other replicas. */
+void kap_agreed_note_loss(struct kap_agreed *a);
+/* Must be called for each output. Returns true if no agreement is needed, and the caller then emits the output itself.
+ * Otherwise the caller passes it to kap_agreed_add_output(). */
 bool kap_agreed_pass_output(struct kap_agreed *a);
+/* Queues a copy of an encoded output until the replicas agree. `group` is a hash of its group. */
 void kap_agreed_add_output(struct kap_agreed *a, uint64_t group, struct kap_str output);
-size_t kap_agreed_count_bytes(const struct kap_agreed *a); /* that wait */
+size_t kap_agreed_count_bytes(const struct kap_agreed *a); /* Returns the size of the queued outputs. */
 
-/* When the node wakes, after it has added outputs. True: some were emitted. */
+/* Emits the selected block if it has arrived, and offers the next one. Call it when the node is woken, after adding new
+ * outputs. Returns true if outputs were emitted. */
 bool kap_agreed_emit_outputs(struct kap_agreed *a);
-void kap_agreed_drain_outputs(struct kap_agreed *a); /* The task is being stopped. Waits for a moment. */
+/* Emits the queued outputs when the task is being stopped. Waits a few seconds at most for the other replicas. */
+void kap_agreed_drain_outputs(struct kap_agreed *a);
 
+/* Returns whether there is anything that a snapshot must contain. */
 bool kap_agreed_has_state(struct kap_agreed *a);
+/* These two write and read the numbering and the queued outputs, as part of the node's snapshot. */
 void kap_agreed_save(struct kap_agreed *a, struct kap_snap *w);
 void kap_agreed_load(struct kap_agreed *a, struct kap_snap *r);
 

@@ -1,3 +1,5 @@
+/* Implements amplification.h, which ends a task if one input message multiplies into too many. The count restarts
+ * whenever another message enters the task, or the time of the counted messages changes. */
 #include "stream/runtime/amplification.h"
 
 #include "stream/runtime/instance.h"

@@ -1,6 +1,13 @@
-/* Builds the state of a task from past points. kap_node_run.lookback says how much of the past a node needs. After a
- * change of the script, a second rig supplies the nodes that lost their state (kept_nodes.h). A window that could
- * not be filled freezes the levels of the alerts below it (stream/nodes/alert_warmup.c). */
+/* Implements backfill_run.h, which builds the state of a task from past points.
+ *
+ * Nodes that must not act on past points are *disabled*: their callbacks are replaced by stubs, and the state that they
+ * had in the checkpoint is copied to the result unchanged. To skip the points that the checkpoint already contains, the
+ * run asks the other nodes for the newest point of each group. A *source* is a `from` node, which selects points from
+ * the input stream.
+ *
+ * Related code: lookback.h computes how much of the past is needed. After an edit of the script, a second run supplies
+ * the nodes that lost their state (kept_nodes.h). A window that could not be backfilled freezes the levels of the
+ * alerts below it (stream/nodes/alert_warmup.c). */
 #include "stream/runtime/backfill_run.h"
 
 #include "base/map.h"
@@ -10,47 +17,65 @@
 
 #include <stdatomic.h>
 
-/* Points that came after a checkpoint may be dated so long before others that it has. */
+/* A point that arrived after a checkpoint may be dated this much earlier than points which the checkpoint contains. */
 #define LATE_NS INT64_C(120000000000)
 
+/* Maximum number of different groupings that are used to find the group of a point. */
 enum { DIMS_MAX = 16 };
 
-enum { NO_SOURCE = -1 }; /* for nodes that several ones lead to, or none */
+enum { NO_SOURCE = -1 }; /* The source index of a node that gets its messages from several sources, or from none. */
 
-struct latest { /* point of a group, or of a series, that the checkpoint has */
+/* The time of the newest point of a group or a series that the checkpoint contains. */
+struct latest {
+    /* A reference to the group, or NULL for a series. */
     struct kap_group *group;
     int64_t ns;
 };
 
-struct group_key { /* groups of several measurements may be the same one */
+/* The key of kap_backfill_run.groups. It includes the source, because points of different measurements may have the
+ * same group. */
+struct group_key {
     const struct kap_group *group;
-    ptrdiff_t source; /* index of the node that selects the points from the stream */
+    ptrdiff_t source; /* The node index of the source. */
 };
 
-struct disabled_node {       /* a node that does not work on the past */
-    struct kap_node_run run; /* what it does instead */
+/* A node that does not process past points. */
+struct disabled_node {
+    /* The stubs that replace the node's callbacks. */
+    struct kap_node_run run;
+    /* The callbacks of the node's type. */
     const struct kap_node_run *original;
-    struct kap_map
-        *states; /* struct kap_buf, by the group's address: what the checkpoint has, as it is; NULL: the node is open */
+    /* The node's states from the checkpoint, still encoded. The values are struct kap_buf, and the keys are the
+     * addresses of the groups, or a null pointer for the node-wide state. The map is NULL if the node is not
+     * disabled. */
+    struct kap_map *states;
 };
 
 struct kap_backfill_run {
+    /* The task's services, with the outputs disabled. */
     struct kap_services services;
-    struct disabled_node *disabled; /* by index of the node */
+    /* One element for each node index. */
+    struct disabled_node *disabled;
     struct kap_runner *runner;
-    struct kap_lost_past lost; /* if it has begun without a checkpoint */
-    /* Of the checkpoint; without one nothing of it is used. */
+    /* What the nodes are notified of at the end, if the run has started without a checkpoint. */
+    struct kap_lost_past lost;
+    /* The next three fields are copied from the options. They and all later ones matter only if there is a checkpoint
+     * (`has_state`). */
     int64_t state_ns;
     int64_t (*find_latest)(void *ctx, const struct kap_point *p);
     void *latest_ctx;
     bool has_state;
-    int64_t newest_ns;                     /* point that it has */
-    struct kap_map *groups, *series;       /* struct latest: by struct group_key, and by the hashes of the series */
-    const struct kap_dims *dims[DIMS_MAX]; /* that groups have; borrowed from one of them */
+    /* The time of the newest point in the checkpoint, or INT64_MIN if that is unknown. */
+    int64_t newest_ns;
+    /* Maps to struct latest. `groups` is keyed by struct group_key. `series` is a cache, keyed by the hashes of a
+     * series. */
+    struct kap_map *groups, *series;
+    /* The different groupings (sets of dimensions) in the checkpoint. Each is borrowed from one of its groups. */
+    const struct kap_dims *dims[DIMS_MAX];
     size_t ndims;
 };
 
-/* --- closed outputs --- */
+/* --- Disabling outputs --- */
 
 static void ignore_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
@@ -70,14 +95,16 @@ static void ignore_count(struct kap_node *n, void *state, void *gs, int64_t poin
 
 static struct disabled_node *get_disabled_node(const struct kap_node *n)
 {
-    return (struct disabled_node *)(uintptr_t)n->run; /* its first member */
+    return (struct disabled_node *)(uintptr_t)n->run; /* `run` is the first member of the struct. */
 }
 
+/* Returns the group pointer `*g` as a map key. */
 static struct kap_str make_address_key(struct kap_group *const *g)
 {
     return kap_strn((const char *)g, sizeof(void *));
 }
 
+/* Deletes the encoded state that a disabled node has for the group. */
 static void drop_state(struct disabled_node *c, struct kap_group *g)
 {
     struct kap_buf *kept = kap_map_del(c->states, make_address_key(&g));
@@ -86,6 +113,8 @@ static void drop_state(struct disabled_node *c, struct kap_group *g)
     kap_free(kept);
 }
 
+/* Replaces load() in a disabled node, and stores the state without decoding it. Only the node-wide state of a node with
+ * learn() is really loaded, because learn() updates it. */
 static enum kap_status store_encoded_state(struct kap_node *n, void *state, void *gs, struct kap_group *g,
                                            struct kap_str data, struct kap_error *err)
 {
@@ -98,7 +127,9 @@ static enum kap_status store_encoded_state(struct kap_node *n, void *state, void
     return KAP_OK;
 }
 
-/* A node that watches another one has learnt groups, without counting their points. */
+/* Replaces save() in a disabled node, and writes the stored state unchanged. Without a stored one, the node's own
+ * save() writes what it has gained from the past: the node-wide state if it has learn(), or the groups that a `stats`
+ * node has seen without counting their points. */
 static void write_encoded_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct kap_buf *kept = kap_map_get(get_disabled_node(n)->states, make_address_key(&g));
@@ -116,7 +147,8 @@ static void close_group(struct kap_node *n, void *state, void *gs, struct kap_gr
         get_disabled_node(n)->original->group_close(n, state, gs, g);
 }
 
-/* Without functions for messages the node passes them on. */
+/* Replaces the node's callbacks with stubs, which are stored in `ret`. With KAP_PAST_STOPS the stubs discard messages,
+ * or pass points to learn(). Otherwise they are NULL, so the runtime passes the messages on. */
 static void disable_node(struct kap_node *n, struct disabled_node *ret)
 {
     const struct kap_node_run *original = n->run;
@@ -143,19 +175,20 @@ static void disable_node(struct kap_node *n, struct disabled_node *ret)
     n->run = &ret->run;
 }
 
-/* Before the checkpoint is loaded. stats nodes count what comes live. */
+/* Disables all nodes that must not process past points, including `stats` nodes, which count only live ones. Must be
+ * called before the checkpoint is loaded. */
 static void disable_outputs(struct kap_backfill_run *f, struct kap_instance *s)
 {
     f->disabled = KAP_ARRAY(struct disabled_node, s->n + 1);
     for (size_t i = 0; i < s->n; i++) {
-        if (s->nodes[i].gn->nparents == 0) /* points of the stream have no group yet */
+        if (s->nodes[i].gn->nparents == 0) /* Points have no group yet at the root, so its watchers are removed. */
             kap_watch_free(&s->nodes[i]);
         if (s->nodes[i].run->on_past != KAP_PAST_RUNS)
             disable_node(&s->nodes[i], &f->disabled[i]);
     }
 }
 
-/* After the rig has gone. */
+/* Frees the array of disabled nodes. The runner must be freed first, because its nodes still use the stubs. */
 static void free_disabled_nodes(struct disabled_node *v, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -169,11 +202,12 @@ static void free_disabled_nodes(struct disabled_node *v, size_t n)
     kap_free(v);
 }
 
-/* Requests of sideload() for its data remain. */
+/* Replaces the services that have an effect with ones that do nothing. http() stays, because sideload() reads its data
+ * with it. */
 static void disable_services(struct kap_services *s)
 {
     const struct kap_services *none = &kap_services_none;
-    s->clock = NULL; /* the rig's */
+    s->clock = NULL; /* The runner then supplies its own clock. */
     s->is_fast_forward = true;
     s->alert_restore = none->alert_restore;
     s->alert_collect = none->alert_collect;
@@ -197,8 +231,9 @@ static void disable_services(struct kap_services *s)
     s->scale_set = none->scale_set;
 }
 
-/* --- what the checkpoint has --- */
+/* --- Finding the points that the checkpoint contains --- */
 
+/* Adds a grouping to `dims`, unless it is listed already or the list is full. */
 static void note_dims(struct kap_backfill_run *f, const struct kap_dims *d)
 {
     for (size_t i = 0; i < f->ndims; i++)
@@ -214,6 +249,7 @@ static struct kap_str make_group_key(const struct group_key *k)
     return kap_strn((const char *)k, sizeof *k);
 }
 
+/* Records that the checkpoint contains the group's points from `source` up to the time `ns`. */
 static void note_latest(struct kap_backfill_run *f, struct kap_group *g, ptrdiff_t source, int64_t ns)
 {
     const struct group_key key = { g, source };
@@ -228,6 +264,7 @@ static void note_latest(struct kap_backfill_run *f, struct kap_group *g, ptrdiff
     f->newest_ns = KAP_MAX(f->newest_ns, ns);
 }
 
+/* Records the time of the newest point of each group in the node's state. */
 static void note_node_times(struct kap_backfill_run *f, struct kap_node *n, ptrdiff_t source)
 {
     struct kap_group *g;
@@ -239,12 +276,14 @@ static void note_node_times(struct kap_backfill_run *f, struct kap_node *n, ptrd
     }
 }
 
+/* Returns whether the node is a `from` node directly below the root. */
 static bool is_source(const struct kap_graph_node *n)
 {
     return n->type->run->route_key && n->nparents == 1 && n->parents[0]->nparents == 0;
 }
 
-/* The one that the node's messages come from, with the times of their points. */
+/* Returns the index of the only source whose points reach the node, or NO_SOURCE if there is no single one or a node in
+ * between changes their times. `sources` has the results for the node's parents. */
 static ptrdiff_t find_source(const struct kap_graph_node *n, const ptrdiff_t *sources)
 {
     if (is_source(n))
@@ -256,6 +295,7 @@ static ptrdiff_t find_source(const struct kap_graph_node *n, const ptrdiff_t *so
     return source;
 }
 
+/* Records, after the checkpoint was loaded, the newest point of each group in each node that can report it. */
 static void note_checkpoint_times(struct kap_backfill_run *f, struct kap_instance *s)
 {
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(s->graph);
@@ -268,6 +308,8 @@ static void note_checkpoint_times(struct kap_backfill_run *f, struct kap_instanc
     }
 }
 
+/* Returns the time of the newest point from `source` that the checkpoint has in any group to which `p` may belong.
+ * Returns INT64_MIN if there is none. */
 static int64_t find_latest_of_source(struct kap_backfill_run *f, ptrdiff_t source, const struct kap_point *p)
 {
     struct kap_groups *groups = kap_runner_groups(f->runner);
@@ -282,8 +324,9 @@ static int64_t find_latest_of_source(struct kap_backfill_run *f, ptrdiff_t sourc
     return latest_ns;
 }
 
-/* The time of the latest point of the series that the checkpoint has. If neither a node nor the input log knows it, it is the time of
- * the checkpoint. That is a guess, as data arrive late and clocks differ. */
+/* Returns the time of the newest point of the series of `p` that the checkpoint contains. If neither a node nor the
+ * input log (`find_latest`) knows it, the result is the time of the checkpoint. That is only an estimate, because data
+ * arrive late and clocks differ. */
 static int64_t find_latest_of_series(struct kap_backfill_run *f, const struct kap_point *p)
 {
     struct kap_instance *s = kap_runner_instance(f->runner);
@@ -302,6 +345,8 @@ static int64_t find_latest_of_series(struct kap_backfill_run *f, const struct ka
     return latest_ns == INT64_MIN ? f->state_ns : latest_ns;
 }
 
+/* Returns whether the checkpoint contains the point. The newest time of each series is computed once, and then
+ * cached. */
 static bool is_in_checkpoint(struct kap_backfill_run *f, const struct kap_point *p)
 {
     const uint64_t hashes[] = { p->db->hash, p->rp->hash, p->name->hash, p->tags->hash };
@@ -327,7 +372,7 @@ static void free_latest(struct kap_backfill_run *f, struct kap_map *m)
     kap_map_free(m);
 }
 
-/* --- life --- */
+/* --- Creating and freeing a run --- */
 
 enum kap_status kap_backfill_run_new(const struct kap_backfill_run_options *o, struct kap_backfill_run **ret,
                                      struct kap_error *err)
@@ -343,7 +388,8 @@ enum kap_status kap_backfill_run_new(const struct kap_backfill_run_options *o, s
     f->groups = kap_map_new();
     f->series = kap_map_new();
     disable_services(&f->services);
-    /* Nodes must not take the time between the checkpoint and the first point for a pause of the data. */
+    /* The clock starts no earlier than the first point, so that nodes do not mistake the time since the checkpoint for
+     * a pause in the data. */
     const int64_t now_ns = f->has_state ? KAP_MAX(o->state_ns, o->from_ns) : o->from_ns;
     const struct kap_runner_options options = { .task = o->task, .services = &f->services, .now_ns = now_ns };
     enum kap_status st = kap_runner_new(o->graph, &options, &f->runner, err);
@@ -376,7 +422,7 @@ void kap_backfill_run_free(struct kap_backfill_run *f)
     kap_free(f);
 }
 
-/* --- points --- */
+/* --- Feeding points --- */
 
 int64_t kap_backfill_run_resume_time(const struct kap_backfill_run *f)
 {

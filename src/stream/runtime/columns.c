@@ -1,3 +1,5 @@
+/* Implements columns.h: the sets of fields and tags that the nodes of a task read, from which a window derives what it
+ * has to store. */
 #include "stream/runtime/columns.h"
 #include "base/mem.h"
 #include "base/sym.h"
@@ -45,6 +47,7 @@ void kap_columns_add_expr(struct kap_columns *c, const struct kap_expr *e)
         kap_columns_add_expr(c, e->args[i]);
 }
 
+/* Adds all columns of `more` to `c`. */
 static void add_all(struct kap_columns *c, const struct kap_columns *more)
 {
     c->all |= more->all;
@@ -90,7 +93,9 @@ void kap_columns_save(const struct kap_columns *kept, struct kap_buf *out)
         kap_snap_sym(&w, kept->names[i]);
 }
 
-/* One name in common suffices, as the others may be tags, or belong to a new branch. */
+/* A window that stored points for a selector has all values of only the selected field, so it fits only the same
+ * selector or a reader of that field. For other windows one field in common suffices, because the other names may be
+ * tags, or belong to a new branch of the script. */
 bool kap_columns_were_kept(const struct kap_columns *needed, struct kap_str saved)
 {
     struct kap_snap r;

@@ -1,4 +1,6 @@
-/* Keeps, releases and saves the messages that wait in a node for its jobs. */
+/* Implements delayed_messages.h, the queue of messages that wait in a node for a background job. The queue is a linked
+ * list. Each item stores the context in which its message arrived, which is restored in the task instance while the
+ * item is started or finished. */
 #include "stream/runtime/delayed_messages.h"
 
 #include "base/activity.h"
@@ -8,24 +10,33 @@
 #include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
 
+/* Maximum size of a queue. */
 #define QUEUE_MAX_BYTES ((size_t)32 << 20)
+/* A task that stops waits for its jobs until the oldest message has this age. */
 #define DRAIN_WAIT_NS (5 * KAP_S)
+/* A snapshot waits for the queue to empty until the oldest message has this age. */
 #define SAVE_WAIT_NS KAP_S
-#define LAGGING_NS (30 * KAP_S) /* A longer wait is a problem. */
+#define LAGGING_NS (30 * KAP_S) /* A message that waits longer than this is reported as a problem of the server. */
+/* One wake-up finishes at most ITEMS_AT_ONCE items, so that the worker's other tasks are not blocked. */
 enum { ITEMS_AT_ONCE = 4096, SNAPSHOT_VERSION = 1 };
 
+/* The kind of a queued message. Snapshots store these values. */
 enum kind { POINT, BATCH, BARRIER, PROGRESS, DELETE_GROUP, KINDS };
 
-struct context { /* what nodes can ask about the present message */
+/* What nodes can query about the current message. The fields are copies of kap_pinned_time(),
+ * kap_points_are_resubmitted() and the corresponding fields of struct kap_instance. */
+struct context {
     int64_t pinned_ns, tick_ns, position_ns;
     enum kap_recovery_phase recovery;
     bool is_resubmitted, is_overtaken, overlaps_replicas, is_entry_time, has_gap;
 };
 
+/* An element of the queue. Kinds other than POINT and BATCH keep their time and group in `m.batch.begin`. */
 struct kap_delayed_item {
     struct kap_delayed_message m;
     struct kap_delayed_item *next;
     enum kind kind;
+    /* Memory charged to the node for this item and its job. */
     size_t bytes;
     struct context context;
 };
@@ -43,7 +54,7 @@ static struct context read_context(const struct kap_instance *s)
                              .is_entry_time = s->replay.is_entry_time };
 }
 
-/* Returns the previous one. */
+/* Makes `c` the context of the current message, and returns the previous context. */
 static struct context swap_context(struct kap_instance *s, const struct context *c)
 {
     const struct context before = read_context(s);
@@ -59,8 +70,9 @@ static struct context swap_context(struct kap_instance *s, const struct context 
     return before;
 }
 
-/* --- the list --- */
+/* --- The list of items --- */
 
+/* Adds `bytes` to the memory accounts of the item, the queue and the node. */
 static void charge_item(struct kap_node *n, struct kap_delayed *b, struct kap_delayed_item *item, size_t bytes)
 {
     item->bytes += bytes;
@@ -108,8 +120,9 @@ void kap_delayed_done(struct kap_node *n, struct kap_delayed *b)
                 kap_kv_n("task", kap_node_task(n)), kap_kv_s("node", kap_node_name(n)), kap_kv_i("requests", left));
 }
 
-/* --- messages leave --- */
+/* --- Starting and finishing messages --- */
 
+/* Calls the node's start() for each point or batch that has not been started yet. */
 static void start_items(struct kap_node *n, struct kap_delayed *b)
 {
     for (struct kap_delayed_item *item = KAP_STEAL(b->unstarted); item && b->start; item = item->next) {
@@ -122,6 +135,8 @@ static void start_items(struct kap_node *n, struct kap_delayed *b)
     }
 }
 
+/* Emits a barrier, progress or deletion, or calls the node's finish() for a point or batch. Returns false if the item
+ * has another job to wait for. */
 static bool finish_item(struct kap_node *n, struct kap_delayed *b, struct kap_delayed_item *item)
 {
     const struct kap_batch_begin *at = &item->m.batch.begin;
@@ -136,7 +151,8 @@ static bool finish_item(struct kap_node *n, struct kap_delayed *b, struct kap_de
     }
 }
 
-/* False: there is no message, or the oldest one waits. */
+/* Tries to finish and remove the oldest item. Returns false if the queue is empty, or if that item's job is not
+ * done. */
 static bool advance_first(struct kap_node *n, struct kap_delayed *b)
 {
     struct kap_delayed_item *item = b->first;
@@ -184,14 +200,17 @@ void kap_delayed_report_result(struct kap_delayed *b, const char *error)
     kap_jobs_report_failure(b->jobs, !error && is_lagging(b) ? "points wait for more than 30 s" : error);
 }
 
-/* --- messages arrive --- */
+/* --- Adding messages --- */
 
+/* Returns the maximum size of the node's queue, in bytes. */
 static size_t find_limit(const struct kap_node *n)
 {
     return n->instance->budget_bytes ? KAP_MIN((size_t)n->instance->budget_bytes / 4, QUEUE_MAX_BYTES)
                                      : QUEUE_MAX_BYTES;
 }
 
+/* Appends a message and starts its job. The message is finished at once if it has nothing to wait for, as in a test or
+ * replay, where jobs run synchronously. */
 static void add_message(struct kap_node *n, struct kap_delayed *b, enum kind kind, struct kap_delayed_message m)
 {
     struct kap_delayed_item *item = KAP_NEW(struct kap_delayed_item);
@@ -206,6 +225,8 @@ static void add_message(struct kap_node *n, struct kap_delayed *b, enum kind kin
         continue;
 }
 
+/* Returns whether the queue has space for another point or batch, and reports the loss if not. It also reports a queue
+ * that lags. */
 static bool check_capacity(struct kap_node *n, struct kap_delayed *b, const struct kap_group *g)
 {
     if (is_lagging(b))
@@ -236,7 +257,8 @@ void kap_delayed_add_batch(struct kap_node *n, struct kap_delayed *b, struct kap
         kap_batch_clear(kap_node_groups(n), &taken);
 }
 
-/* A later barrier or progress makes up for one that finds no room. */
+/* Queues a message without points. If the queue is full it is dropped silently, because a later barrier or progress
+ * makes up for it. */
 static void add_signal(struct kap_node *n, struct kap_delayed *b, enum kind kind, int64_t time_ns, struct kap_group *g)
 {
     if (b->bytes < find_limit(n))
@@ -254,7 +276,7 @@ void kap_delayed_pass_progress(struct kap_node *n, void *state, void *gs, const 
         add_signal(n, state, PROGRESS, p->time_ns, p->group);
 }
 
-/* Without room the deletion overtakes the messages that wait, so that the group does not stay for ever. */
+/* If the queue is full, the deletion overtakes the queued messages, so that the group does not stay for ever. */
 bool kap_delayed_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
 {
     struct kap_delayed *b = state;
@@ -266,9 +288,10 @@ bool kap_delayed_delete_group(struct kap_node *n, void *state, void *gs, struct 
     return !is_queued;
 }
 
-/* --- snapshots --- */
+/* --- Snapshots --- */
 
-/* A single server repeats the requests of its checkpoint after a crash, so a quick endpoint gets a moment to respond. */
+/* After a crash, a single server repeats the requests that are in its checkpoint. So the snapshot gives a fast endpoint
+ * a moment to respond first. */
 bool kap_delayed_prepare(struct kap_node *n, void *state)
 {
     struct kap_delayed *b = state;
@@ -332,6 +355,8 @@ static struct context read_saved_context(struct kap_snap *r)
     return c;
 }
 
+/* Decodes the next item of a snapshot. It always returns an item, and sets `r->bad` if that is invalid for this
+ * node. */
 static struct kap_delayed_item *read_item(struct kap_node *n, struct kap_snap *r)
 {
     struct kap_delayed_item *item = KAP_NEW(struct kap_delayed_item);
@@ -354,7 +379,7 @@ static struct kap_delayed_item *read_item(struct kap_node *n, struct kap_snap *r
     return item;
 }
 
-/* The jobs begin when a worker has the task. */
+/* The jobs are not started here, but at the wake-up, when a worker runs the task. */
 enum kap_status kap_delayed_load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                                  struct kap_error *err)
 {

@@ -1,3 +1,12 @@
+/* Passes messages (points, batches, barriers, progress and deletions of groups) through the nodes of a running task.
+ * This is the hot path of stream processing. node.h and instance.h declare and explain the functions.
+ *
+ * There are three layers. The kap_instance functions feed a message into the task. The kap_emit functions pass a node's
+ * output to all its children. The deliver functions call one node with its state for the message's group, or pass the
+ * message on if the node has no callback for it.
+ *
+ * A message takes a *slow path* (kap_instance.uses_slow_path) if it is timed, if its path through the graph is
+ * recorded, or if it is replayed in a crash recovery. */
 #include "stream/runtime/instance.h"
 #include "stream/runtime/timing.h"
 #include "stream/runtime/trace.h"
@@ -8,6 +17,8 @@
 
 #include <stdatomic.h>
 
+/* Returns the node's state for the group, and resets the group's silence counter. This is the fast case of
+ * kap_node_group_state(), which it calls if the state is missing or a snapshot is in progress. */
 static inline void *get_group_state(struct kap_node *n, struct kap_group *g)
 {
     if (!n->has_group_states)
@@ -25,8 +36,11 @@ void kap_instance_set_recovery(struct kap_instance *s, enum kap_recovery_phase p
     s->is_overtaken = is_overtaken;
 }
 
-/* What the node does with the present message. Nobody has had the outputs of old points that are added to the state of
- * another replica, so no node may take them as sent. */
+/* Returns what the node does with the current message. Outside a crash recovery every node runs. Within one, a node
+ * runs only if it avoids repeating its outputs, or if repeating them is harmless. Otherwise its `on_past` applies.
+ *
+ * `runs_in_recovery` is ignored if old points are added to the state of another replica. Nobody has received the
+ * outputs of these points, so the node must not record them as sent. */
 static inline enum kap_on_past choose_handling(const struct kap_node *n)
 {
     const enum kap_recovery_phase phase = n->instance->recovery;
@@ -37,7 +51,7 @@ static inline enum kap_on_past choose_handling(const struct kap_node *n)
     return may_repeat && !n->instance->replay.has_gap ? KAP_PAST_RUNS : n->run->on_past;
 }
 
-/* A message that is watched may be timed, or followed, or both. */
+/* These two measure the call of a node if the current message is timed. Not every message on the slow path is. */
 static struct kap_timed begin_timed_call(struct kap_instance *s)
 {
     return s->is_timing ? kap_timed_begin(s) : (struct kap_timed){ 0 };
@@ -49,6 +63,7 @@ static void end_timed_call(struct kap_node *n, struct kap_timed t)
         kap_timed_end(n, t, 1);
 }
 
+/* Returns the step that extends the current message's path to node `n`, from its parent with index `in`. */
 static struct kap_message_cause make_cause(const struct kap_node *n, int in, const struct kap_point *p,
                                            const struct kap_batch_begin *b, const struct kap_ring *ring)
 {
@@ -56,7 +71,9 @@ static struct kap_message_cause make_cause(const struct kap_node *n, int in, con
                                        b, ring };
 }
 
-/* One message to one node that has a function for it. */
+/* Delivers one message to a node that has a callback for it. `call_own` is the call of that callback, and may use the
+ * group state `gs`. On the slow path the call is timed and added to the message's path, or skipped if a crash recovery
+ * requires that. */
 #define DELIVER(n, in, group, point, batch, ring, call_own) \
     do { \
         void *gs = get_group_state((n), (group)); \
@@ -74,7 +91,7 @@ static struct kap_message_cause make_cause(const struct kap_node *n, int in, con
         end_timed_call((n), started); \
     } while (0)
 
-/* Apart, so that the way of the others is short. */
+/* Delivers a point on the slow path. It is not inlined, to keep the fast path short. */
 static __attribute__((noinline)) void deliver_point_slowly(struct kap_node *n, void *gs, const struct kap_point *p,
                                                            int in)
 {
@@ -139,6 +156,8 @@ static void deliver_barrier(struct kap_node *n, const struct kap_barrier *b, int
     DELIVER(n, in, b->group, NULL, NULL, NULL, n->run->barrier(n, n->state, gs, b, in));
 }
 
+/* Delivers the deletion of a group, and frees the node's state for it unless the node's callback keeps it. A snapshot
+ * in progress saves that state first. */
 static void deliver_delete_group(struct kap_node *n, struct kap_group *g, int in)
 {
     if (n->instance->saving && n->has_group_states && kap_node_has_group(n, g))
@@ -152,7 +171,8 @@ static void deliver_delete_group(struct kap_node *n, struct kap_group *g, int in
         kap_node_forget_group(n, g);
 }
 
-/* A group that is not known here is not made known by the passing of time. */
+/* Delivers a progress message. Unlike other messages, it does not create a state for a group that the node does not
+ * have. */
 static void deliver_progress(struct kap_node *n, const struct kap_progress *p, int in)
 {
     void *gs = NULL;
@@ -171,7 +191,8 @@ void kap_node_deliver(struct kap_node *to, const struct kap_point *p, int in)
 
 void kap_emit_point(struct kap_node *n, const struct kap_point *p)
 {
-    kap_progress_made(); /* One message may release any number of points. */
+    /* Shows that the thread is not stuck, because one input message may release any number of points. */
+    kap_progress_made();
     if (n->capture && n->capture->point)
         n->capture->point(n->capture->ctx, p);
     if (n->watch)
@@ -255,6 +276,7 @@ void kap_emit_batch(struct kap_node *n, const struct kap_batch *b)
     kap_emit_end(n, &b->begin);
 }
 
+/* Returns whether all children accept a batch as a ring, and no capture needs its single points. */
 static bool can_emit_whole_ring(const struct kap_node *n)
 {
     if (n->capture)
@@ -265,11 +287,13 @@ static bool can_emit_whole_ring(const struct kap_node *n)
     return true;
 }
 
+/* Returns a point with the measurement and group of the batch, to be completed by kap_ring_next(). */
 static struct kap_point make_ring_point(const struct kap_batch_begin *b)
 {
     return (struct kap_point){ .db = kap_sym_empty, .rp = kap_sym_empty, .name = b->name, .group = b->group };
 }
 
+/* Delivers a batch to one child as a ring, or point by point if the child declines the ring. */
 static void deliver_ring(struct kap_out_edge *out, const struct kap_batch_begin *b, const struct kap_ring *ring,
                          struct kap_field_buf *scratch)
 {
@@ -306,12 +330,14 @@ void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const st
     kap_emit_end(n, b);
 }
 
+/* Counts a message that enters the task, and decides whether it is timed. */
 static void begin_input(struct kap_instance *s)
 {
     kap_counter_add(&s->activity_count, 1);
     kap_timing_begin(s, 1);
 }
 
+/* Cleans up after the message that entered the task has been processed. */
 static void end_input(struct kap_instance *s)
 {
     if (s->trace)
@@ -337,7 +363,8 @@ void kap_instance_batch(struct kap_instance *s, struct kap_node *to, const struc
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     begin_input(s);
-    kap_counter_add(&s->activity_count, (int64_t)b->n); /* nodes may emit each point as a message */
+    /* Each point counts, because nodes may emit it as a message of its own. */
+    kap_counter_add(&s->activity_count, (int64_t)b->n);
     if (s->trace)
         kap_trace_enter(s->trace, to, NULL, &b->begin);
     kap_counter_add(&to->collected, 1);
@@ -411,7 +438,8 @@ void kap_instance_progress(struct kap_instance *s, struct kap_node *from, const 
 void kap_instance_delete_group(struct kap_instance *s, struct kap_node *to, struct kap_group *g)
 {
     begin_input(s);
-    kap_group_ref(g); /* the last node that closes the group must not free it while others use it */
+    /* Keeps the group alive, because the last node that closes it would free it while callers still use it. */
+    kap_group_ref(g);
     deliver_delete_group(to, g, 0);
     kap_group_unref(s->groups, g);
     end_input(s);
@@ -427,6 +455,7 @@ void kap_instance_end_group(struct kap_instance *s, struct kap_node *to, struct 
     end_input(s);
 }
 
+/* Notifies the node that the input from parent `in` has ended, and its children once that is so for all its parents. */
 static void finish_node(struct kap_node *n, int in)
 {
     if (n->run->finish)
@@ -447,7 +476,7 @@ void kap_instance_finish(struct kap_instance *s)
 
 void kap_instance_drain(struct kap_instance *s)
 {
-    for (size_t i = 0; i < s->n; i++) /* parents before children */
+    for (size_t i = 0; i < s->n; i++) /* Parents come before their children. */
         if (s->nodes[i].run->drain)
             s->nodes[i].run->drain(&s->nodes[i], s->nodes[i].state);
     end_input(s);

@@ -1,9 +1,12 @@
+/* Creates and frees a task instance, which is the set of nodes of one running task, and reads its statistics.
+ * instance.h describes the structs and functions. */
 #include "stream/runtime/instance.h"
 #include "stream/runtime/plan.h"
 #include "stream/runtime/trace.h"
 
 #include "base/mem.h"
 
+/* Orders timers by their time, and those with equal times by when they were set. */
 static int compare_timers(const void *a, const void *b)
 {
     const struct kap_node_timer *x = (const struct kap_node_timer *)a, *y = (const struct kap_node_timer *)b;
@@ -17,6 +20,8 @@ static void set_timer_heap_index(void *item, size_t index)
     ((struct kap_node_timer *)item)->heap_index = index;
 }
 
+/* Returns the index of `parent` among the parents of `child`. It may occur several times, and `nth` selects the
+ * occurrence, counting from 0. */
 static int find_parent_index(const struct kap_graph_node *child, const struct kap_graph_node *parent, int nth)
 {
     for (size_t i = 0; i < child->nparents; i++)
@@ -25,7 +30,8 @@ static int find_parent_index(const struct kap_graph_node *child, const struct ka
     return 0;
 }
 
-/* A node that is linked to the same child twice has two edges to it, with different parent indices. */
+/* Creates the edges from a node to its children. A node that is linked to the same child twice has two edges to it,
+ * with different parent indices. */
 static void connect_children(struct kap_instance *s, struct kap_node *n)
 {
     n->nout = (uint32_t)n->gn->nchildren;
@@ -40,6 +46,7 @@ static void connect_children(struct kap_instance *s, struct kap_node *n)
     }
 }
 
+/* Selects the node's callbacks, and allocates its state, counters and edges. It does not open the node. */
 static void init_node(struct kap_instance *s, struct kap_node *n, const struct kap_graph_node *gn)
 {
     n->gn = gn;
@@ -55,6 +62,7 @@ static void init_node(struct kap_instance *s, struct kap_node *n, const struct k
     connect_children(s, n);
 }
 
+/* Allocates an instance whose nodes are still zeroed. */
 static struct kap_instance *allocate_instance(struct kap_graph *g, struct kap_str task,
                                               const struct kap_services *services)
 {
@@ -70,7 +78,7 @@ static struct kap_instance *allocate_instance(struct kap_graph *g, struct kap_st
     return s;
 }
 
-/* On failure the shard is freed. */
+/* Initializes and opens all nodes, and stores the instance in `*ret`. On failure it frees the instance. */
 static enum kap_status open_nodes(struct kap_instance *s, struct kap_instance **ret, struct kap_error *err)
 {
     for (size_t i = 0; i < s->n; i++)
@@ -84,7 +92,8 @@ static enum kap_status open_nodes(struct kap_instance *s, struct kap_instance **
         }
         n->is_open = true;
     }
-    kap_arena_free(s->scratch); /* with what opening took; there may be thousands of tasks that nothing comes for */
+    /* Release the scratch memory that opening has used, because there may be thousands of idle tasks. */
+    kap_arena_free(s->scratch);
     s->scratch = kap_arena_new_for(0);
     *ret = s;
     return KAP_OK;
@@ -110,11 +119,12 @@ static void close_groups(struct kap_node *n)
             kap_node_forget_group(n, kap_node_group_at(n, i)->group);
 }
 
+/* Closes a node whose groups are already closed, and frees all that it owns. */
 static void close_node(struct kap_node *n)
 {
     kap_watch_free(n);
     if (n->is_open && n->run->close)
-        n->run->close(n, n->state); /* it may still add reasons */
+        n->run->close(n, n->state); /* This may still add to `reasons`, so they are freed afterwards. */
     for (size_t i = 0; n->reasons && i < KAP_REASONS_ALL; i++)
         kap_free(n->reasons[i].text);
     kap_free(n->reasons);
@@ -163,7 +173,8 @@ struct kap_node *kap_instance_find_node(struct kap_instance *s, const char *name
     return NULL;
 }
 
-/* A node has collected what its parents' edges carried, or what entered at it. */
+/* Adds to `ret`, for each node index, the number of points or batches that the node has received, over edges or from
+ * outside. */
 static void add_collected(const struct kap_instance *s, int64_t *ret)
 {
     for (size_t i = 0; i < s->n; i++) {
@@ -174,7 +185,8 @@ static void add_collected(const struct kap_instance *s, int64_t *ret)
     }
 }
 
-/* Its counters and edges stand at the ends that are given, which move on. */
+/* Fills in the statistics of one node. Its counters and edges are stored at `*counters` and `*edges`, and both pointers
+ * are advanced past them. */
 static void read_node_stats(const struct kap_node *n, int64_t collected, int64_t **counters,
                             struct kap_edge_stats **edges, struct kap_node_stats *ret)
 {
@@ -204,10 +216,11 @@ static void read_node_stats(const struct kap_node *n, int64_t collected, int64_t
     *edges += n->nout;
 }
 
-/* In one piece of memory: thousands of tasks may be asked at a time. */
+/* All arrays share one allocation, because the statistics of thousands of tasks may be requested at once. */
 void kap_instance_stats(const struct kap_instance *s, struct kap_task_stats *ret)
 {
-    size_t ncounters = s->n, nedges = 0; /* what each node has collected, and its own counters */
+    /* Each node needs one number for `collected`, and one for each of its own counters. */
+    size_t ncounters = s->n, nedges = 0;
     for (size_t i = 0; i < s->n; i++) {
         ncounters += s->nodes[i].ncounters;
         nedges += s->nodes[i].nout;

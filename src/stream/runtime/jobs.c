@@ -1,4 +1,6 @@
-/* Runs the jobs of nodes in the background pool, with a share of threads for each destination. */
+/* Implements jobs.h, which runs the blocking work of nodes in the background pool. Each destination has a list of the
+ * node queues that have work. Its threads take the first queue, run one job and put the queue back at the end, so that
+ * the nodes take turns. */
 #include "stream/runtime/jobs.h"
 
 #include "base/duration.h"
@@ -9,29 +11,44 @@
 
 #include <assert.h>
 
+/* Maximum number of threads for one destination. */
 enum { DESTINATION_THREADS = 16 };
-#define HALT_WAIT_NS (2 * KAP_S) /* The stop of a task waits until the job in progress is this old. */
+#define HALT_WAIT_NS (2 * KAP_S) /* A task that stops waits for its running job until that has this age. */
 
+/* The target of the jobs of one or more nodes. It exists as long as it has queues or threads. */
 struct destination {
-    struct kap_jobs *first, *last; /* that wait for a thread */
+    /* The queues that wait for a thread. */
+    struct kap_jobs *first, *last;
+    /* The numbers of its queues, of its threads, and of its queues that report a failure. */
     size_t queues, threads, failing;
     char *name;
 };
 
+/* The job queue of one node. */
 struct kap_jobs {
-    struct kap_node *node; /* NULL: it has closed */
+    /* The node, or NULL after it has called kap_jobs_free(). */
+    struct kap_node *node;
     struct destination *destination;
+    /* The next queue in the destination's list. */
     struct kap_jobs *next;
-    struct kap_node_job *first, *last; /* that have not begun */
-    int64_t began_ns;                  /* of the job in progress; 0: there is none */
+    /* The jobs that have not started. */
+    struct kap_node_job *first, *last;
+    /* The monotonic time at which the running job started, or 0 if none runs. */
+    int64_t began_ns;
+    /* Asks the running job to give up. */
     _Atomic bool cancel;
-    bool is_active; /* It has a thread or waits for one. That thread frees it if the node has closed. */
+    /* The queue has a thread or waits for one. That thread frees the queue if the node has closed meanwhile. */
+    bool is_active;
+    /* Whether no further job may start, and whether the node has reported a failure. */
     bool is_halted, is_failing;
 };
 
 static kap_mutex lock = KAP_MUTEX("runtime/jobs"); /* Protects all destinations and queues. */
+/* Is signalled when a job or a thread ends. */
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
+/* All struct destination, by name. */
 static struct kap_map *destinations;
+/* Number of threads of all destinations. */
 static size_t all_threads;
 
 static int64_t read_clock(void)
@@ -45,7 +62,7 @@ void kap_jobs_release_job(struct kap_node_job *job)
         job->destroy(job);
 }
 
-/* --- under the lock --- */
+/* --- Helpers that need the lock --- */
 
 static void free_unused_destination(struct destination *to)
 {
@@ -64,6 +81,7 @@ static void free_queue(struct kap_jobs *q)
     to->queues--;
 }
 
+/* Puts the queue at the end of its destination's list. */
 static void append_queue(struct kap_jobs *q)
 {
     q->next = NULL;
@@ -76,6 +94,7 @@ static bool has_work(const struct kap_jobs *q)
     return q->first && !q->is_halted;
 }
 
+/* Runs the queue's first job, and wakes the node. The lock is released while the job runs. */
 static void run_first_job(struct kap_jobs *q)
 {
     struct kap_node_job *job = q->first;
@@ -93,6 +112,7 @@ static void run_first_job(struct kap_jobs *q)
     pthread_cond_broadcast(&changed);
 }
 
+/* Waits for `changed`, at most until the monotonic time `until_ns`. Returns false if that time had already passed. */
 static bool wait_for_change(int64_t until_ns)
 {
     const int64_t left_ns = until_ns - read_clock();
@@ -101,8 +121,9 @@ static bool wait_for_change(int64_t until_ns)
     return left_ns > 0;
 }
 
-/* --- threads --- */
+/* --- Job threads --- */
 
+/* The main function of a job thread. It runs one job of each waiting queue in turn, until no queue waits. */
 static void serve_destination(void *destination)
 {
     struct destination *to = destination;
@@ -132,7 +153,7 @@ void kap_jobs_await_threads(void)
     kap_unlock(&lock);
 }
 
-/* --- nodes --- */
+/* --- Functions for nodes --- */
 
 struct kap_jobs *kap_jobs_new(struct kap_node *n, struct kap_str destination)
 {
@@ -173,7 +194,8 @@ void kap_jobs_free(struct kap_jobs *q)
     }
 }
 
-/* Under the lock. False: the destination has no thread, and none can be started. */
+/* Adds the queue to its destination's list, and starts another thread if the limit allows. Returns false if the
+ * destination has no thread and none can be started. The caller holds the lock. */
 static bool activate_queue(struct kap_jobs *q)
 {
     if (q->destination->threads < DESTINATION_THREADS &&

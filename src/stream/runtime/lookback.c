@@ -1,3 +1,6 @@
+/* Implements lookback.h, which computes how much past data a task's state depends on (its *lookback*). The functions
+ * visit the nodes of the graph parents first, and add each node's own needs to the largest lookback among its
+ * parents. */
 #include "stream/runtime/lookback.h"
 
 #include "base/mem.h"
@@ -7,12 +10,14 @@
 
 #include <math.h>
 
-#define NOT_BACKFILLED (-1) /* points of the past do not come to the node */
+#define NOT_BACKFILLED (-1) /* The lookback of a node that past points do not reach, because a node above stops them. */
 
-/* sigma() depends on all values that came before. So many give it a usable mean and deviation. */
+/* sigma() depends on all earlier values. This duration and this number of points give it a usable mean and
+ * deviation. */
 #define SIGMA_NS (3600 * INT64_C(1000000000))
 #define SIGMA_POINTS 100
 
+/* These two add and multiply, and return INT64_MAX on overflow. */
 static int64_t add_ns(int64_t a, int64_t b)
 {
     int64_t sum;
@@ -25,7 +30,8 @@ static int64_t multiply_ns(int64_t n, int64_t ns)
     return __builtin_mul_overflow(n, ns, &product) ? INT64_MAX : product;
 }
 
-/* The longest reach of the nodes above, and the time between two messages that come from them. */
+/* Returns the largest lookback among the parents that pass past points on, or NOT_BACKFILLED if none does. With
+ * `all_run` every parent does. Raises `*interval_ns` to the longest time between two messages of a parent. */
 static int64_t find_parents_lookback(const struct kap_graph_node *node, const int64_t *lookbacks, bool all_run,
                                      int64_t *interval_ns)
 {
@@ -40,10 +46,13 @@ static int64_t find_parents_lookback(const struct kap_graph_node *node, const in
     return ns;
 }
 
+/* Says which functions some lambda expressions call: sigma(), any function with a state, or a stateless one that reads
+ * something outside the point, such as now(). */
 struct used_functions {
     bool has_sigma, has_state, reads_outside;
 };
 
+/* Records the functions that `e` calls in `functions`, which is a struct used_functions. */
 static void find_functions(void *functions, const struct kap_expr *e)
 {
     struct used_functions *found = functions;
@@ -59,7 +68,8 @@ static void find_functions(void *functions, const struct kap_expr *e)
         find_functions(found, e->args[i]);
 }
 
-/* Most nodes reset their expressions at each batch; those that learn do not. */
+/* Returns the functions in the node's expressions, if their state lasts from one message to the next. Most nodes reset
+ * their expressions at each batch, but those with learn() do not. */
 static struct used_functions find_lasting_functions(const struct kap_graph_node *node)
 {
     const struct kap_node_run *run = node->type->run;
@@ -69,6 +79,7 @@ static struct used_functions find_lasting_functions(const struct kap_graph_node 
     return found;
 }
 
+/* Returns the lookback of the node alone, including what sigma() needs. */
 static struct kap_node_lookback find_own_lookback(const struct kap_graph_node *node)
 {
     const struct kap_node_run *run = node->type->run;
@@ -82,6 +93,8 @@ static struct kap_node_lookback find_own_lookback(const struct kap_graph_node *n
     return own;
 }
 
+/* Computes the total lookback of one node, stores it in `lookbacks` at the node's index, and updates the task's result
+ * `all`. If `kept` is given, only nodes that have lost their state raise `all->ns`. */
 static void add_node(const struct kap_graph_node *node, int64_t interval_ns, bool all_run, const bool *kept,
                      int64_t *lookbacks, struct kap_graph_lookback *all)
 {
@@ -97,13 +110,14 @@ static void add_node(const struct kap_graph_node *node, int64_t interval_ns, boo
     if (own.is_unlimited && !all->unlimited_node)
         all->unlimited_node = node;
     *ns = add_ns(*ns, add_ns(own.ns, multiply_ns(own.points, KAP_MAX(between_ns, interval_ns))));
-    const bool keeps_past_points = own.ns || own.points ||
-                                   node->nparents > 1; /* a join holds what a shift has moved ahead */
+    /* A join buffers the points that a shift has moved ahead. */
+    const bool keeps_past_points = own.ns || own.points || node->nparents > 1;
     if (!kept || (keeps_past_points && !kept[node->index]))
         all->ns = KAP_MAX(all->ns, *ns);
 }
 
-/* Two passes, as kap_node_lookback.after may be sorted behind the node that names it. */
+/* Computes the lookback of the whole graph. It needs two passes, because the node in kap_node_lookback.after may be
+ * sorted behind the node that names it. */
 static struct kap_graph_lookback compute_lookback(struct kap_graph *g, int64_t interval_ns, bool all_run,
                                                   const bool *kept)
 {
@@ -152,7 +166,7 @@ bool kap_graph_depends_on_past(const struct kap_graph *g)
     for (size_t i = 0; i < g->n; i++) {
         if (!g->nodes[i]->type->run)
             continue;
-        if (g->nodes[i]->nparents > 1) /* It holds the messages of the parent that is ahead. */
+        if (g->nodes[i]->nparents > 1) /* Such a node buffers the messages of the parent that is ahead. */
             return true;
         const struct kap_node_lookback own = find_own_lookback(g->nodes[i]);
         if (own.requests_checkpoints)
@@ -164,7 +178,8 @@ bool kap_graph_depends_on_past(const struct kap_graph *g)
     return false;
 }
 
-/* Below a shift the time of a message does not show how much of the past it has. */
+/* A node that shifts times passes no incompleteness on, because below it the time of a message does not show how much
+ * past data the message covers. */
 struct kap_partial_lookback kap_lookback_partial(const struct kap_graph_node *node, const bool *kept)
 {
     const struct kap_graph *g = node->graph;
@@ -187,14 +202,15 @@ struct kap_partial_lookback kap_lookback_partial(const struct kap_graph_node *no
     return partial[node->index];
 }
 
-/* --- constants in conditions --- */
+/* --- Finding the thresholds in conditions --- */
 
+/* The state of a search for the largest constant with which `field` is compared. */
 struct threshold_search {
     struct kap_str field;
     double largest;
 };
 
-/* NAN: it is no constant. */
+/* Returns the value of a constant numeric expression, or NAN if `e` is not one. */
 static double evaluate_constant(const struct kap_expr *e)
 {
     if (e->kind == KAP_EXPR_LITERAL && e->value.type == KAP_FLOAT)
@@ -215,7 +231,8 @@ static double evaluate_constant(const struct kap_expr *e)
     }
 }
 
-/* What the field is multiplied with in the expression; NAN: that is something else. A join puts a prefix before names. */
+/* Returns the constant by which `e` multiplies the field, or NAN if `e` is not a multiple of the field. Names are
+ * matched by suffix, because a join puts a prefix before them. */
 static double find_factor(const struct kap_expr *e, struct kap_str field)
 {
     if (e->kind == KAP_EXPR_REFERENCE)
@@ -228,6 +245,8 @@ static double find_factor(const struct kap_expr *e, struct kap_str field)
     return by > 0 ? find_factor(e->left, field) * (e->op == KAP_OP_MUL ? by : 1 / by) : NAN;
 }
 
+/* Raises `largest` in the struct threshold_search `ctx` for each comparison of the field with a constant in `e`. For
+ * example, "count" * 2 > 10 yields 5. */
 static void find_thresholds(void *ctx, const struct kap_expr *e)
 {
     struct threshold_search *c = ctx;

@@ -1,3 +1,6 @@
+/* Implements what the runtime offers to the nodes of a running task, except emitting messages (emit.c): accessors, the
+ * state for each group, error reports, memory accounting, timers and wake-ups. node.h and instance.h declare and
+ * explain the functions. */
 #include "stream/runtime/instance.h"
 #include "stream/runtime/trace.h"
 
@@ -10,6 +13,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+/* An error in the log quotes at most this many bytes of the input point. */
 enum { POINT_SHOWN_BYTES = 400 };
 
 const void *kap_node_config(const struct kap_node *n)
@@ -73,7 +77,9 @@ struct kap_groups *kap_node_groups(const struct kap_node *n)
     return n->instance->groups;
 }
 
+/* The time of the cluster's entry or timer that this thread is processing, or 0. */
 static _Thread_local int64_t pinned_ns;
+/* The points of that entry were resubmitted after a network partition. */
 static _Thread_local bool are_resubmitted;
 
 int64_t kap_pin_time(int64_t time_ns)
@@ -119,12 +125,14 @@ struct kap_arena *kap_node_scratch(struct kap_node *n)
     return n->instance->scratch;
 }
 
+/* Returns the size of one group's state in this node, including its header. */
 static size_t group_state_bytes(const struct kap_node *n)
 {
     return sizeof(struct kap_group_state) + n->run->group_size;
 }
 
-/* Closes the holes that forgotten groups left, once they are the larger part. */
+/* Removes the holes that deleted groups have left in `group_order`, once they make up half of it. It does nothing
+ * during a snapshot, which iterates over that array and stores indices into it. */
 static void compact_group_order(struct kap_node *n)
 {
     if (n->holes < 16 || n->holes * 2 < n->norder || n->instance->saving)
@@ -151,7 +159,8 @@ static bool ends_groups(const struct kap_graph_node *node)
     return node->type->run->ends_groups && node->type->run->ends_groups(node);
 }
 
-/* Each node is looked at once, however many ways lead to it. */
+/* Returns whether `node` or a node above it has state for the group. It does not search above a node that ends groups.
+ * One search visits each node once, however many paths lead to it. */
 static bool has_group_at_or_above(struct kap_instance *s, const struct kap_graph_node *node, const struct kap_group *g)
 {
     struct kap_node *n = &s->nodes[node->index];
@@ -247,6 +256,8 @@ bool kap_node_next_group(struct kap_node *n, uint32_t *i, struct kap_group **g, 
     return true;
 }
 
+/* Returns the counter for the reason `fmt` in the list at offset `list` of `reasons`. A new reason takes a free slot.
+ * If there is none, it shares the last slot with all further reasons. */
 static struct kap_node_reason *get_reason(struct kap_node *n, size_t list, const char *fmt)
 {
     if (!n->reasons)
@@ -261,6 +272,7 @@ static struct kap_node_reason *get_reason(struct kap_node *n, size_t list, const
     return &v[KAP_NODE_REASONS - 1];
 }
 
+/* Counts dropped or late points under the reason `why`. */
 static void note_points(struct kap_node *n, size_t list, size_t points, const char *why)
 {
     struct kap_node_reason *reason = get_reason(n, list, why);
@@ -280,7 +292,7 @@ void kap_node_note_late(struct kap_node *n, const char *why)
     note_points(n, KAP_REASONS_LATE, 1, why);
 }
 
-/* The point that is being worked off, as a line that could be written again; a long one is cut. */
+/* Writes the input point that is being processed, if there is one, in line protocol. A long line is truncated. */
 static void format_input_point(const struct kap_instance *s, struct kap_buf *b)
 {
     if (!s->input_point)
@@ -304,7 +316,8 @@ void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *f
                             kap_log_enabled(KAP_LOG_ERROR) &&
                             kap_log_limit_allows(&n->error_log_limit, kap_node_now(n), &not_logged);
     const bool is_traced = n->instance->trace != NULL;
-    if (reason->text && !should_log && !is_traced) /* one text of a kind is enough, they cost more than all else here */
+    /* One text for each reason is enough, and formatting is the most expensive step here. */
+    if (reason->text && !should_log && !is_traced)
         return;
     char text[512];
     va_list ap;
@@ -450,7 +463,8 @@ void kap_instance_clock_set_back(struct kap_instance *s, int64_t by_ns)
 int64_t kap_instance_fire_timers(struct kap_instance *s, int64_t now_ns)
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
-    const uint64_t last_seq = s->timer_seq; /* one set by a timer waits for the next call */
+    /* A timer that is set during this call waits for the next one, so the loop always ends. */
+    const uint64_t last_seq = s->timer_seq;
     for (;;) {
         struct kap_node_timer *t = (struct kap_node_timer *)kap_heap_peek(&s->timers);
         if (!t || t->at_ns > now_ns || t->seq > last_seq)
@@ -471,7 +485,7 @@ int64_t kap_instance_fire_timers(struct kap_instance *s, int64_t now_ns)
     return kap_instance_next_timer(s);
 }
 
-/* ---- calls from outside ---- */
+/* --- Wake-ups from other threads --- */
 
 void kap_node_wake(struct kap_node *n)
 {

@@ -1,14 +1,23 @@
-/* The run time of nodes: what a node file implements (struct kap_node_run) and what it may call (kap_emit_*, ...).
+/* The interface between the runtime and the node types in stream/nodes (window, eval, alert and so on). A node type
+ * implements the callbacks of struct kap_node_run, and may call the functions at the end of this file.
  *
- * A running task is one or more shards; a shard has one kap_node for each node of the graph. All calls into a node come
- * from the worker that runs the shard, one at a time: no locks, no queues between nodes, a node pushes to its children by
- * calling kap_emit_*. Messages are borrowed for the call.
+ * A task is a graph of nodes. A running task is a *task instance* (instance.h), which has one struct kap_node for each
+ * node of the graph. Data flow from parents ("above") to children ("below") as *messages*: points, batches of points,
+ * barriers, progress, and deletions of groups. A node emits a message with kap_emit_point() and its siblings, which
+ * call the children directly. There are no queues between nodes, and a message is valid only during the call.
  *
- * Group state: `run->group_size` bytes, zeroed, made at the group's first message, then group_open(); group_close() when
- * the group is deleted or the task stops. Nodes with several parents get `in`, the index of the parent (0..).
+ * Other terms:
+ * - Group: the points that have equal values for the tags of groupBy(). A node may have a state for each group.
+ * - Snapshot: the serialized state of all nodes. A checkpoint is a snapshot on disk.
+ * - Backfill: running past points through a task before it starts, to build its state without any output.
+ * - Crash recovery: processing the points since the checkpoint again, from the input log on the local disk.
+ * - Replica: a task on one member of a cluster. All replicas get the same input, as *entries* of the replicated log.
  *
- * Nothing may depend on thread timing, hash order, the wall clock (kap_node_now() is injected) or the system's random
- * numbers: the same input gives the same output on every member, byte for byte. */
+ * Nodes must be deterministic, because all replicas have to compute the same output, byte for byte. Nothing may depend
+ * on thread timing, hash order, the system's random numbers or the system's clock (use kap_node_now()).
+ *
+ * Threads: one thread, normally the task's worker, makes all calls into the nodes of an instance, so nodes need no
+ * locks. Only kap_node_wake() may be called from other threads. */
 #ifndef KAP_STREAM_RUNTIME_NODE_H
 #define KAP_STREAM_RUNTIME_NODE_H
 
@@ -24,316 +33,439 @@ struct kap_rows;      /* base/data/rows.h */
 struct kap_services;  /* stream/runtime/services.h */
 struct kap_json;      /* base/json.h */
 
-struct kap_explanation {  /* why did an alert come, or not? */
-    struct kap_str event; /* its ID; "": the one that is nearest to its next level */
-    int64_t at_ns;        /* of the data's time */
+struct kap_explanation {  /* A user's question to an alert node (GET /explain): why was an alert raised, or why not? */
+    struct kap_str event; /* The event ID. If it is empty, the node picks the ID that is nearest to its next level. */
+    int64_t at_ns;        /* The moment in question, in the time of the data. */
 };
 
-/* What nodes had passed on by then: fields of a point; of a batch how many points it had (field NULL), and between what their fields were. */
+/* Maximum number of values in struct kap_explanation_values. */
 enum { KAP_EXPLANATION_VALUES = 32 };
+
+/* Whether a value is a field of a point, or the minimum or maximum of a field in a batch. */
 enum kap_explanation_kind { KAP_EXPLANATION_FIELD, KAP_EXPLANATION_LOWEST, KAP_EXPLANATION_HIGHEST };
+
+/* Part of the response to a kap_explanation: what the nodes above the alert node had emitted at that moment. For a
+ * point these are its fields. For a batch they are the range of each field, and the number of points. */
 struct kap_explanation_values {
     size_t n;
     struct kap_explanation_value {
+        /* The node that emitted the value. */
         const struct kap_graph_node *node;
+        /* The name of the field, or NULL if `v` is the number of points of a batch. */
         const struct kap_sym *field;
         enum kap_explanation_kind kind;
         double v;
     } v[KAP_EXPLANATION_VALUES];
 };
 
-/* How a node came to what it is working off: messages from the latest back to the one that entered. */
+/* One step on the path of the current message through the graph. The steps form a list, from the message that the node
+ * is processing back to the one that entered the task. Alert nodes read it to record the values that led to an
+ * alert. */
 struct kap_message_cause {
-    const struct kap_message_cause *previous; /* NULL: that one entered */
-    const struct kap_graph_node *from;        /* the node that raised the message; NULL: none */
-    const struct kap_point *point;            /* NULL: a batch, or none of both */
+    /* The previous step, or NULL if this message entered the task. */
+    const struct kap_message_cause *previous;
+    /* The node that emitted the message, or NULL if there is none. */
+    const struct kap_graph_node *from;
+    /* The message if it is a point, else NULL. */
+    const struct kap_point *point;
+    /* The message if it is a batch, or the begin or end of one, else NULL. */
     const struct kap_batch_begin *batch;
-    const struct kap_ring *ring; /* its points, if they are stored in a ring */
+    /* The points of that batch if they are stored in a *ring*, the column store of a window (window_ring.h). Otherwise
+     * NULL. */
+    const struct kap_ring *ring;
 };
 
+/* A message which declares that a group's data are complete up to a time. The barrier() node emits it. */
 struct kap_barrier {
-    int64_t time_ns; /* an older point of the group that follows is late */
+    int64_t time_ns; /* A point of the group that follows with an earlier time is late. */
     struct kap_group *group;
 };
 
-/* How far the time of the data has advanced on an edge, when no point shows it: a query returned no rows, or a
- * condition dropped a point. No older data follow. It only ends waiting, and has no other effect. */
+/* A message which says how far the time of the data has advanced when no point shows it, because a query returned no
+ * rows or a condition dropped a point. No older data follow. It only lets nodes stop waiting, and has no other
+ * effect. */
 struct kap_progress {
     int64_t time_ns;
-    struct kap_group *group; /* NULL: of all groups */
+    struct kap_group *group; /* The group whose time has advanced, or NULL for all groups. */
 };
 
-/* What a source asks for, as far as an index can use it. NULL: any. A point whose tag `tag` is there and differs from
- * `tag_value` is never wanted. */
+/* The points that a `from` node reads, in the form that the engine's routing index uses. A NULL field matches
+ * anything. */
 struct kap_route_key {
+    /* Database, retention policy and measurement. */
     const struct kap_sym *db, *rp, *name;
+    /* The node never reads a point that has this tag with another value than `tag_value`. */
     const struct kap_sym *tag;
-    struct kap_str tag_value; /* borrowed from the node until it closes */
+    /* Borrowed from the node until it closes. */
+    struct kap_str tag_value;
 };
 
+/* The result of kap_node_run.ring_value: a point with one field. */
 struct kap_ring_value {
     int64_t time_ns;
+    /* The measurement, and the name of the field. */
     const struct kap_sym *name, *key;
-    struct kap_value v; /* MISSING: nothing comes out; else a number */
+    /* A number, or KAP_MISSING if the batch yields no point. */
+    struct kap_value v;
 };
 
-/* What the state of a node needs of the past. */
+/* The *lookback* of a node: how much past data its own state depends on, and so how much a backfill has to read. */
 struct kap_node_lookback {
-    int64_t ns;                         /* so much time */
-    int64_t points;                     /* and so many points of each group */
-    int64_t partial_ns;                 /* after a start without state it emits incomplete results for so long */
-    int64_t partial_results;            /* or so many of them for each group */
-    bool is_unlimited;                  /* all points that ever came: it cannot be filled */
-    bool has_history;                   /* it has earlier messages in its state, and is not filled with them */
-    bool requests_checkpoints;          /* by kap_instance.needs_checkpoint, so it needs none after each query */
-    const struct kap_graph_node *after; /* a node that is no parent, and whose needs come first; NULL: none */
+    /* The state depends on the points of this duration. */
+    int64_t ns;
+    /* It also depends on this number of points of each group. */
+    int64_t points;
+    /* After a start without state, results are incomplete for this duration. */
+    int64_t partial_ns;
+    /* After such a start, this number of results of each group is incomplete. */
+    int64_t partial_results;
+    /* The state depends on all points that ever arrived, so no backfill can restore it. */
+    bool is_unlimited;
+    /* The state contains earlier messages, but a backfill does not restore them. */
+    bool has_history;
+    /* The node sets kap_instance.needs_checkpoint itself, so its task needs no checkpoint after each query. */
+    bool requests_checkpoints;
+    /* A node that is not a parent, but to whose lookback this one is added, such as the node that `stats` counts. May
+     * be NULL. */
+    const struct kap_graph_node *after;
 };
 
-/* Nodes of the task have begun without state. */
+/* Says which nodes of a task have started without their earlier state, and how far a backfill has made up for that. */
 struct kap_lost_past {
-    /* After a change of the script: by the index of each node, whether it has kept its state. NULL: the task is new, or has
-     * begun anew. */
+    /* After an edit of the script, says for each node index whether that node has kept its state. Is NULL if the task
+     * is new or has restarted without any state. */
     const bool *kept;
-    int64_t first_ns, last_ns; /* of the points that the other nodes were filled with; INT64_MAX, INT64_MIN: none */
+    /* The time range of the points with which the other nodes were backfilled. Without such points these are INT64_MAX
+     * and INT64_MIN. */
+    int64_t first_ns, last_ns;
 };
 
-/* What a node does while the state of its task is filled with points of the past: see stream/runtime/backfill_run.h. */
+/* What a node does with past points, during a backfill (backfill_run.h) or a crash recovery. */
 enum kap_on_past {
+    /* The node processes them like live points. */
     KAP_PAST_RUNS,
-    KAP_PAST_PASSES, /* passes messages on, and neither sends nor writes them */
-    KAP_PAST_STOPS,  /* keeps its state, and passes nothing on */
+    /* The node passes them to its children, but sends and writes nothing. */
+    KAP_PAST_PASSES,
+    /* The node keeps its state unchanged, and passes nothing on. */
+    KAP_PAST_STOPS,
 };
 
-/* After a restart a task processes points again that its checkpoint lacks: see stream/engine/recovery.h. */
+/* The phases of a crash recovery (stream/engine/recovery.h). The phase of a replayed point says whether its outputs,
+ * such as events and writes, were completed before the crash, and thereby which nodes have to produce them again. The
+ * flags named here are fields of struct kap_node_run. */
 enum kap_recovery_phase {
+    /* The point is not replayed. */
     KAP_RECOVERY_NONE,
-    KAP_RECOVERY_OLD,     /* Nodes do what enum kap_on_past says. Those with `runs_in_recovery` run without output. */
-    KAP_RECOVERY_EARLIER, /* A task that lagged has not had these points. Alert nodes raise what stored topics lack. */
-    /* The outputs of these points may be lost. Nodes with `runs_in_recovery` or `is_idempotent` make up for them. */
+    /* The outputs were stored, or are too old to repeat. Nodes follow their `on_past`, except that those with
+     * `runs_in_recovery` run without output. */
+    KAP_RECOVERY_OLD,
+    /* A task that was lagging has not processed the point. Alert nodes raise the events that the stored topics lack. */
+    KAP_RECOVERY_EARLIER,
+    /* The outputs may have been lost in the crash. Nodes with `runs_in_recovery` or `is_idempotent` produce them
+     * again. */
     KAP_RECOVERY_RECENT,
-    KAP_RECOVERY_MOVED, /* The same, in a cluster that has run on. Nodes with `may_repeat` run too. */
+    /* Like KAP_RECOVERY_RECENT, but in a cluster that has kept running. Nodes with `may_repeat` run too. */
+    KAP_RECOVERY_MOVED,
 };
 
+/* Whether a `from` node reads the points of a series. This is the result of kap_node_run.route. */
 enum kap_wanted {
     KAP_UNWANTED,
-    KAP_MAYBE_WANTED, /* it depends on the point */
-    KAP_WANTED,       /* all points of the series */
+    KAP_MAYBE_WANTED, /* It depends on the individual point. */
+    KAP_WANTED,       /* The node reads all points of the series. */
 };
 
+/* The implementation of a node type. Every callback is optional. The callbacks share these parameters:
+ * - `state` is the node-wide state.
+ * - `gs` is the node's state for the group of the message. It is NULL if `group_size` is 0.
+ * - `in` is the index, from 0, of the parent that emitted the message.
+ *
+ * Callbacks that take a kap_graph_node describe the node as the script defines it, and need no running task. */
 struct kap_node_run {
-    size_t state_size; /* node-wide state, zeroed */
-    size_t group_size; /* state per group, zeroed; 0: none (gs is NULL) */
-    /* task start; compile lambdas here */
+    /* Size of the node-wide state, which the runtime allocates and zeroes. */
+    size_t state_size;
+    /* Size of the state for each group, which the runtime allocates and zeroes at the group's first message. A node
+     * without `group_size`, group_open() and group_close() tracks no groups, and reports a working_cardinality of 0. */
+    size_t group_size;
+    /* Initializes the node when the task starts, for example by compiling its lambdas. */
     enum kap_status (*open)(struct kap_node *n, void *state, struct kap_error *err);
-    void (*close)(struct kap_node *n, void *state); /* task stop; groups are closed before */
+    /* Releases the node-wide state when the task stops. All groups have been closed before. */
+    void (*close)(struct kap_node *n, void *state);
+    /* Initializes the state of a group, before the group's first message. */
     void (*group_open)(struct kap_node *n, void *state, void *gs, struct kap_group *g);
+    /* Releases the state of a group when the group is deleted or the task stops. */
     void (*group_close)(struct kap_node *n, void *state, void *gs, struct kap_group *g);
 
-    /* NULL members pass the message on to the children (for points and batches too). `gs` is NULL for a node without
-     * group_size, group_open and group_close; such a node shows a working_cardinality of 0. */
+    /* Processes a point of a stream. If this or another callback for a message is NULL, the runtime passes that message
+     * on to the children. */
     void (*point)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
-    /* Several points of a stream, of whatever groups, in place of point() for each: see stream/runtime/rows.h. `gs` has the states
-     * of their groups. Returns how many it has worked off, from the first on; what came of them was emitted. The next one comes
-     * to point(), and those behind it here again: so all that is out of the ordinary, errors above all, is point()'s. */
+    /* Processes several points of a stream, of any groups, as a faster alternative to point() (rows.h). `gs` has the
+     * group state for each point. Returns how many points from the first on it has processed, and emitted the results
+     * of. The runtime passes the next point to point(), and the rest to rows() again. So rows() can leave all unusual
+     * cases, above all errors, to point(). */
     uint32_t (*rows)(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r);
+    /* These three process a batch: its header, each of its points, and its end. */
     void (*begin)(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in);
     void (*batch_point)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
     void (*end)(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in);
-    /* A whole batch in columns, in place of begin, batch_point.. and end: for nodes that read one column of it and emit
-     * nothing before the end. False: nothing was done, it shall come point by point. NULL: always so. */
+    /* Processes a whole batch that is stored in columns (window_ring.h), in place of the three callbacks above. It
+     * suits nodes that read one column and emit nothing before the end of the batch. Returns false if it has done
+     * nothing, and the runtime then delivers the batch point by point, as it does if this callback is NULL. */
     bool (*batch_ring)(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b,
                        const struct kap_ring *ring, int in);
-    /* The same for nodes of which one point with one field comes out for a batch: that, in place of emitting it. */
+    /* Like batch_ring(), for nodes that reduce a batch to one point with one field. Stores that point in `ret` instead
+     * of emitting it. */
     bool (*ring_value)(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b,
                        const struct kap_ring *ring, struct kap_ring_value *ret);
+    /* Processes a barrier. */
     void (*barrier)(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in);
-    /* For nodes that wait for time to pass. NULL: it is passed on; kap_stop_progress: it is not, as the node emits at times of its
-     * own. `gs` is NULL when the group has no state here, or for all groups. */
+    /* Processes a progress message, in a node that waits for the time of the data to advance. A node that emits at
+     * times of its own sets this to kap_stop_progress(), which does not pass the message on. `gs` is NULL if the group
+     * has no state here, or if the message is for all groups. */
     void (*progress)(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in);
-    /* True: the run time closes and forgets the group's state here. False: it stays, as another parent still has the
-     * group. NULL: just passed on. */
+    /* Processes the deletion of a group. Returns true if the runtime is to close and free the group's state in this
+     * node, and false if another parent still has the group. If the callback is NULL, the deletion is passed on and the
+     * state is freed. */
     bool (*delete_group)(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in);
-    /* True: deleting the group would end an alert. NULL: never. */
+    /* Returns whether deleting the group would end an alert. If the callback is NULL, it never would. */
     bool (*has_open_alert)(void *state, void *gs, struct kap_group *g);
-    /* A finite stream (replay) has ended on parent `in`: emit what is held back. The run time passes it on when all
-     * parents are done. */
+    /* Is called when finite input, such as a replay, has ended on parent `in`. The node emits what it has buffered. The
+     * runtime calls the children once all parents have finished. */
     void (*finish)(struct kap_node *n, void *state, int in);
-    /* The node or its parent queries, and has been given all batches of a successful response. `time_ns` is that of batches without a time of
-     * their own. */
+    /* Is called on a query node and its children after all batches of a successful response were delivered. `time_ns`
+     * is the time of those batches that have no time of their own. */
     void (*end_response)(struct kap_node *n, void *state, int64_t time_ns);
-    /* The task is being stopped: wait for what others still make of the messages that they were given, and emit it. What the
-     * node itself holds back is not emitted: the end of a task says nothing about the data. */
+    /* Is called when the task is being stopped. The node waits for the results of messages that it has handed to
+     * something outside (a UDF, a request), and emits them. It does not emit what it buffers itself, because the data
+     * have not ended. */
     void (*drain)(struct kap_node *n, void *state);
+    /* Is called when a timer of kap_node_set_timer() is due. */
     void (*timer)(struct kap_node *n, void *state, uint64_t id, int64_t now_ns);
-    /* The watched node has emitted points of a group, alone or in a batch (0: a batch begins). */
+    /* Counts points of a group that the watched node (kap_node_watch()) has emitted, alone or in a batch. `points` is 0
+     * at the beginning of a batch. */
     void (*count_emitted)(struct kap_node *n, void *state, void *gs, int64_t points);
-    /* Something outside has called kap_node_wake(), once or more often. True: the task's state may have changed. */
+    /* Is called after one or more calls of kap_node_wake(). Returns true if the task's state may have changed. */
     bool (*wake)(struct kap_node *n, void *state);
 
-    /* Snapshot and restore; NULL: the node has no state worth keeping. One blob per group, in a versioned encoding;
-     * and one for the node-wide state (g and gs NULL). */
+    /* Appends state to a snapshot, in a versioned encoding (snapshot.h). It is called once for the node-wide state,
+     * with `g` and `gs` NULL, and once for each group. A node without state worth keeping leaves it NULL. */
     void (*save)(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out);
-    /* Before a snapshot: a node passes on the outputs that it buffers, or begins to fetch state that lives outside. It is called
-     * until it returns true, with messages in between. What the node emits meanwhile is in the snapshot. */
+    /* Is called before a snapshot until it returns true, and messages may arrive between the calls. The node passes on
+     * the outputs that it buffers, or begins to fetch state from outside the process. The snapshot includes the effect
+     * of what it emits meanwhile. */
     bool (*prepare_save)(struct kap_node *n, void *state);
+    /* Restores what one call of save() has written. It is not called if save() wrote nothing. */
     enum kap_status (*load)(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                             struct kap_error *err);
-    /* After a change below the node: whether a snapshot with this node-wide state has what is read now. NULL: always. */
+    /* Returns whether a saved state still has all that the nodes below read after an edit of the script. `data` is the
+     * saved node-wide state. If the callback is NULL, the state is always accepted. */
     bool (*accepts_state)(const struct kap_graph_node *node, struct kap_str data);
-    /* Sources below the stream root (from). The engine has an index of what each of them reads, determined once per
-     * series. It saves calls and group look-ups; `point` must check again what the index did not decide.
+    /* These two are for `from` nodes, which select points from the input stream. The engine keeps an index of what each
+     * of them reads, computed once per series, which saves calls and group look-ups. point() must check whatever the
+     * index has not decided.
      *
-     * route_key fills what the index may use (ret is zeroed: everything is read). route returns whether points of
-     * this series are read and, if it can be determined, the group that they belong to (*group, a reference; if it
-     * stays NULL, `point` finds the group). Points then arrive with p->group set, otherwise NULL, and with
-     * p->decided set if the answer was KAP_WANTED. Both may be NULL. */
+     * route_key() describes what the node reads. `ret` is zeroed, which means everything.
+     *
+     * route() returns whether the node reads the points of `series`. If it can determine their group, it stores a new
+     * reference in `*group`. The points then arrive with `p->group` set; otherwise that is NULL, and point() looks the
+     * group up. They arrive with `p->decided` set if the result was KAP_WANTED. */
     void (*route_key)(struct kap_node *n, void *state, struct kap_route_key *ret);
     enum kap_wanted (*route)(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group);
 
-    /* The functions that run a node whose options need more than these, so that others pay nothing for them. What is asked of the
-     * graph alone still comes from this table. NULL: always these. */
+    /* Returns the callbacks that run this particular node. It lets a rarely used option have its own, so that other
+     * nodes do not pay for it. The callbacks that describe a kap_graph_node are still taken from the original
+     * struct. */
     const struct kap_node_run *(*variant)(const struct kap_graph_node *node);
 
-    /* The time between two messages that are emitted for a group, as the script defines it: every() of a window.
-     * NULL: the same as between incoming ones. */
+    /* Returns the time between two messages that the node emits for a group, such as every() of a window. If the
+     * callback is NULL, the interval is that of the input. */
     int64_t (*interval_ns)(const struct kap_graph_node *node);
-    /* How much older than its batch an emitted point may be; INT64_MAX: unknown. NULL: as much as incoming ones. */
+    /* Returns how much older than its batch an emitted point may be, or INT64_MAX if that is unknown. If the callback
+     * is NULL, the span is that of the input. */
     int64_t (*span_ns)(const struct kap_graph_node *node);
-    /* What the node's own state needs of the past; *ret is zeroed. NULL: nothing. */
+    /* Describes in `ret`, which is zeroed, how much past data the node's own state needs. If the callback is NULL, it
+     * needs none. */
     void (*lookback)(const struct kap_graph_node *node, struct kap_node_lookback *ret);
-    /* The time of the latest point that a group's state has, by the clock of incoming ones; INT64_MIN: none. NULL: unknown. */
+    /* Returns the time of the newest input point that a group's state contains, or INT64_MIN if it contains none. If
+     * the callback is NULL, that time is unknown. */
     int64_t (*latest_ns)(const void *state, const void *gs);
-    /* Calls fn for each lambda expression of the node. NULL: it has none. */
+    /* Calls `fn` for each lambda expression of the node. It is NULL if the node has none. */
     void (*expressions)(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx);
-    /* With KAP_PAST_STOPS: updates the node-wide state from a point of the past, without any output. May be NULL. */
+    /* Replaces point() during a backfill, in a node with KAP_PAST_STOPS. It updates the node-wide state from a past
+     * point, without any output. */
     void (*learn)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
-    /* Before the first live message, for a node that depends on the state of those above it. May be NULL. */
+    /* Reports, before the first live message, that nodes of the task have started without state. It is for nodes that
+     * depend on the state of those above them, as an alert node does on a full window. */
     void (*lost_past)(struct kap_node *n, void *state, const struct kap_lost_past *lost);
-    bool omits_empty_state; /* Snapshots name it only if it has node-wide state, as release 0.3.0 would refuse them. */
-    bool moves_times;       /* messages leave with other times than they had */
+    /* Snapshots list the node only if it has saved node-wide state, because release 0.3.0 would otherwise refuse
+     * them. */
+    bool omits_empty_state;
+    /* The node changes the times of the messages that it passes on, as shift() does. */
+    bool moves_times;
+    /* What the node does with past points. In a crash recovery the next three flags make exceptions. */
     enum kap_on_past on_past;
-    bool runs_in_recovery; /* it runs while its task continues from its own checkpoint, and repeats no output there */
-    bool may_repeat;       /* an output that another member has made already counts once */
-    bool is_idempotent;    /* so does one that this server has made before a crash */
-    /* The field in which it adds the response of another system to its messages. NULL or "": there is none. */
+    /* The node runs while its task recovers from its own checkpoint, and itself avoids repeating an output. */
+    bool runs_in_recovery;
+    /* The node may repeat an output that another member has made, because it counts only once. */
+    bool may_repeat;
+    /* The node may also repeat an output that this server has made before a crash. */
+    bool is_idempotent;
+    /* Returns the name of the field in which the node adds the response of another system to its messages, such as
+     * codeField() of httpPost. There is no such field if the name is empty or the callback is NULL. */
     struct kap_str (*response_field)(const struct kap_graph_node *node);
-    /* True: the node reports the end of a group to its children, and keeps the group as long as data of it may
-     * arrive. NULL: never. */
+    /* Returns whether the node decides when a group ends: it keeps the group as long as data of it may arrive, and then
+     * emits its deletion. If the callback is NULL, it does not. */
     bool (*ends_groups)(const struct kap_graph_node *node);
-    /* True: it may emit when a timer fires or a response arrives. NULL: it does if it has `timer` or `wake`, unless it passes the past. */
+    /* Returns whether the node may emit without an input message, when a timer fires or a response arrives. If the
+     * callback is NULL, that is assumed for nodes with timer() or wake(), unless their `on_past` is KAP_PAST_PASSES. */
     bool (*emits_async)(const struct kap_graph_node *node);
 
-    /* Adds to `c` what this node and those below read of its input (see stream/runtime/columns.h); NULL: everything. */
+    /* Adds to `c` the fields and tags of the node's input that it or the nodes below read (columns.h). If the callback
+     * is NULL, everything is read. */
     void (*needed_columns)(const struct kap_graph_node *node, struct kap_columns *c);
-    /* Members of the object that is open, see GET /explain, and what led to it. False: nothing is known. */
+    /* Responds to the question `q` of GET /explain. It writes members into the JSON object that is open in `j`, and
+     * stores in `values` the data that led to the result. Returns false if the node knows nothing about it. */
     bool (*explain)(struct kap_node *n, const void *state, const struct kap_explanation *q,
                     struct kap_explanation_values *values, struct kap_json *j);
-    /* For people who ask why nothing comes (stream/engine/explain.h). Where each message in means one out: why one was dropped,
-     * "the condition was false". Where messages are kept until more come: what for, "the window is not full yet". */
+    /* Texts for users who ask why a node emits nothing (stream/engine/explain.h). A node that normally emits one
+     * message for each input sets `drop_reason`, such as "the condition was false". A node that buffers messages until
+     * more arrive sets `wait_reason`, such as "the window is not full yet". */
     const char *drop_reason, *wait_reason;
-    /* Extra counters shown in node-stats; ends with NULL name; values are counted with kap_node_count(). */
+    /* Names of the node's own counters in node-stats, terminated by NULL. The node increments them with
+     * kap_node_count(). */
     const char *const *counters;
 };
 
-/* What a node knows. */
+/* Returns the node's options from the script, in the config struct of its type. */
 const void *kap_node_config(const struct kap_node *n);
+/* Returns the node's definition in the task's graph. */
 const struct kap_graph_node *kap_node_graph(const struct kap_node *n);
-const char *kap_node_name(const struct kap_node *n);        /* "window2" */
-struct kap_str kap_node_task(const struct kap_node *n);     /* task ID */
-struct kap_str kap_node_task_run(const struct kap_node *n); /* enable revision or replay; identity of its events */
-bool kap_node_has_replicas(const struct kap_node *n);       /* other members may run the task too */
-bool kap_node_continues_replica(const struct kap_node *n);  /* the task began with the state of another member */
-bool kap_node_is_replaying(const struct kap_node *n);       /* the present message is from the input log */
-bool kap_node_is_in_query(const struct kap_node *n);        /* the present message is from the response to a query */
-bool kap_node_is_recovering(const struct kap_node *n); /* it is, or another replica may have had it before a reload */
-/* While the node is loaded: the task will get all its input since that time, and timers that are set to the past will fire
- * between the same points as they would have. */
+const char *kap_node_name(const struct kap_node *n);    /* Returns the node's name, such as "window2". */
+struct kap_str kap_node_task(const struct kap_node *n); /* Returns the ID of the task. */
+/* Returns the ID of this run of the task, which its events carry: the revision at which the task was enabled, or the ID
+ * of a replay. */
+struct kap_str kap_node_task_run(const struct kap_node *n);
+bool kap_node_has_replicas(const struct kap_node *n); /* Returns whether other members may run the task too. */
+/* Returns whether the task has started with the state of another member. */
+bool kap_node_continues_replica(const struct kap_node *n);
+/* Returns whether the current message is replayed from the input log, in a crash recovery. */
+bool kap_node_is_replaying(const struct kap_node *n);
+/* Returns whether the current message comes from the response to a query. */
+bool kap_node_is_in_query(const struct kap_node *n);
+/* Returns whether the current message may have been processed before: it is replayed from the input log, or another
+ * replica may have processed it before the task was reloaded. */
+bool kap_node_is_recovering(const struct kap_node *n);
+/* Returns whether the task will get all its input since `time_ns`. If so, timers that are set to the past fire between
+ * the same points as they would have without the restart. Call it from kap_node_run.load. */
 bool kap_node_gets_input_since(const struct kap_node *n, int64_t time_ns);
+/* Returns the functions through which the node reaches the world outside its task. */
 const struct kap_services *kap_node_services(const struct kap_node *n);
+/* Returns the instance's table of groups, which all its nodes share. */
 struct kap_groups *kap_node_groups(const struct kap_node *n);
-int64_t kap_node_now(const struct kap_node *n); /* wall clock, ns */
-/* The time of the cluster's entry or timer that this thread processes, which is equal on all replicas. 0: there is none. */
+/* Returns the wall clock time in nanoseconds. That is the pinned time if there is one, and a simulated time in a
+ * test. */
+int64_t kap_node_now(const struct kap_node *n);
+/* Returns the *pinned time*: the time of the cluster's entry or timer that the calling thread is processing. It is
+ * equal on all replicas. Returns 0 if there is none. */
 int64_t kap_pinned_time(void);
-/* A member has had the points of that entry while it was apart from the others, and has brought them afterwards. */
+/* Returns whether the points of the current entry are resubmitted: a member received them while it was partitioned from
+ * the others, and has proposed them again afterwards. */
 bool kap_points_are_resubmitted(void);
-/* The time of the entry, timer or query that has caused the present message. It is equal on all replicas, however late they are. */
+/* Returns the time of the entry, timer or query that has caused the current message. It is equal on all replicas,
+ * however late they process the message. */
 int64_t kap_node_input_time(const struct kap_node *n);
-/* Reset when the message that entered the shard has been worked off: for results of one call. */
+/* Returns an arena for temporary results. It is reset when the message that entered the task has been processed. */
 struct kap_arena *kap_node_scratch(struct kap_node *n);
 
-/* Emitting to all children. Fields and tags may be the caller's own or borrowed from the input. */
+/* These functions pass a message to all children of `n`, and return when those have processed it. The fields and tags
+ * may be the caller's own, or borrowed from its input. */
 void kap_emit_point(struct kap_node *n, const struct kap_point *p);
 void kap_emit_begin(struct kap_node *n, const struct kap_batch_begin *b);
 void kap_emit_batch_point(struct kap_node *n, const struct kap_point *p);
 void kap_emit_end(struct kap_node *n, const struct kap_batch_begin *b);
 void kap_emit_barrier(struct kap_node *n, const struct kap_barrier *b);
 void kap_emit_delete_group(struct kap_node *n, struct kap_group *g);
-/* Next to nothing where no node below acts on it. */
+/* Passes a progress message to all children. It costs almost nothing if no node below uses progress. */
 void kap_emit_progress(struct kap_node *n, const struct kap_progress *p);
+/* Returns whether a node below `n` uses progress messages. */
 bool kap_node_progress_wanted(const struct kap_node *n);
-/* For kap_node_run.progress. */
+/* An implementation of kap_node_run.progress that discards the message. */
 void kap_stop_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in);
-void kap_emit_batch(struct kap_node *n, const struct kap_batch *b); /* begin, points, end */
-/* The same from a ring; `scratch` holds the fields of one point. */
+/* Emits a whole batch: its begin, its points and its end. */
+void kap_emit_batch(struct kap_node *n, const struct kap_batch *b);
+/* Emits the points of a ring as a batch. `scratch` is used for the fields of one point at a time. */
 void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const struct kap_ring *ring,
                    struct kap_field_buf *scratch);
 
-/* State of a group at this node; made when missing. Who changes the state of another group than that of the message
- * asks for it here each time: a snapshot that is being taken wants to see it before. */
+/* Returns the node's state for a group, and creates it if necessary. A node must call this each time before it changes
+ * the state of another group than that of the current message, so that a snapshot in progress can save the old state
+ * first. */
 void *kap_node_group_state(struct kap_node *n, struct kap_group *g);
-/* The group's state at a node whose batch `n` is processing. NULL: there is none. */
+/* Returns the group's state in the node `above`, whose batch `n` is processing. Returns NULL if there is none. */
 const void *kap_node_find_state_above(const struct kap_node *n, const struct kap_graph_node *above,
                                       const struct kap_group *g);
-/* All groups with state here, in order of first appearance: uint32_t i = 0; while (kap_node_next_group(...)). */
+/* Iterates over the groups that have state in this node, in the order of their first appearance. Start with `*i` at 0.
+ * Returns false after the last group. `g` and `gs` may be NULL. */
 bool kap_node_next_group(struct kap_node *n, uint32_t *i, struct kap_group **g, void **gs);
 
-/* Messages of the group may still come from `parent`: it has state of the group, or a node above it up to the next ones that
- * end groups. */
+/* Returns whether messages of the group may still arrive from `parent`. That is so if `parent` or a node above it has
+ * state for the group. The search goes no higher than the nearest nodes that end groups (kap_node_run.ends_groups). */
 bool kap_node_group_may_come(const struct kap_node *n, const struct kap_graph_node *parent, const struct kap_group *g);
-/* Closes and frees the group's state at this node; kap_emit_delete_group() reports it to the children. */
+/* Closes and frees the group's state in this node only. Use kap_emit_delete_group() to notify the children. */
 void kap_node_forget_group(struct kap_node *n, struct kap_group *g);
-/* In open(): the node gets a call of run->emitted for the output of `source`, another node of the task. A group
- * that `source` deletes is also deleted here. */
+/* Makes `n` watch `source`, another node of the task: kap_node_run.count_emitted is then called for the output of
+ * `source`, and a group that `source` deletes is also deleted in `n`. Call it from kap_node_run.open. */
 void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source);
-/* The output of a stream node is counted when it is needed, as its points do not pass it. */
+/* Brings the watchers of `source` up to date; call it before using their counts. This matters if `source` is the task's
+ * `stream` node, because the engine routes points past that node and only counts them. */
 void kap_node_update_watchers(struct kap_node *n, const struct kap_graph_node *source);
 
-/* Steps are taken down for nodes of tasks that ask for it, from the next message that enters on; it costs a few nanoseconds a node. */
+/* Turns the recording of message paths (struct kap_message_cause) on or off for the whole task, from the next message
+ * that enters it. Recording costs a few nanoseconds per node. */
 void kap_node_record_causes(struct kap_node *n, bool on);
-/* valid while the message is worked off; NULL: none are known */
+/* Returns the path of the current message, or NULL if it was not recorded. The path is valid while the message is
+ * processed. */
 const struct kap_message_cause *kap_node_message_cause(const struct kap_node *n);
 
-/* A run-time error: counted, logged with task, node, group (rate-limited, not when quiet); never stops other groups. */
+/* Reports an error in processing a message of group `g`, which may be NULL. The error is counted, and logged with task,
+ * node and group at a limited rate, unless the node is quiet(). The task keeps running. */
 void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* For explain: counts points that the node leaves out by design, where kap_node_run.drop_reason cannot see them. `why` is a constant. */
+/* Counts, for GET /explain, points that the node drops by design and that kap_node_run.drop_reason does not cover.
+ * `why` must be a string constant. */
 void kap_node_note_dropped(struct kap_node *n, size_t points, const char *why);
-/* The same for a point that came out of order and is not dropped. */
+/* Counts in the same way a point that arrived out of order, but is not dropped. */
 void kap_node_note_late(struct kap_node *n, const char *why);
-/* A failure that ends the task: it stops executing once the present message is worked off, and shows this text as its
- * error, with the node's name in front. */
+/* Reports a failure that ends the task once the current message has been processed. The task shows the text as its
+ * error, after the name of the node. */
 void kap_node_fail(struct kap_node *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-void kap_node_count(struct kap_node *n, size_t counter, int64_t add); /* index into run->counters */
-/* The working cardinality of a node without group state that keeps groups in its own way. */
+/* Adds to one of the node's own counters. `counter` is an index into kap_node_run.counters. */
+void kap_node_count(struct kap_node *n, size_t counter, int64_t add);
+/* Sets the number of groups that the statistics report, for a node that manages groups itself instead of using
+ * `group_size`. */
 void kap_node_set_cardinality(struct kap_node *n, int64_t groups);
-/* Retained memory, charged to the node from the first byte (negative: given back). */
+/* Accounts for memory that the node retains, or has released if `bytes` is negative. The task fails if it retains more
+ * than twice its memory budget. */
 void kap_node_charge(struct kap_node *n, int64_t bytes);
-/* timer(id) at wall time at_ns on the shard's worker; setting an id again replaces it; at_ns 0 cancels. */
+/* Schedules a call of kap_node_run.timer with `id` for the wall clock time `at_ns`. It replaces an earlier timer with
+ * the same `id`. An `at_ns` of 0 cancels the timer. */
 void kap_node_set_timer(struct kap_node *n, uint64_t id, int64_t at_ns);
 
-/* For nodes that work with something outside their worker. Any thread may call kap_node_wake() while the node is open:
- * wake() is called soon, on the worker. */
+/* Has the task's worker call kap_node_run.wake soon. Any thread may call this while the node is open, for example when
+ * a response for the node has arrived. */
 void kap_node_wake(struct kap_node *n);
-/* No other task needs this thread: it belongs to a replay or a test, or the task is being stopped. The node may
- * wait. */
+/* Returns whether the node may block, because no other task needs this thread. That is so in a replay or a test, and
+ * while the task is being stopped. */
 bool kap_node_may_block(const struct kap_node *n);
 
-/* For a group that the node has just got from kap_groups_get(). False: it is new, and the task has no memory for it. Its message is
- * then counted, and must be dropped. */
+/* Checks a group that the node has just got from kap_groups_get(). Returns false if the group is new and the task has
+ * no memory left for it. The message is then counted as dropped, and the caller must drop it. */
 bool kap_node_admit_group(struct kap_node *n, const struct kap_group *g);
-/* The latest time up to `until_ns` at which writes to a database of the task were refused for overload; 0: none is known. */
+/* Returns the latest time up to `until_ns` at which the server refused writes to a database of the task because of
+ * overload. Returns 0 if no such time is known. */
 int64_t kap_node_find_refused_write(const struct kap_node *n, int64_t until_ns);
-/* The same for the time at which points of such a database may have been waiting in Kafka. */
+/* Returns the latest time up to `until_ns` at which points for a database of the task may have been waiting in Kafka.
+ * Returns 0 if no such time is known. */
 int64_t kap_node_find_input_lag(const struct kap_node *n, int64_t until_ns);
 
 #endif

@@ -1,3 +1,6 @@
+/* Implements offline_runner.h, which runs a task on its caller's thread for tests, replays and backfills. A runner is a
+ * thin wrapper around a task instance (instance.h). It adds a simulated clock, a parser for line protocol, a queue of
+ * loopback points, and output as text. */
 #include "stream/runtime/offline_runner.h"
 
 #include "base/duration.h"
@@ -11,16 +14,19 @@
 #include <stdatomic.h>
 #include <inttypes.h>
 
+/* A list element that owns the copy of a capture which is installed in a node. */
 struct installed_capture {
     struct kap_capture capture;
     struct installed_capture *next;
 };
 
+/* A list element for a database and retention policy that points were written to. */
 struct source {
     struct kap_source source;
     struct source *next;
 };
 
+/* A queued point that the task has written into its own input with kapacitorLoopback. */
 struct loopback_point {
     struct kap_point *p;
     struct loopback_point *next;
@@ -28,14 +34,17 @@ struct loopback_point {
 
 struct kap_runner {
     struct kap_instance *instance;
+    /* The simulated clock, which returns `now_ns`. */
     struct kap_clock clock;
     struct kap_services services;
     int64_t now_ns;
+    /* The series cache and the parser for input in line protocol. */
     struct kap_series_cache *cache;
     struct kap_line_parser *parser;
     struct source *sources;
     uint32_t nsources;
     struct installed_capture *captures;
+    /* The queue of loopback points: its first element, and the link at which the next one is appended. */
     struct loopback_point *first_loopback, **loopback_tail;
 };
 
@@ -44,7 +53,7 @@ static int64_t read_simulated_clock(void *ctx)
     return ((struct kap_runner *)ctx)->now_ns;
 }
 
-/* ---- services that do nothing ---- */
+/* --- Services that do nothing --- */
 
 static bool no_restore(void *ctx, const struct kap_alert_lookup *who, struct kap_event_state *ret)
 {
@@ -105,6 +114,7 @@ static enum kap_status no_scale_check(void *ctx, const char *service, struct kap
     return KAP_OK;
 }
 
+/* Reports that every target of an autoscale node has one copy. */
 static enum kap_status report_one_copy(void *ctx, const struct kap_scale_target *what, int64_t *ret,
                                        struct kap_error *err)
 {
@@ -135,7 +145,7 @@ const struct kap_services kap_services_none = {
     .scale_set = no_scale_set,
 };
 
-/* ---- life ---- */
+/* --- Creating and freeing a runner --- */
 
 enum kap_status kap_runner_new(struct kap_graph *g, const struct kap_runner_options *opts, struct kap_runner **ret,
                                struct kap_error *err)
@@ -160,6 +170,7 @@ enum kap_status kap_runner_new(struct kap_graph *g, const struct kap_runner_opti
     return KAP_OK;
 }
 
+/* Removes the first loopback point from the queue, which must not be empty. The caller frees the point. */
 static struct kap_point *pop_loopback_point(struct kap_runner *runner)
 {
     struct loopback_point *l = runner->first_loopback;
@@ -191,6 +202,7 @@ void kap_runner_free(struct kap_runner *runner)
     kap_free(runner);
 }
 
+/* The root nodes for kap_runner_new_node(). They have no callbacks, so they pass all messages on. */
 static const struct kap_node_run root_run = { 0 };
 static const struct kap_node_type stream_root = {
     .name = "stream", .kind = "stream", .wants = KAP_EDGE_NONE, .provides = KAP_EDGE_STREAM, .run = &root_run
@@ -236,8 +248,9 @@ struct kap_instance *kap_runner_instance(struct kap_runner *runner)
     return runner->instance;
 }
 
-/* ---- input ---- */
+/* --- Feeding input --- */
 
+/* Returns the source for a database and retention policy, and creates it at the first use. */
 static const struct kap_source *get_source(struct kap_runner *runner, const char *db, const char *rp)
 {
     const struct kap_sym *d = kap_sym_c(db), *r = kap_sym_c(rp);
@@ -331,6 +344,8 @@ static int compare_syms(const void *a, const void *b)
     return kap_sym_cmp(*(const struct kap_sym *const *)a, *(const struct kap_sym *const *)b);
 }
 
+/* Parses a comma-separated list of at most `max` tag names into the sorted dimensions `ret`, which use `names` as their
+ * storage. */
 static void parse_dims(const char *text, const struct kap_sym **names, size_t max, struct kap_dims *ret)
 {
     *ret = (struct kap_dims){ .names = names };
@@ -398,7 +413,7 @@ void kap_runner_finish(struct kap_runner *runner)
     kap_instance_finish(runner->instance);
 }
 
-/* ---- time ---- */
+/* --- The simulated clock --- */
 
 int64_t kap_runner_now(const struct kap_runner *runner)
 {
@@ -429,7 +444,7 @@ int64_t kap_runner_clock_at(int64_t time_ns, int64_t next_ns)
     return ahead ? next_ns : time_ns;
 }
 
-/* ---- output ---- */
+/* --- Output as text, errors and snapshots --- */
 
 static int compare_field_keys(const void *a, const void *b)
 {
@@ -469,6 +484,7 @@ static void format_point(struct kap_buf *out, const char *indent, const struct k
     kap_buf_addf(out, "} %" PRId64 "\n", p->time_ns);
 }
 
+/* The capture callbacks of kap_runner_collect(). Each appends one line to the struct kap_buf `ctx`. */
 static void print_point(void *ctx, const struct kap_point *p)
 {
     format_point((struct kap_buf *)ctx, "", p);

@@ -1,15 +1,18 @@
-/* A rig: one graph on a private shard, without threads, fed by its caller, on a clock that its caller moves. It runs
- * each task that is not live: for `kapacitor test`, backtests, replays, filling and the unit tests of nodes.
+/* The *offline runner* runs one task without the engine and without threads. Its caller feeds the input and advances a
+ * simulated clock. It is used for every task that is not live: in `kapacitor test`, backtests, replays, backfills and
+ * the unit tests of nodes.
  *
- *     struct kap_runner *rig;
- *     must(kap_runner_new(graph, &(struct kap_runner_options){ 0 }, &rig, &err));
- *     kap_runner_collect(rig, "window1", out);               // text of what window1 emits, into a kap_buf
- *     must(kap_runner_write(rig, "db", "rp", "cpu,host=a v=1 1\n", &err));
- *     kap_runner_advance(rig, 10 * KAP_S);
- *     kap_runner_finish(rig);
+ *      struct kap_runner *runner;
+ *      must(kap_runner_new(graph, &(struct kap_runner_options){ 0 }, &runner, &err));
+ *      kap_runner_collect(runner, "window1", out); // appends what window1 emits to a kap_buf, as text
+ *      must(kap_runner_write(runner, "db", "rp", "cpu,host=a v=1 1\n", &err));
+ *      kap_runner_advance(runner, 10 * KAP_S);
+ *      kap_runner_finish(runner);
  *
- * Ownership: the rig references the graph; services are borrowed (NULL: services that do nothing; where their
- * clock is NULL or services are NULL it is the rig's). Threads: one at a time. */
+ * A string parameter `node` is the name of a node. If it is NULL or empty, it means the root of the graph.
+ *
+ * Ownership: a runner holds a reference to the graph, and borrows what its services point to. Threads: one at a
+ * time. */
 #ifndef KAP_STREAM_RUNTIME_OFFLINE_RUNNER_H
 #define KAP_STREAM_RUNTIME_OFFLINE_RUNNER_H
 
@@ -21,83 +24,117 @@
 
 struct kap_runner;
 
-/* Services that do nothing: no topic, no network. Its clock is NULL: copy and set one. */
+/* Services that do nothing, with no topics and no network. Their `clock` is NULL. To change a member, make a copy. */
 extern const struct kap_services kap_services_none;
 
 struct kap_runner_options {
-    struct kap_str task; /* ID; "": "test" */
-    struct kap_str run;  /* of its events; borrowed while the rig lives */
+    /* The ID of the task. It is "test" if this is empty. */
+    struct kap_str task;
+    /* The ID of the run, which its events carry. Borrowed as long as the runner exists. */
+    struct kap_str run;
+    /* If this is NULL, kap_services_none is used. Services without a clock get the runner's simulated one. */
     const struct kap_services *services;
-    int64_t now_ns; /* where the rig's clock starts */
+    /* The time at which the simulated clock starts. */
+    int64_t now_ns;
 };
 
+/* Creates a runner for the graph, and opens its nodes. */
 enum kap_status kap_runner_new(struct kap_graph *g, const struct kap_runner_options *opts, struct kap_runner **ret,
                                struct kap_error *err);
-void kap_runner_free(struct kap_runner *runner); /* closes all; NULL is fine */
-/* For nodes without a script: a graph of one root ("stream" or "batch", given by `edge`) that passes all on,
- * and below it one node of `type`, whose zeroed and init()ed config `setup` fills. The node is called KIND1.
- */
+void kap_runner_free(struct kap_runner *runner); /* Closes all nodes and frees the runner. Accepts NULL. */
+/* Creates a runner for testing one node without a script. The graph has a root ("stream" or "batch", according to
+ * `edge`) that passes everything on to a node of `type`. `setup`, unless it is NULL, fills in the node's config after
+ * that has got its defaults. The node's name is its kind followed by 1, such as "window1". */
 enum kap_status kap_runner_new_node(const struct kap_node_type *type, enum kap_edge edge,
                                     void (*setup)(void *config, struct kap_graph_node *node, void *ctx), void *ctx,
                                     const struct kap_runner_options *opts, struct kap_runner **ret,
                                     struct kap_error *err);
 
+/* Returns the node with that name, or NULL if there is none. */
 struct kap_node *kap_runner_node(struct kap_runner *runner, const char *name);
+/* Returns the task's table of groups. */
 struct kap_groups *kap_runner_groups(struct kap_runner *runner);
-struct kap_instance *kap_runner_instance(struct kap_runner *runner); /* stream/runtime/instance.h */
+/* Returns the task instance (instance.h), which the runner owns. */
+struct kap_instance *kap_runner_instance(struct kap_runner *runner);
 
-/* Points enter at the root; `lines` is line protocol, times in nanoseconds. All or nothing. */
+/* Feeds points to the root. `lines` is line protocol with times in nanoseconds. If a line is invalid, nothing is
+ * fed. */
 enum kap_status kap_runner_write(struct kap_runner *runner, const char *db, const char *rp, const char *lines,
                                  struct kap_error *err);
-/* A point enters at a node ("" or NULL: the root). Without a group it is in the group "nil", unless it enters
- * at a root, from where from() finds its group. */
+/* Feeds a point to a node. A point without a group is put into the group "nil", which has no dimensions, unless it
+ * enters at a root, below which from() finds its group. */
 void kap_runner_point(struct kap_runner *runner, const char *node, const struct kap_point *p);
+/* Feeds a batch to a node. */
 void kap_runner_batch(struct kap_runner *runner, const char *node, const struct kap_batch *b);
-/* A batch that has no group yet: it gets that of its tags. */
+/* Feeds a block, which is a batch that has no group yet, and gets that of its tags. An empty block named
+ * KAP_PROMETHEUS_END stands for kap_runner_end_response(). */
 void kap_runner_block(struct kap_runner *runner, const char *node, const struct kap_block *b);
-/* A batch in text: its points as lines of line protocol, all of one group by the tags named in `dims` ("" :
- * none; "host,dc"); its time is `time_ns`. */
+/* Feeds one batch with the measurement `name` and the time `time_ns`. `lines` has its points in line protocol. They
+ * must belong to one group by the tags in `dims`, which is a list such as "host,dc", or empty. */
 enum kap_status kap_runner_write_batch(struct kap_runner *runner, const char *node, const char *name, int64_t time_ns,
                                        const char *dims, const char *lines, struct kap_error *err);
+/* Feeds a barrier to a node. */
 void kap_runner_barrier(struct kap_runner *runner, const char *node, const struct kap_barrier *b);
-/* A node that queries has its whole response, whose batches have this time. */
+/* Notifies a query node that all batches of a response have been fed. `time_ns` is the time of those batches. */
 void kap_runner_end_response(struct kap_runner *runner, const char *node, int64_t time_ns);
-/* What such a node emits from now on is not older than this. */
+/* Notifies the nodes below a query node that it will emit nothing older than `time_ns`. */
 void kap_runner_progress(struct kap_runner *runner, const char *node, int64_t time_ns);
+/* Feeds the deletion of a group to a node. */
 void kap_runner_delete_group(struct kap_runner *runner, const char *node, struct kap_group *g);
-/* What the task sends into its own input, for kap_services.loopback: it waits until kap_runner_flush_loopback(). */
+/* Queues a copy of a point that the task writes into its own input. Call it from kap_services.loopback. The point is
+ * fed by kap_runner_flush_loopback(). */
 void kap_runner_queue_loopback(struct kap_runner *runner, const struct kap_point *p);
-/* After each input: feeds these points and what comes of them. Returns the error with which a node has ended the task. */
+/* Feeds the queued loopback points, and those that result from them. Call it after each input. Returns the error of a
+ * node that has ended the task, or KAP_OK. */
 enum kap_status kap_runner_flush_loopback(struct kap_runner *runner, struct kap_error *err);
-enum kap_status kap_runner_check(struct kap_runner *runner,
-                                 struct kap_error *err); /* the same, as "the task failed: .." */
-void kap_runner_finish(struct kap_runner *runner);       /* the input has ended */
+/* Like kap_runner_flush_loopback(), but the error begins with "the task failed: ". */
+enum kap_status kap_runner_check(struct kap_runner *runner, struct kap_error *err);
+/* Notifies the nodes that the input has ended, so that they emit what they have buffered. */
+void kap_runner_finish(struct kap_runner *runner);
 
+/* Returns the time of the simulated clock. */
 int64_t kap_runner_now(const struct kap_runner *runner);
-/* Moves the clock on to the time and fires what is due on the way, each at its time. */
+/* Advances the clock to `to_ns`, and fires the timers that are due until then, each at its own time. The clock never
+ * goes back. */
 void kap_runner_advance(struct kap_runner *runner, int64_t to_ns);
-void kap_runner_advance_if_later(struct kap_runner *runner,
-                                 int64_t ns); /* the same, unless the clock is there or further */
-/* Where the clock is when a point of that time comes. It does not go with one that is dated far ahead of the next. */
+/* Like kap_runner_advance(), but fires no timer if the clock has already reached `ns`. */
+void kap_runner_advance_if_later(struct kap_runner *runner, int64_t ns);
+/* Returns the time that the clock should have when a point dated `time_ns` is fed. That is `time_ns`, unless it is more
+ * than ten minutes ahead of `next_ns`, the time of the next point. It is then `next_ns`, so that the clock does not
+ * follow a wrong timestamp. */
 int64_t kap_runner_clock_at(int64_t time_ns, int64_t next_ns);
 
-/* What a node emits: to callbacks (borrowed, one capture for each node; `capture` is copied)... */
+/* Passes what a node emits to the callbacks of `capture`, which is copied. It replaces an earlier capture of that
+ * node. */
 void kap_runner_capture(struct kap_runner *runner, const char *node, const struct kap_capture *capture);
-/* ...or as text, one line for each message, appended to `out`:
- *     point NAME GROUP-ID {tag=v,..} {field=v,..} TIME-NS       fields sorted by name, ints with i, strings
- * quoted begin NAME GROUP-ID TIME-NS / "  point .." / end barrier GROUP-ID TIME-NS / delete GROUP-ID */
+/* Appends what a node emits to `out`, as one line of text for each message:
+ *
+ *      point NAME GROUP-ID {tag=v,..} {field=v,..} TIME-NS
+ *      begin NAME GROUP-ID TIME-NS
+ *        point ..
+ *      end
+ *      barrier GROUP-ID TIME-NS
+ *      delete GROUP-ID
+ *
+ * Fields are sorted by name, integers end in i, and strings are quoted. */
 void kap_runner_collect(struct kap_runner *runner, const char *node, struct kap_buf *out);
 
-/* True when a node ended the task by kap_node_fail(); the text in err. */
+/* Returns whether a node has ended the task with kap_node_fail(). If so, it copies the error to `err`, which may be
+ * NULL. */
 bool kap_runner_has_failed(const struct kap_runner *runner, struct kap_error *err);
-/* Appends an error that was logged during a run: "mean2: ..". */
+/* Formats a log entry about an error during a run, and appends it to `out` as "NODE: ERROR". `msg` and `kvs` are the
+ * entry's message and its key-value pairs. */
 void kap_runner_error_text(const char *msg, const struct kap_kv *kvs, struct kap_buf *out);
-void kap_runner_stats(const struct kap_runner *runner, struct kap_task_stats *ret); /* owned: kap_task_stats_done() */
-/* State of all nodes, and its way back into a rig of the same graph. */
+/* Reads the statistics of the task. The caller releases `ret` with kap_task_stats_done(). */
+void kap_runner_stats(const struct kap_runner *runner, struct kap_task_stats *ret);
+/* Appends a snapshot of the state of all nodes. */
 void kap_runner_save(struct kap_runner *runner, struct kap_buf *out);
-/* The same in parts, a group each, with input in between: the state at the beginning. */
+/* Begins a snapshot that is taken in parts. Input may be fed between the parts, and the result is still the state at
+ * the beginning. */
 void kap_runner_save_begin(struct kap_runner *runner);
-bool kap_runner_save_part(struct kap_runner *runner, struct kap_buf *out); /* true: that was all */
+/* Appends the next part of the snapshot, which is about one group. Returns true if that was the last part. */
+bool kap_runner_save_part(struct kap_runner *runner, struct kap_buf *out);
+/* Restores a snapshot into a new runner of the same graph. */
 enum kap_status kap_runner_load(struct kap_runner *runner, struct kap_str data, struct kap_error *err);
 
 #endif

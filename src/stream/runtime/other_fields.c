@@ -1,7 +1,13 @@
-/* A queue of rows, which can be shortened at both ends. It exists only in memory.
+/* Implements other_fields.h, which stores the remaining fields of those points of a window that a selector such as
+ * max() can still pick.
  *
- *   row     size (4 bytes), number of the point, field..., rank (8), size (4)
- *   field   ID of the name << 4 | IS_ZERO | type, and the value unless it is zero */
+ * The rows form a queue of bytes. Each row has its size at both ends, so that the queue can be shortened from either
+ * side. The format exists only in memory:
+ *
+ *    row     size (4 bytes), number of the point, field..., rank (8), size (4)
+ *    field   ID of the name << 4 | IS_ZERO | type, and the value unless it is zero
+ *
+ * Points are numbered by kap_other_fields.popped plus their index in the window. */
 #include "stream/runtime/other_fields.h"
 
 #include "base/mem.h"
@@ -12,7 +18,8 @@
 enum { TYPE_MASK = 7, IS_ZERO = 8, NAME_SHIFT = 4, SIZE_BYTES = 4, TAIL_BYTES = 8 + SIZE_BYTES };
 _Static_assert((int)KAP_REGEX <= TYPE_MASK, "a type has three bits");
 
-/* NaN: the point displaces none, and hides the earlier ones from later points. */
+/* Returns the rank of a point, which is higher the more the selector prefers it. Returns NaN if the point has no usable
+ * rank. Such a point displaces no earlier row, and keeps later points from displacing any row before it. */
 static double rank_point(const struct kap_other_fields *o, const struct kap_point *p, const struct kap_columns *keep)
 {
     if (keep->rank == KAP_RANK_NONE)
@@ -20,13 +27,15 @@ static double rank_point(const struct kap_other_fields *o, const struct kap_poin
     const struct kap_value *v = kap_point_field(p, keep->selected);
     if (!v || (v->type != KAP_INT && (v->type != KAP_FLOAT || isnan(v->f))))
         return NAN;
-    /* A window takes points out again if they turn out to be of a clock that is ahead. */
+    /* A point far in the future must displace nothing, because the window removes it again if its host's clock turns
+     * out to be wrong. */
     if (o && p->time_ns > o->latest_ns && (uint64_t)p->time_ns - (uint64_t)o->latest_ns > KAP_AHEAD_NS)
         return NAN;
     const double value = v->type == KAP_INT ? (double)v->i : v->f;
     return keep->rank == KAP_RANK_LATEST ? (double)p->time_ns : keep->rank == KAP_RANK_LARGEST ? value : -value;
 }
 
+/* Removes rows from the end of the queue as long as their rank is lower than `rank`. */
 static void drop_lower_rows(struct kap_other_fields *o, double rank)
 {
     for (double last; o->to > o->from; o->to -= kap_le32_at(o->rows + o->to - SIZE_BYTES)) {
@@ -36,6 +45,7 @@ static void drop_lower_rows(struct kap_other_fields *o, double rank)
     }
 }
 
+/* Returns `o`, or a reallocated copy of it, with space for `extra_bytes` after the last row. `o` may be NULL. */
 static struct kap_other_fields *reserve_space(struct kap_other_fields *o, size_t extra_bytes)
 {
     if (o && sizeof *o + o->to + extra_bytes <= o->bytes)
@@ -49,6 +59,7 @@ static struct kap_other_fields *reserve_space(struct kap_other_fields *o, size_t
     return moved;
 }
 
+/* Encodes a field at `to`, and returns the end of the encoding. */
 static char *put_field(char *to, const struct kap_field *f)
 {
     const enum kap_type type = f->v.type;
@@ -61,6 +72,7 @@ static char *put_field(char *to, const struct kap_field *f)
     return type == KAP_FLOAT ? mempcpy(to, &f->v.f, sizeof f->v.f) : kap_put_i64(to, f->v.i);
 }
 
+/* Decodes the next field of a row, and appends it to `ret`. */
 static void read_field(struct kap_reader *in, struct kap_field_buf *ret)
 {
     const uint64_t head = kap_get_u64(in, "field");
@@ -100,7 +112,8 @@ struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_
     return o;
 }
 
-/* Moves `*at` to the first row whose number is not below `number`. Returns the fields of the row with that number. */
+/* Advances the offset `*at` to the first row whose number is not below `number`. Returns a reader for the fields of the
+ * row with exactly that number, which is empty if there is no such row. */
 static struct kap_reader find_row(const struct kap_other_fields *o, uint64_t number, size_t *at)
 {
     for (uint32_t size; *at < o->to; *at += size) {

@@ -1,8 +1,14 @@
-/* The other fields of the points of a window that only a selector reads. The selector reads one field of all points, and all
- * fields of the one that it selects. So these are packed, and kept only for points that can still be selected.
+/* Saves memory in a window whose only reader is a *selector*, which is a function such as max() or last() that picks
+ * one point.
  *
- * A window loses its oldest points first. So a point is never selected again once a later one has a higher *rank*.
- * Ownership: the ring's (stream/runtime/window_ring.h). Threads: one at a time. */
+ * The selector reads one field of all points, but the *other fields* only of the point that it picks. So the window's
+ * ring (window_ring.h) stores that one field as a column, and the other fields here, packed into one row for each point
+ * that can still be picked.
+ *
+ * A point's *rank* says how much the selector prefers it; for max() it is the value. A window loses its oldest points
+ * first. So a point can never be picked once a later one has a higher rank, and its row is dropped.
+ *
+ * Ownership: the ring owns the struct, and frees it with kap_free(). Threads: one at a time. */
 #ifndef KAP_STREAM_RUNTIME_OTHER_FIELDS_H
 #define KAP_STREAM_RUNTIME_OTHER_FIELDS_H
 
@@ -10,19 +16,21 @@
 #include "stream/runtime/util.h"
 
 struct kap_other_fields {
-    uint64_t popped;   /* points that have left the window */
-    int64_t latest_ns; /* the time of the last point */
-    size_t from, to;   /* the rows are between these offsets of `rows` */
-    size_t bytes;      /* of this allocation */
+    uint64_t popped;   /* Number of points that have left the window. */
+    int64_t latest_ns; /* The time of the point that was added last. */
+    size_t from, to;   /* The range of `rows` that is in use, as byte offsets. */
+    size_t bytes;      /* The size of this whole allocation. */
     char rows[];
 };
 
-/* Adds the `index`-th point of the window, which is its last. `o` may be NULL. Returns the new address, for kap_free(). */
+/* Adds the other fields of `p`, the window's new last point, whose index in the window is `index`. `keep` describes the
+ * selector. `o` is NULL at the first call. Returns the struct, which may have moved. */
 struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_t index, const struct kap_point *p,
                                                const struct kap_columns *keep);
+/* Drops the rows of the window's oldest `points` points. */
 void kap_other_fields_pop(struct kap_other_fields *o, size_t points);
-/* Appends the fields of the `index`-th point, if it has any. They are borrowed until the next change. `*cursor` is 0, or is
- * left by a call for an earlier point. */
+/* Appends to `ret` the other fields of the window's point at `index`, if they are stored. Strings are valid until `o`
+ * changes. `*cursor` speeds up reading in order. It must be 0, or the value left by a call for an earlier point. */
 void kap_other_fields_read(const struct kap_other_fields *o, size_t index, size_t *cursor, struct kap_field_buf *ret);
 
 #endif

@@ -1,19 +1,24 @@
+/* Implements plan.h, which precomputes facts about each node of a task's graph. One pass, parents first, computes what
+ * a node inherits from above. A second pass, children first, computes what the nodes below need from it. */
 #include "stream/runtime/plan.h"
 #include "base/mem.h"
 #include "stream/runtime/columns.h"
 #include "stream/runtime/node.h"
 
+/* Adds two durations, and returns INT64_MAX on overflow. */
 static int64_t add_ns(int64_t a, int64_t b)
 {
     int64_t sum;
     return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
 }
 
+/* Returns whether this node itself may emit when a timer fires or a response arrives. */
 static bool node_emits_async(const struct kap_graph_node *node, const struct kap_node_run *run)
 {
     return run->emits_async ? run->emits_async(node) : (run->timer || run->wake) && run->on_past != KAP_PAST_PASSES;
 }
 
+/* Computes the fields of the node's plan that depend on its parents, whose plans must have them already. */
 static void plan_from_parents(const struct kap_graph_node *node, struct kap_plan *plan)
 {
     const struct kap_node_run *run = node->type->run;
@@ -44,6 +49,7 @@ static void free_columns(void *p)
     kap_free(p);
 }
 
+/* Computes the fields of the node's plan that depend on its children, whose plans must be complete. */
 static void plan_from_children(const struct kap_graph_node *node, struct kap_plan *plan)
 {
     for (size_t i = 0; i < node->nchildren && !plan->is_progress_wanted; i++) {

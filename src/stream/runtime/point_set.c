@@ -1,3 +1,5 @@
+/* Implements point_set.h, a set of 64-bit hashes of points, as a hash table with linear probing that is at most three
+ * quarters full. */
 #include "stream/runtime/point_set.h"
 
 #include "base/mem.h"
@@ -8,7 +10,9 @@ enum { SLOTS_MIN = 64 };
 
 struct kap_point_set {
     _Atomic uint32_t refs;
-    uint64_t *v; /* open addressing; 0: free */
+    /* The slots. Each has a key, or 0 if it is free. */
+    uint64_t *v;
+    /* The number of keys, and the number of slots, which is 0 or a power of two. */
     size_t n, slots;
 };
 
@@ -33,6 +37,7 @@ void kap_point_set_unref(struct kap_point_set *s)
     kap_free(s);
 }
 
+/* Combines the value `v` into a hash. */
 static uint64_t mix_hash(uint64_t hash, uint64_t v)
 {
     hash = (hash ^ v) * UINT64_C(0x9e3779b97f4a7c15);
@@ -46,7 +51,7 @@ uint64_t kap_point_key(const struct kap_point *p)
     return key ? key : 1;
 }
 
-/* The key's slot, or the free one where it belongs. */
+/* Returns the slot that has the key, or else the free slot where it belongs. */
 static uint64_t *find_slot(const struct kap_point_set *s, uint64_t key)
 {
     size_t i = key & (s->slots - 1);
@@ -55,6 +60,7 @@ static uint64_t *find_slot(const struct kap_point_set *s, uint64_t key)
     return &s->v[i];
 }
 
+/* Doubles the number of slots, and inserts all keys again. */
 static void grow_table(struct kap_point_set *s)
 {
     uint64_t *old = s->v;
@@ -92,7 +98,9 @@ struct kap_point_set *kap_point_set_read(struct kap_str bytes)
 {
     struct kap_point_set *s = kap_point_set_new();
     uint64_t key;
-    while (3 * s->slots < 4 * (bytes.n / sizeof key)) /* keys in the order of their slots would crowd a smaller table */
+    /* Grow to the final size first. The keys come in the order of their slots, and would form long probe chains in a
+     * smaller table. */
+    while (3 * s->slots < 4 * (bytes.n / sizeof key))
         grow_table(s);
     for (size_t at = 0; at + sizeof key <= bytes.n; at += sizeof key) {
         memcpy(&key, bytes.p + at, sizeof key);

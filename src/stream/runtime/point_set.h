@@ -1,8 +1,12 @@
-/* A set of points, each identified by database, policy, measurement, tags and time. Fields do not count: InfluxDB has one
- * point where several writes have added fields to it.
+/* A set of points. A backfill records in it the points that it has read, so that the task can skip them if they also
+ * arrive as live input.
  *
- * Only hashes are stored, in 11 to 22 bytes a point. Ownership: shared, counted. Threads: one at a time; any number once it
- * does not change. */
+ * A point is identified by its database, retention policy, measurement, tags and time. Its fields do not count, because
+ * InfluxDB merges the fields of several writes into one point. The set stores only a 64-bit hash of each point, its
+ * *key*, and so needs 11 to 22 bytes per point.
+ *
+ * Ownership: a set is reference-counted. Threads: one at a time while it changes, and any number of readers
+ * afterwards. */
 #ifndef KAP_STREAM_RUNTIME_POINT_SET_H
 #define KAP_STREAM_RUNTIME_POINT_SET_H
 
@@ -11,16 +15,18 @@
 
 struct kap_point_set;
 
+/* Returns an empty set with one reference. */
 struct kap_point_set *kap_point_set_new(void);
 struct kap_point_set *kap_point_set_ref(struct kap_point_set *s);
-void kap_point_set_unref(struct kap_point_set *s); /* NULL is fine */
+void kap_point_set_unref(struct kap_point_set *s); /* Accepts NULL. */
 
-/* The key of a point; the same on every member, and not 0. */
+/* Returns the key of a point. It is the same on every member of a cluster, and never 0. */
 uint64_t kap_point_key(const struct kap_point *p);
 void kap_point_set_add(struct kap_point_set *s, uint64_t key);
 bool kap_point_set_has(const struct kap_point_set *s, uint64_t key);
-/* For another member: 8 bytes for each key. */
+/* Appends the set to `out`, with 8 bytes for each key, to send it to another member. */
 void kap_point_set_write(const struct kap_point_set *s, struct kap_buf *out);
+/* Returns a new set with the keys that kap_point_set_write() has written. */
 struct kap_point_set *kap_point_set_read(struct kap_str bytes);
 
 #endif

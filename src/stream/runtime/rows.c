@@ -1,5 +1,9 @@
-/* Passes up to 64 points to a node in one call: to from, where, eval, derivative, window, alert and httpOut.
- * lang/lambda/rows evaluates their expressions. Tests check that the output equals that for single points. */
+/* Implements rows.h, which passes up to 64 points, stored in columns as *rows*, to a node in one call. The nodes from,
+ * where, eval, derivative, window, alert and httpOut support that, and lang/lambda/rows evaluates their expressions.
+ *
+ * kap_instance_rows() gathers consecutive points that have the same measurement, fields and tag keys into a struct
+ * row_set. deliver_rows() passes them to a node, and falls back to single points where the node stops. Tests check that
+ * the output equals that for single points. */
 #include "stream/runtime/rows.h"
 
 #include "base/activity.h"
@@ -11,16 +15,20 @@
 
 #include <stdatomic.h>
 
-/* A node that has left so many points of a set to point() gets the others that way too. */
+/* Once a node's rows() has stopped early this often within one set, the node gets the remaining points one by one. */
 enum { STOPS_MAX = 2 };
 
-/* Points on their way, and all that is made of them. */
+/* The storage for one set of rows that passes through a task, and for all that the nodes derive from it. */
 struct row_set {
     struct kap_instance *instance;
+    /* The write that the points come from. */
     const struct kap_line_batch *batch;
+    /* The routing entries of the points in this set. */
     const struct kap_rows_entry *entries;
-    struct kap_point current_point; /* that something is done for alone */
+    /* The input point that kap_rows_set_current() has selected, and the storage for its fields. */
+    struct kap_point current_point;
     struct kap_line_field_buf current_storage;
+    /* The points in columns. The following arrays are its storage. */
     struct kap_row_points points;
     int64_t time_ns[KAP_ROWS_MAX];
     const struct kap_tags *tags[KAP_ROWS_MAX];
@@ -28,15 +36,18 @@ struct row_set {
     const union kap_cell *cells[KAP_ROWS_MAX];
     struct kap_rows_field own[KAP_ROWS_FIELDS];
     const union kap_cell *loaded[KAP_ROWS_FIELDS];
+    /* Temporary memory for the columns that nodes compute. */
     struct kap_rows_memory room;
 };
 
+/* The identity mapping, for rows that include all points of a set in their order. */
 static const uint8_t all_indices[KAP_ROWS_MAX] = {
     0,  1,  2,  3,  4,  5,  6,  7,  8,  9,  10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21,
     22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43,
     44, 45, 46, 47, 48, 49, 50, 51, 52, 53, 54, 55, 56, 57, 58, 59, 60, 61, 62, 63,
 };
 
+/* Returns the set that the rows belong to. All rows that are derived from a set point to its `room`. */
 static struct row_set *get_row_set(const struct kap_rows *r)
 {
     return (struct row_set *)(void *)((char *)r->points->memory - offsetof(struct row_set, room));
@@ -52,8 +63,9 @@ bool kap_rows_has_task_failed(const struct kap_rows *r)
     return has_task_failed(get_row_set(r));
 }
 
-/* --- point by point --- */
+/* --- Delivering single points --- */
 
+/* Returns the routing entry of the input point that row `k` stems from. */
 static const struct kap_rows_entry *get_row_entry(const struct kap_rows *r, uint32_t k)
 {
     return &get_row_set(r)->entries[r->points->entry_index[r->at[k]]];
@@ -68,6 +80,7 @@ void kap_rows_set_current(const struct kap_rows *r, uint32_t k)
     w->instance->input_point = &w->current_point;
 }
 
+/* Delivers row `k` to a node as a single point. */
 static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, uint32_t k)
 {
     struct kap_field fields[KAP_ROWS_FIELDS];
@@ -77,9 +90,10 @@ static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, u
     kap_node_deliver(to, &p, in);
 }
 
-/* --- several at once --- */
+/* --- Delivering rows --- */
 
-/* The group states of a node. A copy stays in registers, while the node would be read again after each store of a byte. */
+/* A copy of the node's pointers to its group states. The compiler can keep it in registers, whereas it would reload the
+ * fields of the node after each store to `silences`. */
 struct group_states {
     struct kap_group_state *const *by_index;
     uint8_t *silences;
@@ -91,6 +105,8 @@ static inline struct group_states get_group_states(const struct kap_node *n)
     return (struct group_states){ n->by_index, n->silences, n->nby_index };
 }
 
+/* Stores the node's state for the group in `*ret`, and resets the group's silence counter. Returns false if there is no
+ * state yet. */
 static inline bool find_state(struct group_states in, const struct kap_group *g, void **ret)
 {
     const uint32_t index = g->index;
@@ -102,7 +118,8 @@ static inline bool find_state(struct group_states in, const struct kap_group *g,
     return true;
 }
 
-/* States of the points' groups, up to the first that the node has none for yet. */
+/* Stores the group state of each row in `gs`, and stops at the first row whose group has no state yet. Returns the
+ * number of rows before that one. */
 static uint32_t find_states(struct kap_node *n, const struct kap_rows *r, void **gs)
 {
     struct kap_group *const *const groups = r->points->groups;
@@ -117,6 +134,8 @@ static uint32_t find_states(struct kap_node *n, const struct kap_rows *r, void *
     return k;
 }
 
+/* Calls the node's rows(), and measures its time if the input is being timed. Returns the number of rows that it has
+ * processed. */
 static uint32_t call_rows(struct kap_node *n, void *const *gs, const struct kap_rows *r)
 {
     if (__builtin_expect(!n->instance->is_timing, 1))
@@ -127,6 +146,8 @@ static uint32_t call_rows(struct kap_node *n, void *const *gs, const struct kap_
     return done;
 }
 
+/* Delivers rows to a node. Where rows() stops early or a group has no state yet, the next row is delivered as a single
+ * point, and then rows() is tried again. */
 static void deliver_rows(struct kap_node *to, int in, struct kap_rows r)
 {
     const struct row_set *w = get_row_set(&r);
@@ -164,8 +185,9 @@ void kap_emit_rows(struct kap_node *n, const struct kap_rows *r)
     }
 }
 
-/* --- windows --- */
+/* --- Windows and conditions --- */
 
+/* Emits the gathered result points as rows, on behalf of the window's child that computed them. */
 static void flush_results(struct kap_windows *w)
 {
     if (w->n == 0)
@@ -187,6 +209,8 @@ static void flush_results(struct kap_windows *w)
     w->n = 0;
 }
 
+/* Lets the only child of the window node `n` reduce the batch to the value `ret`, without emitting it. Returns false if
+ * the child cannot do that. */
 static bool reduce_in_child(struct kap_node *n, const struct kap_batch_begin *b, const struct kap_ring *ring,
                             struct kap_ring_value *ret)
 {
@@ -209,7 +233,7 @@ void kap_windows_emit(struct kap_windows *w, const struct kap_batch_begin *b, co
     struct kap_ring_value v;
     if (n->nout != 1 || n->capture || n->watch || !reduce_in_child(n, b, ring, &v)) {
         flush_results(w);
-        kap_rows_set_current(w->rows, w->k); /* it was that of others in between */
+        kap_rows_set_current(w->rows, w->k); /* flush_results() may have changed the current point. */
         kap_emit_ring(n, b, ring, scratch);
         return;
     }
@@ -260,7 +284,7 @@ uint32_t kap_rows_where(struct kap_node *n, struct kap_lambda *l, struct kap_lam
     return done;
 }
 
-/* --- the way in --- */
+/* --- Feeding points into a task --- */
 
 static bool have_same_tag_keys(const struct kap_tags *a, const struct kap_tags *b)
 {
@@ -274,8 +298,9 @@ static bool have_same_tag_keys(const struct kap_tags *a, const struct kap_tags *
     return true;
 }
 
-/* Fills the columns with the points from the first on that fit to it. `may_differ` is a constant: they may have other
- * measurements or tag keys. */
+/* Fills the set's columns with the leading points of `v` that match the first one, and returns their number.
+ * `may_differ` says that points with the same shape (names and types of fields) may have other measurements or tag
+ * keys. It is a constant in each call, so inlining removes the unused test. */
 static inline __attribute__((always_inline)) uint32_t fill_columns(struct row_set *w, const struct kap_rows_entry *v,
                                                                    uint32_t n, bool may_differ)
 {
@@ -300,7 +325,8 @@ static inline __attribute__((always_inline)) uint32_t fill_columns(struct row_se
     return i;
 }
 
-/* Those from the first on that can stand in columns together. */
+/* Gathers as many leading points of `v` as fit into one set of rows, and returns their number. Returns 0 if the first
+ * point cannot be stored in columns. */
 static uint32_t gather_rows(struct row_set *w, const struct kap_rows_entry *v, size_t n)
 {
     const struct kap_line_point *first = &w->batch->points[v->point];
@@ -330,6 +356,7 @@ static uint32_t gather_rows(struct row_set *w, const struct kap_rows_entry *v, s
     return i;
 }
 
+/* Feeds the gathered rows into the task at the node `entry`. This is the counterpart of kap_instance_point(). */
 static void feed_rows(struct row_set *w, struct kap_node *entry, const struct kap_line_shape *shape)
 {
     struct kap_instance *s = w->instance;
@@ -350,8 +377,9 @@ static void feed_rows(struct row_set *w, struct kap_node *entry, const struct ka
     kap_arena_reset(s->scratch);
 }
 
-/* From the second node on there are functions for it. Traces, and alerts that take samples, need single points; a
- * snapshot needs each changed group. */
+/* Returns whether points that enter at this node can be processed as rows. The node and its only child must have
+ * rows(). Traces, captures, watchers and alert nodes that record samples need single points, and a snapshot in progress
+ * has to save each group before it changes. */
 static bool accepts_rows(const struct kap_instance *s, const struct kap_node *entry)
 {
     return !s->trace && !s->records_causes && !s->saving && entry->run->rows && entry->nout == 1 && !entry->capture &&
@@ -368,7 +396,8 @@ static void feed_single_point(struct kap_instance *s, const struct kap_line_batc
     kap_instance_point(s, &s->nodes[x->node->index], &p);
 }
 
-/* Its stack frame has 18 pages, and each call touches them all. */
+/* Feeds points into the task, as rows wherever enough consecutive ones allow it. It is not inlined, because its stack
+ * frame has 18 pages, and each call touches them all. */
 static __attribute__((noinline)) void feed_many_points(struct kap_instance *s, const struct kap_line_batch *b,
                                                        const struct kap_rows_entry *v, size_t n)
 {

@@ -1,7 +1,13 @@
-/* Saves and restores the state of a task. Its worker copies the state group by group, in steps of a millisecond, and
- * processes input between the steps. A group is copied before it changes, so the result is the state at one moment.
- * The queues of union and join.on are copied in one step. bench-checkpoint measures the steps, and
- * checkpoint_pause_max_ns in /debug/vars shows the longest one. */
+/* Saves the state of a running task as a *snapshot*, and restores it. instance.h and kept_nodes.h declare the
+ * functions.
+ *
+ * The task's worker copies the state group by group, in steps of about a millisecond, and processes input between the
+ * steps. A group that is about to change is copied first, so the result is the state at one moment. Node-wide states,
+ * which include the queues of union and join.on, are copied in one step. bench-checkpoint measures the steps, and
+ * checkpoint_pause_max_ns in /debug/vars shows the longest one.
+ *
+ * A *blob* is what a node's save() writes for itself or for one group. A node's *lineage* is a hash of the node and its
+ * ancestors, which identifies the unchanged nodes after an edit of the script. */
 #include "stream/runtime/instance.h"
 
 #include "base/mem.h"
@@ -11,12 +17,13 @@
 
 #include <time.h>
 
-/* Snapshots of a shard: "KS3", then records:
- *     N  number, name, lineage and node-wide state of a node with save(), before its groups
- *     G  number of the node, position in its order of groups, the group's dimensions and tags, its state
- * Groups are in the order in which they were saved: one that is about to change is saved first. All numbers are
- * little endian; the length of a text precedes it. Groups are identified by measurement, dimensions and tags, so a
- * snapshot can be read by another process. The lineage identifies unchanged nodes in a changed graph. */
+/* A snapshot consists of "KS3" and records of two types:
+ *
+ *      N  number, name, lineage and node-wide blob of a node that has save(); it precedes the node's groups
+ *      G  number of the node, index in its order of groups, the group's dimensions and tags, the group's blob
+ *
+ * Groups appear in the order in which they were saved. All numbers are little-endian, and a string is preceded by its
+ * length. Groups are identified by measurement, dimensions and tags, so that another process can read the snapshot. */
 enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', NODES_MAX = 65536 };
 
 static void put_str(struct kap_buf *b, struct kap_str s)
@@ -30,7 +37,8 @@ static struct kap_str get_str(struct kap_reader *d)
     return kap_get_raw(d, kap_get_le32(d, "length"), "text");
 }
 
-/* The number of items that follow, each of at least four bytes. */
+/* Reads the number of items that follow, each of which has at least four bytes. Fails the reader and returns 0 if they
+ * cannot fit into the remaining input. */
 static uint32_t get_count(struct kap_reader *d)
 {
     const uint32_t n = kap_get_le32(d, "count");
@@ -39,6 +47,7 @@ static uint32_t get_count(struct kap_reader *d)
     return d->bad ? 0 : n;
 }
 
+/* Encodes the identity of a group: its dimensions, measurement and tags. */
 static void put_group(struct kap_buf *b, const struct kap_group *g)
 {
     kap_add_le32(b, g->dims->by_name);
@@ -53,7 +62,8 @@ static void put_group(struct kap_buf *b, const struct kap_group *g)
     }
 }
 
-/* For bytes that skip_group() has accepted. */
+/* Decodes what put_group() has written, and returns a new reference to that group. The input must have been validated
+ * by skip_group(). */
 static struct kap_group *get_group(struct kap_instance *s, struct kap_reader *d)
 {
     struct kap_dims dims = { .by_name = kap_get_le32(d, "flag") != 0 };
@@ -74,20 +84,30 @@ static struct kap_group *get_group(struct kap_instance *s, struct kap_reader *d)
     return g;
 }
 
-/* ---- saving ---- */
+/* --- Saving --- */
 
-/* What groups that are touched add up to can be large: it is kept in pieces, which are never copied. */
+/* The groups that are saved because they change can add up to much data, so the output is kept in pieces of about
+ * PIECE_BYTES, which are never copied into one growing buffer. While groups are skipped, the clock is read only once
+ * for each SKIPS_PER_CLOCK_CHECK of them. */
 enum { PIECE_BYTES = 256 << 10, SKIPS_PER_CLOCK_CHECK = 32 };
 
+/* A snapshot in progress. */
 struct kap_saving {
-    struct kap_buf *full_pieces; /* pieces that were not handed out yet: first .. n - 1 */
+    /* The complete pieces. Those at the indices `first` to `n` - 1 have not been passed to the caller yet. */
+    struct kap_buf *full_pieces;
     size_t first, n, cap;
-    struct kap_buf out; /* the one that is being written */
-    /* What nodes have as a whole goes first, if anything comes at all. */
+    /* The piece that is being written. */
+    struct kap_buf out;
+    /* The prefix and the node records. They are output before the first piece, but only if the snapshot has any
+     * state. */
     struct kap_buf node_records;
-    bool has_node_state; /* there is state in it */
+    /* At least one node has saved node-wide state. */
+    bool has_node_state;
+    /* A reusable buffer for the blob of one node or group. */
     struct kap_buf blob;
-    size_t node; /* where to continue */
+    /* The index of the node at which saving continues. */
+    size_t node;
+    /* The index in that node's `group_order` at which saving continues. */
     uint32_t at;
 };
 
@@ -98,6 +118,8 @@ static int64_t read_clock_ns(void)
     return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
 }
 
+/* Marks a group's state as saved, and appends its record unless the blob is empty. Starts a new piece when the current
+ * one is full. */
 static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_group_state *gs)
 {
     gs->last_save = n->instance->save_count;
@@ -123,6 +145,7 @@ void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs)
         save_group(n->instance->saving, n, gs);
 }
 
+/* Writes the records with the node-wide states of all nodes. */
 static void save_nodes(struct kap_instance *s)
 {
     struct kap_saving *sv = s->saving;
@@ -153,9 +176,11 @@ void kap_instance_save_begin(struct kap_instance *s)
     save_nodes(s);
 }
 
+/* The result of save_next_group(): no group is left, one was skipped, or one was saved. */
 enum step { STEP_END, STEP_SKIPPED, STEP_SAVED };
 
-/* Saves the next group, unless it was saved before a change. */
+/* Saves the next group. Skips it if it was deleted, was saved before a change, or was created after the snapshot
+ * began. */
 static enum step save_next_group(struct kap_instance *s)
 {
     struct kap_saving *sv = s->saving;
@@ -173,13 +198,15 @@ static enum step save_next_group(struct kap_instance *s)
     return STEP_SAVED;
 }
 
+/* Appends a piece to the caller's buffer `out`, preceded by the node records if they are still due. The caller then
+ * resets or frees `piece`. */
 static void output_piece(struct kap_saving *sv, struct kap_buf *piece, struct kap_buf *out)
 {
     if (piece->n || sv->has_node_state) {
         kap_buf_add(out, kap_buf_str(&sv->node_records));
         kap_buf_reset(&sv->node_records);
     }
-    if (out->n == 0) { /* no copy */
+    if (out->n == 0) { /* Swap the buffers to avoid a copy. */
         const struct kap_buf taken = *piece;
         *piece = *out;
         *out = taken;
@@ -238,7 +265,8 @@ void kap_instance_save(struct kap_instance *s, struct kap_buf *out)
 {
     while (!kap_instance_save_ready(s))
         continue;
-    if (atomic_load(&s->has_failed)) /* the state of a node that was asked for it is lost */
+    /* A node has failed, for example while it fetched its state, so that state is lost. */
+    if (atomic_load(&s->has_failed))
         return;
     kap_instance_save_begin(s);
     while (!kap_instance_save_part(s, INT64_MAX, out))
@@ -246,13 +274,14 @@ void kap_instance_save(struct kap_instance *s, struct kap_buf *out)
     kap_instance_save_end(s);
 }
 
-/* ---- loading ---- */
+/* --- Loading --- */
 
 static enum kap_status fail_truncated(struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "the snapshot is cut short");
 }
 
+/* Decodes a group and its blob from `d`, and loads them into the node. */
 static enum kap_status load_group(struct kap_instance *s, struct kap_node *n, struct kap_reader *d,
                                   struct kap_error *err)
 {
@@ -262,28 +291,39 @@ static enum kap_status load_group(struct kap_instance *s, struct kap_node *n, st
     return st;
 }
 
+/* A group record that has been validated, but not loaded yet. */
 struct group_record {
     struct kap_node *node;
+    /* The index that the group had in the node's order of groups. */
     uint32_t order;
-    struct kap_str rest; /* group and state */
+    /* The snapshot from the group's identity on, which its blob follows. */
+    struct kap_str rest;
 };
 
+/* The state of kap_instance_load(). */
 struct loading {
-    bool is_script_changed;      /* the graph has changed: only the lineage counts */
-    struct kap_node **by_number; /* by the numbers in the snapshot; NULL: its state is of no use here */
+    /* The script has been edited, so nodes are matched by lineage instead of by name. */
+    bool is_script_changed;
+    /* Maps the node numbers of the snapshot to the nodes of the instance. An element is NULL if no node can use that
+     * state. */
+    struct kap_node **by_number;
+    /* The length and capacity of `by_number`. */
     size_t numbers, numbers_cap;
-    bool *is_matched; /* of the shard's nodes */
+    /* Says for each node of the instance whether it has been matched with a record. */
+    bool *is_matched;
+    /* The group records, which are sorted before they are loaded. */
     struct group_record *v;
     size_t n, cap;
 };
 
+/* Returns whether a node of an edited script can use the state that was saved with this lineage and node-wide blob. */
 static bool keeps_state(const struct kap_graph_node *node, uint64_t lineage, struct kap_str blob)
 {
     const struct kap_node_run *run = node->type->run;
     return node->lineage == lineage && (!run || !run->accepts_state || run->accepts_state(node, blob));
 }
 
-/* The node that a state belongs to. NULL: none. */
+/* Returns the node that gets the state of a node record, or NULL if there is none. A node is matched only once. */
 static struct kap_node *match_node(struct kap_instance *s, const struct loading *l, struct kap_str name,
                                    uint64_t lineage, struct kap_str blob)
 {
@@ -294,7 +334,7 @@ static struct kap_node *match_node(struct kap_instance *s, const struct loading 
         if (l->is_matched[i] || !n->run->load ||
             !(l->is_script_changed ? keeps_state(n->gn, lineage, blob) : same_name))
             continue;
-        if (same_name) /* of nodes that are the same in everything the one that is still called so */
+        if (same_name) /* Among nodes with the same lineage, prefer the one that still has the same name. */
             return n;
         if (!found)
             found = n;
@@ -302,6 +342,8 @@ static struct kap_node *match_node(struct kap_instance *s, const struct loading 
     return found;
 }
 
+/* Reads a node record, matches it with a node of the instance, and loads the node-wide state. A record without a match
+ * is an error unless the script was edited. */
 static enum kap_status read_node(struct kap_instance *s, struct loading *l, struct kap_reader *d, struct kap_error *err)
 {
     const uint32_t number = kap_get_le32(d, "node");
@@ -324,7 +366,7 @@ static enum kap_status read_node(struct kap_instance *s, struct loading *l, stru
     return blob.n ? n->run->load(n, n->state, NULL, NULL, blob, err) : KAP_OK;
 }
 
-/* Passes a group and its state. */
+/* Skips a group's identity and blob. Fails the reader if they are truncated. */
 static void skip_group(struct kap_reader *d)
 {
     (void)kap_get_le32(d, "flag");
@@ -336,6 +378,7 @@ static void skip_group(struct kap_reader *d)
     (void)get_str(d);
 }
 
+/* Validates a group record, and adds it to the list of those to load if its node was matched. */
 static enum kap_status read_group(struct loading *l, struct kap_reader *d, struct kap_error *err)
 {
     const uint32_t number = kap_get_le32(d, "node");
@@ -352,6 +395,7 @@ static enum kap_status read_group(struct loading *l, struct kap_reader *d, struc
     return KAP_OK;
 }
 
+/* Orders group records by node, and then by their original order of appearance. */
 static int compare_group_records(const void *a, const void *b)
 {
     const struct group_record *x = a, *y = b;
@@ -367,6 +411,8 @@ void kap_instance_lose_past(struct kap_instance *s, const struct kap_lost_past *
             s->nodes[i].run->lost_past(&s->nodes[i], s->nodes[i].state, lost);
 }
 
+/* Loads all records of a snapshot. The groups are loaded last and sorted, so that each node gets them in their original
+ * order, and not in the order in which they were saved. */
 static enum kap_status load_records(struct kap_instance *s, struct kap_str records, bool changed, struct kap_error *err)
 {
     struct loading l = { .is_script_changed = changed, .is_matched = KAP_ARRAY(bool, s->n + 1) };
@@ -401,21 +447,27 @@ enum kap_status kap_instance_load(struct kap_instance *s, struct kap_str data, b
     return st;
 }
 
-/* ---- nodes that keep their state ---- */
+/* --- Finding and merging the nodes that keep their state --- */
 
+/* A record of either type, as next_record() returns it. */
 struct record {
+    /* The whole encoded record, and the node-wide blob if it is a RECORD_NODE. */
     struct kap_str bytes, blob;
+    /* The number of the node. */
     uint32_t number;
-    struct kap_str name; /* this and the lineage are those of a RECORD_NODE */
+    /* The name and the lineage are set only for a RECORD_NODE. */
+    struct kap_str name;
     uint64_t lineage;
 };
 
+/* Returns the snapshot without its prefix, or an empty string if the prefix is wrong. */
 static struct kap_str strip_prefix(struct kap_str snapshot)
 {
     return kap_str_has_prefix(snapshot, KAP_STR("KS3")) ? kap_strn(snapshot.p + 3, snapshot.n - 3) : KAP_STR("");
 }
 
-/* False: there are no more, or the rest is damaged, which loading reports. */
+/* Reads the next record. Returns false at the end, or if the rest is damaged, which is reported only when the snapshot
+ * is loaded. */
 static bool next_record(struct kap_reader *d, struct record *ret)
 {
     const char *begin = d->in.p;
@@ -433,7 +485,8 @@ static bool next_record(struct kap_reader *d, struct record *ret)
     return !d->bad;
 }
 
-/* As in match_node(), a state goes to one node, and by preference to the one that has its name. */
+/* Marks in `kept` the node that would get the state of the node record `r`. As in match_node(), a state goes to only
+ * one node, preferably to the one with the same name. */
 static void mark_kept(const struct kap_graph *g, const struct record *r, bool *kept)
 {
     const struct kap_graph_node *found = NULL;

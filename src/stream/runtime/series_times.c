@@ -1,4 +1,5 @@
-/* The table behind maxAge(). */
+/* Implements series_times.h, the table in which maxAge() keeps the time of the newest point of each series. It is a
+ * hash table with linear probing, whose slots refer to a dense array of entries. */
 #include "stream/runtime/series_times.h"
 
 #include "base/duration.h"
@@ -9,24 +10,33 @@
 #include "stream/runtime/util.h"
 
 #define SNAPSHOT_VERSION 1
-/* A full table forgets the series that have been silent for a day. It looks for them once in an hour of the clock, and meanwhile takes
- * no new series: none of their points is old then. */
+/* A table that is full and may not grow deletes the series that have had no point for SILENT_NS. It does so once in
+ * SWEEP_NS. Until there is space it accepts no new series, and none of their points counts as old. */
 #define SILENT_NS (24 * KAP_HOUR)
 #define SWEEP_NS KAP_HOUR
+/* A table may always grow to SERIES_MIN series, and never beyond SERIES_MAX. */
 enum { SERIES_MIN = 512, SERIES_MAX = 1 << 21, FIRST_SLOTS = 8 };
 
+/* A series, identified by its hash, with the time of its newest point. */
 struct entry {
     uint64_t key;
     int64_t newest_ns;
 };
 
-/* Entries and groups are numbered in the order of arrival, and hosts write in about that order. So a look-up by the group reads
- * neighbouring memory, where one by the hash would miss the caches. */
+/* The hash table. Its three arrays share one allocation.
+ *
+ * Entries and groups are both numbered in the order of their arrival, and hosts keep writing in about that order. So a
+ * look-up by the group's index (`predictions`) reads neighbouring memory, whereas one by the hash would miss the
+ * processor's caches. */
 struct table {
-    struct entry *v; /* with room for half as many as there are slots */
-    uint32_t *index; /* the slots: 1 + the number of an entry; 0: free */
+    /* The `n` entries, with capacity for half as many as there are slots. */
+    struct entry *v;
+    /* The slots. Each has the index of an entry plus 1, or 0 if it is free. */
+    uint32_t *index;
     uint32_t slots, n;
-    uint32_t *predictions; /* as many as slots: by the index of a group, the number of its latest entry */
+    /* The index of the entry that each group has used last, at the group's index modulo `slots`. */
+    uint32_t *predictions;
+    /* The time at which silent series were last deleted. */
     int64_t swept_ns;
 };
 
@@ -35,9 +45,9 @@ struct kap_series_times {
     struct table table;
 };
 
-/* --- tables --- */
+/* --- The hash table --- */
 
-/* The slot of the key, or the free one where it belongs. */
+/* Returns the slot of the key, or else the free slot where it belongs. */
 static inline uint32_t *find_slot(const struct table *t, uint64_t key)
 {
     uint32_t i = (uint32_t)(key >> 32) & (t->slots - 1);
@@ -52,6 +62,8 @@ static inline struct entry *find_entry(const struct table *t, uint64_t key)
     return found ? &t->v[found - 1] : NULL;
 }
 
+/* Returns the entry with this key, or NULL. It first tries the entry that the group `g` has used last. `g` may be
+ * NULL. */
 static inline struct entry *find_in_group(const struct table *t, const struct kap_group *g, uint64_t key)
 {
     if (!g || t->n == 0)
@@ -65,11 +77,13 @@ static inline struct entry *find_in_group(const struct table *t, const struct ka
     return e;
 }
 
+/* Returns the size of the allocation for a table with that many slots. */
 static size_t count_bytes(uint32_t slots)
 {
     return slots / 2 * sizeof(struct entry) + (size_t)2 * slots * sizeof(uint32_t);
 }
 
+/* Adds an entry with a new key to a table that has space for it. */
 static struct entry *append_entry(struct table *t, struct entry e)
 {
     *find_slot(t, e.key) = t->n + 1;
@@ -77,7 +91,7 @@ static struct entry *append_entry(struct table *t, struct entry e)
     return &t->v[t->n++];
 }
 
-/* Keeps the series whose newest point is not before `from_ns`. */
+/* Reallocates the table with `slots` slots, and keeps only the series whose newest point is not before `from_ns`. */
 static void rebuild_table(struct kap_node *n, struct table *t, uint32_t slots, int64_t from_ns)
 {
     struct table next = { .v = kap_calloc(1, count_bytes(slots)), .slots = slots, .swept_ns = t->swept_ns };
@@ -91,6 +105,7 @@ static void rebuild_table(struct kap_node *n, struct table *t, uint32_t slots, i
     *t = next;
 }
 
+/* Adds an entry with a new key, and doubles the table first if it is full. */
 static struct entry *add_entry(struct kap_node *n, struct table *t, struct entry e)
 {
     if (t->n >= t->slots / 2)
@@ -98,7 +113,9 @@ static struct entry *add_entry(struct kap_node *n, struct table *t, struct entry
     return append_entry(t, e);
 }
 
-/* A tag with ever new values also fills the tables of tasks that do not group by it. They must leave the memory to the groups. */
+/* Returns whether the table may double. A tag with ever new values also fills the tables of tasks that do not group by
+ * it. So a table does not grow if the task would then use more than half of its memory budget, which the groups need,
+ * or if the server is low on memory. */
 static bool may_grow(const struct kap_node *n, const struct table *t)
 {
     const int64_t budget_bytes = n->instance->budget_bytes;
@@ -107,6 +124,8 @@ static bool may_grow(const struct kap_node *n, const struct table *t)
     return t->n < SERIES_MAX && !kap_problem_is_open(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
 }
 
+/* Returns whether another series can be added. If the table is full and may not grow, it deletes silent series, once an
+ * hour at most. */
 static bool make_space(struct kap_node *n, struct table *t)
 {
     if (t->n < t->slots / 2 || t->n < SERIES_MIN || may_grow(n, t))
@@ -119,13 +138,14 @@ static bool make_space(struct kap_node *n, struct table *t)
     return t->n < t->slots / 2;
 }
 
-/* --- points --- */
+/* --- Checking points --- */
 
 static inline uint64_t mix_hash(uint64_t a, uint64_t b)
 {
     return (a ^ a >> 29 ^ b) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
+/* Returns the hash of a database, retention policy and measurement, which together are called a family of series. */
 static inline uint64_t hash_family(const struct kap_sym *db, const struct kap_sym *rp, const struct kap_sym *name)
 {
     return mix_hash(mix_hash(mix_hash(0, db->hash), rp->hash), name->hash);
@@ -136,6 +156,7 @@ static inline uint64_t make_series_key(uint64_t family, const struct kap_tags *t
     return mix_hash(family, tags->hash) | 1;
 }
 
+/* Returns whether `time_ns` is more than `age_ns` before the newest point of the series. */
 static inline bool exceeds_max_age(const struct kap_series_times *t, const struct entry *e, int64_t time_ns)
 {
     return time_ns < e->newest_ns && (uint64_t)e->newest_ns - (uint64_t)time_ns > (uint64_t)t->age_ns;
@@ -157,7 +178,8 @@ bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, con
     }
     if (!kap_node_is_far_ahead(n, e->newest_ns))
         return true;
-    e->newest_ns = p->time_ns; /* the clock of the host was wrong, and must not silence it */
+    /* The newest time came from a wrong clock. Reset it, or all further points of the host would count as old. */
+    e->newest_ns = p->time_ns;
     return false;
 }
 
@@ -175,7 +197,7 @@ uint32_t kap_series_times_note_rows(struct kap_series_times *t, const struct kap
     return r->n;
 }
 
-/* --- snapshots --- */
+/* --- Snapshots --- */
 
 void kap_series_times_save(const struct kap_series_times *t, struct kap_buf *out)
 {
@@ -206,7 +228,7 @@ enum kap_status kap_series_times_load(struct kap_series_times *t, struct kap_nod
     return kap_snap_end(&r, err);
 }
 
-/* --- life --- */
+/* --- Creating and freeing --- */
 
 struct kap_series_times *kap_series_times_new(int64_t age_ns)
 {

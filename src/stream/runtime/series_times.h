@@ -1,7 +1,8 @@
-/* The time of the newest point of each series that a node has seen, to recognise points that are written again much later.
+/* A table with the time of the newest point of each series that a `from` node has seen. The node's maxAge() uses it to
+ * recognize *old* points, such as those that are written again much later. A series is identified by a hash, and its
+ * entry takes 16 bytes.
  *
- * A series is known by a hash, and takes 16 bytes.
- * Ownership: the node owns its table. Threads: the shard's worker. */
+ * Ownership: the node owns its table, whose memory is charged to it. Threads: the worker of the task. */
 #ifndef KAP_STREAM_RUNTIME_SERIES_TIMES_H
 #define KAP_STREAM_RUNTIME_SERIES_TIMES_H
 
@@ -10,15 +11,17 @@
 
 struct kap_series_times;
 
-/* `age_ns`: a point is old when its series has one that is newer by more than this. */
+/* Creates an empty table. A point is old if its series has a point that is newer by more than `age_ns`. */
 struct kap_series_times *kap_series_times_new(int64_t age_ns);
-void kap_series_times_free(struct kap_series_times *t); /* NULL is fine */
+void kap_series_times_free(struct kap_series_times *t); /* Accepts NULL. */
 
-/* Notes the point. True: it is old. */
+/* Records the time of the point, and returns whether the point is old. */
 bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, const struct kap_point *p);
-/* Notes the rows up to the first one that may be old, and returns their number. */
+/* Records the times of the rows, and stops at the first row that may be old or whose series is new. Returns the number
+ * of recorded rows. The caller passes the next one to kap_series_times_is_old(). */
 uint32_t kap_series_times_note_rows(struct kap_series_times *t, const struct kap_rows *r);
 
+/* These two write the table to the node's snapshot, and read it back. An empty table writes nothing. */
 void kap_series_times_save(const struct kap_series_times *t, struct kap_buf *out);
 enum kap_status kap_series_times_load(struct kap_series_times *t, struct kap_node *n, struct kap_str data,
                                       struct kap_error *err);

@@ -1,7 +1,10 @@
+/* Implements shadow_services.h. In shadow mode a server runs tasks without affecting other systems, so the services
+ * with side effects are replaced by stubs. */
 #include "stream/runtime/shadow_services.h"
 
 #include "stream/runtime/offline_runner.h"
 
+/* Reports the status 200 without sending the request. */
 static void accept_request(void *ctx, const struct kap_request_origin *origin, const struct kap_http_request *req,
                            struct kap_http_reply *ret, struct kap_arena *arena)
 {

@@ -1,11 +1,13 @@
-/* Services (stream/runtime/services.h) for shadow mode: nodes get what they ask for, and what would change something outside
- * the server is left out. */
+/* Adapts the services of tasks (services.h) for *shadow mode*, in which a server runs its tasks but must not affect
+ * other systems. Nodes can still read what they need, while their requests and writes are discarded. The server calls
+ * this once, when it sets up its services. */
 #ifndef KAP_STREAM_RUNTIME_SHADOW_SERVICES_H
 #define KAP_STREAM_RUNTIME_SHADOW_SERVICES_H
 
 #include "stream/runtime/services.h"
 
-/* From now on httpPost, influxDBOut and the autoscale nodes have no effect; for them it looks as if all had worked. */
+/* Replaces the services with which httpPost, influxDBOut and the autoscale nodes change other systems. The replacements
+ * do nothing, and report success. */
 void kap_services_set_shadow_mode(struct kap_services *s);
 
 #endif

@@ -1,13 +1,22 @@
+/* Implements silent_groups.h, which finds the groups of a task that no longer get data. Each node has a counter for
+ * each group in kap_node.silences, which every message resets. Each *step* increments the counters, and a group is
+ * *silent* if its counter has passed the limit in all nodes that have it. */
 #include "stream/runtime/silent_groups.h"
 
 #include "base/mem.h"
 #include "stream/runtime/instance.h"
 
-/* Fewer silent groups cost too little to report. A task whose groups return after long pauses does not grow. */
+/* Silent groups are reported only if there are REPORTED_MIN of them, because fewer cost too little. The task must also
+ * have gained GROWTH_MIN groups since the first check, which excludes tasks whose groups just return after long
+ * pauses. */
 enum { REPORTED_MIN = 1000, GROWTH_MIN = 100 };
-enum group_status { UNUSED, SILENT, ACTIVE }; /* of a group; the highest one of all nodes counts */
 
-struct counter { /* A byte of kap_node.silences has two counters of four bits. */
+/* The status of a group in a node. Its status in the task is the highest one among all nodes. */
+enum group_status { UNUSED, SILENT, ACTIVE };
+
+/* Describes one of the two 4-bit counters in each byte of kap_node.silences. */
+struct counter {
+    /* The counter's bit offset, and the count above which a group is silent. */
     unsigned shift, steps;
 };
 static const struct counter aging = { 0, KAP_SILENCE_STEPS }, sweeping = { 4, KAP_SWEEP_STEPS };
@@ -17,6 +26,8 @@ static bool is_silent(uint8_t silence, struct counter c)
     return ((unsigned)silence >> c.shift & 15) > c.steps;
 }
 
+/* Counts one step for each group of the node, and raises the group's element in `statuses` to its status in this
+ * node. */
 static void age_node_groups(struct kap_node *n, struct counter c, uint8_t *statuses)
 {
     for (uint32_t i = 0; i < n->norder; i++) {
@@ -30,7 +41,8 @@ static void age_node_groups(struct kap_node *n, struct counter c, uint8_t *statu
     }
 }
 
-/* Returns the use of each group, by its index. The caller frees the array. */
+/* Counts one step in all nodes. Returns an array with the enum group_status of each group, indexed by kap_group.index.
+ * The caller frees it. */
 static uint8_t *age_all(struct kap_instance *s, struct counter c)
 {
     uint8_t *statuses = KAP_ARRAY(uint8_t, kap_groups_limit(s->groups) + 1);
@@ -39,7 +51,8 @@ static uint8_t *age_all(struct kap_instance *s, struct counter c)
     return statuses;
 }
 
-/* By the index of the groups, as a deletion may reorder the node's list. */
+/* Deletes the node's groups that are silent in the whole task. It iterates by group index, because a deletion may
+ * reorder the node's `group_order`. */
 static void delete_silent(struct kap_node *n, struct counter c, const uint8_t *statuses, uint32_t limit)
 {
     for (uint32_t i = 0; i < limit && i < n->nby_index; i++)
@@ -50,10 +63,12 @@ static void delete_silent(struct kap_node *n, struct counter c, const uint8_t *s
 static void delete_all_silent(struct kap_instance *s, struct counter c, const uint8_t *statuses)
 {
     const uint32_t limit = kap_groups_limit(s->groups);
-    for (size_t i = 0; i < s->n; i++) /* Parents come first. */
+    for (size_t i = 0; i < s->n; i++) /* Parents come before their children. */
         delete_silent(&s->nodes[i], c, statuses, limit);
 }
 
+/* Publishes the number of silent groups in the task's statistics, if they are many, are the majority, and the task has
+ * grown. Otherwise it publishes 0. */
 static void count_silent(struct kap_instance *s, const uint8_t *statuses, uint32_t limit)
 {
     uint32_t all = 0, silent = 0;
@@ -76,13 +91,16 @@ void kap_instance_age_groups(struct kap_instance *s, bool forget)
         count_silent(s, statuses, kap_groups_limit(s->groups));
 }
 
+/* Returns whether the group has a value for `tag`, or is grouped by measurement if `tag` is NULL. */
 static bool is_grouped_by(const struct kap_group *g, const struct kap_sym *tag)
 {
     const struct kap_str *value = tag ? kap_tags_get(g->tags, tag) : NULL;
     return tag ? value && value->n > 0 : g->dims->by_name;
 }
 
-/* A stats node, which has `emitted`, exists to report the groups that are silent. */
+/* Marks as active the node's silent groups that a sweep must not delete: those not grouped by `tag`, those with an open
+ * alert, and all groups of a `stats` node. That node, recognized by its count_emitted(), exists to report silent groups
+ * to a deadman. */
 static void exempt_groups(struct kap_node *n, const struct kap_sym *tag, uint8_t *statuses)
 {
     struct kap_group *g;

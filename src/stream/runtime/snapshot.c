@@ -1,3 +1,5 @@
+/* Implements snapshot.h, the binary encoding in which nodes save their state. The writing functions come first, and the
+ * reading functions mirror them. Lengths and counts take 8 bytes. */
 #include "stream/runtime/snapshot.h"
 #include "base/mem.h"
 #include "base/data/binary.h"
@@ -147,6 +149,8 @@ void kap_snap_lambda(struct kap_snap *w, const struct kap_lambda_state *s)
     kap_snap_bytes(w, kap_buf_str(&b));
 }
 
+/* Consumes `n` bytes of the input, and returns a pointer to them. Returns NULL and sets `bad` if fewer are left, or if
+ * an earlier read has failed. */
 static const char *consume_bytes(struct kap_snap *r, size_t n)
 {
     if (r->bad || r->in.n < n) {

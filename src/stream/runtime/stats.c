@@ -1,3 +1,5 @@
+/* Writes the statistics of a running task (stats.h) as JSON for the API. Nodes and their counters are sorted by
+ * name. */
 #include "stream/runtime/stats.h"
 
 #include "base/json_member.h"
@@ -7,10 +9,11 @@
 
 void kap_task_stats_done(struct kap_task_stats *st)
 {
-    kap_free(st->nodes); /* counters and edges are in the same piece */
+    kap_free(st->nodes); /* The counters and edges are in the same allocation. */
     *st = (struct kap_task_stats){ 0 };
 }
 
+/* A counter of a node, as a member of a JSON object. */
 struct named_counter {
     const char *name;
     int64_t value;
@@ -21,6 +24,7 @@ static int compare_counter_names(const void *a, const void *b)
     return strcmp(((const struct named_counter *)a)->name, ((const struct named_counter *)b)->name);
 }
 
+/* Writes the standard counters of a node and those of its type as one object, sorted by name. */
 static void write_node_stats(const struct kap_node_stats *n, struct kap_json *j)
 {
     struct named_counter *v = KAP_ARRAY(struct named_counter, 5 + n->ncounters);
@@ -47,6 +51,7 @@ static int compare_node_names(const void *a, const void *b)
     return strcmp((*x)->node->name, (*y)->node->name);
 }
 
+/* Returns pointers to the statistics of all nodes, sorted by name. The caller frees the array. */
 static const struct kap_node_stats **sort_nodes_by_name(const struct kap_task_stats *st)
 {
     const struct kap_node_stats **v = KAP_ARRAY(const struct kap_node_stats *, st->n + 1);

@@ -1,3 +1,6 @@
+/* Implements timing.h, which estimates the processor time of each node from a sample of the messages. Calls of nodes
+ * are measured with the monotonic clock. The results are then scaled to the time that the thread really ran, and to the
+ * messages that were not timed. */
 #include "stream/runtime/timing.h"
 
 #include "base/mem.h"
@@ -5,7 +8,7 @@
 #include <stdatomic.h>
 #include <time.h>
 
-enum { AVERAGE_SHIFT = 5 }; /* the share of the newest in the moving average */
+enum { AVERAGE_SHIFT = 5 }; /* A new sample has the weight 1 / 2^AVERAGE_SHIFT in a node's moving average. */
 
 static int64_t read_clock_ns(clockid_t clock)
 {
@@ -30,7 +33,9 @@ void kap_timed_end(struct kap_node *n, struct kap_timed t, uint32_t messages)
     s->child_ns = t.outer_child_ns + all_ns;
 }
 
-/* `weight`: so many messages have entered for each one that was timed. */
+/* Adds the node's measured time to its statistics, and resets the measurement. `share` is the fraction of the elapsed
+ * time in which the thread was running. `weight` is the number of messages that have entered for each one that was
+ * timed. */
 static void add_node_time(struct kap_node *n, double share, double weight)
 {
     const int64_t own_ns = (int64_t)((double)n->timed_ns * share), call_ns = own_ns / n->timed_calls;
@@ -41,8 +46,8 @@ static void add_node_time(struct kap_node *n, double share, double weight)
     n->timed_ns = n->timed_calls = 0;
 }
 
-/* Reading a thread's processor time is a system call, which is too slow for each node. It is read once for a
- * message, and shows how much of the elapsed time the thread was running. */
+/* Reading a thread's processor time is a system call, which is too slow to do for each node. So it is read only around
+ * the whole message, and shows how much of the elapsed time the thread was running. */
 void kap_timing_finish_sample(struct kap_instance *s, uint32_t messages)
 {
     const int64_t passed_ns = read_clock_ns(CLOCK_MONOTONIC) - s->timing_began_ns;

@@ -1,16 +1,22 @@
-/* What the nodes of a task take of the processor, from a sample: of the messages that enter some are timed, node by node, and stand
- * for all since the one before. These are the 1st, 2nd, 4th, 8th.., as the first ones cost what later ones do not, and then one of
- * 256; of those that enter together (stream/runtime/rows.h) fewer, as the clocks would be asked for many points. A node's own time is what
- * its calls take less what the children that it calls take. Threads: the shard's worker. */
+/* Estimates by sampling how much processor time each node of a task uses, for the task's statistics.
+ *
+ * Some of the messages that enter the task are timed, node by node, and each stands for all messages since the previous
+ * sample. The 1st, 2nd, 4th, 8th and so on are timed, because the first messages have costs that later ones do not.
+ * After that it is one in 256. Points that enter together (rows.h) are timed more rarely, because the clock would be
+ * read for many of them. A node's own time is the duration of its calls minus the time spent in its children.
+ *
+ * Threads: the worker of the task. */
 #ifndef KAP_STREAM_RUNTIME_TIMING_H
 #define KAP_STREAM_RUNTIME_TIMING_H
 
 #include "stream/runtime/instance.h"
 
+/* These two start and finish the timing of a sampled input. They are only for the inline functions below. */
 void kap_timing_start_sample(struct kap_instance *s);
 void kap_timing_finish_sample(struct kap_instance *s, uint32_t messages);
 
-/* So many messages enter the shard, and have been worked off. */
+/* Must be called when `messages` messages enter the task together. It decides whether they are timed, and whether they
+ * take the slow path of emit.c. */
 static inline void kap_timing_begin(struct kap_instance *s, uint32_t messages)
 {
     s->message_count += messages;
@@ -20,6 +26,9 @@ static inline void kap_timing_begin(struct kap_instance *s, uint32_t messages)
     if (__builtin_expect(s->is_timing, 0))
         kap_timing_start_sample(s);
 }
+
+/* Must be called when these messages have been processed. If they were timed, it updates the statistics of the
+ * nodes. */
 static inline void kap_timing_end(struct kap_instance *s, uint32_t messages)
 {
     if (__builtin_expect(s->is_timing, 0))
@@ -27,10 +36,14 @@ static inline void kap_timing_end(struct kap_instance *s, uint32_t messages)
     s->is_timing = s->uses_slow_path = false;
 }
 
-/* Around the call of a node that works off so many messages, while the shard is timing. */
+/* The measurement of one call of a node: when it began, and the value of kap_instance.child_ns to continue with
+ * afterwards. */
 struct kap_timed {
     int64_t start_ns, outer_child_ns;
 };
+
+/* These two surround the call of a node while kap_instance.is_timing is set. `messages` is the number of messages that
+ * the call has processed. */
 struct kap_timed kap_timed_begin(struct kap_instance *s);
 void kap_timed_end(struct kap_node *n, struct kap_timed t, uint32_t messages);
 

@@ -1,3 +1,5 @@
+/* Implements trace.h, which reports the path of sampled messages through a task as lines of JSON. While a sampled
+ * message is processed, every node has a capture (capture.h) that appends the node's output to the line. */
 #include "stream/runtime/trace.h"
 
 #include "base/json_member.h"
@@ -7,30 +9,46 @@
 
 #include <time.h>
 
+/* The default rate limit, and the number of messages that are skipped without reading the clock once the limit is
+ * reached. */
 enum { DEFAULT_PER_SECOND = 20, SKIPPED_AT_ONCE = 64 };
 
+/* What the trace records about one node. */
 struct traced_node {
     struct kap_trace *trace;
     struct kap_node *node;
-    const struct kap_capture *saved_capture; /* put back when the message is worked off */
+    /* The node's own capture, which is restored after the traced message. */
+    const struct kap_capture *saved_capture;
     struct kap_capture capture;
-    bool has_received, has_emitted; /* by the present message */
+    /* Whether the node has received anything, and emitted anything, for the current message. */
+    bool has_received, has_emitted;
 };
 
 struct kap_trace {
-    _Atomic unsigned refs; /* of the shard and of who asked */
-    kap_mutex lock;        /* held while options are called */
+    /* The creator and the task instance each hold a reference. */
+    _Atomic unsigned refs;
+    /* Is held while the callbacks of `opt` run, and protects `is_closed`. */
+    kap_mutex lock;
     struct kap_trace_options opt;
-    bool is_closed; /* under the lock: nothing is written any more */
-    /* the worker's own */
+    /* No callback may be called any more. */
+    bool is_closed;
+    /* The remaining fields are used only by the task's worker. */
     struct kap_instance *instance;
-    struct traced_node *nodes; /* one for each of the shard */
+    /* One element for each node of the instance. */
+    struct traced_node *nodes;
+    /* The number of messages that have entered the task, and the number up to which none is traced. */
     uint64_t entered, skip_until;
-    int64_t window_ns; /* the second that is being counted */
+    /* The monotonic time at which the current second of the rate limit began. */
+    int64_t window_ns;
+    /* Number of messages that were candidates for tracing in that second. */
     uint32_t in_window;
-    bool is_tracing; /* the present message is followed */
+    /* The current message is traced. */
+    bool is_tracing;
+    /* The number of outputs of all nodes for the current message, and how many of them the line leaves out. */
     size_t steps, more;
+    /* The line that is being built, and its array of errors, which is appended at the end. */
     struct kap_buf line, errors;
+    /* The JSON writers for `line` and `errors`. */
     struct kap_json j, errors_json;
 };
 
@@ -45,7 +63,7 @@ void kap_trace_unref(struct kap_trace *t)
     kap_free(t);
 }
 
-/* --- lines --- */
+/* --- Writing points and batches as JSON --- */
 
 static void write_tags(struct kap_json *j, const struct kap_tags *tags)
 {
@@ -96,8 +114,10 @@ static void write_batch(struct kap_json *j, const struct kap_batch_begin *b)
     kap_json_object_end(j);
 }
 
-/* --- what nodes emit --- */
+/* --- Recording what nodes emit --- */
 
+/* Adds the point `p` or the batch `b` that a node has emitted to "steps", and notes that its children have received
+ * something. */
 static void record_step(struct traced_node *tn, const struct kap_point *p, const struct kap_batch_begin *b)
 {
     struct kap_trace *t = tn->trace;
@@ -127,7 +147,7 @@ static void on_begin(void *ctx, const struct kap_batch_begin *b)
     record_step(ctx, NULL, b);
 }
 
-/* --- one message --- */
+/* --- Tracing one message --- */
 
 static int64_t read_clock_ns(void)
 {
@@ -136,6 +156,7 @@ static int64_t read_clock_ns(void)
     return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
 }
 
+/* Counts a message that enters the task, and returns whether the sampling and the rate limit allow tracing it. */
 static bool should_trace(struct kap_trace *t)
 {
     if (t->entered++ % t->opt.every != 0 || t->entered <= t->skip_until)
@@ -147,7 +168,7 @@ static bool should_trace(struct kap_trace *t)
     }
     if (t->in_window++ < t->opt.per_second)
         return true;
-    t->skip_until = t->entered + SKIPPED_AT_ONCE; /* the clock is not asked for each one */
+    t->skip_until = t->entered + SKIPPED_AT_ONCE; /* Avoid reading the clock for every message. */
     return false;
 }
 
@@ -191,6 +212,8 @@ void kap_trace_error(struct kap_trace *t, const struct kap_node *n, const char *
     kap_json_object_end(&t->errors_json);
 }
 
+/* Writes "ends": the nodes with children that have received something but emitted nothing, each with the reason that
+ * its type gives. */
 static void write_ends(struct kap_trace *t)
 {
     kap_json_key(&t->j, "ends");
@@ -242,7 +265,7 @@ void kap_trace_ended(struct kap_trace *t)
     kap_trace_unref(t);
 }
 
-/* --- beginning and end --- */
+/* --- Creating, attaching and detaching a trace --- */
 
 struct kap_trace *kap_trace_new(const struct kap_trace_options *opt)
 {

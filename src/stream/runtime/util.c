@@ -1,3 +1,5 @@
+/* Implements the helpers for node types that util.h describes. Several error texts match those of Kapacitor 1.5.7,
+ * which is why they contain Go type names. */
 #include "stream/runtime/util.h"
 #include "base/base64.h"
 #include "base/mem.h"
@@ -211,7 +213,7 @@ void kap_grouper_open(struct kap_grouper *g, const struct kap_group_by *by)
         if (!contains_string(by->exclude, by->names.v[i]))
             g->dims.names[n++] = kap_sym(by->names.v[i]);
     qsort(g->dims.names, n, sizeof *g->dims.names, compare_syms);
-    for (size_t i = 0; i < n; i++) /* each once */
+    for (size_t i = 0; i < n; i++) /* Remove duplicates. */
         if (i == 0 || g->dims.names[i] != g->dims.names[i - 1])
             g->dims.names[g->dims.n++] = g->dims.names[i];
     g->exclude = KAP_ARRAY(const struct kap_sym *, by->exclude.n + 1);
@@ -233,7 +235,7 @@ struct kap_dims kap_grouper_dims(struct kap_grouper *g, const struct kap_tags *t
         return g->dims;
     KAP_GROW(g->scratch, g->cap, tags->n);
     struct kap_dims d = { .by_name = g->dims.by_name, .names = g->scratch };
-    for (uint32_t i = 0; i < tags->n; i++) /* tag sets are sorted already */
+    for (uint32_t i = 0; i < tags->n; i++) /* A tag set is sorted, so the dimensions are too. */
         if (!kap_syms_has(g->exclude, g->nexclude, tags->v[i].key))
             g->scratch[d.n++] = tags->v[i].key;
     return d;
@@ -332,6 +334,8 @@ const char *kap_arg_go_type(struct kap_arena *arena, const struct kap_arg *a)
     return kap_arena_str(arena, kap_buf_str(&shown)).p;
 }
 
+/* Merges the sorted runs v[0..half) and v[half..n) in place, using `tmp`. Of equal items, those of the first run come
+ * first. */
 static void merge_runs(char *v, size_t half, size_t n, size_t size, char *tmp, int (*cmp)(const void *a, const void *b))
 {
     size_t i = 0, j = half, k = 0;
@@ -340,7 +344,7 @@ static void merge_runs(char *v, size_t half, size_t n, size_t size, char *tmp, i
         memcpy(tmp + k++ * size, v + (takes_right ? j++ : i++) * size, size);
     }
     memcpy(tmp + k * size, v + i * size, (half - i) * size);
-    memcpy(v, tmp, (k + half - i) * size); /* what is left on the right stands there already */
+    memcpy(v, tmp, (k + half - i) * size); /* The rest of the right half is already in its final place. */
 }
 
 void kap_sort_stable(void *v, size_t n, size_t size, int (*cmp)(const void *a, const void *b))

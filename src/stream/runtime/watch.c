@@ -1,12 +1,18 @@
-/* Nodes that count what another node emits: see kap_node_watch(). */
+/* Lets a node *watch* another node of its task, which means to count what that one emits without being its child. The
+ * `stats` node, on which deadman is built, works this way. node.h and instance.h declare and explain the functions.
+ * They run on the worker of the task. */
 #include "stream/runtime/instance.h"
 
 #include "base/mem.h"
 
+/* The watchers of one node, which owns this struct. */
 struct kap_watch {
+    /* The `n` nodes that watch it. */
     struct kap_node **watchers;
     size_t n, cap;
-    int64_t reported_points; /* counted so far, for a stream node that points do not pass */
+    /* Number of points already reported to the watchers. It is used only for a `stream` node, which the engine routes
+     * points past, and only counts them. */
+    int64_t reported_points;
 };
 
 void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source)

@@ -1,8 +1,9 @@
-/* The points of a window, with only the columns that the nodes below it read. Functions of one field read these
- * columns directly (kap_node_run.batch_ring). Most combine stored partial results (stream/nodes/sliding.h); median
- * and percentile select a rank (stream/nodes/quickselect.h). Sums and means of floats, stddev and mode read the whole
- * column each time, so that replicas agree in the last bits, whenever they started. A test compares all of them with
- * a window that is computed point by point. */
+/* Implements window_ring.h: the queue of a window's points, stored in columns and divided into chunks of 32 points.
+ *
+ * Aggregate functions of one field read these columns directly (kap_node_run.batch_ring). Most of them combine stored
+ * partial results (stream/nodes/sliding.h), and median and percentile select a rank (stream/nodes/quickselect.h). Sums
+ * and means of floats, stddev and mode read the whole column each time, so that the replicas of a task agree in the
+ * last bits, whenever they started. A test compares all of them with a window that is computed point by point. */
 #include "stream/runtime/window_ring.h"
 #include "base/mem.h"
 #include "stream/runtime/other_fields.h"
@@ -10,25 +11,35 @@
 #include <math.h>
 
 enum {
-    CHUNK = KAP_RING_CHUNK,        /* the bits of `present` */
-    COMPACT_MIN_SLOTS = CHUNK / 4, /* so much room is worth moving the others for */
+    /* Points per chunk, and the number of bits in column.present. */
+    CHUNK = KAP_RING_CHUNK,
+    /* compact_only_chunk() moves the points only if that frees at least this many slots. */
+    COMPACT_MIN_SLOTS = CHUNK / 4,
     CACHE_LINE = 64,
-    WIDE_FIELDS = 4, /* Fewer take less time and memory in columns than as other fields. */
+    /* Points with at least this many fields use other_fields.h. Fewer fields take less time and memory in columns. */
+    WIDE_FIELDS = 4,
 };
 
+/* The values of one field with one type, for the points of a chunk. */
 struct column {
     struct column *next;
-    const struct kap_sym *key; /* NULL: not in use */
+    /* The name of the field, or NULL if the column is not in use. */
+    const struct kap_sym *key;
+    /* Bit i is set if point i of the chunk has a value here. */
     uint32_t present;
     enum kap_type type;
     union kap_ring_cell v[CHUNK];
 };
 
-/* What most chunks do without. */
+/* The parts of a chunk that most chunks do not need, and that are therefore allocated separately. */
 struct extra {
-    int64_t *time_ns;            /* where distances differ */
-    const struct kap_tags *tags; /* of all points; NULL: none kept, or `each` holds them */
+    /* The time of each point, or NULL while the points are evenly spaced. */
+    int64_t *time_ns;
+    /* The tag set that all points share. Is NULL if no tags are stored, or if `point_tags` has them. */
+    const struct kap_tags *tags;
+    /* The tag set of each point, or NULL while all points share one. */
     const struct kap_tags **point_tags;
+    /* The bytes of all string values, with their length and capacity below. */
     char *text;
     uint32_t text_n, text_cap;
 };
@@ -36,17 +47,19 @@ struct extra {
 struct kap_ring_chunk {
     struct kap_ring_chunk *next;
     struct extra *extra;
-    int64_t first_ns, step_ns; /* the i-th time is first + i * step, unless extra->time_ns is there */
-    struct column column;      /* the first; others are linked behind it */
+    int64_t first_ns, step_ns; /* Point i has the time first_ns + i * step_ns, unless `extra` has an array of times. */
+    struct column column;      /* The first column, to which the others are linked. */
 };
 
 _Static_assert(sizeof(struct kap_ring_chunk) % 16 == 8, "malloc rounds up to 16 bytes less the 8 it needs itself");
 
+/* Returns the number of used slots of a chunk, including those of removed points. */
 static uint32_t count_used_slots(const struct kap_ring *r, const struct kap_ring_chunk *c)
 {
     return c == r->last ? r->last_n : CHUNK;
 }
 
+/* Returns the time of point `i` of the chunk. */
 static int64_t chunk_time(const struct kap_ring_chunk *c, uint32_t i)
 {
     if (c->extra && c->extra->time_ns)
@@ -54,6 +67,7 @@ static int64_t chunk_time(const struct kap_ring_chunk *c, uint32_t i)
     return (int64_t)((uint64_t)c->first_ns + i * (uint64_t)c->step_ns);
 }
 
+/* Appends an empty chunk to the ring, and returns it. */
 static struct kap_ring_chunk *chunk_new(struct kap_ring *r)
 {
     struct kap_ring_chunk *c = KAP_NEW(struct kap_ring_chunk);
@@ -68,7 +82,9 @@ static struct kap_ring_chunk *chunk_new(struct kap_ring *r)
     return c;
 }
 
-/* A short window stays in its chunk: what is left of it moves to the front when the chunk is full. Places move along. */
+/* Makes space in a full chunk that is the ring's only one, by moving the remaining points to its front, so that a short
+ * window never allocates another chunk. `nan_end` moves with them. Returns false if the chunk has more than one plain
+ * column, or if too few points have been removed. */
 static bool compact_only_chunk(struct kap_ring *r)
 {
     struct kap_ring_chunk *c = r->last;
@@ -84,12 +100,13 @@ static bool compact_only_chunk(struct kap_ring *r)
     return true;
 }
 
-/* Where the next point goes. */
+/* Returns the chunk for the next point. If the last chunk is full, it is compacted, or a new one is appended. */
 static struct kap_ring_chunk *get_chunk_for_push(struct kap_ring *r)
 {
     return r->last && (r->last_n < CHUNK || compact_only_chunk(r)) ? r->last : chunk_new(r);
 }
 
+/* Frees the optional parts of a chunk with `n` used slots. `x` may be NULL. */
 static void extra_free(struct kap_ring *r, struct extra *x, uint32_t n)
 {
     if (!x)
@@ -121,6 +138,7 @@ static void chunk_free(struct kap_ring *r, struct kap_ring_chunk *c, uint32_t n)
     kap_free(c);
 }
 
+/* Returns the chunk's optional parts, and allocates them if necessary. */
 static struct extra *get_or_add_extra(struct kap_ring *r, struct kap_ring_chunk *c)
 {
     if (!c->extra) {
@@ -130,6 +148,7 @@ static struct extra *get_or_add_extra(struct kap_ring *r, struct kap_ring_chunk 
     return c->extra;
 }
 
+/* Returns the chunk's column for this field and type, and adds it if necessary. */
 static struct column *get_or_add_column(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_sym *key,
                                         enum kap_type type)
 {
@@ -150,6 +169,7 @@ static struct column *get_or_add_column(struct kap_ring *r, struct kap_ring_chun
     return col;
 }
 
+/* Copies a string into the chunk's buffer, and makes `cell` refer to it. */
 static void put_text(struct kap_ring *r, struct extra *x, union kap_ring_cell *cell, struct kap_str s)
 {
     if (x->text_n + s.n > x->text_cap) {
@@ -164,13 +184,14 @@ static void put_text(struct kap_ring *r, struct extra *x, union kap_ring_cell *c
     x->text_n += (uint32_t)s.n;
 }
 
-/* Where the next point stands in all that went through the ring. */
+/* Returns the position of the next point, counted over all chunks that the ring has ever started. */
 static uint64_t next_position(const struct kap_ring *r)
 {
     return (r->chunks - 1) * CHUNK + r->last_n;
 }
 
-/* `col`: a guess of its column, or NULL. Returns the guess for the next field. */
+/* Stores a field of the point that is being appended. `col` is a prediction of the field's column, or NULL. Returns the
+ * prediction for the next field, because points usually have their fields in the same order. */
 static inline struct column *put_field(struct kap_ring *r, struct kap_ring_chunk *c, struct column *col,
                                        const struct kap_field *f)
 {
@@ -195,6 +216,8 @@ static inline struct column *put_field(struct kap_ring *r, struct kap_ring_chunk
     return col->next;
 }
 
+/* Stores the tags of the point that is being appended. The chunk switches to one tag set per point when the first
+ * different one arrives. */
 static void put_tags(struct kap_ring *r, struct extra *x, const struct kap_tags *tags)
 {
     if (r->last_n == 0) {
@@ -214,6 +237,8 @@ static void put_tags(struct kap_ring *r, struct extra *x, const struct kap_tags 
     x->point_tags[r->last_n] = kap_tags_ref(tags);
 }
 
+/* Stores the time of the point that is being appended. The chunk switches to an array of times when the points are no
+ * longer evenly spaced. */
 static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
 {
     const uint32_t n = r->last_n;
@@ -234,7 +259,8 @@ static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
     x->time_ns[n] = t_ns;
 }
 
-/* The chunk's n points have one field each, the same as all others of the ring. */
+/* Returns whether each of the chunk's `n` points has exactly one field, which is the ring's `only_key` with
+ * `only_type`. */
 static bool is_plain(const struct kap_ring *r, const struct kap_ring_chunk *c, uint32_t n)
 {
     const struct column *col = &c->column;
@@ -242,6 +268,8 @@ static bool is_plain(const struct kap_ring *r, const struct kap_ring_chunk *c, u
            col->present == UINT32_MAX >> (CHUNK - n);
 }
 
+/* Stores the fields of `p` that `keep` names. If only a selector reads the ring and the point has many fields, just the
+ * selected one goes into a column, and the rest into `others`. */
 static inline void put_fields(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_point *p,
                               const struct kap_columns *keep)
 {
@@ -285,7 +313,8 @@ void kap_ring_prefetch(const struct kap_ring *r)
     __builtin_prefetch(c->column.v + r->last_n, 1);
 }
 
-/* Nearly all are like the one before, in a chunk that is begun, and at an equal distance. */
+/* The fast path handles the usual point: it has the same field as the previous one, follows at the same interval, and
+ * fits into the last chunk. */
 void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_sym *key, enum kap_type type,
                           union kap_cell v)
 {
@@ -369,7 +398,7 @@ void kap_ring_done(struct kap_ring *r)
     kap_ring_pop(r, r->n);
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
 struct kap_ring_iter kap_ring_begin(const struct kap_ring *r)
 {
@@ -401,6 +430,7 @@ static struct kap_value value_at(const struct kap_ring_chunk *c, const struct co
     return v;
 }
 
+/* Returns the tags of point `i` of the chunk, or `fallback` if the chunk stores none. */
 static const struct kap_tags *tags_at(const struct kap_ring_chunk *c, uint32_t i, const struct kap_tags *fallback)
 {
     if (!c->extra)
@@ -434,13 +464,14 @@ bool kap_ring_next(const struct kap_ring *r, struct kap_ring_iter *it, struct ka
     return true;
 }
 
-/* The bits of the points that are in the ring. */
+/* Returns a bit mask of the chunk's slots whose points are still in the ring. */
 static uint32_t get_live_mask(const struct kap_ring *r, const struct kap_ring_chunk *c)
 {
     const uint32_t n = count_used_slots(r, c), skip = c == r->first ? r->skip : 0;
     return (n < CHUNK ? (UINT32_C(1) << n) - 1 : UINT32_MAX) & (UINT32_MAX << skip);
 }
 
+/* Returns the chunk's first column for the field that has a value in one of the slots `bits`, or NULL. */
 static const struct column *find_column(const struct kap_ring_chunk *c, const struct kap_sym *key, uint32_t bits)
 {
     const struct column *col = &c->column;
@@ -474,7 +505,7 @@ bool kap_ring_next_span(const struct kap_ring *r, const struct kap_sym *key, str
     const struct kap_ring_chunk *c = span->chunk ? span->chunk->next : r->first;
     if (!c)
         return false;
-    /* Chunks lie far apart, so the processor does not load the next one by itself. */
+    /* Prefetch the next chunk. Chunks are far apart in memory, so the processor does not do that by itself. */
     for (size_t at = 0; c->next && at < sizeof *c; at += CACHE_LINE)
         __builtin_prefetch((const char *)c->next + at);
     const uint32_t skip = c == r->first ? r->skip : 0;
@@ -490,10 +521,13 @@ int64_t kap_ring_span_time(const struct kap_ring_span *span, uint32_t i)
     return chunk_time(span->chunk, span->at + i);
 }
 
-/* --- snapshots: chunk by chunk what is in the ring, column by column --- */
+/* --- Snapshots --- */
 
+/* How a saved chunk stores tags: not at all, as one set for all points, or as one set for each point. */
 enum { TAGS_NONE, TAGS_SHARED, TAGS_EACH };
 
+/* Writes the times of the points `from` to `to` - 1: the first time, followed by either the interval or all other
+ * times. */
 static void save_times(const struct kap_ring_chunk *c, uint32_t from, uint32_t to, struct kap_snap *w)
 {
     const bool each = c->extra && c->extra->time_ns;
@@ -516,6 +550,8 @@ static void save_tags(const struct kap_ring_chunk *c, uint32_t from, uint32_t to
         kap_snap_tags(w, x->tags);
 }
 
+/* Writes a column's name and type, the mask of the points that have a value, and those values. `bits` selects the live
+ * points, of which `from` is the first. */
 static void save_column(const struct kap_ring_chunk *c, const struct column *col, uint32_t from, uint32_t bits,
                         struct kap_snap *w)
 {
@@ -538,6 +574,7 @@ static void save_column(const struct kap_ring_chunk *c, const struct column *col
     }
 }
 
+/* Writes the live points of a chunk: their number, times and tags, and then column after column. */
 static void save_chunk(const struct kap_ring *r, const struct kap_ring_chunk *c, struct kap_snap *w)
 {
     const uint32_t from = c == r->first ? r->skip : 0, to = count_used_slots(r, c), bits = get_live_mask(r, c);
@@ -552,7 +589,8 @@ static void save_chunk(const struct kap_ring *r, const struct kap_ring_chunk *c,
         save_column(c, col, from, bits, w);
 }
 
-/* Other fields are saved as columns with gaps. */
+/* Writes a ring that has `others`. Its points are copied into temporary chunks, so that the other fields are saved as
+ * ordinary columns with gaps. */
 static void save_with_others(const struct kap_ring *r, struct kap_snap *w)
 {
     const struct kap_columns all = { .all = true, .tags = true };
@@ -579,16 +617,18 @@ void kap_ring_save(const struct kap_ring *r, struct kap_snap *w)
             save_chunk(r, c, w);
 }
 
+/* A column that was decoded from a snapshot. Bit i of `present` says whether v[i] is set. */
 struct loaded_column {
     const struct kap_sym *key;
     uint32_t present;
     struct kap_value v[CHUNK];
 };
 
+/* A chunk that was decoded from a snapshot, with `n` points. */
 struct loaded_chunk {
     uint32_t n;
     int64_t time_ns[CHUNK];
-    const struct kap_tags *tags[CHUNK]; /* references; NULL: none */
+    const struct kap_tags *tags[CHUNK]; /* A reference to each point's tags, or NULL if none were saved. */
     struct loaded_column *columns;
     size_t ncolumns;
 };
@@ -632,6 +672,7 @@ static void load_column(struct loaded_chunk *l, struct loaded_column *col, struc
     }
 }
 
+/* Appends the points of a decoded chunk to the ring. `fields` is a scratch buffer. */
 static void push_loaded(struct kap_ring *r, const struct loaded_chunk *l, const struct kap_columns *keep,
                         struct kap_field_buf *fields)
 {
@@ -648,7 +689,7 @@ static void push_loaded(struct kap_ring *r, const struct loaded_chunk *l, const 
     }
 }
 
-/* One chunk; its points. */
+/* Reads one chunk from a snapshot, and appends its points to the ring. Returns their number. */
 static size_t load_chunk(struct kap_ring *r, struct kap_snap *in, const struct kap_columns *keep,
                          struct kap_field_buf *fields)
 {
@@ -671,7 +712,7 @@ static size_t load_chunk(struct kap_ring *r, struct kap_snap *in, const struct k
     return l.n;
 }
 
-/* What version 1 of those who keep a ring wrote: point by point, every field with its name. */
+/* Reads the format of snapshot version 1, which stores point after point, and every field with its name. */
 static void load_points(struct kap_ring *r, struct kap_snap *in, const struct kap_columns *keep,
                         struct kap_field_buf *fields)
 {

@@ -1,3 +1,5 @@
+/* Gets the description of a user defined function (UDF) with an info request; info.h describes the interface. The cache
+ * file holds the frame of the response as it was received. */
 #include "stream/udf/info.h"
 
 #include "base/files.h"
@@ -6,6 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+/* The largest cache file that is read. */
 #define INFO_BYTES ((size_t)1 << 20)
 
 struct kap_udf_session *kap_udf_request_info(struct kap_udf_host *h, const struct kap_udf_program *program)
@@ -18,7 +21,8 @@ struct kap_udf_session *kap_udf_request_info(struct kap_udf_host *h, const struc
     return s;
 }
 
-/* Looks for the answer in front of `frames`, and takes off what it has seen. */
+/* Decodes and consumes `frames` until the info response is found, which is then in `*ret`, with its bytes in `*frame`.
+ * Succeeds also if there is none yet. Fails on a bad frame or an error message of the UDF. */
 static enum kap_status find_response(struct kap_str *frames, struct kap_arena *arena, struct kap_udf_message *ret,
                                      struct kap_str *frame, struct kap_error *err)
 {
@@ -34,6 +38,7 @@ static enum kap_status find_response(struct kap_str *frames, struct kap_arena *a
     return KAP_OK;
 }
 
+/* Receives frames until the info response arrives. Fails if the session ends before that. */
 static enum kap_status await_response(struct kap_udf_session *s, struct kap_arena *arena, struct kap_udf_message *ret,
                                       struct kap_str *frame, struct kap_error *err)
 {
@@ -50,6 +55,7 @@ static enum kap_status await_response(struct kap_udf_session *s, struct kap_aren
     return KAP_OK;
 }
 
+/* Reads the cached response from `file`. Returns false if it is missing or invalid. */
 static bool load_cached_info(const char *file, struct kap_arena *arena, struct kap_udf_message *ret)
 {
     char *bytes = kap_arena_alloc(arena, INFO_BYTES);
@@ -73,7 +79,8 @@ enum kap_status kap_udf_await_info(struct kap_udf_session *s, const char *file, 
     *ret_is_cached = st != KAP_OK && file && load_cached_info(file, arena, &m);
     if (st != KAP_OK && !*ret_is_cached)
         return st;
-    if (st == KAP_OK && file) /* It is of use only when the function cannot be asked, so a failure does no harm. */
+    /* The file is needed only when the UDF cannot be asked, so a failure to write it does no harm. */
+    if (st == KAP_OK && file)
         (void)kap_file_replace(file, frame, NULL);
     *ret = m;
     return KAP_OK;

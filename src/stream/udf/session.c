@@ -1,3 +1,7 @@
+/* Runs the sessions of user defined functions (UDFs) on a libuv loop; session.h explains sessions, their users and the
+ * host. The user's functions only change the fields under the session's `lock`, and post calls to the loop. Everything
+ * else runs on the host's thread. A session is destroyed there, once its user has released it and all its libuv handles
+ * are closed. */
 #include "stream/udf/session.h"
 
 #include "base/duration.h"
@@ -11,16 +15,20 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-/* The largest amount that is sent at a time: keepalives may have to be sent in between. */
+/* Frames are combined into chunks of about this size. Chunks are small so that keepalives can be sent between them. */
 #define CHUNK_BYTES ((size_t)16 << 10)
-/* What may wait to be taken before the UDF is not read from any more. */
+/* Reading from the UDF pauses while this much output waits for the user. */
 #define RECEIVED_BYTES ((size_t)4 << 20)
+/* Buffer space for one read. */
 #define READ_BYTES ((size_t)64 << 10)
+/* An unfinished line of standard error is passed on when it reaches this length. */
 #define LINE_BYTES ((size_t)4096)
+/* The first and the longest pause between attempts to connect, and the time that processes get to exit when the host is
+ * freed. */
 enum { PAUSE_MS = 50, PAUSE_MAX_MS = 2000, LAST_MS = 1000 };
-/* After the end of the input it may work for this many timeouts. */
+/* After the end of its input, a UDF may keep working for this many timeouts. */
 enum { ENDING_TIMEOUTS = 10 };
-/* The timeout when the stop of the server is overdue. */
+/* The timeout once the server's shutdown is overdue. */
 enum { OVERDUE_MS = 2000 };
 
 extern char **environ;
@@ -28,51 +36,76 @@ extern char **environ;
 struct kap_udf_host {
     struct kap_loop *loop;
     pthread_t thread;
+    /* Posted when the thread has created the loop. */
     sem_t ready;
     void (*on_stderr)(void *ctx, const struct kap_udf_line *line);
     void *ctx;
-    struct kap_udf_session *sessions; /* the loop's own */
+    /* List of all sessions. Only the host's thread uses it. */
+    struct kap_udf_session *sessions;
 };
 
+/* Frames that are written to the UDF in one call. */
 struct chunk {
     struct chunk *next;
+    /* The kind of response that these frames request, or KAP_UDF_NONE. */
     enum kap_udf_kind expected_response;
     struct kap_buf bytes;
 };
 
 struct kap_udf_session {
     struct kap_udf_host *host;
+    /* Copies of the options. A process has `argv` and `env`; otherwise `socket` is set. */
     char *name, *task, *node, *socket, **argv, **env;
     uint64_t timeout_ms, connect_ms;
 
-    /* The loop's own. */
+    /* --- Used only by the host's thread --- */
+    /* The host's list. `link` is the pointer that points to this session. */
     struct kap_udf_session *next, **link;
     uv_process_t process;
-    uv_pipe_t to, from, errors; /* a socket is `from` in both directions */
+    /* The process's standard input, output and error. A socket uses `from` for both directions. */
+    uv_pipe_t to, from, errors;
+    /* Times the attempts to connect, then the keepalives, and finally the grace period before the kill. */
     uv_timer_t timer;
     uv_connect_t connecting;
     uv_write_t write;
     uv_shutdown_t shutdown;
+    /* Number of libuv handles that are not closed yet. */
     unsigned handles;
+    /* The chunk that is being written, or NULL. */
     struct chunk *writing;
+    /* `is_input_closed`: the UDF has been sent the end of its input. `is_closing`: begin_close() has run.
+     * `is_released`: the user has freed the session. */
     bool is_connected, is_keepalive_due, is_input_closed, is_closing, has_exited, is_released;
     int64_t exit_status;
     int exit_signal;
+    /* The kind of the pending response, or KAP_UDF_NONE. */
     enum kap_udf_kind pending_response;
+    /* Times on the loop's clock: when the timeout of the pending response began, when the last frame arrived, when the
+     * session began, and when its input was closed. `pause_ms` is the current pause between attempts to connect. */
     uint64_t requested_ms, last_frame_ms, began_ms, pause_ms, input_closed_ms;
+    /* An incomplete frame, an incomplete line of standard error, and the last complete line, for error messages. */
     struct kap_buf in, line, last_line;
 
-    /* Shared. */
+    /* --- Shared with the user's thread. Protected by `lock`, except for the atomic fields --- */
     kap_mutex lock;
+    /* Broadcast when frames arrive or the session ends. */
     pthread_cond_t changed;
     void (*wake)(void *ctx);
     void *ctx;
-    struct chunk *first, *newest; /* newest: valid while there is a first */
+    /* The queue of chunks to write. `newest` is valid only while `first` is not NULL. */
+    struct chunk *first, *newest;
+    /* Bytes that are queued or being written. */
     _Atomic size_t queued_bytes;
-    bool is_writer_awake; /* the loop will check the chunks again */
+    /* The loop will check the queue again, so a sender need not wake it. */
+    bool is_writer_awake;
+    /* `is_finishing`: the user has no more input. `is_paused`: reading has stopped because `received` is full.
+     * `passes_keepalives`: the user receives the responses to keepalives. `has_ended`: the session has ended, normally
+     * or not. */
     bool is_finishing, is_paused, passes_keepalives, has_ended;
     _Atomic bool is_unreachable;
+    /* Complete frames that the user has not received yet. */
     struct kap_buf received;
+    /* Why the session has ended. NULL if it has not, or has ended normally. */
     struct kap_error *failure;
 };
 
@@ -86,7 +119,7 @@ static uint64_t now_ms(const struct kap_udf_session *s)
     return uv_now(kap_loop_uv(s->host->loop));
 }
 
-/* ---- the end ---- */
+/* --- Ending a session --- */
 
 static void free_list(char **list)
 {
@@ -126,6 +159,7 @@ static void destroy_session(struct kap_udf_session *s)
     kap_free(s);
 }
 
+/* Destroys the session if the user has released it and all its handles are closed. */
 static void destroy_if_unused(struct kap_udf_session *s)
 {
     if (!s->is_released || s->handles)
@@ -143,6 +177,7 @@ static void on_closed(uv_handle_t *h)
     destroy_if_unused(s);
 }
 
+/* Closes a handle, unless it was never opened or is already closing. */
 static void close_handle(uv_handle_t *h)
 {
     if (h->data && !uv_is_closing(h))
@@ -151,10 +186,12 @@ static void close_handle(uv_handle_t *h)
 
 static void kill_process_group(const struct kap_udf_session *s)
 {
-    if (is_process(s) && s->process.pid > 0) /* with all that it has started */
+    if (is_process(s) && s->process.pid > 0) /* The whole process group is killed, including the UDF's children. */
         (void)kill(-s->process.pid, SIGKILL);
 }
 
+/* Kills what is left of the process, and closes the pipes that are read and the timer. Called when the grace period
+ * ends, or directly if there is nothing to wait for. */
 static void kill_and_close(uv_timer_t *timer)
 {
     struct kap_udf_session *s = timer->data;
@@ -164,7 +201,7 @@ static void kill_and_close(uv_timer_t *timer)
     close_handle((uv_handle_t *)&s->timer);
 }
 
-/* No more is wanted of it: it gets some time to end by itself. */
+/* Begins to close the session: closes the UDF's input, and gives its process `grace_ms` to exit before it is killed. */
 static void begin_close(struct kap_udf_session *s, uint64_t grace_ms)
 {
     s->is_closing = true;
@@ -177,13 +214,16 @@ static void begin_close(struct kap_udf_session *s, uint64_t grace_ms)
         uv_timer_start(&s->timer, kill_and_close, grace_ms, 0);
 }
 
-static void notify_user(struct kap_udf_session *s) /* with the lock held */
+/* Notifies the user that frames have arrived or the session has ended. The caller holds the lock. */
+static void notify_user(struct kap_udf_session *s)
 {
     pthread_cond_broadcast(&s->changed);
     if (s->wake)
         s->wake(s->ctx);
 }
 
+/* Marks the session as ended, with the error `why` or normally if that is NULL, and notifies the user. Only the first
+ * call has an effect. */
 static void mark_ended(struct kap_udf_session *s, const struct kap_error *why)
 {
     kap_lock(&s->lock);
@@ -201,6 +241,7 @@ static void mark_ended(struct kap_udf_session *s, const struct kap_error *why)
 static void fail(struct kap_udf_session *s, uint64_t grace_ms, enum kap_status status, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
+/* Ends the session with an error and begins to close it, unless it is closing already. */
 static void fail(struct kap_udf_session *s, uint64_t grace_ms, enum kap_status status, const char *fmt, ...)
 {
     struct kap_error err;
@@ -214,7 +255,8 @@ static void fail(struct kap_udf_session *s, uint64_t grace_ms, enum kap_status s
     begin_close(s, grace_ms);
 }
 
-/* Its output has ended, and the process, if there is one, too. */
+/* Ends the session once the UDF's output is closed and its process, if any, has exited. The end is normal only if the
+ * input was closed first, no frame is incomplete, and a process has exited with status 0. */
 static void end_if_finished(struct kap_udf_session *s)
 {
     if (s->is_closing || (is_process(s) && !s->has_exited) || !uv_is_closing((uv_handle_t *)&s->from) ||
@@ -250,10 +292,11 @@ static void on_exit_of_process(uv_process_t *p, int64_t status, int signal_numbe
         end_if_finished(s);
 }
 
-/* ---- writing ---- */
+/* --- Writing --- */
 
 static void write_next(struct kap_udf_session *s);
 
+/* Returns the stream that carries the UDF's input. */
 static uv_stream_t *get_write_stream(struct kap_udf_session *s)
 {
     return (uv_stream_t *)(is_process(s) ? &s->to : &s->from);
@@ -266,7 +309,7 @@ static void on_written(uv_write_t *req, int status)
     if (s->writing->expected_response)
         s->requested_ms = now_ms(s);
     free_chunk(KAP_STEAL(s->writing));
-    if (status == 0) /* else it does not read any more: its end or a timeout shows why */
+    if (status == 0) /* After an error the UDF no longer reads. Its exit or a timeout will report the reason. */
         write_next(s);
 }
 
@@ -274,6 +317,7 @@ static void on_shutdown(uv_shutdown_t *req, int status)
 {
 }
 
+/* Signals the end of the input to the UDF, whose output can still be read. */
 static void end_input(struct kap_udf_session *s)
 {
     s->is_input_closed = true;
@@ -286,6 +330,7 @@ static void end_input(struct kap_udf_session *s)
     }
 }
 
+/* Returns a new chunk with a keepalive request. */
 static struct chunk *make_keepalive(struct kap_udf_session *s)
 {
     struct chunk *c = KAP_NEW(struct chunk);
@@ -297,7 +342,8 @@ static struct chunk *make_keepalive(struct kap_udf_session *s)
     return c;
 }
 
-/* The next one in order; NULL: there is none, and the thread that adds one has to wake the loop. */
+/* Removes and returns the first queued chunk. Returns NULL if there is none, and the next sender then has to wake the
+ * loop. Sets `*finished` if the queue is empty and the user has no more input. */
 static struct chunk *next_chunk(struct kap_udf_session *s, bool *finished)
 {
     kap_lock(&s->lock);
@@ -310,6 +356,8 @@ static struct chunk *next_chunk(struct kap_udf_session *s, bool *finished)
     return c;
 }
 
+/* Starts the next write unless one is in progress: a due keepalive first, otherwise a queued chunk. After the last
+ * chunk of a finishing session, it closes the input. */
 static void write_next(struct kap_udf_session *s)
 {
     bool finished = false;
@@ -320,7 +368,8 @@ static void write_next(struct kap_udf_session *s)
         end_input(s);
     if (!s->writing)
         return;
-    if (s->writing->expected_response) { /* the answer may be there before this has returned */
+    /* Set before the write, because the response may arrive before the write's callback runs. */
+    if (s->writing->expected_response) {
         s->pending_response = s->writing->expected_response;
         s->requested_ms = now_ms(s);
     }
@@ -337,8 +386,9 @@ static void write_on_loop(void *arg)
     write_next(arg);
 }
 
-/* ---- reading ---- */
+/* --- Reading --- */
 
+/* Allocation callback of libuv: reads go directly to the end of `line` for standard error, and otherwise of `in`. */
 static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
 {
     struct kap_udf_session *s = h->data;
@@ -347,6 +397,7 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
     *ret = uv_buf_init(p, p ? READ_BYTES : 0);
 }
 
+/* Returns true if the frame is the response to one of the user's progress keepalives (KAP_UDF_PROGRESS_TIME). */
 static bool is_progress_keepalive(struct kap_str keepalive_frame)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -354,7 +405,8 @@ static bool is_progress_keepalive(struct kap_str keepalive_frame)
     return kap_udf_read(keepalive_frame, arena, &m, NULL) == KAP_OK && m.time == KAP_UDF_PROGRESS_TIME;
 }
 
-/* Hands out the frames that are complete. False: that was no frame. */
+/* Moves the complete frames from `in` to `received`, updates the timeouts, and pauses reading if `received` is full.
+ * Returns false if the data are not a valid frame. */
 static bool take_frames(struct kap_udf_session *s, struct kap_error *err)
 {
     size_t at = 0, n = 0;
@@ -364,11 +416,12 @@ static bool take_frames(struct kap_udf_session *s, struct kap_error *err)
     while ((st = kap_udf_find_frame(kap_strn(s->in.p + at, s->in.n - at), &n, err)) == KAP_OK && n) {
         const struct kap_str frame = kap_strn(s->in.p + at, n);
         const enum kap_udf_kind kind = kap_udf_peek_kind(frame);
-        s->last_frame_ms = now_ms(s); /* Parts of a frame do not count, as they could trickle without an end. */
+        /* Only whole frames reset the timeout, because parts of one could trickle in forever. */
+        s->last_frame_ms = now_ms(s);
         if (kind == s->pending_response)
             s->pending_response = KAP_UDF_NONE;
-        if (s->pending_response && (kind != KAP_UDF_KEEPALIVE ||
-                                    is_progress_keepalive(frame))) /* It still works on the input before the request. */
+        /* The UDF is still working on the input before the request, so the request's timeout starts again. */
+        if (s->pending_response && (kind != KAP_UDF_KEEPALIVE || is_progress_keepalive(frame)))
             s->requested_ms = s->last_frame_ms;
         if (kind != KAP_UDF_KEEPALIVE || s->passes_keepalives)
             kap_buf_add(&s->received, frame);
@@ -395,12 +448,13 @@ static void on_read(uv_stream_t *from, ssize_t n, const uv_buf_t *buf)
         return;
     }
     if (s->is_closing)
-        return; /* so that it is not held up on its way out */
+        return; /* The output is read and discarded, so that a full pipe does not keep the UDF from exiting. */
     s->in.n += (size_t)n;
     if (!take_frames(s, &err))
         fail(s, 0, err.status, "%s", err.msg);
 }
 
+/* Resumes reading after the user has emptied `received`. */
 static void resume_reading(void *arg)
 {
     struct kap_udf_session *s = arg;
@@ -413,6 +467,7 @@ static void resume_reading(void *arg)
     (void)uv_read_start((uv_stream_t *)&s->from, on_alloc, on_read);
 }
 
+/* Passes a line of standard error to the host's callback, and keeps its beginning for error messages. */
 static void report_stderr_line(struct kap_udf_session *s, struct kap_str text)
 {
     const struct kap_udf_line line = { kap_str(s->name), kap_str(s->task), kap_str(s->node), kap_str_trim(text) };
@@ -424,6 +479,7 @@ static void report_stderr_line(struct kap_udf_session *s, struct kap_str text)
         s->host->on_stderr(s->host->ctx, &line);
 }
 
+/* Read callback for standard error: splits the data into lines. */
 static void on_stderr_read(uv_stream_t *errors, ssize_t n, const uv_buf_t *buf)
 {
     struct kap_udf_session *s = errors->data;
@@ -434,7 +490,7 @@ static void on_stderr_read(uv_stream_t *errors, ssize_t n, const uv_buf_t *buf)
         const char *start = s->line.p + at, *end = memchr(start, '\n', s->line.n - at);
         const size_t bytes = end ? (size_t)(end - start) : KAP_MIN(s->line.n - at, LINE_BYTES);
         if (!end && bytes < LINE_BYTES && n >= 0)
-            break; /* the rest of the line is to come */
+            break; /* The rest of the line has not arrived yet. */
         report_stderr_line(s, kap_strn(start, bytes));
         at += bytes + (end != NULL);
     }
@@ -447,8 +503,9 @@ static void on_stderr_read(uv_stream_t *errors, ssize_t n, const uv_buf_t *buf)
     }
 }
 
-/* ---- signs of life ---- */
+/* --- Keepalives and timeouts --- */
 
+/* Runs twice per timeout. Fails the session if a timeout has expired, and otherwise sends a keepalive. */
 static void on_tick(uv_timer_t *timer)
 {
     struct kap_udf_session *s = timer->data;
@@ -456,7 +513,7 @@ static void on_tick(uv_timer_t *timer)
     kap_lock(&s->lock);
     const bool paused = s->is_paused;
     kap_unlock(&s->lock);
-    if (paused) /* it is us who do not listen */
+    if (paused) /* The UDF cannot respond while reading is paused, so that time does not count. */
         s->last_frame_ms = s->requested_ms = now;
     if (now - s->last_frame_ms >= s->timeout_ms)
         fail(s, 0, KAP_ETIMEOUT, "no sign of life for %llu ms", (unsigned long long)s->timeout_ms);
@@ -469,6 +526,7 @@ static void on_tick(uv_timer_t *timer)
     write_next(s);
 }
 
+/* Starts reading, writing and the keepalives, once the process runs or the socket is connected. */
 static void begin_session(struct kap_udf_session *s)
 {
     const uint64_t half_ms = KAP_MAX(s->timeout_ms / 2, 1);
@@ -480,7 +538,7 @@ static void begin_session(struct kap_udf_session *s)
     write_next(s);
 }
 
-/* ---- the start ---- */
+/* --- Starting a session --- */
 
 static void open_pipe(struct kap_udf_session *s, uv_pipe_t *p)
 {
@@ -503,7 +561,7 @@ static void start_process(struct kap_udf_session *s)
                                            .file = s->argv[0],
                                            .args = s->argv,
                                            .env = s->env,
-                                           .flags = UV_PROCESS_DETACHED, /* a group of its own */
+                                           .flags = UV_PROCESS_DETACHED, /* The UDF gets its own process group. */
                                            .stdio_count = 3,
                                            .stdio = stdio };
     s->process.data = s;
@@ -522,6 +580,8 @@ static void start_process(struct kap_udf_session *s)
 
 static void connect_again(uv_timer_t *timer);
 
+/* Begins the session if the connection succeeded. Otherwise retries after a pause that doubles, until `connect_ms` has
+ * passed. */
 static void on_connected(uv_connect_t *req, int status)
 {
     struct kap_udf_session *s = req->data;
@@ -543,7 +603,8 @@ static void on_connected(uv_connect_t *req, int status)
     uv_timer_start(&s->timer, connect_again, s->pause_ms, 0);
 }
 
-/* A pipe that could not connect is of no use any more. */
+/* Opens a new pipe and connects again, after the pipe of a failed attempt has been closed. Such a pipe cannot be
+ * reused. */
 static void on_failed_pipe_closed(uv_handle_t *h)
 {
     struct kap_udf_session *s = h->data;
@@ -586,7 +647,7 @@ static void start_on_loop(void *arg)
     uv_pipe_connect(&s->connecting, &s->from, s->socket, on_connected);
 }
 
-/* ---- the user's side ---- */
+/* --- Functions for the user's thread --- */
 
 static char *dup_str(struct kap_str s)
 {
@@ -602,7 +663,8 @@ static char **make_argv(const struct kap_udf_program *p)
     return argv;
 }
 
-/* The server's own variables; what the configuration sets comes first, and so counts. */
+/* Returns the UDF's environment: the configured variables, followed by the server's own. The configured ones come first
+ * so that they take precedence. */
 static char **make_env(const struct kap_udf_program *p)
 {
     size_t n = 0;
@@ -659,7 +721,8 @@ void kap_udf_session_free(struct kap_udf_session *s)
     kap_loop_post(s->host->loop, release_on_loop, s);
 }
 
-/* With the lock held: where the next frames go. */
+/* Returns the chunk to which the next frames are appended. That is the newest one if it has space, but a request always
+ * gets a chunk of its own. The caller holds the lock. */
 static struct chunk *open_chunk(struct kap_udf_session *s, enum kap_udf_kind expected_response)
 {
     struct chunk **at = s->first ? &s->newest->next : &s->first;
@@ -710,7 +773,7 @@ void kap_udf_session_finish(struct kap_udf_session *s)
 enum kap_status kap_udf_session_receive(struct kap_udf_session *s, struct kap_buf *frames, struct kap_error *err)
 {
     kap_lock(&s->lock);
-    if (frames->n == 0) { /* no copy */
+    if (frames->n == 0) { /* Swap the buffers to avoid a copy. */
         const struct kap_buf taken = s->received;
         s->received = *frames;
         *frames = taken;
@@ -739,8 +802,9 @@ void kap_udf_session_wait(struct kap_udf_session *s, int64_t timeout_ns)
     kap_unlock(&s->lock);
 }
 
-/* ---- the host ---- */
+/* --- The host --- */
 
+/* The host's thread. After the loop is stopped, it waits until the remaining handles are closed. */
 static void *run_host(void *arg)
 {
     struct kap_udf_host *h = arg;
@@ -769,6 +833,7 @@ enum kap_status kap_udf_host_new(void (*on_stderr)(void *ctx, const struct kap_u
     return KAP_OK;
 }
 
+/* Gives all remaining processes LAST_MS to exit before they are killed. */
 static void shorten_grace_periods(void *arg)
 {
     const struct kap_udf_host *h = arg;

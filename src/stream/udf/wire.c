@@ -1,3 +1,5 @@
+/* Converts between the server's points and options and the protobuf messages of user defined functions (udf.proto),
+ * with protobuf-c. wire.h describes the frames and the interface. */
 #include "stream/udf/wire.h"
 
 #include "base/mem.h"
@@ -5,7 +7,8 @@
 #include "base/data/binary.h"
 #include "stream/udf/udf.pb-c.h"
 
-/* What reading a frame may take: entries of a few bytes become structs of many. */
+/* Limits the memory for decoding a frame, because entries of a few bytes become large structs. A frame may use
+ * LEAST_BYTES plus BYTES_PER_BYTE for each of its bytes, up to MOST_BYTES. */
 enum { BYTES_PER_BYTE = 64, LEAST_BYTES = 64 << 10 };
 #define MOST_BYTES ((size_t)512 << 20)
 
@@ -26,7 +29,7 @@ const char *kap_udf_kind_name(enum kap_udf_kind kind)
     return "unknown";
 }
 
-/* ---- writing ---- */
+/* --- Encoding --- */
 
 static void write_frame(struct kap_buf *out, const Kap__Udf__Request *m)
 {
@@ -39,6 +42,7 @@ static void write_frame(struct kap_buf *out, const Kap__Udf__Request *m)
     out->n += n;
 }
 
+/* Returns an empty request of that kind. The caller sets the matching field. */
 static Kap__Udf__Request make_request(enum kap_udf_kind kind)
 {
     Kap__Udf__Request m = KAP__UDF__REQUEST__INIT;
@@ -147,18 +151,20 @@ static bool is_utf8(struct kap_str s)
     return true;
 }
 
-/* One message being put together. */
+/* The state while one data message is built. */
 struct writing {
     struct kap_arena *arena;
-    bool has_invalid_utf8; /* some text is not UTF-8 */
+    bool has_invalid_utf8; /* Some text of the message is not UTF-8. */
 };
 
+/* Returns the string as a protobuf field, and records if it is not UTF-8. */
 static ProtobufCBinaryData encode_text(struct writing *w, struct kap_str s)
 {
     w->has_invalid_utf8 = w->has_invalid_utf8 || !is_utf8(s);
     return kap_pb(s);
 }
 
+/* Like encode_text() for an interned name. NULL becomes an empty string. */
 static ProtobufCBinaryData encode_name(struct writing *w, const struct kap_sym *s)
 {
     return s ? encode_text(w, kap_sym_str(s)) : kap_pb(KAP_STR(""));
@@ -178,7 +184,8 @@ static Kap__Udf__TextEntry **write_tags(struct writing *w, const struct kap_tags
     return list;
 }
 
-/* One more entry of a list, which is made when its first one comes, for at most `room` of them. */
+/* Appends a new message of `type` to a repeated field, and returns it. `list` points to the field's array, which is
+ * allocated at the first entry with space for `capacity` entries. */
 static void *add_entry(struct writing *w, const ProtobufCMessageDescriptor *type, void *list, size_t *n,
                        size_t capacity)
 {
@@ -190,6 +197,8 @@ static void *add_entry(struct writing *w, const ProtobufCMessageDescriptor *type
     return entry;
 }
 
+/* Adds a field to the point's list for its type; other types are left out. `capacity` is the number of fields that
+ * remain, including this one. */
 static void write_field(struct writing *w, Kap__Udf__Point *m, const struct kap_field *f, size_t capacity)
 {
     const ProtobufCBinaryData key = encode_name(w, f->key);
@@ -219,6 +228,7 @@ static void write_fields(struct writing *w, Kap__Udf__Point *m, const struct kap
         write_field(w, m, &fields[i], n - i);
 }
 
+/* Appends the frame of a data message, or fails if some of its text is not UTF-8. */
 static enum kap_status write_data(struct writing *w, struct kap_buf *out, const Kap__Udf__Request *m,
                                   struct kap_error *err)
 {
@@ -294,9 +304,10 @@ enum kap_status kap_udf_write_end(struct kap_buf *out, const struct kap_batch_be
     return write_data(&w, out, &m, err);
 }
 
-/* ---- reading ---- */
+/* --- Decoding --- */
 
-/* How many bytes it takes; 0: it is not all there, or longer than any. */
+/* Decodes a varint, and returns its size in bytes. Returns 0 if it is incomplete, or longer than the ten bytes that a
+ * varint can have. */
 static size_t get_varint(struct kap_str in, uint64_t *ret)
 {
     uint64_t v = 0;
@@ -323,6 +334,7 @@ enum kap_status kap_udf_find_frame(struct kap_str in, size_t *ret_bytes, struct 
     return KAP_OK;
 }
 
+/* Returns a frame without its length prefix. */
 static struct kap_str get_frame_body(struct kap_str frame)
 {
     uint64_t n;
@@ -330,7 +342,7 @@ static struct kap_str get_frame_body(struct kap_str frame)
     return kap_strn(frame.p + head, frame.n - head);
 }
 
-/* A message has one field, whose number is its kind. */
+/* A message has exactly one field, whose number is the kind. */
 enum kap_udf_kind kap_udf_peek_kind(struct kap_str frame)
 {
     uint64_t key = 0;
@@ -341,6 +353,7 @@ enum kap_udf_kind kap_udf_peek_kind(struct kap_str frame)
                : KAP_UDF_NONE;
 }
 
+/* An allocator for protobuf-c that takes at most `left` further bytes from the arena. */
 struct reading {
     struct kap_arena *arena;
     size_t left;
@@ -400,6 +413,7 @@ static int compare_names(const void *a, const void *b)
     return kap_sym_cmp(*(const struct kap_sym *const *)a, *(const struct kap_sym *const *)b);
 }
 
+/* Sets the tag keys by which the point is grouped, sorted and without duplicates. */
 static void read_dims(const Kap__Udf__Point *m, struct kap_arena *arena, struct kap_dims *ret)
 {
     ret->by_name = m->by_name;
@@ -412,7 +426,8 @@ static void read_dims(const Kap__Udf__Point *m, struct kap_arena *arena, struct 
             ret->names[ret->n++] = ret->names[i];
 }
 
-struct ranked_field { /* of fields with one key that comes last counts */
+/* A field with its original index. Of several fields with the same key, the one with the highest `rank` is kept. */
+struct ranked_field {
     struct kap_field f;
     size_t rank;
 };
@@ -424,6 +439,7 @@ static int compare_fields(const void *a, const void *b)
     return order ? order : x->rank < y->rank ? -1 : x->rank > y->rank;
 }
 
+/* Merges the point's four lists of typed fields into one array that is sorted by key and has no duplicates. */
 static void read_fields(const Kap__Udf__Point *m, struct kap_arena *arena, struct kap_point *ret)
 {
     const size_t most = m->n_strings + m->n_ints + m->n_doubles + m->n_bools;

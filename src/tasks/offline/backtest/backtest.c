@@ -1,3 +1,6 @@
+/* The top level of a backtest, which computes what a TICKscript would have sent on past data (backtest.h). Compiles the
+ * scripts and their variants with other values of a var, runs them all through one feed, and builds the result.
+ * internal.h defines the terms. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "alerts/notify/match.h"
@@ -8,19 +11,28 @@
 #include "stream/nodes/alert_fields.h"
 #include "stream/nodes/nodes.h"
 
-#define INFLUXDB_TIMEOUT_NS (30 * KAP_S) /* of InfluxDB; other backtests wait meanwhile */
+/* A query fails if InfluxDB sends nothing for this long. The limit is short because other backtests are waiting. */
+#define INFLUXDB_TIMEOUT_NS (30 * KAP_S)
 
+/* The state of one backtest. */
 struct test {
-    struct kap_backtest b; /* with the databases of the first script */
+    /* A copy of the options, whose `dbrps` are replaced by those of the first script. */
+    struct kap_backtest b;
     struct kap_muted_registry muted;
-    struct kap_script_graph *scripts; /* those given, then one for each value */
+    /* The `n` compiled scripts: the given ones, then one for each alternative value. */
+    struct kap_script_graph *scripts;
+    /* The graph of each element of `scripts`. */
     struct kap_graph **graphs;
     size_t n;
+    /* The alternative values of a var of the first script. */
     struct kap_values values;
-    struct kap_columns handler_fields; /* the fields that their conditions read */
+    /* The fields that the `match` conditions of topic handlers read. */
+    struct kap_columns handler_fields;
     struct kap_arena *arena;
 };
 
+/* Compiles a script and appends it to t->scripts. `changed` overrides one var, and may be NULL. Fails if stream and
+ * batch scripts would be mixed. */
 static enum kap_status add_script(struct test *t, const struct kap_backtest_script *s,
                                   const struct kap_tick_var *changed, struct kap_error *err)
 {
@@ -39,6 +51,7 @@ static void resize_scripts(struct test *t, size_t n)
     t->graphs = kap_realloc((void *)t->graphs, n * sizeof *t->graphs);
 }
 
+/* Compiles the given scripts, and then the first one again for each alternative value. */
 static enum kap_status compile_scripts(struct test *t, struct kap_error *err)
 {
     resize_scripts(t, t->b.nscripts);
@@ -54,7 +67,7 @@ static enum kap_status compile_scripts(struct test *t, struct kap_error *err)
     for (size_t i = 0; i < t->values.n; i++) {
         struct kap_tick_var changed = t->values.v[i];
         t->values.rule_index[i] = i == t->values.current_index ? 0 : t->n;
-        if (i == t->values.current_index) /* it runs already */
+        if (i == t->values.current_index) /* Rule 0 already runs with this value. */
             continue;
         changed.name = t->values.var;
         KAP_TRY(add_script(t, &t->b.scripts[0], &changed, err));
@@ -62,13 +75,14 @@ static enum kap_status compile_scripts(struct test *t, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Events are only counted, so they need no other fields than those that the conditions of handlers read. */
+/* Restricts the events of all alert nodes to the fields that the conditions of handlers read. Events are only counted,
+ * so no other fields have to be fetched for them. */
 static void limit_event_fields(struct test *t)
 {
     for (size_t i = 0; i < json_array_size(t->b.handlers); i++) {
         const char *text = json_string_value(json_object_get(json_array_get(t->b.handlers, i), "match"));
         struct kap_match *match = NULL;
-        struct kap_error ignored; /* it is reported when the rules start */
+        struct kap_error ignored; /* An invalid condition is reported when the rules start. */
         const struct kap_sym *name;
         if (!text || !*text || kap_match_new(kap_str(text), &match, &ignored) != KAP_OK)
             continue;
@@ -82,7 +96,8 @@ static void limit_event_fields(struct test *t)
                 kap_alert_limit_fields(t->graphs[i]->nodes[k], &t->handler_fields);
 }
 
-/* "No alerts" would be a wrong verdict on a rule that cannot be evaluated. */
+/* Fails if the first rule has no events and one of its nodes failed for every point. "No alerts" would be a misleading
+ * result for a rule that cannot be evaluated. */
 static enum kap_status check_evaluated(const struct kap_feed *f, struct kap_error *err)
 {
     struct kap_rule_result r;
@@ -93,6 +108,7 @@ static enum kap_status check_evaluated(const struct kap_feed *f, struct kap_erro
                     r.failing_node->line, r.failing_node->type->name, r.error.n ? ": " : "", KAP_STR_ARG(r.error));
 }
 
+/* Feeds the data to the compiled scripts, and returns the JSON result in *ret. */
 static enum kap_status run_rules(struct test *t, json_t **ret, struct kap_error *err)
 {
     struct kap_feed feed;
@@ -123,7 +139,8 @@ enum kap_status kap_backtest_run(const struct kap_backtest *b, json_t **ret, str
 {
     struct test t = { .b = *b, .arena = kap_arena_new() };
     const enum kap_log_level level = kap_log_get_level();
-    kap_log_set_level(KAP_LOG_OFF); /* what nodes log is listened to instead */
+    /* The errors of nodes are not printed; each rule captures them as a subscriber of the log. */
+    kap_log_set_level(KAP_LOG_OFF);
     if (b->influxdb) {
         kap_influxdb_set_read_only(b->influxdb);
         kap_influxdb_limit_silence(b->influxdb, INFLUXDB_TIMEOUT_NS);

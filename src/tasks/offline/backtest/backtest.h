@@ -1,9 +1,13 @@
-/* Backtests: what a rule would have sent on data of the past, beside another rule and beside itself with other values of a var.
+/* Backtests: computes which notifications a rule (a TICKscript with its vars) would have sent on past data. The result
+ * can compare it with a second rule, and with itself under other values of one var. `kapacitor backtest -data` calls
+ * this module directly. For `POST /backtests`, the server runs it in a separate process (server/backtest.c). See
+ * docs/guides/backtest.md.
  *
- * Each rule runs on a rig of its own (stream/runtime/offline_runner.h), all on the same points. Nothing leaves the process: handlers are counted,
- * writes, posts and files of handlers are not made. See docs/guides/backtest.md.
+ * Each rule runs on its own offline runner (stream/runtime/offline_runner.h), and all get the same points. Nothing is
+ * sent or written: the messages of handlers are only counted, and InfluxDB writes and HTTP posts are skipped.
  *
- * Ownership: all is borrowed for the call. Threads: one backtest at a time in the process, as it listens to the log. */
+ * Ownership: all arguments are borrowed for the call. Threads: a process can run only one backtest at a time, because
+ * it captures the errors of nodes from the process-wide log. */
 #ifndef KAP_TASKS_OFFLINE_BACKTEST_BACKTEST_H
 #define KAP_TASKS_OFFLINE_BACKTEST_BACKTEST_H
 
@@ -15,65 +19,97 @@ struct kap_influxdb;    /* net/influxdb/influxdb.h */
 struct kap_handler_env; /* lang/pipeline/handler.h */
 struct kap_tz;          /* base/tz.h */
 
-#define KAP_BACKTEST_POINTS 50000000 /* read at most: a longer range is shortened */
+#define KAP_BACKTEST_POINTS 50000000 /* Default limit of points to read. A range with more is shortened. */
+/* Maximum number of notifications that the result lists one by one. */
 #define KAP_BACKTEST_LISTED 10000
 
+/* A TICKscript to run. `name` is its file or task name, for messages and for the result. */
 struct kap_backtest_script {
     struct kap_str name, text;
-    const json_t *vars; /* as in the definition of a task; NULL: none */
+    const json_t *vars; /* Values of vars, in the format of a task definition, or NULL. */
 };
 
-struct kap_backtest_raised { /* an alert that a server has raised */
+struct kap_backtest_raised { /* An alert that the live task really raised. */
     struct kap_str id;
     int64_t time_ns;
 };
 
+/* The options of a backtest: the rules, the handlers, the source of the data and the time range. */
 struct kap_backtest {
+    /* The types of nodes and handlers that scripts may use. */
     const struct kap_registry *registry;
-    const struct kap_backtest_script
-        *scripts; /* the rule; behind it, if there is one, the rule that it is compared with */
+    /* The rule to test, optionally followed by the rule that it is compared with. */
+    const struct kap_backtest_script *scripts;
     size_t nscripts;
-    /* The names under which they run. Without one: that of the other, else the name of the first script without ".tick". */
+    /* The task ID under which each script runs. If one is empty, the other is used. If both are empty, the ID is the
+     * file name of the first script without ".tick". */
     struct kap_str tasks[2];
-    struct kap_str hostname;      /* of the server; "": "localhost" */
-    const struct kap_dbrp *dbrps; /* of scripts that name none */
+    /* The server's host name, as nodes see it. The empty string means "localhost". */
+    struct kap_str hostname;
+    /* Databases and retention policies for scripts that have no `dbrp` statement. */
+    const struct kap_dbrp *dbrps;
     size_t ndbrps;
-    struct kap_str values;      /* "warn=78,80": others of a var; "": some around the first limit; "none" */
-    int64_t long_ns;            /* alerts that last as long count as long ones */
-    bool curve;                 /* the result has the values that the rule compares with its limits */
-    struct kap_str curve_group; /* only those of this group; p is NULL: those of all */
-    /* Definitions of topic handlers, an array; NULL: none. */
+    /* Alternative values of one var of the first script, such as "warn=78,80". The empty string selects some values
+     * around the first alert threshold, and "none" turns this off. */
+    struct kap_str values;
+    /* Alerts that last at least this long are also counted as long alerts. */
+    int64_t long_ns;
+    /* Add a curve to the result: the values that the rule compares with its thresholds, over time. */
+    bool curve;
+    /* Restricts the curve to the group with this ID. If its `p` is NULL, the curve combines all groups. */
+    struct kap_str curve_group;
+    /* JSON array with the definitions of topic handlers, or NULL. */
     const json_t *handlers;
-    /* The configuration of handlers, for those that are `global`; NULL: there is none. */
+    /* Supplies the server's configuration of a handler type, which says whether it is `global` (applies to all alerts).
+     * May be NULL. */
     void (*env)(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret);
     void *env_ctx;
-    unsigned single_messages; /* [alert] single-messages */
-    bool lists_notifications; /* the result lists the first KAP_BACKTEST_LISTED notifications of the rule */
-    bool has_silences;        /* the server has some; they are not applied */
+    /* The setting `[alert] single-messages`: how many alerts in ten seconds get their own message before a handler
+     * combines them. */
+    unsigned single_messages;
+    /* List the first KAP_BACKTEST_LISTED notifications of the first rule in the result. */
+    bool lists_notifications;
+    /* The server has silences. The result then remarks that they were not applied. */
+    bool has_silences;
 
-    /* What the server has raised in that time by one of the scripts, to see how much of it is found again. */
+    /* The alerts that the live task of scripts[raised_by] raised in the range. The result says how many of them the
+     * backtest reproduces. */
     const struct kap_backtest_raised *raised;
     size_t nraised, raised_by;
 
-    const char *data;              /* a recording, or line protocol; NULL: the next two are read */
-    const char *input_log;         /* the folder of the input log; NULL: there is none */
-    struct kap_influxdb *influxdb; /* NULL with `data`. It only reads from then on */
-    struct kap_str cluster;        /* which one; "": the default. Queries of batch rules name their own */
-    const char *cache_folder;      /* see inputs/backfill/reader.h; NULL: nothing is kept */
-    uint64_t cache_bytes;          /* that the folder may take */
-    bool refresh;                  /* what it has is read again */
-    uint64_t max_points;           /* 0: KAP_BACKTEST_POINTS */
-    const struct kap_tz *zone;     /* of cron schedules */
-    int64_t from_ns, to_ns;        /* INT64_MIN: with `data` all that there is */
+    /* Path of a recording or of a file with line protocol. If it is NULL, the data comes from `input_log` and
+     * `influxdb`. */
+    const char *data;
+    /* The folder of the server's input log (its recent points on disk), or NULL. */
+    const char *input_log;
+    /* The InfluxDB client, or NULL if `data` is set. The backtest makes it read-only for good. */
+    struct kap_influxdb *influxdb;
+    /* Name of the InfluxDB to read, or "" for the default. The queries of batch rules name their own. */
+    struct kap_str cluster;
+    /* Folder in which points read from InfluxDB are cached (inputs/backfill/reader.h), or NULL for no cache. */
+    const char *cache_folder;
+    /* Size limit of the cache. */
+    uint64_t cache_bytes;
+    /* Read cached points from InfluxDB again. */
+    bool refresh;
+    /* Limit of points to read; 0 means KAP_BACKTEST_POINTS. */
+    uint64_t max_points;
+    /* Time zone of cron schedules. */
+    const struct kap_tz *zone;
+    /* The time range to test. With `data`, either end may be INT64_MIN, which means the start or end of the file. */
+    int64_t from_ns, to_ns;
+    /* The current wall-clock time. */
     int64_t now_ns;
-    const _Atomic bool *cancel; /* NULL: nothing ends it */
-    /* Now and then: how far it is in time, and the points that were read. May be NULL. */
+    /* Another thread may set this flag to stop the backtest. May be NULL. */
+    const _Atomic bool *cancel;
+    /* Called now and then with the time that the data has reached and the number of points read. May be NULL. */
     void (*progress)(void *ctx, int64_t done_ns, uint64_t points);
     void *ctx;
 };
 
-/* *ret: the result, as `POST /backtests` answers it; the caller's. Failures name the script and its line.
- * A rule that fails for each point is a failure. */
+/* Runs a backtest. *ret gets the result in the format of `POST /backtests`; the caller owns it. An error in a script is
+ * reported with the script's name and line. It is also an error if the first rule has no events because a node fails
+ * for every point. */
 enum kap_status kap_backtest_run(const struct kap_backtest *b, json_t **ret, struct kap_error *err);
 
 #endif

@@ -1,15 +1,19 @@
-/* Which alerts of one rule have no like in the other one. */
+/* Compares the alerts of two rules of a backtest, to find those that one rule raises and the other does not. An alert
+ * has a counterpart if the other rule has an alert with the same ID that overlaps it in time and reaches its level. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/map.h"
 #include "base/mem.h"
 
-struct alert_list { /* alerts of one ID, by their beginning */
+/* The alerts of one rule that have the same ID, in the order of their start. */
+struct alert_list {
     const struct kap_rule_alert **v;
     size_t n, cap;
-    size_t search_from; /* those before it ended before the alerts that are asked about */
+    /* Index at which searches begin. The alerts before it ended before the last alert that was looked up began. */
+    size_t search_from;
 };
 
+/* Returns a map from event ID to struct alert_list. The caller frees the map and the lists. */
 static struct kap_map *group_by_id(const struct kap_rule_result *r)
 {
     struct kap_map *ids = kap_map_new();
@@ -25,7 +29,8 @@ static struct kap_map *group_by_id(const struct kap_rule_result *r)
     return ids;
 }
 
-/* An alert that stays a warning does not reach those who are sent only critical ones. */
+/* Returns true if the list, which may be NULL, has a counterpart of `a`. Alerts must be looked up in the order of their
+ * start. The level matters because an alert that stays a warning does not reach people who only get critical alerts. */
 static bool has_counterpart(struct alert_list *c, const struct kap_rule_alert *a)
 {
     while (c && c->search_from < c->n && c->v[c->search_from]->end_ns < a->begin_ns)

@@ -1,3 +1,6 @@
+/* Records the field that a backtested rule compares with its thresholds, for a plot (curve.h). It finds the field and
+ * the thresholds (called limits here and in the JSON) in the rule's conditions. Then it captures the input of the alert
+ * node into a fixed number of time slots. */
 #include "tasks/offline/backtest/curve.h"
 
 #include "base/data/group.h"
@@ -9,31 +12,39 @@
 
 enum { MAX_SLOTS = 600, MAX_LIMITS = 8 };
 
+/* Minimum, maximum, mean and number of the values in one time step. */
 struct slot {
     double low, high, mean;
     uint64_t n;
 };
 
+/* A constant with which a condition compares the field. */
 struct limit {
     double value;
-    int line; /* of the comparison */
+    int line; /* Line of the comparison in the script. */
 };
 
 struct kap_rule_curve {
     const struct kap_backtest *b;
+    /* The field whose values are recorded. */
     const struct kap_sym *field;
     struct limit limits[MAX_LIMITS];
     size_t nlimits;
-    const struct kap_sym *first_reference; /* the first name in any condition */
+    /* The first name that any condition reads. It becomes `field` if nothing is compared with a number. */
+    const struct kap_sym *first_reference;
+    /* The current batch belongs to a group that the curve includes. */
     bool is_batch_wanted;
-    /* The range with data is not known in advance, so the step is doubled whenever the values do not fit. */
+    /* Duration of one slot. The extent of the data is not known in advance, so it is doubled whenever the values do not
+     * fit. */
     int64_t step_s;
-    int64_t first_step; /* slots[0] begins at this multiple of the step */
+    /* slots[0] begins at `first_step` * `step_s` seconds since the epoch. */
+    int64_t first_step;
+    /* Number of slots up to the last one in use. */
     size_t n;
     struct slot slots[MAX_SLOTS];
 };
 
-/* --- the field and its limits --- */
+/* --- Finding the field and its limits --- */
 
 static bool is_number(const struct kap_value *v)
 {
@@ -45,6 +56,8 @@ static double to_double(const struct kap_value *v)
     return v->type == KAP_INT ? (double)v->i : v->f;
 }
 
+/* Records a limit if `name` refers to the curve's field and `limit` is a numeric constant. The first such pair selects
+ * the field. */
 static void add_limit(struct kap_rule_curve *c, const struct kap_expr *name, const struct kap_expr *limit, int line)
 {
     const bool negated = limit->kind == KAP_EXPR_UNARY && limit->op == KAP_OP_NEG;
@@ -57,6 +70,7 @@ static void add_limit(struct kap_rule_curve *c, const struct kap_expr *name, con
         c->limits[c->nlimits++] = (struct limit){ (negated ? -1 : 1) * to_double(&number->value), line };
 }
 
+/* Searches an expression recursively for comparisons of a field with a constant. */
 static void scan_condition(void *ctx, const struct kap_expr *e)
 {
     struct kap_rule_curve *c = ctx;
@@ -86,7 +100,9 @@ static bool tracks_state(const struct kap_graph_node *n)
     return is_of_kind(n, &kap_node_state_duration) || is_of_kind(n, &kap_node_state_count);
 }
 
-/* The node whose output has the field. The limits of the data say more than those of a duration or count of their state. */
+/* Selects the field and its limits, and returns the parent of `alert`, whose output has the field. Returns NULL if
+ * there is no field. The conditions of stateDuration and stateCount nodes come first, because a limit on the data is
+ * more informative than one on the duration or count that they compute. */
 static const struct kap_graph_node *select_field(struct kap_rule_curve *c, const struct kap_graph_node *alert)
 {
     const struct kap_graph_node *above = alert->parents[0];
@@ -98,7 +114,7 @@ static const struct kap_graph_node *select_field(struct kap_rule_curve *c, const
     return c->field ? above : NULL;
 }
 
-/* --- values --- */
+/* --- Recording values --- */
 
 static int64_t floor_div(int64_t a, int64_t b)
 {
@@ -116,7 +132,8 @@ static void merge_slot(struct slot *to, const struct slot *from)
     to->n += from->n;
 }
 
-/* Moves the slots, and combines them if necessary, so that there is one for this multiple of the present step. */
+/* Shifts the slots, and merges them into longer steps if necessary, so that one of them covers the time `step` *
+ * c->step_s. */
 static void extend_slots(struct kap_rule_curve *c, int64_t step)
 {
     const int64_t low = KAP_MIN(c->first_step, step), high = KAP_MAX(c->first_step + (int64_t)c->n - 1, step);
@@ -133,6 +150,8 @@ static void extend_slots(struct kap_rule_curve *c, int64_t step)
     c->step_s *= factor;
 }
 
+/* Adds the point's value of the field to its slot. Ignores values that are not numbers, and points before the tested
+ * range. */
 static void add_value(struct kap_rule_curve *c, const struct kap_point *p)
 {
     const struct kap_value *v = kap_point_field(p, c->field);
@@ -173,7 +192,7 @@ static void on_batch_point(void *ctx, const struct kap_point *p)
         add_value(c, p);
 }
 
-/* --- life --- */
+/* --- Creation and output --- */
 
 struct kap_rule_curve *kap_rule_curve_new(const struct kap_backtest *b, const struct kap_graph *g,
                                           struct kap_runner *runner)

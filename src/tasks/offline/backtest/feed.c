@@ -1,4 +1,7 @@
-/* The data of a backtest: files here, InfluxDB in measurements.c and queries.c. */
+/* The feed of a backtest: starts the rules (the scripts under test), passes the same data to each of them, and counts
+ * it. Data from before the tested range only builds up the state of the nodes. This file reads recordings itself;
+ * lines.c reads line protocol, measurements.c past points, and queries.c the responses for batch rules. internal.h
+ * describes the exported functions. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/mem.h"
@@ -6,9 +9,10 @@
 #include "inputs/backfill/points.h"
 #include "tasks/offline/replay/recording.h"
 
+/* Progress is reported after every so many points. */
 #define PROGRESS_POINTS 200000
 
-/* --- the rules --- */
+/* --- Starting and stopping the rules --- */
 
 void kap_feed_init(struct kap_feed *f, struct kap_backtest *b, const struct kap_muted_registry *muted,
                    struct kap_graph **graphs, size_t n)
@@ -38,7 +42,9 @@ void kap_feed_done(struct kap_feed *f)
     json_decref(f->left_out);
 }
 
-/* Event IDs often contain the name, so a rule runs under that of the task which it is to replace. */
+/* Returns the task ID under which the rule with this index runs. Event IDs often contain the task ID, so a rule without
+ * its own runs under that of the task that it is compared with. The last resort is the file name of the first
+ * script. */
 static struct kap_str choose_task_id(const struct kap_backtest *b, size_t rule)
 {
     const size_t script = rule < b->nscripts ? rule : 0;
@@ -82,7 +88,7 @@ void kap_feed_add_remark(const struct kap_feed *f, int line, const char *subject
     json_array_append_new(f->left_out, json_pack("{s:i,s:s,s:o}", "line", line, "node", subject, "why", why));
 }
 
-/* --- counting, and handing out --- */
+/* --- Counting points and passing them on --- */
 
 void kap_feed_count(struct kap_feed *f, int64_t time_ns, uint64_t points)
 {
@@ -101,7 +107,8 @@ static bool is_after_range(const struct kap_backtest *b, int64_t time_ns)
     return b->to_ns != NO_TIME && time_ns >= b->to_ns;
 }
 
-/* Two rules may read different databases. The points of a file are for each rule, as in a replay. */
+/* Determines which rules read the database and retention policy of `p`, as two rules may read different ones. The
+ * points of a file go to every rule, as in a replay. */
 static void find_readers(struct kap_feed *f, const struct kap_point *p)
 {
     f->db = p->db;
@@ -129,7 +136,7 @@ enum kap_status kap_feed_point(struct kap_feed *f, const struct kap_point *p, in
     return f->b->cancel && atomic_load(f->b->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
 
-/* --- recordings --- */
+/* --- Recordings --- */
 
 static enum kap_status feed_recorded_point(void *ctx, const struct kap_point *p, int64_t clock_ns,
                                            struct kap_error *err)
@@ -137,6 +144,7 @@ static enum kap_status feed_recorded_point(void *ctx, const struct kap_point *p,
     return kap_feed_point(ctx, p, clock_ns, err);
 }
 
+/* Passes a recorded batch of the query with the index `query` to the corresponding query node of each rule. */
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
     struct kap_feed *f = ctx;
@@ -153,6 +161,7 @@ static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, 
     return KAP_OK;
 }
 
+/* Fails unless every rule has as many query nodes as the recording has queries. */
 static enum kap_status check_query_count(const struct kap_feed *f, size_t recorded, struct kap_error *err)
 {
     for (size_t i = 0; i < f->n; i++) {
@@ -175,7 +184,7 @@ static enum kap_status feed_batch_recording(struct kap_feed *f, struct kap_error
     return st;
 }
 
-/* --- the whole --- */
+/* --- Choosing the source and running --- */
 
 static bool ends_with(const char *path, const char *ending)
 {
@@ -187,6 +196,8 @@ static enum kap_status feed_line_point(void *ctx, const struct kap_point *p, str
     return kap_feed_point(ctx, p, p->time_ns, err);
 }
 
+/* Finds the first time in the data file, and starts the rules at that time. A file with line protocol is loaded
+ * completely here. */
 static enum kap_status start_rules_for_file(struct kap_feed *f, struct kap_error *err)
 {
     const char *path = f->b->data;
@@ -203,6 +214,7 @@ static enum kap_status start_rules_for_file(struct kap_feed *f, struct kap_error
                                   : kap_feed_start_rules(f, f->start_ns, err);
 }
 
+/* Passes the contents of the data file to the rules. Fails if the kind of file does not suit the type of the rules. */
 static enum kap_status feed_file(struct kap_feed *f, struct kap_error *err)
 {
     const bool is_batch = f->graphs[0]->type == KAP_TASK_BATCH;
@@ -215,6 +227,8 @@ static enum kap_status feed_file(struct kap_feed *f, struct kap_error *err)
     return is_batch ? feed_batch_recording(f, err) : kap_srpl_each(f->b->data, feed_recorded_point, f, err);
 }
 
+/* Feeds the rules from the data file if there is one, otherwise from queries (batch rules) or past points (stream
+ * rules). */
 static enum kap_status feed_all(struct kap_feed *f, struct kap_error *err)
 {
     if (!f->b->data)

@@ -1,4 +1,6 @@
-/* Line protocol from a file: what `influx_inspect export` or Telegraf's file output wrote, in any order. */
+/* Loads the data of a backtest from a file with line protocol, as written by `influx_inspect export` or Telegraf's file
+ * output. The lines may be in any order. Points are therefore collected by series and stored in a kap_past_points, from
+ * which feed.c reads them in the order of time. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/map.h"
@@ -10,22 +12,29 @@
 #include <zlib.h>
 
 #define CHUNK_BYTES (1 << 20)
-#define MAX_BUFFERED_POINTS 500000 /* that are held as they are, before they are packed */
+/* Number of points that are buffered before they are packed into their compact form. */
+#define MAX_BUFFERED_POINTS 500000
 
+/* The state of loading one file. */
 struct line_loader {
     struct kap_feed *feed;
+    /* The database and retention policy to which all points are assigned. */
     const struct kap_sym *db, *rp;
     struct kap_line_parser *parser;
     struct kap_series_cache *cache;
     struct kap_source source;
     struct kap_line_batch batch;
-    struct kap_map *blocks; /* by series */
+    /* Maps each series to a kap_block with its buffered points. */
+    struct kap_map *blocks;
+    /* Number of points in `blocks`. */
     size_t nbuffered;
-    struct kap_buf unparsed; /* that was read */
+    /* Text that was read and is not parsed yet. */
+    struct kap_buf unparsed;
+    /* Describes the first line that could not be parsed. */
     struct kap_error first_bad;
 };
 
-/* They are sorted and packed. */
+/* Moves all buffered points to the feed's `file_points`, which sorts and packs them. */
 static void pack_blocks(struct line_loader *l)
 {
     size_t i = 0;
@@ -39,9 +48,11 @@ static void pack_blocks(struct line_loader *l)
     l->nbuffered = 0;
 }
 
+/* Appends a point to the block of its series, and keeps the feed's `start_ns` at the earliest time. */
 static void buffer_point(struct line_loader *l, const struct kap_point *p)
 {
-    const void *const key[] = { p->name, p->tags }; /* both are interned while the cache has the series */
+    /* The two pointers identify the series, because both are interned while the cache has it. */
+    const void *const key[] = { p->name, p->tags };
     const struct kap_str series = kap_strn((const char *)key, sizeof key);
     struct kap_block *b = kap_map_get(l->blocks, series);
     if (!b) {
@@ -60,10 +71,11 @@ static void on_bad_line(void *ctx, size_t number, struct kap_str line, const cha
         (void)kap_fail(&l->first_bad, KAP_EINVAL, "\"%.*s\": %s", (int)KAP_MIN(line.n, 200), line.p, why);
 }
 
+/* Parses complete lines and buffers their points. */
 static void parse_lines(struct line_loader *l, struct kap_str text)
 {
     struct kap_line_options options = { .bad_line = on_bad_line, .bad_line_ctx = l, .now_ns = l->feed->b->now_ns };
-    struct kap_error ignored; /* bad lines are counted */
+    struct kap_error ignored; /* Bad lines are counted by on_bad_line() and skipped. */
     (void)kap_line_parse(l->parser, l->cache, &l->source, text, &options, &l->batch, &ignored);
     for (size_t i = 0; i < l->batch.n; i++) {
         struct kap_line_field_buf room;
@@ -76,7 +88,7 @@ static void parse_lines(struct line_loader *l, struct kap_str text)
     kap_line_batch_clear(&l->batch);
 }
 
-/* Whole lines; what is behind the last newline waits. */
+/* Parses the lines that a chunk of the file completes. The text after its last newline is kept for the next chunk. */
 static void parse_chunk(struct line_loader *l, const char *p, size_t n)
 {
     const char *end = memrchr(p, '\n', n);
@@ -103,7 +115,7 @@ static enum kap_status read_file(struct line_loader *l, const char *path, struct
     return n < 0 ? kap_fail(err, KAP_EIO, "the file cannot be read, or its gzip is damaged") : KAP_OK;
 }
 
-/* The database of lines is not in the file: it is the one that the rule reads. */
+/* Assigns the points to the first database that the tested script reads, since line protocol does not name one. */
 static void choose_database(struct line_loader *l)
 {
     const struct kap_backtest *b = l->feed->b;

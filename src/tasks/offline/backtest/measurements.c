@@ -1,4 +1,6 @@
-/* What stream rules read, from the input log and InfluxDB: the range, and before it the past that their nodes need. */
+/* Feeds the stream rules of a backtest (the scripts under test) with past points from the server's input log and from
+ * InfluxDB. It reads the tested range and, before it, a lead time that builds up the state of the nodes, such as their
+ * windows. The points are fetched by inputs/backfill/reader.h. internal.h describes the feed. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/duration.h"
@@ -6,11 +8,13 @@
 #include "inputs/backfill/sources.h"
 #include "stream/runtime/lookback.h"
 
-#define EXTRA_LEAD_NS \
-    (10 * KAP_MINUTE)            /* with full nodes before the range, so that alerts have their levels when it begins */
-#define MAX_INTERVAL_NS KAP_HOUR /* longer ones between two points are not looked for */
-#define MAX_ATTEMPTS 8           /* to find a range that is short enough */
+/* Extra lead time during which the nodes already have their full state, so that alerts have their levels when the range
+ * begins. */
+#define EXTRA_LEAD_NS (10 * KAP_MINUTE)
+#define MAX_INTERVAL_NS KAP_HOUR /* The longest interval between two points of a series that is searched for. */
+#define MAX_ATTEMPTS 8           /* Number of attempts to find a range with few enough points. */
 
+/* Returns `time_ns` - `by_ns`, or INT64_MIN on overflow. */
 static int64_t subtract_time(int64_t time_ns, int64_t by_ns)
 {
     int64_t ret;
@@ -38,9 +42,10 @@ static struct kap_past_query make_query(const struct kap_backtest *b, const stru
     };
 }
 
-/* --- how far back --- */
+/* --- Computing the lead time --- */
 
-/* At the beginning of the range, else at its end. */
+/* Measures the interval between two points of a series, in the hour before the range or else in its last hour. *ret is
+ * MAX_INTERVAL_NS if neither hour shows one. */
 static enum kap_status find_interval(const struct kap_backtest *b, const struct kap_past_sources *s, int64_t *ret,
                                      struct kap_error *err)
 {
@@ -55,7 +60,8 @@ static enum kap_status find_interval(const struct kap_backtest *b, const struct 
     return KAP_OK;
 }
 
-/* *ret: how much is read before the range, for the rule that needs most. */
+/* Sets *ret to the lead time of the rule that needs the most: the lookback of its nodes (how much past data their state
+ * depends on) plus a margin. The interval of the points is measured only if a lookback is a number of points. */
 static enum kap_status find_lead(const struct kap_feed *f, const struct kap_past_sources *s, int64_t *ret,
                                  struct kap_error *err)
 {
@@ -74,9 +80,11 @@ static enum kap_status find_lead(const struct kap_feed *f, const struct kap_past
     return KAP_OK;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
-/* The rules start with the first point: a deadman would take the time before it for silence. */
+/* Passes a point to the feed. The rules are started at the first point, or at the start of the range if that is
+ * earlier. If they started with the lead time, a deadman would alert on a stretch without data before the first
+ * point. */
 static enum kap_status on_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
     struct kap_feed *f = ctx;
@@ -85,7 +93,8 @@ static enum kap_status on_point(void *ctx, const struct kap_point *p, struct kap
     return kap_feed_point(f, p, p->time_ns, err);
 }
 
-/* A range with too many points is shortened at its beginning. */
+/* Feeds the points of the lead time and the range. If they are too many, it moves the start of the range forward and
+ * begins again. */
 static enum kap_status read_range(struct kap_feed *f, const struct kap_past_sources *s, int64_t lead_ns,
                                   struct kap_error *err)
 {
@@ -108,7 +117,9 @@ static enum kap_status read_range(struct kap_feed *f, const struct kap_past_sour
     }
 }
 
-/* A rule about rare events may get no point. That is a result, if the measurements have any. */
+/* If the range had no points, checks whether the measurements have any when the conditions of from() are ignored, and
+ * sets `has_data`. A rule about rare events may get no point at all, which is a valid result unless there is no
+ * data. */
 static enum kap_status check_unfiltered_data(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
 {
     if (f->points || !kap_past_sources_drop_filters(s))
@@ -119,6 +130,7 @@ static enum kap_status check_unfiltered_data(struct kap_feed *f, struct kap_past
     return KAP_OK;
 }
 
+/* Replaces `to` with a description such as "telegraf.autogen.cpu from InfluxDB main". */
 static void describe_sources(const struct kap_backtest *b, const struct kap_past_sources *s, struct kap_buf *to)
 {
     kap_buf_reset(to);
@@ -150,7 +162,9 @@ static bool log_has_points(const struct kap_backtest *b, const struct kap_past_s
     return kap_past_has_points(&q, &has, &ignored) == KAP_OK && has;
 }
 
-/* An InfluxDB that is named is read alone. If the default one fails, or lacks the database, the log still gives a result. */
+/* Chooses between the input log and InfluxDB, and feeds the points. An InfluxDB that the user named is the only source.
+ * Otherwise both are read where available. If the default InfluxDB then fails or lacks the database, the backtest is
+ * repeated with the input log alone. */
 static enum kap_status choose_stores_and_read(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
 {
     struct kap_backtest *b = f->b;

@@ -1,3 +1,6 @@
+/* Counts the messages that a handler would send in a backtest when it combines bursts of alerts (messages.h). It keeps
+ * a queue of waiting event IDs, and asks kap_burst_next() when the next message is sent and how many of them it
+ * contains. */
 #include "tasks/offline/backtest/messages.h"
 
 #include "alerts/notify/burst.h"
@@ -5,9 +8,13 @@
 #include "base/mem.h"
 
 struct kap_messages {
+    /* Number of alerts in ten seconds that get a message of their own. */
     unsigned limit;
     struct kap_burst burst;
-    struct kap_map *waiting; /* by ID, the oldest first: when its first event came. A newer event replaces that one */
+    /* Maps each waiting event ID to the arrival time (an allocated int64_t) of its first event, oldest first. A newer
+     * event with the same ID takes over the position and time of the waiting one. */
+    struct kap_map *waiting;
+    /* Time of the latest event or message. */
     int64_t now_ns;
 };
 
@@ -19,6 +26,7 @@ struct kap_messages *kap_messages_new(unsigned single_messages)
     return m;
 }
 
+/* Removes up to `n` IDs from the front of the queue. */
 static void drop_oldest(struct kap_messages *m, size_t n)
 {
     struct kap_str id;

@@ -1,15 +1,17 @@
-/* Handlers without their ways out: a rule names them and sets their options, nothing can be sent by them, and no
- * configuration is needed. Those that hand events on within the server stay. */
+/* Makes a copy of the registry of node and handler types in which handlers cannot send, for backtests. A script can
+ * still name the handlers and set their options, but nothing is sent and they need no configuration. Internal handlers,
+ * which only pass events on within the server, keep working. internal.h declares the functions. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/mem.h"
 #include "lang/pipeline/handler.h"
 
+/* Removes the functions with which a handler type sends or checks its setup, unless the type is internal. */
 static void mute_type(struct kap_handler_type *t)
 {
     if (t->internal)
         return;
-    t->check = NULL; /* of the configuration */
+    t->check = NULL; /* This function would check the server's configuration. */
     t->build = NULL;
     t->send = NULL;
     t->send_many = NULL;

@@ -1,4 +1,7 @@
-/* What batch rules ask their stores, at each time at which they would have. Rules that ask the same share the answer. */
+/* Feeds the batch rules of a backtest (the scripts under test). It sends the query of each query node for every tick,
+ * which is a time at which the live task would have sent it, and passes the response to the rule. Rules that have the
+ * same query at the same tick share one response. Some ticks before the tested range are included to build up the state
+ * of the nodes. internal.h describes the feed. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/duration.h"
@@ -7,27 +10,41 @@
 #include "inputs/batch/source.h"
 #include "stream/runtime/lookback.h"
 
-#define QUERIES_MAX 1500           /* of a rule within the range, and of a node before it */
-#define PROMETHEUS_TICKS_MAX 50000 /* the same for queryProm, whose ticks share range queries: a week at 15 s fits */
+#define QUERIES_MAX 1500 /* Limit of ticks for one rule within the range, and for one node before it. */
+/* The limit if all queries are queryProm, whose ticks are fetched together in range queries. A week at 15 s fits. */
+#define PROMETHEUS_TICKS_MAX 50000
+/* After QUERIES_MAX queries, progress is reported only once in this many. */
 #define PROGRESS_TICKS 100
 
-struct scheduled_query { /* a query node of a rule */
+/* One query node of one rule, and its position in its schedule. */
+struct scheduled_query {
     struct kap_batch_source *source;
+    /* Index of the rule in the feed. */
     size_t rule;
+    /* Name of the query node. */
     const char *node;
+    /* Time of the next tick. */
     int64_t next_ns;
+    /* There are no more ticks in the range. */
     bool has_ended;
 };
 
+/* The state of sending the queries of all rules. */
 struct query_run {
     struct kap_feed *feed;
+    /* The `n` query nodes, ordered by rule. */
     struct scheduled_query *queries;
+    /* `nsent` counts the queries that were sent within the range. */
     size_t n, cap, nsent;
-    struct kap_buf sent_key, other_key; /* that was asked last; one that may be the same */
+    /* The key (see make_query_key()) of the query that was sent last, and that of a query which is compared with it. */
+    struct kap_buf sent_key, other_key;
+    /* The batches of the latest response. */
     struct kap_block **blocks;
     size_t nblocks, blocks_cap;
 };
 
+/* Moves a query to its first tick after `after_ns`. It ends at the end of the range, or when it would read data of the
+ * future. */
 static void advance_tick(const struct query_run *a, struct scheduled_query *k, int64_t after_ns)
 {
     const struct kap_backtest *b = a->feed->b;
@@ -35,6 +52,7 @@ static void advance_tick(const struct query_run *a, struct scheduled_query *k, i
                    k->next_ns - kap_batch_source_offset(k->source) > b->now_ns;
 }
 
+/* Returns the limit of ticks that applies to these queries. */
 static int get_tick_limit(const struct query_run *a)
 {
     for (size_t i = 0; i < a->n; i++)
@@ -43,6 +61,7 @@ static int get_tick_limit(const struct query_run *a)
     return PROMETHEUS_TICKS_MAX;
 }
 
+/* Returns true if some rule would exceed the limit of ticks in a range that begins at `from_ns`. */
 static bool has_too_many_ticks(const struct query_run *a, int64_t from_ns)
 {
     const int limit = get_tick_limit(a);
@@ -60,7 +79,7 @@ static bool has_too_many_ticks(const struct query_run *a, int64_t from_ns)
     return false;
 }
 
-/* Keeps the end of the range, and finds its earliest beginning by bisection. */
+/* Shortens a range with too many ticks. Keeps its end, and finds the earliest possible start by bisection. */
 static void shorten_range(const struct query_run *a)
 {
     struct kap_backtest *b = a->feed->b;
@@ -76,7 +95,8 @@ static void shorten_range(const struct query_run *a)
                         get_tick_limit(a));
 }
 
-/* What the nodes need before the range. A query with an offset reads that much of the past itself. */
+/* Returns how much time before the range the nodes of a rule need to build up their state. The largest offset of its
+ * queries is subtracted, because a query with an offset reads that far back by itself. */
 static int64_t get_lookback(const struct query_run *a, size_t rule)
 {
     const int64_t lookback_ns = kap_graph_lookback_all(a->feed->graphs[rule], 1).ns;
@@ -87,7 +107,8 @@ static int64_t get_lookback(const struct query_run *a, size_t rule)
     return KAP_MAX(lookback_ns - offset_ns, 0);
 }
 
-/* Whole steps before the range: those that the nodes need, and one that gives the alerts their levels. */
+/* Returns the time after which the ticks of `k` begin. It lies a whole number of query intervals before the range:
+ * those that cover the lookback of the nodes, and one more so that alerts have their levels when the range begins. */
 static int64_t find_start_time(const struct query_run *a, const struct scheduled_query *k)
 {
     const int64_t from_ns = a->feed->b->from_ns, lookback_ns = get_lookback(a, k->rule);
@@ -106,6 +127,7 @@ static int64_t find_start_time(const struct query_run *a, const struct scheduled
     return overflows ? from_ns : start_ns;
 }
 
+/* Shortens the range if necessary, moves each query to its first tick, and starts the rules. */
 static enum kap_status start_schedules(struct query_run *a, struct kap_error *err)
 {
     shorten_range(a);
@@ -118,6 +140,7 @@ static enum kap_status start_schedules(struct query_run *a, struct kap_error *er
     return kap_feed_start_rules(a->feed, earliest_ns, err);
 }
 
+/* Adds the query nodes of a rule to a->queries. Fails if one reads a database that the rule may not read. */
 static enum kap_status add_rule_queries(struct query_run *a, size_t rule, struct kap_error *err)
 {
     const struct kap_graph *g = a->feed->graphs[rule];
@@ -141,6 +164,7 @@ static void drop_blocks(struct query_run *a)
     a->nblocks = 0;
 }
 
+/* Appends a batch of the response to a->blocks, and takes ownership of it. */
 static enum kap_status keep_block(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     struct query_run *a = ctx;
@@ -149,7 +173,8 @@ static enum kap_status keep_block(void *ctx, struct kap_block *b, struct kap_err
     return KAP_OK;
 }
 
-/* Whom it asks, and what. The offset determines now() in Flux. */
+/* Replaces `to` with a key that identifies the next query of `k`: its store, its offset and its text. The offset is
+ * included because it determines now() in Flux. */
 static void make_query_key(const struct query_run *a, const struct scheduled_query *k, struct kap_buf *to)
 {
     kap_buf_reset(to);
@@ -158,6 +183,7 @@ static void make_query_key(const struct query_run *a, const struct scheduled_que
     (void)kap_batch_source_write_query(k->source, k->next_ns, to);
 }
 
+/* Prefixes the error of a failed query with its store, script, line and tick. */
 static enum kap_status wrap_query_error(const struct query_run *a, const struct scheduled_query *k,
                                         struct kap_error *err)
 {
@@ -165,12 +191,13 @@ static enum kap_status wrap_query_error(const struct query_run *a, const struct 
     const struct kap_graph_node *node = kap_batch_source_node(k->source);
     KAP_AUTO_BUF struct kap_buf name = { 0 }, time = { 0 };
     if (!kap_batch_source_name_store(node, b->influxdb, &name))
-        return KAP_ENOTFOUND; /* the message says that there is no such InfluxDB */
+        return KAP_ENOTFOUND; /* The error already says that there is no such InfluxDB. */
     kap_time_format(&time, k->next_ns, KAP_STR("2006-01-02T15:04:05Z"));
     return kap_wrap(err, "%s: the query of %.*s, line %d, at %s", name.p,
                     KAP_STR_ARG(b->scripts[k->rule < b->nscripts ? k->rule : 0].name), node->line, time.p);
 }
 
+/* Sends the next query of `k`, stores the response in a->blocks, and counts its points. */
 static enum kap_status send_query(struct query_run *a, const struct scheduled_query *k, struct kap_error *err)
 {
     const struct kap_backtest *b = a->feed->b;
@@ -193,6 +220,7 @@ static enum kap_status send_query(struct query_run *a, const struct scheduled_qu
     return KAP_OK;
 }
 
+/* Passes the response in a->blocks to the query node of `k`. */
 static enum kap_status feed_response(const struct query_run *a, const struct scheduled_query *k, struct kap_error *err)
 {
     struct kap_rule *rule = a->feed->rules[k->rule];
@@ -201,6 +229,7 @@ static enum kap_status feed_response(const struct query_run *a, const struct sch
     return kap_rule_end_response(rule, k->node, k->next_ns, kap_batch_source_time(k->source, k->next_ns), err);
 }
 
+/* Returns the query with the earliest next tick, or NULL if all have ended. */
 static struct scheduled_query *find_next_query(const struct query_run *a)
 {
     struct scheduled_query *best = NULL;
@@ -210,6 +239,8 @@ static struct scheduled_query *find_next_query(const struct query_run *a)
     return best;
 }
 
+/* Sends all queries in the order of their ticks. Each response is passed to every query node that has the same query at
+ * that tick. */
 static enum kap_status run_queries(struct query_run *a, struct kap_error *err)
 {
     struct scheduled_query *k;

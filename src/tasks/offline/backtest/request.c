@@ -1,3 +1,4 @@
+/* Converts the JSON request of a backtest into the options in struct kap_backtest. request.h shows the format. */
 #include "tasks/offline/backtest/request.h"
 
 #include "base/duration.h"
@@ -10,6 +11,7 @@ static enum kap_status read_time(const json_t *tree, const char *key, int64_t *r
     return kap_time_parse_rfc3339(kap_json_get_str(tree, key), ret, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
 }
 
+/* Reads "scripts": the script under test, and optionally a second one that it is compared with. */
 static enum kap_status read_scripts(const json_t *list, struct kap_backtest_request *storage, struct kap_backtest *ret,
                                     struct kap_error *err)
 {
@@ -26,6 +28,7 @@ static enum kap_status read_scripts(const json_t *list, struct kap_backtest_requ
     return KAP_OK;
 }
 
+/* Reads "dbrps": the databases and retention policies for scripts that name none. */
 static void read_dbrps(const json_t *list, struct kap_backtest_request *storage, struct kap_backtest *ret)
 {
     ret->ndbrps = json_array_size(list);
@@ -36,6 +39,7 @@ static void read_dbrps(const json_t *list, struct kap_backtest_request *storage,
     ret->dbrps = storage->dbrps;
 }
 
+/* Reads "raised": the alerts that the live task really raised, and the index of that task's script. */
 static enum kap_status read_raised(const json_t *raised, struct kap_backtest_request *storage, struct kap_backtest *ret,
                                    struct kap_error *err)
 {

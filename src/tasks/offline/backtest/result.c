@@ -1,3 +1,7 @@
+/* Builds the JSON result of a finished backtest, as `POST /backtests` returns it (docs/guides/backtest.md). A rule is
+ * one script with one set of values for its vars. In an array of rule results, r[0] belongs to the script under test,
+ * and r[1] to the script that it is compared with, if any. An alert is "lost" if only r[1] has it, and "new" if only
+ * r[0] has it. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/duration.h"
@@ -6,7 +10,7 @@
 #include "stream/nodes/alert_fields.h"
 #include "tasks/offline/backtest/curve.h"
 
-#define ALERTS_MAX 5000 /* listed one by one */
+#define ALERTS_MAX 5000 /* Maximum number of alerts that the result lists one by one. */
 
 static void put_text(json_t *to, const char *key, struct kap_str s)
 {
@@ -38,8 +42,10 @@ static int64_t alert_duration(const struct kap_rule_alert *a)
     return a->end_ns - a->begin_ns;
 }
 
-/* --- rules --- */
+/* --- Totals of a rule --- */
 
+/* Counts the alerts that lasted at least b->long_ns. If `selected` is not NULL, it counts only the alerts i for which
+ * selected[i] is true. */
 static uint64_t count_long(const struct kap_backtest *b, const struct kap_rule_result *r, const bool *selected)
 {
     uint64_t n = 0;
@@ -67,8 +73,9 @@ static json_t *rule_json(const struct kap_backtest *b, struct kap_str name, cons
     return rule;
 }
 
-/* --- alerts --- */
+/* --- Alerts and notifications --- */
 
+/* Returns one alert of the script named `rule` as JSON. `change` is "lost", "new" or NULL. */
 static json_t *alert_json(const struct kap_rule_alert *a, struct kap_str rule, const char *change)
 {
     json_t *alert = json_object();
@@ -87,7 +94,8 @@ static json_t *alert_json(const struct kap_rule_alert *a, struct kap_str rule, c
     return alert;
 }
 
-/* "lost": 66, "long-lost": 0, "longest-lost": "1m20s" */
+/* Adds statistics on the alerts of `r` that are marked in `missing`. If `what` is "lost", they look like this:
+ *      "lost": 66, "long-lost": 0, "longest-lost": "1m20s" */
 static void put_missing(json_t *to, const char *what, const struct kap_backtest *b, const struct kap_rule_result *r,
                         const bool *missing)
 {
@@ -105,6 +113,8 @@ static void put_missing(json_t *to, const char *what, const struct kap_backtest 
     put_duration(to, longest_key, longest_ns);
 }
 
+/* Appends the alerts of `r` to `list`, or with `only_missing` just those marked in `missing`. Marked alerts are
+ * labelled with `change`. */
 static void list_alerts(json_t *list, struct kap_str rule, const struct kap_rule_result *r, const bool *missing,
                         const char *change, bool only_missing)
 {
@@ -113,6 +123,8 @@ static void list_alerts(json_t *list, struct kap_str rule, const struct kap_rule
             json_array_append_new(list, alert_json(&r->alerts[i], rule, missing && missing[i] ? change : NULL));
 }
 
+/* Adds the list "alerts": first the lost ones, then all alerts of the script under test. With two scripts it also adds
+ * the statistics on lost and new alerts. */
 static void put_alerts(json_t *to, const struct kap_outcome *o, const struct kap_rule_result *r)
 {
     const struct kap_backtest_script *scripts = o->b->scripts;
@@ -147,10 +159,13 @@ static void put_notifications(json_t *to, const struct kap_rule_result *r)
     json_object_set_new(to, "notifications", list);
 }
 
-/* --- what the server has raised --- */
+/* --- Comparison with the alerts that the live task raised --- */
 
-#define TOLERANCE_NS (60 * KAP_S) /* windows without align() begin with the first point */
+/* Tolerance when a real alert is matched. Times may differ, because a window without align() begins with the first
+ * point. */
+#define TOLERANCE_NS (60 * KAP_S)
 
+/* Returns true if the rule has an alert with the ID of the real alert at about its time. */
 static bool is_reproduced(const struct kap_rule_result *r, const struct kap_backtest_raised *raised)
 {
     for (size_t i = 0; i < r->nalerts; i++) {
@@ -162,7 +177,7 @@ static bool is_reproduced(const struct kap_rule_result *r, const struct kap_back
     return false;
 }
 
-/* "found-again": [405, 407] */
+/* Adds how many of the real alerts the backtest reproduced, and their total, such as "found-again": [405, 407]. */
 static void put_found_again(json_t *to, const struct kap_backtest *b, const struct kap_rule_result *r)
 {
     json_int_t n = 0;
@@ -173,8 +188,9 @@ static void put_found_again(json_t *to, const struct kap_backtest *b, const stru
     json_object_set_new(to, "found-again", json_pack("[I,I]", n, (json_int_t)b->nraised));
 }
 
-/* --- values --- */
+/* --- Alternative values of a var --- */
 
+/* Returns the totals of the rule that ran with the i-th value, and how many alerts of `baseline` it loses. */
 static json_t *value_json(const struct kap_outcome *o, size_t i, const struct kap_rule_result *baseline)
 {
     struct kap_rule_result r;
@@ -192,6 +208,8 @@ static json_t *value_json(const struct kap_outcome *o, size_t i, const struct ka
     return value;
 }
 
+/* Adds the table of alternative values, if there are any. `baseline` is the result of the compared script, or of the
+ * script under test if there is only one. */
 static void put_values(json_t *to, const struct kap_outcome *o, const struct kap_rule_result *baseline)
 {
     json_t *list = json_array();
@@ -205,8 +223,9 @@ static void put_values(json_t *to, const struct kap_outcome *o, const struct kap
     json_object_set_new(to, "values", list);
 }
 
-/* --- what was not done --- */
+/* --- What the backtest did not simulate --- */
 
+/* Returns a remark on how the node behaved differently from a live task, or NULL if it did not. */
 static const char *why_left_out(const struct kap_graph_node *n)
 {
     static const char *const kinds[][2] = {
@@ -222,6 +241,7 @@ static const char *why_left_out(const struct kap_graph_node *n)
     return NULL;
 }
 
+/* Adds "left-out": the feed's remarks on the data, and those on nodes, on-call handlers and silences. */
 static void put_left_out(json_t *to, const struct kap_feed *f, const struct kap_rule_result *r)
 {
     const struct kap_graph *g = f->graphs[0];
@@ -250,7 +270,7 @@ json_t *kap_outcome_json(const struct kap_outcome *o)
     if (b->from_ns != o->requested_from_ns)
         put_time(result, "shortened-from", o->requested_from_ns);
     put_time(result, "to", b->to_ns == NO_TIME ? f->last_ns : b->to_ns);
-    /* Data that begin within the first twentieth of the range cover it. */
+    /* Report a late start of the data, unless it is within the first twentieth of the range. */
     if (b->from_ns != NO_TIME && f->first_ns != NO_TIME &&
         f->first_ns > b->from_ns + ((b->to_ns == NO_TIME ? f->last_ns : b->to_ns) / 20 - b->from_ns / 20))
         put_time(result, "data-from", f->first_ns);

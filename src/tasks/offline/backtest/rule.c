@@ -1,4 +1,8 @@
-/* One rule on its rig, and a record of what it would have sent. */
+/* Runs one rule of a backtest, and records what it would have sent. A rule is a compiled script on its own offline
+ * runner (a task instance without threads, whose clock follows the data). This file replaces the services that the
+ * nodes call: events go to in-memory topics (topics.h), HTTP requests get an empty response, and logged errors are
+ * captured. From these it builds the rule's alerts and the number of messages of each handler. internal.h describes the
+ * exported functions. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "tasks/offline/backtest/curve.h"
@@ -10,14 +14,18 @@
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/instance.h"
 
-struct handler_queue { /* of a handler that combines alerts */
+struct handler_queue { /* The simulated queue of a handler that combines bursts of alerts into one message. */
     struct kap_messages *messages;
-    size_t handler; /* in kap_rule.handlers */
+    size_t handler; /* Index in kap_rule.handlers. */
 };
 
-struct suspect { /* a node that has not processed a message without an error yet */
+/* A node that has not yet processed any message without an error. If it is still a suspect at the end and has received
+ * messages, it fails for every point. */
+struct suspect {
     const struct kap_node *node;
+    /* The node's counts of messages and errors at the last check. */
     int64_t received, errors;
+    /* The node has received at least one message, and failed on it. */
     bool has_failed;
 };
 
@@ -28,27 +36,39 @@ struct kap_rule {
     struct kap_rule_topics *topics;
     struct kap_runner *runner;
     struct kap_rule_curve *curve;
+    /* Memory for the strings of the result. */
     struct kap_arena *arena;
+    /* All alerts, in the order of their start. */
     struct kap_rule_alert *alerts;
     size_t nalerts, alerts_cap;
-    struct kap_map *open_alerts; /* ID: number of its alert, from 1 */
-    size_t last_recovered;       /* the number of the alert that has ended last; 0: none */
+    /* Maps the ID of each open alert to its index in `alerts` plus 1. */
+    struct kap_map *open_alerts;
+    /* Index plus 1 of the alert that recovered last, or 0. */
+    size_t last_recovered;
     struct kap_rule_handler *handlers;
     size_t nhandlers, handlers_cap;
+    /* The notifications that the result lists one by one. */
     struct kap_rule_notification *listed;
-    size_t listed_cap;      /* their number is in the result */
-    struct kap_map *queues; /* by topic and ID of the handler */
+    /* Capacity of `listed`. Its length is result.nlisted. */
+    size_t listed_cap;
+    /* Maps "TOPIC/HANDLER-ID" to struct handler_queue. */
+    struct kap_map *queues;
     struct suspect *suspects;
     size_t nsuspects;
-    uint64_t errors_before_range; /* the range */
-    bool is_error_old;            /* result.error is from before the range */
+    /* Number of errors of all nodes before the range, which is the tested period. */
+    uint64_t errors_before_range;
+    /* result.error dates from before the range, and the next error replaces it. */
+    bool is_error_old;
     struct kap_rule_result result;
+    /* Handle of the subscription to the process-wide log. */
     int log_subscription;
 };
 
-static struct kap_rule *running_rule; /* whose nodes log errors now */
+/* The rule whose nodes are executing, or NULL. All rules subscribe to the same log, and this says which one an error
+ * belongs to. */
+static struct kap_rule *running_rule;
 
-/* --- alerts --- */
+/* --- Alerts and notifications --- */
 
 static struct kap_rule_alert *find_open_alert(const struct kap_rule *r, struct kap_str id)
 {
@@ -66,6 +86,7 @@ static struct kap_rule_alert *begin_alert(struct kap_rule *r, const struct kap_e
     return a;
 }
 
+/* Applies an event to the alert with its ID: begins the alert, raises its level, or ends it. */
 static void update_alert(struct kap_rule *r, const struct kap_event *ev)
 {
     struct kap_rule_alert *a = find_open_alert(r, ev->id);
@@ -85,6 +106,7 @@ static void update_alert(struct kap_rule *r, const struct kap_event *ev)
     kap_map_del(r->open_alerts, ev->id);
 }
 
+/* Returns the index of the handler in r->handlers, and adds it if it is new. */
 static size_t find_or_add_handler(struct kap_rule *r, const struct kap_rule_receiver *to)
 {
     size_t i = 0;
@@ -116,6 +138,7 @@ static struct handler_queue *find_or_add_queue(struct kap_rule *r, const struct 
     return l;
 }
 
+/* Counts the messages that all handler queues send up to `until_ns`. */
 static void send_messages(struct kap_rule *r, int64_t until_ns)
 {
     void *queue;
@@ -138,7 +161,8 @@ static void list_notification(struct kap_rule *r, const struct kap_event *ev, si
                                                                      .level = ev->level };
 }
 
-/* Without an event the handler is only listed. */
+/* Counts an event that reaches a handler, either as one message or through the handler's queue. If `ev` is NULL, the
+ * handler is only added to the result. */
 static void on_notification(void *ctx, const struct kap_event *ev, const struct kap_rule_receiver *to)
 {
     struct kap_rule *r = ctx;
@@ -147,8 +171,8 @@ static void on_notification(void *ctx, const struct kap_event *ev, const struct 
         return;
     list_notification(r, ev, handler);
     struct kap_rule_alert *a = find_open_alert(r, ev->id);
-    if (!a && r->last_recovered &&
-        kap_str_eq(r->alerts[r->last_recovered - 1].id, ev->id)) /* its end reaches the named topic afterwards */
+    /* A recovery reaches the node's named topic after the alert was ended. */
+    if (!a && r->last_recovered && kap_str_eq(r->alerts[r->last_recovered - 1].id, ev->id))
         a = &r->alerts[r->last_recovered - 1];
     if (a)
         a->notifications++;
@@ -161,7 +185,9 @@ static void on_notification(void *ctx, const struct kap_event *ev, const struct 
     kap_messages_add(l->messages, ev->id, kap_runner_now(r->runner));
 }
 
-/* For a node with .topic() the same event comes again, for that topic. */
+/* Receives an event from an alert node, updates the alert, and passes the event to the topics. For a node with
+ * .topic(), the same event arrives a second time for that topic, with `origin` set; only the first is counted. A
+ * recovery ends the alert after the handlers were called, so that their notifications count for it. */
 static void on_alert(void *ctx, struct kap_event *ev)
 {
     struct kap_rule *r = ctx;
@@ -175,7 +201,8 @@ static void on_alert(void *ctx, struct kap_event *ev)
         update_alert(r, ev);
 }
 
-/* At least one, so that alerts without a receiver are visible. */
+/* Returns the number of global handlers of an alert node, but at least 1. A node without any handler would emit no
+ * events, and its alerts would be missing from the result. */
 static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *changes_only)
 {
     const size_t n = kap_rule_topics_globals(((const struct kap_rule *)ctx)->topics, node, changes_only);
@@ -193,9 +220,10 @@ static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_
     kap_rule_topics_close(((const struct kap_rule *)ctx)->topics, topic);
 }
 
-/* --- the other ways out --- */
+/* --- HTTP requests and logged errors --- */
 
-/* httpPost goes on; sideload has read a file without values, in JSON as in YAML. */
+/* Responds to a node's HTTP request without sending it. httpPost gets an empty body and continues. sideload, which uses
+ * GET, gets "{}", which means no values in both JSON and YAML. */
 static void simulate_http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret,
                           struct kap_arena *arena)
 {
@@ -203,6 +231,7 @@ static void simulate_http(void *ctx, const struct kap_http_request *req, struct 
                                     .body = strcmp(req->method, "GET") == 0 ? KAP_STR("{}") : KAP_STR("") };
 }
 
+/* Keeps the first error that a node of this rule logs. The first one within the range replaces one from before it. */
 static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
                    const struct kap_kv *kvs, struct kap_str line)
 {
@@ -215,8 +244,9 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
     r->result.error = kap_arena_str(r->arena, kap_buf_str(&text));
 }
 
-/* --- nodes that always fail --- */
+/* --- Detecting nodes that always fail --- */
 
+/* Returns the number of messages that the parents of a node have sent to it. */
 static int64_t count_received(const struct kap_node *n)
 {
     int64_t sum = 0;
@@ -228,6 +258,7 @@ static int64_t count_received(const struct kap_node *n)
     return sum;
 }
 
+/* Makes every node that has a parent a suspect, with its current counts. */
 static void reset_suspects(struct kap_rule *r)
 {
     const struct kap_instance *s = kap_runner_instance(r->runner);
@@ -240,7 +271,8 @@ static void reset_suspects(struct kap_rule *r)
     }
 }
 
-/* After each input. The number of errors alone says nothing, as one message may cause several. */
+/* Removes the suspects that have received messages without a new error. It is called after each input: comparing the
+ * totals at the end would not work, because one message may cause several errors. */
 static void update_suspects(struct kap_rule *r)
 {
     size_t left = 0;
@@ -254,7 +286,7 @@ static void update_suspects(struct kap_rule *r)
     r->nsuspects = left;
 }
 
-/* --- life --- */
+/* --- Creation and destruction --- */
 
 static void set_services(struct kap_rule *r)
 {
@@ -321,13 +353,15 @@ void kap_rule_free(struct kap_rule *r)
     kap_free(r);
 }
 
-/* --- data --- */
+/* --- Feeding data --- */
 
 void kap_rule_record_curve(struct kap_rule *r)
 {
     r->curve = kap_rule_curve_new(r->b, r->graph, r->runner);
 }
 
+/* Marks the rule as running, and advances the clocks of its runner and its topics to `ns`. Follow it with
+ * end_step(). */
 static void begin_step(struct kap_rule *r, int64_t ns)
 {
     running_rule = r;
@@ -335,6 +369,7 @@ static void begin_step(struct kap_rule *r, int64_t ns)
     kap_rule_topics_tick(r->topics, ns);
 }
 
+/* Completes the processing of one input. Fails if a node has ended the task with an error. */
 static enum kap_status end_step(struct kap_rule *r, struct kap_error *err)
 {
     update_suspects(r);
@@ -376,6 +411,7 @@ static uint64_t count_errors(const struct kap_rule *r)
     return n;
 }
 
+/* Keeps only the open alerts, and resets their counts of notifications. */
 static void drop_ended_alerts(struct kap_rule *r)
 {
     size_t n = 0;

@@ -1,13 +1,16 @@
-/* From the script of a rule to a graph that can be run on the past. */
+/* Compiles the TICKscript of a backtest into a graph of nodes. It applies the values of vars, determines the databases
+ * that the script reads, and refuses nodes that cannot run on past data. internal.h describes the exported
+ * functions. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/mem.h"
 #include "stream/nodes/from.h"
 #include "stream/nodes/query_prom.h"
 
-/* --- vars --- */
+/* --- Vars --- */
 
-/* What was given, with one more in its place by name. */
+/* Returns a shallow copy of `given`, which is sorted by name, with `changed` inserted or replacing the var of the same
+ * name. `changed` may be NULL. Release the result with kap_tick_vars_done(). */
 static struct kap_tick_vars override_var(const struct kap_tick_vars *given, const struct kap_tick_var *changed)
 {
     struct kap_tick_vars all = { .arena = kap_arena_new() };
@@ -27,7 +30,8 @@ static struct kap_tick_vars override_var(const struct kap_tick_vars *given, cons
     return all;
 }
 
-/* Their values are those of the script until others are given. */
+/* Copies the numbers and durations of `given` into `declared`, which until then has the default values from the
+ * script. */
 static void apply_given_values(struct kap_tick_vars *declared, const struct kap_tick_vars *given)
 {
     for (size_t i = 0; i < declared->n; i++) {
@@ -39,13 +43,14 @@ static void apply_given_values(struct kap_tick_vars *declared, const struct kap_
         else if (v->type == KAP_VAR_FLOAT)
             declared->v[i].f = v->f;
         else
-            continue; /* of no interest here, and its memory is the other's */
+            continue; /* A backtest does not vary other types, and their memory belongs to `given`. */
         declared->v[i].has_value = true;
     }
 }
 
-/* --- what cannot be run --- */
+/* --- Checks and databases --- */
 
+/* Refuses autoscale nodes and user-defined functions. */
 static enum kap_status check_node(const struct kap_graph_node *n, struct kap_error *err)
 {
     const char *kind = n->type->kind;
@@ -57,6 +62,7 @@ static enum kap_status check_node(const struct kap_graph_node *n, struct kap_err
     return KAP_OK;
 }
 
+/* Fails if a node cannot be backtested, or if the data has to be fetched and its database is unknown. */
 static enum kap_status check_graph(const struct kap_backtest *b, const struct kap_graph *g, struct kap_error *err)
 {
     for (size_t i = 0; i < g->n; i++)
@@ -68,7 +74,8 @@ static enum kap_status check_graph(const struct kap_backtest *b, const struct ka
                : KAP_OK;
 }
 
-/* If neither the script nor its definition names databases, from() may. */
+/* Sets the databases that the graph reads: those of the script's `dbrp` statements, else those of the backtest's
+ * options, else that of the first from() node that names one. */
 static void set_dbrps(const struct kap_backtest *b, struct kap_tick_script *script, struct kap_graph *g)
 {
     const struct kap_dbrp *own;
@@ -86,8 +93,9 @@ static void set_dbrps(const struct kap_backtest *b, struct kap_tick_script *scri
     }
 }
 
-/* --- the whole --- */
+/* --- Compiling --- */
 
+/* Evaluates a parsed script into a graph and its declared vars. Appends the evaluator's hint, if any, to an error. */
 static enum kap_status evaluate_script(const struct kap_muted_registry *q, struct kap_tick_script *script,
                                        const struct kap_tick_vars *vars, struct kap_script_graph *ret,
                                        struct kap_error *err)

@@ -1,3 +1,5 @@
+/* Simulates the topics and handlers of one rule in a backtest (topics.h). It wraps a private alert table (struct
+ * kap_topics), drives it with the time of the data, and reports every delivery to it as sent. */
 #include "tasks/offline/backtest/topics.h"
 
 #include "alerts/state/group_event.h"
@@ -10,15 +12,22 @@
 
 struct kap_rule_topics {
     struct kap_topics *topics;
+    /* Reusable buffer for the handlers that get an event. */
     struct kap_decision decision;
-    struct kap_map *reachable; /* the names of topics that get events of the rule */
+    /* Set of the names of the topics that events of the rule can reach. */
+    struct kap_map *reachable;
     const struct kap_backtest *b;
     kap_rule_topics_fn fn;
     void *ctx;
-    struct kap_clock clock; /* of the data, for the hours of handlers */
+    /* Returns `now_ns`, so that handlers with active hours go by the time of the data. */
+    struct kap_clock clock;
+    /* The time of the data, and the time at which kap_topics_tick() is due. */
     int64_t now_ns, next_tick_ns;
-    int64_t reconcile_ns; /* when rows are due */
-    unsigned depth;       /* events that publish others */
+    /* Time at which kap_topics_run() is due. It reconciles the alerts with what was sent, and sends what is missing. */
+    int64_t reconcile_ns;
+    /* Number of calls into the alert table that are in progress. Handlers can publish further events from within such a
+     * call. */
+    unsigned depth;
 };
 
 static int64_t get_data_time(void *ctx)
@@ -26,6 +35,7 @@ static int64_t get_data_time(void *ctx)
     return ((const struct kap_rule_topics *)ctx)->now_ns;
 }
 
+/* Passes on an event that a `publish` or `aggregate` handler sends to another topic. */
 static void publish(void *ctx, struct kap_str topic, struct kap_event *ev)
 {
     struct kap_rule_topics *t = ctx;
@@ -34,6 +44,7 @@ static void publish(void *ctx, struct kap_str topic, struct kap_event *ev)
     kap_event_unref(derived);
 }
 
+/* Gives a handler type the server's configuration, if any, and publish() as its way to reach other topics. */
 static void get_handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
     struct kap_rule_topics *t = ctx;
@@ -43,6 +54,7 @@ static void get_handler_env(void *ctx, const struct kap_handler_type *type, stru
     ret->publish = publish;
 }
 
+/* Adds the topic handlers that the options of the backtest define. */
 static enum kap_status put_handlers(struct kap_rule_topics *t, struct kap_error *err)
 {
     for (size_t i = 0; i < json_array_size(t->b->handlers); i++) {
@@ -92,7 +104,8 @@ void kap_rule_topics_free(struct kap_rule_topics *t)
     kap_free(t);
 }
 
-/* The option that says where a handler sends to: "#ops". Addresses are no names, and may hold secrets. */
+/* Returns the option that says where a handler sends to, such as "#ops", or "". URLs are not used, because they make
+ * poor names and may contain secrets. */
 static struct kap_str get_target(const struct kap_handler *h)
 {
     static const char *const names[] = { "channel", "to", "room", "chatId", "routingKey", "topic" };
@@ -111,7 +124,8 @@ static struct kap_str get_target(const struct kap_handler *h)
     return KAP_STR("");
 }
 
-/* As in the dispatcher. The type of the handler is a copy without its functions. */
+/* Returns true if the live dispatcher would combine bursts of alerts for this handler. h->type is a muted copy without
+ * functions, so `send_many` is looked up in the original registry. */
 static bool combines_bursts(const struct kap_rule_topics *t, const struct kap_handler *h)
 {
     for (const struct kap_handler_type *const *type = t->b->registry->handlers; *type; type++)
@@ -121,11 +135,13 @@ static bool combines_bursts(const struct kap_rule_topics *t, const struct kap_ha
            !kap_handler_has_groups(h);
 }
 
+/* Describes the handler `id` of `topic` and passes it to the owner's callback. If `ev` is NULL, handlers that only pass
+ * events on within the server are skipped. */
 static void call_owner(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str topic, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct kap_handler *h = kap_topics_find_handler(t->topics, topic, id);
-    if (h && h->graph) { /* of the script */
+    if (h && h->graph) { /* The handler is defined in the script. */
         const struct kap_str target = get_target(h);
         kap_buf_addf(&name, "%s%s%.*s", h->type->kind, target.n ? " " : "", KAP_STR_ARG(target));
     } else {
@@ -146,20 +162,21 @@ static void apply_result(void *topics, const struct kap_notification_result *r)
     (void)kap_topics_record_result(topics, r);
 }
 
-/* The endpoint accepts it. */
+/* Reports a delivery of the event to the handler `id`, and records in the alert table that the endpoint accepted it. */
 static void simulate_delivery(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str id)
 {
     call_owner(t, ev, ev->topic, id);
     kap_event_spread_result(ev, id, KAP_RESULT_SENT, t->now_ns, apply_result, t->topics);
 }
 
+/* Called by the alert table when reconciling finds a notification that is due. */
 static void on_notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
 {
     if (handler.n)
         simulate_delivery(ctx, ev, handler);
 }
 
-/* --- the handlers that can be reached --- */
+/* --- Listing the reachable handlers --- */
 
 static void mark_reachable(struct kap_rule_topics *t, const json_t *name)
 {
@@ -167,7 +184,8 @@ static void mark_reachable(struct kap_rule_topics *t, const json_t *name)
         kap_map_put(t->reachable, kap_str(json_string_value(name)), t);
 }
 
-/* `publish` has the option "topics", `aggregate` the option "topic". */
+/* If `spec` defines a handler that forwards the events of a reachable topic, marks its destinations as reachable. They
+ * are in the option "topics" of a `publish` handler, and in the option "topic" of an `aggregate` handler. */
 static void follow_forwarding(struct kap_rule_topics *t, const json_t *spec)
 {
     const char *topic = json_string_value(json_object_get(spec, "topic")), *key;
@@ -186,9 +204,11 @@ static void follow_forwarding(struct kap_rule_topics *t, const json_t *spec)
     }
 }
 
+/* Collects the handlers of the reachable topics. */
 struct handler_list {
     const struct kap_map *reachable;
     struct kap_arena *arena;
+    /* Pairs of topic and handler ID. */
     struct kap_str (*v)[2];
     size_t n, cap;
 };
@@ -218,7 +238,7 @@ void kap_rule_topics_list(struct kap_rule_topics *t)
     kap_free(l.v);
 }
 
-/* --- events --- */
+/* --- Events and time --- */
 
 void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, int64_t now_ns)
 {
@@ -229,7 +249,7 @@ void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, in
     t->depth--;
     for (size_t i = 0; i < decision->n; i++)
         simulate_delivery(t, ev, decision->ids[i]);
-    if (json_array_size(t->b->handlers)) /* only topics have handlers that wait */
+    if (json_array_size(t->b->handlers)) /* Only topic handlers can have timers. */
         t->next_tick_ns = kap_topics_get_next_tick(t->topics);
     t->reconcile_ns = now_ns;
     kap_decision_done(&nested);
@@ -268,7 +288,7 @@ void kap_rule_topics_tick(struct kap_rule_topics *t, int64_t now_ns)
         t->next_tick_ns = kap_topics_tick(t->topics, now_ns);
     while (now_ns >= t->reconcile_ns) {
         t->reconcile_ns = INT64_MAX;
-        t->depth++; /* reviews may publish events */
+        t->depth++; /* Reconciling may publish events. */
         const int64_t wait_ns = kap_topics_run(t->topics, true);
         t->depth--;
         t->reconcile_ns = KAP_MIN(t->reconcile_ns, wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns);

@@ -1,4 +1,6 @@
-/* Other values of a var: those that were asked for, else some around the first limit of the alerts. */
+/* Chooses the alternative values of one var with which a backtest also runs the script under test. They are the values
+ * that the user gave, such as "warn=78,80", or else a few values around the first alert threshold of the script.
+ * internal.h describes the exported functions. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/duration.h"
@@ -9,9 +11,11 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define VALUES_PER_SIDE 2 /* values on each side */
+#define VALUES_PER_SIDE 2 /* Number of values that are tried on each side of a threshold. */
+/* Maximum number of values that the user may give. */
 #define VALUES_MAX 20
 
+/* Returns true if the var has an integer, float or duration value. */
 static bool is_number(const struct kap_tick_var *v)
 {
     return v->has_value && (v->type == KAP_VAR_INT || v->type == KAP_VAR_FLOAT || v->type == KAP_VAR_DURATION);
@@ -22,8 +26,9 @@ static bool is_same_value(const struct kap_tick_var *a, const struct kap_tick_va
     return a->type == KAP_VAR_FLOAT ? a->f == b->f : a->i == b->i;
 }
 
-/* --- given ones --- */
+/* --- Values given by the user --- */
 
+/* Parses `text` into `v` as a value of v->type. */
 static enum kap_status read_value(struct kap_str text, struct kap_tick_var *v, struct kap_error *err)
 {
     bool ok;
@@ -38,6 +43,7 @@ static enum kap_status read_value(struct kap_str text, struct kap_tick_var *v, s
                          v->type == KAP_VAR_INT ? "integer" : "number");
 }
 
+/* Fails with a message that lists the vars that can be varied. */
 static enum kap_status fail_unknown_var(struct kap_str name, const struct kap_tick_vars *declared,
                                         struct kap_error *err)
 {
@@ -50,6 +56,7 @@ static enum kap_status fail_unknown_var(struct kap_str name, const struct kap_ti
                    : kap_fail(err, KAP_EINVAL, "the script has no var with a number or a duration");
 }
 
+/* Parses "NAME=VALUE,VALUE" into *ret. NAME must be a numeric or duration var of the script. */
 static enum kap_status parse_given_values(struct kap_str text, const struct kap_tick_vars *declared,
                                           struct kap_arena *arena, struct kap_values *ret, struct kap_error *err)
 {
@@ -77,13 +84,14 @@ static enum kap_status parse_given_values(struct kap_str text, const struct kap_
     return KAP_OK;
 }
 
-/* --- those around a limit --- */
+/* --- Values around a threshold --- */
 
 static bool is_part_of_name(char c)
 {
     return isalnum((unsigned char)c) || c == '_';
 }
 
+/* Returns the first occurrence of `word` in `text` that is not part of a longer identifier, or NULL. */
 static const char *find_word(struct kap_str text, struct kap_str word)
 {
     for (size_t i = 0; i + word.n <= text.n; i++)
@@ -93,7 +101,8 @@ static const char *find_word(struct kap_str text, struct kap_str word)
     return NULL;
 }
 
-/* The text of the first condition of an alert that names the var; NULL: there is none. */
+/* Returns the position of the first .info(), .warn() or .crit() call that mentions the var `name`, or NULL. This is a
+ * search in the text, and it sees only the first line of each call. */
 static const char *find_condition(struct kap_str script, struct kap_str name)
 {
     static const char *const levels[] = { ".info(", ".warn(", ".crit(" };
@@ -112,6 +121,7 @@ static const char *find_condition(struct kap_str script, struct kap_str name)
     return found;
 }
 
+/* Returns the integer or float var that appears in the earliest alert condition of the first script, or NULL. */
 static const struct kap_tick_var *find_first_threshold(const struct kap_backtest *b,
                                                        const struct kap_tick_vars *declared)
 {
@@ -129,13 +139,16 @@ static const struct kap_tick_var *find_first_threshold(const struct kap_backtest
     return first;
 }
 
-/* A fortieth of the value, as 1, 2 or 5 and zeros: 2 for 80, 0.01 for 0.5. */
+/* Returns the distance between the values to try: a fortieth of `value`, rounded down to 1, 2 or 5 times a power of
+ * ten. For example, it is 2 for 80, and 0.01 for 0.5. */
 static double choose_step(double value)
 {
     const double wanted = fabs(value) / 40 * 1.0001, tens = pow(10, floor(log10(wanted)));
     return wanted >= 5 * tens ? 5 * tens : wanted >= 2 * tens ? 2 * tens : tens;
 }
 
+/* Fills *ret with the value of `threshold` and VALUES_PER_SIDE values below and above it. Does nothing if the value is
+ * 0 or not finite. */
 static void make_values_around(const struct kap_tick_var *threshold, struct kap_arena *arena, struct kap_values *ret)
 {
     const bool is_int = threshold->type == KAP_VAR_INT;
@@ -149,7 +162,8 @@ static void make_values_around(const struct kap_tick_var *threshold, struct kap_
         char text[40];
         struct kap_tick_var *v = &ret->v[ret->n++];
         *v = (struct kap_tick_var){ .type = threshold->type, .has_value = true };
-        (void)snprintf(text, sizeof text, "%.12g", value + i * step); /* 0.3, not 0.30000000000000004 */
+        /* Rounds the sum, so that the result shows 0.3 and not 0.30000000000000004. */
+        (void)snprintf(text, sizeof text, "%.12g", value + i * step);
         if (is_int)
             v->i = threshold->i + (int64_t)(i * step);
         else if (i == 0 || !kap_number_parse(text, strlen(text), &v->f))

@@ -1,3 +1,6 @@
+/* Writes and reads batch recordings (.brpl): ZIP archives with one member for each query of a task, and in it one JSON
+ * document for each batch. recording.h describes the format and the functions. The reader decompresses and parses each
+ * member in chunks, so that a recording need not fit into memory. */
 #include "tasks/offline/replay/recording.h"
 
 #include "base/gotime.h"
@@ -11,13 +14,16 @@
 #include <stdio.h>
 
 #define CHUNK_BYTES (64 << 10)
+/* The "tmax" of a batch without a time. It is Go's zero time. */
 #define NO_TIME "0001-01-01T00:00:00Z"
 
-/* --- writing --- */
+/* --- Writing --- */
 
 struct kap_brpl_writer {
     struct kap_zip_writer *zip;
+    /* Number of queries begun so far, which is the name of the next member. */
     size_t nqueries;
+    /* Scratch buffer for the JSON of one batch. */
     struct kap_buf text;
 };
 
@@ -90,7 +96,8 @@ static void put_point(struct kap_json *j, const struct kap_point *p)
     kap_free(f);
 }
 
-/* "h=a,w=b", by measurement "NAME" or "NAME\nh=a"; empty: no group. */
+/* Writes the group ID of a batch, such as "h=a,w=b". If the batch is grouped by measurement, the ID is "NAME" or
+ * "NAME\nh=a". An empty ID is omitted. */
 static void put_group(struct kap_json *j, const struct kap_block *b)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 };
@@ -157,20 +164,26 @@ enum kap_status kap_brpl_finish(struct kap_brpl_writer *w, struct kap_error *err
     return st;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
+/* A batch that is parsed and has not been returned yet. */
 struct queued_block {
     struct kap_block *block;
     struct queued_block *next;
 };
 
+/* The state of reading the archive member of one query. */
 struct query_reader {
     struct kap_brpl_reader *reader;
     size_t index;
     struct kap_zip_stream *stream;
+    /* Splits the member's bytes into JSON documents. */
     struct kap_json_split split;
+    /* Queue of parsed batches. `last` points to the link at its end. */
     struct queued_block *first, **last;
+    /* Number of documents parsed so far, for error messages. */
     uint64_t records;
+    /* The member was read to its end. */
     bool is_at_end;
 };
 
@@ -294,6 +307,7 @@ static enum kap_status read_block(const json_t *root, struct kap_block **ret, st
     return KAP_OK;
 }
 
+/* Parses one JSON document, and queues its batch. */
 static enum kap_status on_document(void *ctx, struct kap_str text, struct kap_error *err)
 {
     struct query_reader *q = ctx;
@@ -306,7 +320,8 @@ static enum kap_status on_document(void *ctx, struct kap_str text, struct kap_er
     if (st != KAP_OK)
         return st;
     q->records++;
-    if (b->n == 0 && !kap_str_is(kap_sym_str(b->name), KAP_PROMETHEUS_END)) { /* nothing of it is known but its tags */
+    /* Skip an empty batch, which has only tags, unless it marks the end of a Prometheus response. */
+    if (b->n == 0 && !kap_str_is(kap_sym_str(b->name), KAP_PROMETHEUS_END)) {
         kap_block_free(b);
         return KAP_OK;
     }
@@ -317,6 +332,7 @@ static enum kap_status on_document(void *ctx, struct kap_str text, struct kap_er
     return KAP_OK;
 }
 
+/* Reads the next chunk of the member, and queues the batches that it completes. */
 static enum kap_status read_chunk(struct query_reader *q, struct kap_error *err)
 {
     char chunk[CHUNK_BYTES];
@@ -347,6 +363,8 @@ enum kap_status kap_brpl_next(struct kap_brpl_reader *r, size_t query, struct ka
     return KAP_OK;
 }
 
+/* Calls `fn` for the batches of all queries in the order of time. heads[i] is the next batch of query i; the caller
+ * frees what remains there after an error. */
 static enum kap_status merge_by_time(struct kap_brpl_reader *r, struct kap_block **heads, kap_brpl_fn fn, void *ctx,
                                      struct kap_error *err)
 {

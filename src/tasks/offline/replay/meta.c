@@ -1,3 +1,7 @@
+/* Stores the metadata (ID, status, date and so on) of recordings and replays, which replay.h explains. There are two
+ * tables in memory, one for each kind. Every change is also written to the SQLite file replay.db, where an entry is one
+ * row with a JSON object. At startup the tables are loaded from that file, and recording files without an entry get
+ * one. internal.h describes the exported functions. */
 #include "tasks/offline/replay/internal.h"
 
 #include "base/activity.h"
@@ -19,7 +23,8 @@ static const char *const migrations[] = {
     "CREATE TABLE meta (kind INTEGER NOT NULL, id TEXT NOT NULL, json TEXT NOT NULL, PRIMARY KEY (kind, id))"
     " WITHOUT ROWID;",
 };
-/* The checksum is a member of the object, so that release 0.3.0 still opens the file. Its rows have none. */
+/* Selects the rows that are not valid JSON or whose checksum is wrong. The checksum is a member of the JSON object and
+ * not a column, so that release 0.3.0 can still open the file. Rows written by that release have no checksum. */
 static const char *const damaged_rows[] = {
     ("meta WHERE CASE WHEN json_valid(json) THEN json ->> 'sum' <> kap_sum(kind, id, json_remove(json, '$.sum'))"
      " ELSE TRUE END"),
@@ -39,6 +44,7 @@ static const struct kap_db_schema schema = {
     .damaged_rows = damaged_rows,
 };
 
+/* The error of a recording or replay that was running when the server stopped. */
 #define SHUTDOWN_ERROR "unexpected Kapacitor shutdown"
 #define STREAM_SUFFIX ".srpl"
 #define BATCH_SUFFIX ".brpl"
@@ -50,7 +56,7 @@ const char *kap_run_status_name(enum kap_run_status s)
     return status_names[s];
 }
 
-/* --- entries --- */
+/* --- Entries --- */
 
 struct kap_meta *kap_meta_new(enum kap_meta_kind kind)
 {
@@ -95,7 +101,7 @@ void kap_replay_copy(struct kap_arena *a, const struct kap_replay *from, struct 
     to->stats = copy_str(a, from->stats);
 }
 
-/* --- on disk --- */
+/* --- The JSON of a row --- */
 
 static void put_text(struct kap_json *j, const char *key, struct kap_str value)
 {
@@ -146,7 +152,8 @@ static int64_t get_number(const json_t *root, const char *key)
     return json_integer_value(json_object_get(root, key));
 }
 
-/* What was running is so no more. */
+/* Returns the stored status. An entry that was stored as running was interrupted by a shutdown, so it is returned as
+ * failed and *error is set. */
 static enum kap_run_status get_status(const json_t *root, struct kap_str *error)
 {
     switch (get_number(root, "status")) {
@@ -156,6 +163,7 @@ static enum kap_run_status get_status(const json_t *root, struct kap_str *error)
     }
 }
 
+/* Returns a new entry from the JSON of a row, or NULL if that cannot be parsed. */
 static struct kap_meta *decode_entry(enum kap_meta_kind kind, struct kap_str id, struct kap_str json)
 {
     json_t *root = json_loadb(json.p, json.n, JSON_ALLOW_NUL, NULL);
@@ -187,7 +195,7 @@ static struct kap_meta *decode_entry(enum kap_meta_kind kind, struct kap_str id,
     return m;
 }
 
-/* --- the tables --- */
+/* --- The tables --- */
 
 static void run_statement(struct kap_replays *r, enum statement statement, const struct kap_db_value *values, size_t n)
 {
@@ -252,7 +260,8 @@ char *kap_recording_path(const struct kap_replays *r, struct kap_str id, enum ka
     return kap_asprintf("%s/%.*s%s", r->dir, KAP_STR_ARG(id), type == KAP_TASK_BATCH ? BATCH_SUFFIX : STREAM_SUFFIX);
 }
 
-/* A file that an operator put into the folder. */
+/* Adds an entry for the file `name` if it is a recording and has no entry yet, as when an operator has copied it into
+ * the folder. */
 static void adopt_file(struct kap_replays *r, const char *name)
 {
     const struct kap_str s = kap_str(name);
@@ -277,6 +286,7 @@ static void adopt_file(struct kap_replays *r, const char *name)
     add_entry(r, m);
 }
 
+/* Creates the folder of recordings if necessary, and adds entries for the unknown files in it. */
 static enum kap_status adopt_files(struct kap_replays *r, struct kap_error *err)
 {
     if (kap_make_folder(r->dir, 0700, err) != KAP_OK)

@@ -1,3 +1,6 @@
+/* Makes a recording, which is a file with input for later replays (replay.h). It runs on the thread of the recording's
+ * job. A recording of the live stream taps the engine, which passes it the points written to the task's databases until
+ * a stop time. Other recordings save the responses to queries, which sources.c sends. */
 #include "tasks/offline/replay/internal.h"
 
 #include "base/mem.h"
@@ -6,23 +9,33 @@
 #include "stream/nodes/from.h"
 #include "stream/runtime/util.h"
 
-#define ACTIVE_GRACE_NS (10 * INT64_C(1000000000)) /* how long data may come after its time, where agents write */
-#define QUIET_GRACE_NS INT64_C(1000000000)         /* the same where nothing comes */
-#define IDLE_TIMEOUT_NS (60 * INT64_C(1000000000)) /* of data with old times: so long may nothing come */
+/* How long to wait after the stop time for late points, if agents are writing. */
+#define ACTIVE_GRACE_NS (10 * INT64_C(1000000000))
+#define QUIET_GRACE_NS INT64_C(1000000000) /* How long to wait after the stop time if no points have arrived lately. */
+/* A recording whose stop time was already past when it began ends after this long without a point. */
+#define IDLE_TIMEOUT_NS (60 * INT64_C(1000000000))
+/* Interval at which the job checks for its end and for cancellation. */
 #define POLL_NS (100 * INT64_C(1000000))
 
-/* --- the live stream --- */
+/* --- Recording the live stream --- */
 
+/* A recording of the live stream. The job's thread shares it with the threads on which the engine calls on_point(). */
 struct tap {
     struct kap_srpl_writer *writer;
+    /* The recording ends at the first point with a later time. */
     int64_t stop_ns;
     const struct kap_clock *clock;
-    const struct kap_sym **names; /* measurements; NULL: all */
+    /* The measurements to record, or NULL for all. */
+    const struct kap_sym **names;
     size_t nnames;
+    /* Protects `writer` and the fields below. */
     kap_mutex lock;
+    /* Signalled when on_point() ends the recording. */
     pthread_cond_t changed;
-    int64_t last_write_ns; /* the last point that was written, or the beginning */
+    /* Wall-clock time at which the last point was written, or at which the recording began. */
+    int64_t last_write_ns;
     bool has_ended;
+    /* Result of the last write, with its message in `err`. */
     enum kap_status status;
     struct kap_error err;
 };
@@ -35,12 +48,14 @@ static bool is_measurement_wanted(const struct tap *t, const struct kap_point *p
     return t->names == NULL;
 }
 
-/* Past the end; not what is dated ahead of the clock. */
+/* Returns true if the point is later than the stop time. A point that is dated far ahead of the wall clock does not
+ * count, so that a host with a wrong clock cannot end the recording. */
 static bool is_after_stop(const struct tap *t, const struct kap_point *p)
 {
     return p->time_ns > t->stop_ns && p->time_ns - KAP_AHEAD_NS <= kap_clock_wall(t->clock);
 }
 
+/* Writes a live point to the file. Ends the recording at a point after the stop time, or when writing fails. */
 static void on_point(void *ctx, const struct kap_point *p)
 {
     struct tap *t = ctx;
@@ -59,7 +74,7 @@ static void on_point(void *ctx, const struct kap_point *p)
     kap_unlock(&t->lock);
 }
 
-/* The measurements of the task's from() nodes, unless one takes any. */
+/* Sets t->names to the measurements of the task's from() nodes, or to NULL if one of them accepts every measurement. */
 static void find_measurements(const struct kap_graph *g, struct tap *t)
 {
     t->names = KAP_ARRAY(const struct kap_sym *, g->n + 1);
@@ -77,11 +92,12 @@ static void find_measurements(const struct kap_graph *g, struct tap *t)
     }
 }
 
-/* Whether no point from before the end is to be expected any more. With the lock held. */
+/* Returns true if no more points from before the stop time are expected. `is_past` says that the stop time had passed
+ * when the recording began. Needs t->lock. */
 static bool has_timed_out(const struct kap_job *job, const struct tap *t, bool is_past)
 {
     const int64_t now_ns = kap_clock_wall(t->clock);
-    if (is_past) /* old data is being written */
+    if (is_past) /* Old data is being written, so the wall clock does not show when it is complete. */
         return now_ns - t->last_write_ns > IDLE_TIMEOUT_NS;
     if (now_ns - t->stop_ns <= QUIET_GRACE_NS)
         return false;
@@ -91,7 +107,7 @@ static bool has_timed_out(const struct kap_job *job, const struct tap *t, bool i
                ACTIVE_GRACE_NS;
 }
 
-/* Until a point is later than the end, or none comes. */
+/* Waits until on_point() ends the recording, no more points are expected, or the job is cancelled. */
 static void wait_for_end(struct kap_job *job, struct tap *t, bool is_past)
 {
     kap_lock(&t->lock);
@@ -101,6 +117,7 @@ static void wait_for_end(struct kap_job *job, struct tap *t, bool is_past)
     kap_unlock(&t->lock);
 }
 
+/* Records the live stream. Once the tap is in place, it wakes the thread that started the job, which waits for that. */
 static enum kap_status record_stream(struct kap_job *job, struct kap_error *err)
 {
     struct tap t = { .stop_ns = job->record.stop_ns,
@@ -128,7 +145,7 @@ static enum kap_status record_stream(struct kap_job *job, struct kap_error *err)
     return t.status != KAP_OK ? t.status : st;
 }
 
-/* --- queries --- */
+/* --- Recording the responses to queries --- */
 
 static enum kap_status write_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
@@ -147,6 +164,7 @@ static enum kap_status write_block(void *ctx, size_t query, struct kap_block *b,
     return st;
 }
 
+/* Saves the response to the requested query as a stream recording. */
 static enum kap_status record_points(struct kap_job *job, struct kap_error *err)
 {
     struct kap_srpl_writer *w;
@@ -157,6 +175,7 @@ static enum kap_status record_points(struct kap_job *job, struct kap_error *err)
     return st != KAP_OK ? st : closed;
 }
 
+/* Saves the responses to a batch task's queries, or to the requested query, as a batch recording. */
 static enum kap_status record_blocks(struct kap_job *job, struct kap_error *err)
 {
     const struct kap_record_request *rq = &job->record;

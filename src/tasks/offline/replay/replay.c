@@ -1,3 +1,6 @@
+/* Starts, lists and deletes recordings and replays; replay.h explains them and describes the functions. Each one in
+ * progress is a job with a detached thread, on which record.c or run.c does the work. Its status is an entry in one of
+ * the tables of meta.c. r->lock protects the tables and the list of jobs. */
 #include "tasks/offline/replay/internal.h"
 
 #include "base/duration.h"
@@ -10,10 +13,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* How long a finished replay keeps its topics open, so that its handlers can deliver the last events. */
 #define LINGER_NS (10 * KAP_S)
-#define SHORT_LINGER_NS KAP_S /* while another replay waits for the ID */
+#define SHORT_LINGER_NS KAP_S /* Replaces LINGER_NS while a newer replay with the same ID is waiting. */
 
-/* --- life --- */
+/* --- Creation and shutdown --- */
 
 enum kap_status kap_replays_new(const struct kap_replays_options *options, struct kap_replays **ret,
                                 struct kap_error *err)
@@ -53,7 +57,7 @@ void kap_replays_free(struct kap_replays *r)
     kap_free(r);
 }
 
-/* --- jobs: each on a thread of its own --- */
+/* --- Jobs --- */
 
 static struct kap_job *new_job(struct kap_replays *r)
 {
@@ -72,7 +76,8 @@ static void free_job(struct kap_job *job)
     kap_free(job);
 }
 
-/* The first job from `from` on that has the kind and the ID of `job`, or NULL. The ID of the other kind is empty. */
+/* Returns the first job in the list from `from` on that has the same kind and ID as `job`, or NULL. Both IDs are
+ * compared, as the ID of the other kind is always empty. */
 static const struct kap_job *find_same_id(const struct kap_job *from, const struct kap_job *job)
 {
     while (from && !(kap_str_eq(from->record.id, job->record.id) && kap_str_eq(from->replay.id, job->replay.id)))
@@ -80,7 +85,8 @@ static const struct kap_job *find_same_id(const struct kap_job *from, const stru
     return from;
 }
 
-/* Under the lock. Ends the jobs of that ID; their threads clean up. */
+/* Cancels the jobs with this kind and ID, and marks them so that they store no result. Their own threads free them.
+ * Needs the lock. */
 static void cancel_jobs(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id)
 {
     for (struct kap_job *j = r->jobs; j; j = j->next) {
@@ -92,7 +98,8 @@ static void cancel_jobs(struct kap_replays *r, enum kap_meta_kind kind, struct k
     pthread_cond_broadcast(&r->changed);
 }
 
-/* Jobs with the same ID use the same file or topics, so they run one after the other. */
+/* Waits until all older jobs with the same kind and ID have ended. They use the same file or topics, so they must not
+ * run at the same time. */
 static void wait_for_earlier_jobs(const struct kap_job *job)
 {
     struct kap_replays *r = job->owner;
@@ -102,6 +109,7 @@ static void wait_for_earlier_jobs(const struct kap_job *job)
     kap_unlock(&r->lock);
 }
 
+/* Writes the result of a recording into the job's own copy of its entry. finish_replay() does so for a replay. */
 static void finish_recording(struct kap_job *job, enum kap_status st, const struct kap_error *err)
 {
     struct kap_recording *rec = &job->meta->recording;
@@ -123,7 +131,8 @@ static void finish_replay(struct kap_job *job, enum kap_status st, const struct 
     rep->date_ns = kap_clock_wall(job->owner->opt.clock);
 }
 
-/* One that was deleted while it ran leaves nothing behind. */
+/* Puts the entry of a finished job into its table. If the job was deleted while it ran, it stores nothing, and removes
+ * the file of a recording. */
 static void store_result(struct kap_job *job)
 {
     struct kap_replays *r = job->owner;
@@ -135,6 +144,7 @@ static void store_result(struct kap_job *job)
     kap_unlock(&r->lock);
 }
 
+/* Gives the handlers of a finished replay time to deliver its last events. Returns early at shutdown. */
 static void wait_for_deliveries(struct kap_job *job)
 {
     struct kap_replays *r = job->owner;
@@ -150,6 +160,7 @@ static void wait_for_deliveries(struct kap_job *job)
     kap_unlock(&r->lock);
 }
 
+/* The thread of a job: does the work, stores the result, and frees the job. */
 static void *run_job(void *arg)
 {
     struct kap_job *job = arg;
@@ -189,14 +200,18 @@ static bool is_job_listed(const struct kap_replays *r, const struct kap_job *job
     return j != NULL;
 }
 
-/* What is written after a recording was answered for is in it. Under the lock; the job may end, and go, meanwhile. */
+/* Waits until a stream recording receives points, so that it contains everything that a client writes after the
+ * response to its request. Needs the lock. The job may end and be freed during the wait, so it is only dereferenced
+ * while it is in the list. */
 static void wait_until_capturing(struct kap_replays *r, const struct kap_job *job)
 {
     while (is_job_listed(r, job) && !job->is_capturing)
         kap_cond_wait(&r->changed, &r->lock);
 }
 
-/* Under the lock, for which the job's thread waits. Only the replay of a recording may replace an entry, as in Kapacitor. */
+/* Starts the job's thread, adds the job to the list, and puts a "running" entry into the table. As in Kapacitor 1.5.7,
+ * only the replay of a recording may replace an entry with the same ID. Needs the lock, which also holds the new thread
+ * back until the job is listed. */
 static enum kap_status add_job(struct kap_job *job, struct kap_error *err)
 {
     struct kap_replays *r = job->owner;
@@ -221,7 +236,7 @@ static enum kap_status add_job(struct kap_job *job, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Takes the job. */
+/* Starts a job, and takes ownership of it even on failure. */
 static enum kap_status start_job(struct kap_job *job, struct kap_error *err)
 {
     struct kap_replays *r = job->owner;
@@ -235,6 +250,7 @@ static enum kap_status start_job(struct kap_job *job, struct kap_error *err)
     return st;
 }
 
+/* Returns a copy of `id` in the arena, or a new UUID if it is empty. */
 static struct kap_str choose_id(struct kap_arena *a, struct kap_str id)
 {
     if (id.n)
@@ -253,8 +269,9 @@ static enum kap_status check_id(const char *what, struct kap_str id, struct kap_
     return kap_fail(err, KAP_EINVAL, "%s ID must contain only letters, numbers, '-', '.' and '_'. %s", what, quoted.p);
 }
 
-/* --- starting --- */
+/* --- Starting recordings and replays --- */
 
+/* Validates a request for a recording, and fills the job from it. */
 static enum kap_status prepare_record(struct kap_job *job, const struct kap_record_request *rq, struct kap_error *err)
 {
     struct kap_replays *r = job->owner;
@@ -296,6 +313,7 @@ enum kap_status kap_recording_start(struct kap_replays *r, const struct kap_reco
     return KAP_OK;
 }
 
+/* Validates a request for a replay, and fills the job from it. */
 static enum kap_status prepare_replay(struct kap_job *job, const struct kap_replay_request *rq, struct kap_error *err)
 {
     struct kap_replays *r = job->owner;
@@ -350,7 +368,7 @@ enum kap_status kap_replay_start(struct kap_replays *r, const struct kap_replay_
     return KAP_OK;
 }
 
-/* --- looking and deleting --- */
+/* --- Listing and deleting --- */
 
 enum kap_status kap_recording_get(struct kap_replays *r, struct kap_str id, struct kap_arena *arena,
                                   struct kap_recording *ret, struct kap_error *err)
@@ -379,7 +397,7 @@ static int64_t get_date(const struct kap_meta *m)
     return m->kind == KAP_META_RECORDING ? m->recording.date_ns : m->replay.date_ns;
 }
 
-/* The reference's order: by the second, then by ID, the last one first. */
+/* Orders entries as Kapacitor 1.5.7 does: descending by their date in whole seconds, then descending by ID. */
 static int compare_newest_first(const void *a, const void *b)
 {
     const struct kap_meta *x = *(struct kap_meta *const *)a, *y = *(struct kap_meta *const *)b;
@@ -389,7 +407,8 @@ static int compare_newest_first(const void *a, const void *b)
     return kap_str_cmp(kap_meta_id(y), kap_meta_id(x));
 }
 
-/* Under the lock. Those that fit (a bad pattern fits nothing), from offset on, at most limit; owned array. */
+/* Returns the entries whose ID matches `pattern`, newest first: at most `limit`, after skipping `offset`. An invalid
+ * pattern matches nothing. The caller holds the lock, and frees the array but not the entries. */
 static struct kap_meta **find_entries(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str pattern,
                                       int64_t offset, int64_t limit, size_t *ret_n)
 {
@@ -455,7 +474,8 @@ struct kap_replay *kap_replay_list(struct kap_replays *r, struct kap_str pattern
 enum kap_status kap_recording_delete(struct kap_replays *r, struct kap_str id, struct kap_error *err)
 {
     enum kap_status st = KAP_OK;
-    kap_lock(&r->lock); /* until the file is gone, as a new recording with this ID has the same path */
+    /* The lock is held until the file is deleted, because a new recording with this ID would have the same path. */
+    kap_lock(&r->lock);
     const struct kap_meta *m = kap_map_get(r->tables[KAP_META_RECORDING], id);
     if (m) {
         KAP_AUTO_FREE char *path = kap_recording_path(r, id, m->recording.type);

@@ -1,4 +1,9 @@
-/* A replay: a private run of a task, fed from a recording or from answers to queries. */
+/* Runs one replay (replay.h) on the thread of its job. It feeds a recording, or the responses to queries, to a private
+ * instance of the task on an offline runner (stream/runtime/offline_runner.h). The instance uses the server's real
+ * services through wrappers, which keep its topics and outputs separate from those of the live task.
+ *
+ * "Data time" is the time in the recording or response. Unless the user asked to keep it, it is shifted so that the
+ * data begins when the replay starts. */
 #include "tasks/offline/replay/internal.h"
 
 #include "base/json.h"
@@ -11,33 +16,48 @@
 
 #include <time.h>
 
+/* Longest sleep while waiting for the real clock, and shortest interval between two updates of the httpOut results. */
 #define SLEEP_NS (50 * INT64_C(1000000))
-#define SETTLE_NS \
-    (10 * INT64_C(1000000000)) /* for what the task has written to be in InfluxDB when the replay is over */
+/* How long to wait at the end until InfluxDB has the points that the task wrote. */
+#define SETTLE_NS (10 * INT64_C(1000000000))
 
+/* A list of topic names. */
 struct topic_name {
     char *s;
     struct topic_name *next;
 };
 
+/* The state of one replay. */
 struct run {
     struct kap_job *job;
-    struct kap_services services; /* the real ones but for a few; ctx is this */
+    /* The services that the task's nodes call: mostly wrappers around `real`, with this struct as their `ctx`. */
+    struct kap_services services;
+    /* The services of live tasks. */
     const struct kap_services *real;
     struct kap_runner *runner;
+    /* Whether points keep their data time, whether the replay runs at the pace of the data, and whether start_runner()
+     * was called. */
     bool recording_time, real_clock, has_started;
-    int64_t start_ns;                      /* when it began */
-    int64_t shift_ns;                      /* from the data's time to that of the replay */
-    struct topic_name *topics;             /* to be closed when their events are delivered */
-    const struct kap_graph_node **queries; /* in the order of recordings */
+    /* Wall-clock time at which the replay began. */
+    int64_t start_ns;
+    /* Added to a data time, this gives the corresponding time of the replay. */
+    int64_t shift_ns;
+    /* Topics that the nodes have closed. They stay open until kap_job_close(), so that their events can be
+     * delivered. */
+    struct topic_name *topics;
+    /* The task's query nodes, in the order in which recordings store them. */
+    const struct kap_graph_node **queries;
     size_t nqueries;
-    int64_t previous_batch_ns; /* of the batch before */
-    int64_t published_ns;      /* when httpOut nodes were last asked for their results; monotonic */
+    /* Time of the previous batch, which an empty batch without a time reuses. */
+    int64_t previous_batch_ns;
+    /* Monotonic time at which the httpOut nodes last published their results. */
+    int64_t published_ns;
 };
 
-/* --- services: what must not meet the live task's --- */
+/* --- Services: wrappers that keep the replay separate from the live task --- */
 
-/* "main" is the scope of the live tasks, and a replay deletes the topics of its scope. */
+/* Returns the prefix of the replay's anonymous topics, which is normally its ID. The ID "main" gets another prefix:
+ * that is the scope of live tasks, whose topics the replay would delete at its end. */
 static struct kap_str get_scope(const struct run *r)
 {
     return kap_str_is(r->job->replay.id, "main") ? KAP_STR("main-replay") : r->job->replay.id;
@@ -56,7 +76,8 @@ static void alert_collect(void *ctx, struct kap_event *ev)
     r->real->alert_collect(r->real->ctx, ev);
 }
 
-/* Only alerts of the same replay count. */
+/* Checks whether an event is inhibited. It is marked as replayed first, so that only alerts of the same replay can
+ * inhibit it. */
 static bool alert_is_inhibited(void *ctx, const struct kap_event *ev)
 {
     const struct run *r = ctx;
@@ -72,6 +93,7 @@ static enum kap_status alert_open(void *ctx, struct kap_str topic, const struct 
     return r->real->alert_open ? r->real->alert_open(r->real->ctx, topic, node, err) : KAP_OK;
 }
 
+/* Remembers the topic for close_topics() instead of closing it now. */
 static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_node *node)
 {
     struct run *r = ctx;
@@ -80,7 +102,8 @@ static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_
     r->topics = t;
 }
 
-/* Apart from the outputs of the live task, which are shown first. */
+/* Publishes an httpOut result under a separate owner, so that it does not replace the live task's result, which takes
+ * precedence. */
 static void publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
 {
     const struct run *r = ctx;
@@ -97,7 +120,7 @@ static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
         r->real->unpublish(r->real->ctx, kap_str(owner), endpoint);
 }
 
-/* No ID has a space. */
+/* The name contains spaces, so it cannot collide with a task ID. */
 char *kap_replay_output_owner(struct kap_str task)
 {
     return kap_asprintf("replay of %.*s", KAP_STR_ARG(task));
@@ -115,6 +138,7 @@ static const struct kap_httppost_endpoint *httppost_endpoint(void *ctx, struct k
     return r->real->httppost_endpoint ? r->real->httppost_endpoint(r->real->ctx, name) : NULL;
 }
 
+/* Forwards a write, and marks it as one that no other replica of the task makes. */
 static enum kap_status influxdb_write(void *ctx, const struct kap_influxdb_lines *w, struct kap_error *err)
 {
     const struct run *r = ctx;
@@ -160,15 +184,15 @@ static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *
     return r->real->alert_globals ? r->real->alert_globals(r->real->ctx, node, changes_only) : 0;
 }
 
-/* One by one: a service that is not named here would get the wrong context. A new member of struct kap_services
- * must be thought about here, and then counted. */
+/* set_services() wraps each service separately, because a plain copy would be called with the wrong `ctx`. When struct
+ * kap_services gets a new member, decide there what a replay needs, and then update this count. */
 _Static_assert(sizeof(struct kap_services) == 38 * sizeof(void *), "name the new service in set_services()");
 static void set_services(struct run *r)
 {
     const struct kap_services *real = r->real;
     r->services = (struct kap_services){
         .ctx = r,
-        .clock = r->real_clock ? real->clock : NULL, /* NULL: the rig's own, moved by the data */
+        .clock = r->real_clock ? real->clock : NULL, /* NULL selects the runner's own clock, which follows the data. */
         .hostname = real->hostname,
         .console_url = real->console_url,
         .server_id = real->server_id,
@@ -184,8 +208,10 @@ static void set_services(struct run *r)
         .alert_close = alert_close,
         .publish = publish,
         .unpublish = unpublish,
-        .loopback = kap_services_none.loopback, /* no task reads what it loops back itself */
-        .http = http,                           /* no http_once and run_once: a replay runs on one member only */
+        .loopback = kap_services_none.loopback, /* Looped-back points are discarded, since no task reads its own. */
+        /* `http_once` and `run_once`, which share a call between replicas, stay NULL: a replay runs on one member
+         * only. */
+        .http = http,
         .httppost_endpoint = httppost_endpoint,
         .influxdb_write = influxdb_write,
         .influxdb_create = influxdb_create,
@@ -196,14 +222,15 @@ static void set_services(struct run *r)
     };
 }
 
-/* --- time --- */
+/* --- The clock and the runner --- */
 
 static enum kap_status check_cancelled(const struct run *r, struct kap_error *err)
 {
     return atomic_load(&r->job->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
 
-/* Not after each point, as a result has all groups. */
+/* Makes the httpOut nodes publish their results, at most once in SLEEP_NS. Doing so after each point would be slow,
+ * because a result contains all groups. */
 static void publish_outputs(struct run *r)
 {
     const int64_t now_ns = kap_clock_mono(r->job->owner->opt.clock);
@@ -216,7 +243,8 @@ static void publish_outputs(struct run *r)
             (void)s->nodes[i].run->wake(&s->nodes[i], s->nodes[i].state);
 }
 
-/* Brings the run's clock to the time of what comes next; a real clock is waited for. */
+/* Advances the runner's clock for the next input, whose data time is `data_ns`. A fast replay jumps to `replay_ns`, the
+ * time that the task sees. A replay with a real clock sleeps until the input is due. Fails if the job was cancelled. */
 static enum kap_status advance_clock(struct run *r, int64_t data_ns, int64_t replay_ns, struct kap_error *err)
 {
     if (!r->real_clock) {
@@ -236,7 +264,7 @@ static enum kap_status advance_clock(struct run *r, int64_t data_ns, int64_t rep
     }
 }
 
-/* To those who ask how the run gets on; NULL: it does not run any more. */
+/* Makes the runner available to other threads that ask for the replay's statistics. NULL withdraws it. */
 static void set_job_runner(struct run *r, struct kap_runner *runner)
 {
     kap_lock(&r->job->owner->lock);
@@ -244,7 +272,8 @@ static void set_job_runner(struct run *r, struct kap_runner *runner)
     kap_unlock(&r->job->owner->lock);
 }
 
-/* The first data fixes how the replay's time and the data's belong together. */
+/* Creates the runner at the first input, whose time `data_ns` determines the shift from data time to replay time. Later
+ * calls do nothing. */
 static enum kap_status start_runner(struct run *r, int64_t data_ns, struct kap_error *err)
 {
     if (r->has_started)
@@ -263,8 +292,9 @@ static enum kap_status start_runner(struct run *r, int64_t data_ns, struct kap_e
     return KAP_OK;
 }
 
-/* --- streams --- */
+/* --- Streams --- */
 
+/* Passes a point to the task, shifted if necessary. `clock_ns` is the data time to which the clock advances first. */
 static enum kap_status feed_point_at(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
     struct run *r = ctx;
@@ -282,8 +312,9 @@ static enum kap_status feed_point(void *ctx, const struct kap_point *p, struct k
     return feed_point_at(ctx, p, p->time_ns, err);
 }
 
-/* --- batches --- */
+/* --- Batches --- */
 
+/* Fails because the data is for `n` queries and the task has another number. The message is that of Kapacitor 1.5.7. */
 static enum kap_status fail_query_count(const struct run *r, size_t n, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "unexpected number of batch collectors. exp %zu got %zu", n, r->nqueries);
@@ -295,7 +326,8 @@ static void shift_points(struct run *r, struct kap_block *b)
         b->points[i].time_ns += r->shift_ns;
 }
 
-/* All batches of a response of queryProm keep one time, and so does its end. */
+/* Passes a batch to a queryProm node. The time of the batch is shifted and not derived from its points, because all
+ * batches of a response and its end marker must keep the same time. */
 static enum kap_status feed_prometheus(struct run *r, const char *node, struct kap_block *b, struct kap_error *err)
 {
     const int64_t data_ns = b->time_ns;
@@ -309,6 +341,8 @@ static enum kap_status feed_prometheus(struct run *r, const char *node, struct k
     return kap_runner_flush_loopback(r->runner, err);
 }
 
+/* Passes a batch to the query node with the index `query`. Shifts its points if necessary, and makes the time of the
+ * batch at least that of its last point. */
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
     struct run *r = ctx;
@@ -352,7 +386,7 @@ static enum kap_status play_batches(struct run *r, struct kap_error *err)
     return st;
 }
 
-/* --- the whole --- */
+/* --- Running the replay --- */
 
 static enum kap_status play_recording(struct run *r, bool batch, struct kap_error *err)
 {
@@ -364,6 +398,7 @@ static enum kap_status play_recording(struct run *r, bool batch, struct kap_erro
     return batch ? play_batches(r, err) : kap_srpl_each(r->job->path, feed_point_at, r, err);
 }
 
+/* Feeds all data of the replay to the task, from the source that the request names. */
 static enum kap_status play_source(struct run *r, struct kap_error *err)
 {
     struct kap_job *job = r->job;
@@ -392,6 +427,7 @@ static void write_stats(const struct run *r, struct kap_buf *out)
     kap_task_stats_done(&stats);
 }
 
+/* Closes and deletes the topics that alert_close() has remembered. */
 static void close_topics(struct run *r)
 {
     while (r->topics) {
@@ -406,11 +442,13 @@ static void close_topics(struct run *r)
     }
 }
 
+/* Feeds all data, writes the task's statistics to `stats`, ends the task's input, and waits for its writes to
+ * InfluxDB. */
 static enum kap_status play_to_end(struct run *r, struct kap_buf *stats, struct kap_error *err)
 {
     if (play_source(r, err) != KAP_OK)
         return strncmp(err->msg, "task start: ", 12) == 0 ? err->status : kap_wrap(err, "running replay");
-    KAP_TRY(start_runner(r, r->start_ns, err)); /* nothing came */
+    KAP_TRY(start_runner(r, r->start_ns, err)); /* Starts the task if there was no data. */
     write_stats(r, stats);
     kap_runner_finish(r->runner);
     kap_influxdb_await_writes(r->job->owner->opt.influxdb, SETTLE_NS);

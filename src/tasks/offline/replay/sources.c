@@ -1,3 +1,6 @@
+/* Fetches the data of recordings and replays (replay.h) by queries, on the thread of their job. It sends either the
+ * user's own InfluxQL, or the queries that a batch task would have sent in a past range. The results go to a sink as
+ * points or as batches. internal.h describes the sinks and the exported functions. */
 #include "tasks/offline/replay/internal.h"
 
 #include "base/mem.h"
@@ -5,9 +8,10 @@
 #include "lang/influxql/influxql.h"
 #include "inputs/backfill/schema.h"
 
-/* --- one query --- */
+/* --- Checking and sending InfluxQL --- */
 
-/* An error in the text itself; the caller recognises a text that is no SELECT. */
+/* If `why` is a syntax error, copies it to `err` without its prefix and returns true. Other errors, such as a statement
+ * that is not a SELECT, are left to the caller. */
 static bool report_syntax_error(struct kap_error *why, struct kap_error *err)
 {
     static const char prefix[] = "failed to parse InfluxQL query: ";
@@ -17,7 +21,8 @@ static bool report_syntax_error(struct kap_error *why, struct kap_error *err)
     return true;
 }
 
-/* The source of a query without a task: the text must name it. */
+/* Parses one statement, and returns its database and retention policy. It must have exactly one source that names both,
+ * since no task supplies them. */
 static enum kap_status check_statement(struct kap_str text, const struct kap_sym **db, const struct kap_sym **rp,
                                        struct kap_error *err)
 {
@@ -39,19 +44,21 @@ static enum kap_status check_statement(struct kap_str text, const struct kap_sym
     return KAP_OK;
 }
 
-/* All statements of a text, before the first one is asked. */
+/* Checks all statements of a query, so that none is sent if one is invalid. */
 static enum kap_status check_statements(struct kap_str text, struct kap_error *err)
 {
     const struct kap_sym *db, *rp;
     struct kap_str rest = text, one, next;
     if (!kap_influxql_next_statement(&rest, &one) || !kap_influxql_next_statement(&rest, &next))
-        return check_statement(text, &db, &rp, err); /* with the places of the text in what it says */
+        /* A single statement is checked as the whole text, so that the positions in an error are right. */
+        return check_statement(text, &db, &rp, err);
     for (rest = text; kap_influxql_next_statement(&rest, &one);)
         KAP_TRY(check_statement(one, &db, &rp, err));
     return KAP_OK;
 }
 
-/* Points of a stream have types; batches are those of a live batch task, whose numbers are floats. */
+/* Sends one statement to InfluxDB, and calls `fn` for each series. Points for a stream need `keep_types`. Batches do
+ * not, because numbers are floats in a live batch task too. */
 static enum kap_status send_query(struct kap_job *job, struct kap_str text, struct kap_str cluster, bool keep_types,
                                   kap_result_fn fn, void *ctx, struct kap_error *err)
 {
@@ -61,6 +68,7 @@ static enum kap_status send_query(struct kap_job *job, struct kap_str text, stru
     return kap_influxdb_query(job->owner->opt.influxdb, &q, fn, ctx, err);
 }
 
+/* Adds to the error of a query the prefix that Kapacitor 1.5.7 uses. Returns `st`. */
 static enum kap_status wrap_query_error(enum kap_status st, struct kap_error *err)
 {
     if (st == KAP_ENOTFOUND)
@@ -70,12 +78,13 @@ static enum kap_status wrap_query_error(enum kap_status st, struct kap_error *er
     return st;
 }
 
-/* --- points, ordered by time over all series --- */
+/* --- A response as points, ordered by time across all series --- */
 
+/* Collects the points that one statement returns. */
 struct point_collector {
     struct kap_past_points *points;
-    const struct kap_sym *db, *rp;  /* of the present statement */
-    struct kap_past_schema *schema; /* of them; NULL: the response has types */
+    const struct kap_sym *db, *rp;  /* Database and retention policy of the statement. */
+    struct kap_past_schema *schema; /* The types of their fields, or NULL if the response itself has types. */
     bool has_points;
 };
 
@@ -90,7 +99,9 @@ static enum kap_status collect_block(void *ctx, struct kap_block *b, struct kap_
     return KAP_OK;
 }
 
-/* Only a response shows that InfluxDB sends no types. That one is discarded, and the statement is sent again. */
+/* Sends one statement, and adds its points to `to`. If InfluxDB sends no types, they are read from its schema first.
+ * That may only become known through the response, in which case the response is discarded and the statement is sent
+ * again. */
 static enum kap_status collect_statement(struct kap_job *job, struct kap_str text, struct kap_str cluster,
                                          struct kap_past_points *to, struct kap_error *err)
 {
@@ -128,16 +139,23 @@ enum kap_status kap_query_points(struct kap_job *job, struct kap_str query, stru
     return st;
 }
 
-/* --- batches --- */
+/* --- Responses as batches --- */
 
+/* The context for passing the batches of one response to a sink. */
 struct batch_forwarder {
     const struct kap_batch_sink *sink;
+    /* Index of the query node. */
     size_t query;
-    const struct kap_batch_source *source; /* NULL: a query that stands alone */
+    /* The query node's source, or NULL for the user's own query. */
+    const struct kap_batch_source *source;
+    /* The tick: the time at which the task would have sent the query. */
     int64_t tick_ns;
-    enum kap_status sink_status; /* of the sink */
+    /* The status that the sink returned last, to tell its errors from those of InfluxDB. */
+    enum kap_status sink_status;
 };
 
+/* Gives a batch the time that it would have in a live task, if it belongs to a query node, and passes it to the
+ * sink. */
 static enum kap_status forward_block(void *ctx, struct kap_block *b, struct kap_error *err)
 {
     struct batch_forwarder *h = ctx;
@@ -161,25 +179,31 @@ enum kap_status kap_query_blocks(struct kap_job *job, struct kap_str query, stru
     return h.sink_status != KAP_OK ? st : wrap_query_error(st, err);
 }
 
+/* One query node, and the next time (tick) at which it would have sent its query. */
 struct scheduled_query {
     struct kap_batch_source *source;
     int64_t next_ns;
     bool has_ended;
 };
 
+/* The query nodes of a task. */
 struct schedule {
     struct scheduled_query *v;
     size_t n;
+    /* The end of the range, and the current wall-clock time. */
     int64_t stop_ns, now_ns;
 };
 
+/* Moves a query to its first tick after `after_ns`. It ends after the range, or when it would read data of the
+ * future. */
 static void advance_tick(const struct schedule *t, struct scheduled_query *k, int64_t after_ns)
 {
     k->has_ended = !kap_batch_source_next_past_tick(k->source, after_ns, &k->next_ns) || k->next_ns > t->stop_ns ||
                    k->next_ns - kap_batch_source_offset(k->source) > t->now_ns;
 }
 
-/* The next tick: of the first query that has one left, or the earliest. */
+/* Returns the query to send next, or NULL if all have ended. With `by_time` it is the one with the earliest tick,
+ * otherwise the first one that has ticks left. */
 static struct scheduled_query *pick_next_query(const struct schedule *t, bool by_time)
 {
     struct scheduled_query *best = NULL;
@@ -194,6 +218,8 @@ static struct scheduled_query *pick_next_query(const struct schedule *t, bool by
     return best;
 }
 
+/* Sends the query of the next tick of `k`, and passes the response to the sink. A Prometheus response is followed by an
+ * empty batch that marks its end. */
 static enum kap_status query_next_tick(struct kap_job *job, const struct schedule *t, struct scheduled_query *k,
                                        const struct kap_batch_sink *sink, struct kap_error *err)
 {
@@ -209,6 +235,8 @@ static enum kap_status query_next_tick(struct kap_job *job, const struct schedul
     return forward_block(&h, kap_block_new(kap_sym_c(KAP_PROMETHEUS_END), kap_tags_empty, false), err);
 }
 
+/* Sends the queries of all ticks. The sink's `begin_query` is called once for each query node, even for one without
+ * ticks. */
 static enum kap_status run_ticks(struct kap_job *job, struct schedule *t, bool by_time,
                                  const struct kap_batch_sink *sink, struct kap_error *err)
 {
@@ -226,6 +254,7 @@ static enum kap_status run_ticks(struct kap_job *job, struct schedule *t, bool b
     return KAP_OK;
 }
 
+/* Creates a source for each query node, and checks that it reads only the task's databases. */
 static enum kap_status open_sources(const struct kap_job *job, const struct kap_graph_node *const *nodes, size_t n,
                                     struct schedule *t, struct kap_error *err)
 {

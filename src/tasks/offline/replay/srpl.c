@@ -1,3 +1,5 @@
+/* Writes and reads stream recordings (.srpl): gzip files in which each point is a record of three lines, namely the
+ * database, the retention policy and the point in line protocol. recording.h describes the functions. */
 #include "tasks/offline/replay/recording.h"
 
 #include "base/map.h"
@@ -12,15 +14,17 @@
 
 #define GZ_BUFFER_BYTES (256 << 10)
 #define CHUNK_BYTES (64 << 10)
-#define RUN_RECORDS 512 /* that are parsed together */
+#define RUN_RECORDS 512 /* Maximum number of records in a run, which are parsed together. */
 
-/* --- writing --- */
+/* --- Writing --- */
 
 struct kap_srpl_writer {
     gzFile gz;
     char *path;
+    /* Scratch buffer for one record. */
     struct kap_buf text;
-    struct kap_field *fields; /* sorted */
+    /* Scratch array of `cap` elements for the fields of a point, sorted by key. */
+    struct kap_field *fields;
     size_t cap;
 };
 
@@ -79,29 +83,41 @@ enum kap_status kap_srpl_finish(struct kap_srpl_writer *w, struct kap_error *err
     return st;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
-/* Records of one database and policy are parsed together; only when that fails they are parsed one by one, so
- * that those before the damaged one are handed out and it can be named. */
+/* The reader collects a run, which is a sequence of records with the same database and retention policy, and parses its
+ * lines together. If that fails, it parses them one by one, so that it can return the points before the damaged record
+ * and name that record in the error. */
 struct kap_srpl_reader {
     gzFile gz;
     char *path;
-    struct kap_buf bytes; /* read, not cut into lines yet, from `offset` on */
+    /* Decompressed input. The part from `offset` on is not split into lines yet. */
+    struct kap_buf bytes;
     size_t offset;
+    /* The file was read to its end. */
     bool is_at_eof;
+    /* `db`, `rp` and `lines` are the database, the retention policy and the line protocol of the current run. */
     struct kap_buf db, rp, next_db, next_rp, lines;
-    bool has_next_header; /* next_db and next_rp are those of a record whose line comes next */
-    uint64_t records;     /* read in whole */
-    size_t run_records;   /* records in `lines` */
-    size_t line_offset;   /* in `lines`, when they are parsed one by one */
+    /* The first two lines of the next record are already in `next_db` and `next_rp`. */
+    bool has_next_header;
+    /* Number of complete records read from the file. */
+    uint64_t records;
+    /* Number of records in `lines`. When they are parsed one by one, it counts those that are left. */
+    size_t run_records;
+    /* Offset of the next record in `lines` when they are parsed one by one. */
+    size_t line_offset;
     bool parses_one_by_one;
     struct kap_line_parser *parser;
     struct kap_series_cache *cache;
+    /* Maps "DB\nRP" to the struct kap_source that the parser needs. */
     struct kap_map *sources;
     uint32_t nsources;
+    /* The parsed points. */
     struct kap_line_batch batch;
-    struct kap_line_field_buf point_storage; /* for the point that was given last */
-    size_t nreturned;                        /* of the batch's points */
+    /* Storage for the point that was returned last. */
+    struct kap_line_field_buf point_storage;
+    /* Number of points of `batch` that were returned. */
+    size_t nreturned;
 };
 
 enum kap_status kap_srpl_open(const char *path, struct kap_srpl_reader **ret, struct kap_error *err)
@@ -139,6 +155,7 @@ void kap_srpl_close(struct kap_srpl_reader *r)
     kap_free(r);
 }
 
+/* Discards the consumed part of r->bytes, and appends the next chunk of the file. */
 static enum kap_status read_chunk(struct kap_srpl_reader *r, struct kap_error *err)
 {
     if (r->offset) {
@@ -161,7 +178,8 @@ static enum kap_status read_chunk(struct kap_srpl_reader *r, struct kap_error *e
     return KAP_OK;
 }
 
-/* A line without its end; *have false: there is none any more. Valid until the next call. */
+/* Returns the next line without its line ending; it is valid until the next call. Sets *has_line to false at the end of
+ * the file. */
 static enum kap_status next_line(struct kap_srpl_reader *r, struct kap_str *ret, bool *has_line, struct kap_error *err)
 {
     const char *end = NULL;
@@ -192,6 +210,7 @@ static enum kap_status fail_truncated(const struct kap_srpl_reader *r, struct ka
                     (unsigned long long)r->records + 1);
 }
 
+/* Reads the database and retention policy of the next record. Leaves `has_next_header` false at the end of the file. */
 static enum kap_status read_header(struct kap_srpl_reader *r, struct kap_error *err)
 {
     struct kap_str line;
@@ -208,7 +227,7 @@ static enum kap_status read_header(struct kap_srpl_reader *r, struct kap_error *
     return KAP_OK;
 }
 
-/* Collects the next records of one database and policy. */
+/* Reads the next run into r->lines. After an error, r->lines has the complete records before it. */
 static enum kap_status read_run(struct kap_srpl_reader *r, struct kap_error *err)
 {
     kap_buf_reset(&r->lines);
@@ -239,6 +258,7 @@ static enum kap_status read_run(struct kap_srpl_reader *r, struct kap_error *err
     return KAP_OK;
 }
 
+/* Returns the source for the database and retention policy of the current run, and creates it if it is new. */
 static const struct kap_source *get_source(struct kap_srpl_reader *r)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
@@ -254,6 +274,7 @@ static const struct kap_source *get_source(struct kap_srpl_reader *r)
     return s;
 }
 
+/* Replaces r->batch with the points of `lines`. */
 static enum kap_status parse_lines(struct kap_srpl_reader *r, struct kap_str lines, struct kap_error *err)
 {
     const struct kap_line_options opts = { .unit_ns = 1 };
@@ -262,7 +283,7 @@ static enum kap_status parse_lines(struct kap_srpl_reader *r, struct kap_str lin
     return kap_line_parse(r->parser, r->cache, get_source(r), lines, &opts, &r->batch, err);
 }
 
-/* The next record of the run alone. */
+/* Parses the next record of the run by itself. An error names the record's number in the file. */
 static enum kap_status parse_one(struct kap_srpl_reader *r, struct kap_error *err)
 {
     const struct kap_str rest = kap_strn(r->lines.p + r->line_offset, r->lines.n - r->line_offset);
@@ -277,6 +298,8 @@ static enum kap_status parse_one(struct kap_srpl_reader *r, struct kap_error *er
     return KAP_OK;
 }
 
+/* Parses the next run, or the next single record, into r->batch. The batch may be empty afterwards. Sets *more to false
+ * at the end of the file. */
 static enum kap_status parse_more(struct kap_srpl_reader *r, bool *more, struct kap_error *err)
 {
     struct kap_error local = { 0 };
@@ -295,7 +318,8 @@ static enum kap_status parse_more(struct kap_srpl_reader *r, bool *more, struct 
     *more = r->run_records > 0;
     if (!*more || (st == KAP_OK && parse_lines(r, kap_buf_str(&r->lines), NULL) == KAP_OK))
         return KAP_OK;
-    /* what is before the damage is handed out first; a file that is cut short fails again at the next run */
+    /* Return the records before the damage first. A record that lacks its third line fails again when the next run is
+     * read. */
     r->parses_one_by_one = true;
     r->line_offset = 0;
     r->nreturned = 0;
@@ -315,7 +339,8 @@ enum kap_status kap_srpl_next(struct kap_srpl_reader *r, struct kap_point *ret, 
     return KAP_OK;
 }
 
-/* For the point that kap_srpl_next() gave last. */
+/* Returns the time for a simulated clock at `p`, the point that kap_srpl_next() returned last. It looks at the next
+ * parsed point, so that the clock does not follow a point that is dated far ahead. */
 static int64_t get_clock_time(const struct kap_srpl_reader *r, const struct kap_point *p)
 {
     struct kap_line_field_buf storage;

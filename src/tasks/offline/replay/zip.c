@@ -1,3 +1,5 @@
+/* Writes and reads the ZIP archives of batch recordings with libzip; zip.h describes the functions. A member is one
+ * file in an archive. */
 #include "tasks/offline/replay/zip.h"
 
 #include "base/files.h"
@@ -9,34 +11,42 @@
 #include <zip.h>
 #include <zlib.h>
 
-/* An archive within these limits needs no ZIP64, which release 0.2.0 cannot read. */
+/* An archive within these limits does not need ZIP64, which release 0.2.0 cannot read. */
 #define MEMBERS_MAX 65535
 #define SIZE_LIMIT UINT64_C(0xfffffffe)
-#define HEADER_BYTES 128 /* of a member with its entry in the directory, at most, without the name that both have */
+/* Upper bound for the local header and the directory entry of a member, not counting the name that both contain. */
+#define HEADER_BYTES 128
 
 static enum kap_status io_error(const char *what, const char *path, struct kap_error *err)
 {
     return kap_fail(err, KAP_EIO, "%s %s: %s", what, path, strerror(errno));
 }
 
-/* --- writing ---
- * libzip asks for the data of all members when an archive is closed, while a recording gets them over a long time.
- * So they wait in the file, already deflated, and libzip copies them into the archive that takes its place. */
+/* --- Writing --- */
 
+/* A member of an archive that is being written. libzip asks for the data of all members when the archive is closed,
+ * whereas a recording produces it over a long time. The writer therefore deflates the data itself and appends it to the
+ * file. At the end, libzip copies it from there into the archive that replaces the file. */
 struct member {
     char *name;
+    /* The file with the deflated data; set when the archive is assembled. */
     FILE *from;
-    uint64_t offset, left, size; /* `left`: deflated bytes that libzip has not read yet */
+    /* The position and the length of the deflated bytes that libzip has not read yet, and the member's uncompressed
+     * size. */
+    uint64_t offset, left, size;
     uint32_t crc;
     zip_error_t error;
 };
 
 struct kap_zip_writer {
+    /* The file at `path`, which collects the deflated data. */
     FILE *f;
     char *path;
-    uint64_t file_bytes, header_bytes; /* bytes in the file, and those that the archive will add */
+    /* Number of bytes in the file, and an upper bound for those that the archive's headers will add. */
+    uint64_t file_bytes, header_bytes;
     struct member *members;
     size_t n, cap;
+    /* The compressor of the current member, and its output buffer. */
     z_stream deflater;
     unsigned char out[16384];
 };
@@ -57,6 +67,7 @@ enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, st
     return KAP_OK;
 }
 
+/* Compresses `data` for the current member and appends the output to the file. `flush` is passed to deflate(). */
 static enum kap_status deflate_piece(struct kap_zip_writer *z, struct kap_str data, int flush, struct kap_error *err)
 {
     z->deflater.next_in = (unsigned char *)(uintptr_t)data.p;
@@ -103,7 +114,7 @@ enum kap_status kap_zip_write(struct kap_zip_writer *z, struct kap_str data, str
     return deflate_piece(z, data, Z_NO_FLUSH, err);
 }
 
-/* The source of a member, as zip_source_function(3) describes it. */
+/* Supplies the deflated data of a member to libzip. zip_source_function(3) describes the commands. */
 static zip_int64_t on_source_command(void *ctx, void *data, zip_uint64_t n, zip_source_cmd_t command)
 {
     struct member *m = ctx;
@@ -143,9 +154,11 @@ static bool add_members(struct kap_zip_writer *z, FILE *from, zip_t *archive)
     return true;
 }
 
+/* Replaces the file of deflated data with a ZIP archive of its members. */
 static enum kap_status write_archive(struct kap_zip_writer *z, struct kap_error *err)
 {
-    static const char empty[22] = "PK\5\6"; /* libzip deletes an archive without members */
+    /* An empty archive is written by hand, because libzip deletes one without members. */
+    static const char empty[22] = "PK\5\6";
     if (z->n == 0)
         return kap_file_replace(z->path, kap_strn(empty, sizeof empty), err);
     KAP_TRY(end_member(z, err));
@@ -159,8 +172,8 @@ static enum kap_status write_archive(struct kap_zip_writer *z, struct kap_error 
         zip_discard(archive);
     }
     fclose(from);
-    const int fd = open(z->path,
-                        O_RDONLY | O_CLOEXEC); /* the new file has the mode of the old one, but not its owner */
+    /* libzip gives the new file the mode of the old one, but not its owner. */
+    const int fd = open(z->path, O_RDONLY | O_CLOEXEC);
     if (fd >= 0) {
         kap_chown_like_folder(fd, z->path);
         close(fd);
@@ -183,7 +196,7 @@ enum kap_status kap_zip_finish(struct kap_zip_writer *z, struct kap_error *err)
     return st;
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
 struct kap_zip {
     char *path;
@@ -193,7 +206,7 @@ struct kap_zip {
 struct kap_zip_stream {
     const char *path;
     zip_file_t *file;
-    uint64_t left; /* bytes, according to the directory */
+    uint64_t left; /* Number of bytes still to be read, according to the archive's directory. */
 };
 
 static enum kap_status fail_damaged(const char *path, const char *what, struct kap_error *err)
@@ -247,7 +260,7 @@ enum kap_status kap_zip_stream_open(const struct kap_zip *z, size_t member, stru
     zip_stat_t st;
     if (zip_stat_index(z->archive, member, 0, &st) != 0)
         return fail_damaged(z->path, zip_strerror(z->archive), err);
-    /* No recorder uses another method, and bzip2 would let a small file take much more time and memory. */
+    /* Recordings use no other method, and bzip2 would let a small file consume much more time and memory. */
     if (st.comp_method != ZIP_CM_STORE && st.comp_method != ZIP_CM_DEFLATE)
         return kap_fail(err, KAP_EINVAL, "%s: a member is packed by the unknown method %u", z->path, st.comp_method);
     zip_file_t *file = zip_fopen_index(z->archive, member, 0);
@@ -271,7 +284,7 @@ enum kap_status kap_zip_read(struct kap_zip_stream *s, char *p, size_t n, size_t
     *got = (size_t)KAP_MAX(bytes, 0);
     if (bytes < 0)
         return fail_damaged(s->path, zip_file_strerror(s->file), err);
-    if (*got > s->left || (*got == 0 && n && s->left)) /* libzip 1.7 compares only the checksum */
+    if (*got > s->left || (*got == 0 && n && s->left)) /* libzip 1.7 verifies only the checksum, and not the size. */
         return fail_damaged(s->path, "the size of a member differs", err);
     s->left -= *got;
     return KAP_OK;

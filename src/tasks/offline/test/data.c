@@ -1,11 +1,14 @@
-/* Data of a case: line protocol with readable times, and a few words between the lines.
+/* Feeds the input of one case of `kapacitor test` to the task, which runs on an offline runner whose clock follows the
+ * data. internal.h describes the exported functions. The input is a recording, or line protocol with readable times and
+ * two directives:
  *
- *     cpu,host=a usage=3 2020-01-01T00:00:10Z      RFC 3339, a number in the case's precision,
- *     cpu,host=a usage=4 +20s                      from the start of the case,
- *     cpu,host=a usage=5                           or when the clock is
- *     advance 1m                                   nothing comes, time passes
- *     batch 2020-01-01T00:01:00Z query1            what follows is a batch for a query (of a batch task)
- */
+ *      cpu,host=a usage=3 2020-01-01T00:00:10Z   A time in RFC 3339, or a number in the case's precision.
+ *      cpu,host=a usage=4 +20s                   A time relative to the start of the case.
+ *      cpu,host=a usage=5                        A point without a time gets that of the clock.
+ *      advance 1m                                Advances the clock without any data.
+ *      batch 2020-01-01T00:01:00Z query1         The lines below are the response for this query node.
+ *
+ * In a response, consecutive lines of the same series form one batch. */
 #include "tasks/offline/test/internal.h"
 
 #include "base/duration.h"
@@ -16,29 +19,38 @@
 #include "stream/runtime/offline_runner.h"
 #include "tasks/offline/replay/recording.h"
 
+/* The state of feeding one case. */
 struct feeder {
     const struct kap_task_test_case *c;
     struct kap_runner *runner;
+    /* The time from which relative times count. */
     int64_t start_ns;
-    const char *const *queries;                          /* names of the query nodes */
-    const struct kap_graph_node *const *recording_order; /* they, in the order of recordings */
+    /* Names of the query nodes, in the order of the graph. */
+    const char *const *queries;
+    /* The query nodes, in the order in which recordings store them. */
+    const struct kap_graph_node *const *recording_order;
     size_t nqueries;
-    /* The batch that is being collected. */
+    /* A `batch` line has begun a response for the query node `node`, with the time `batch_ns`. */
     bool is_in_response;
     const char *node;
     int64_t batch_ns;
-    struct kap_buf lines;  /* of one series */
-    struct kap_str series; /* in the case's text */
-    struct kap_str rest;   /* of the text, behind the present line */
+    /* The lines of the current series that are not fed yet. */
+    struct kap_buf lines;
+    /* Measurement and tags of those lines. It points into the case's data. */
+    struct kap_str series;
+    /* The case's data after the current line. */
+    struct kap_str rest;
 };
 
-/* --- lines --- */
+/* --- Parsing lines --- */
 
 static struct kap_str trim(struct kap_str s)
 {
     return kap_str_trim(s);
 }
 
+/* Removes the next line from *rest and returns it trimmed in *ret, skipping empty lines and comments. Returns false at
+ * the end. */
 static bool next_line(struct kap_str *rest, struct kap_str *ret)
 {
     while (rest->n) {
@@ -52,7 +64,7 @@ static bool next_line(struct kap_str *rest, struct kap_str *ret)
     return false;
 }
 
-/* The first word of a line, and the text after it. */
+/* Removes the first word from *line and returns it. */
 static struct kap_str take_word(struct kap_str *line)
 {
     const char *space = line->n ? memchr(line->p, ' ', line->n) : NULL;
@@ -61,13 +73,15 @@ static struct kap_str take_word(struct kap_str *line)
     return first;
 }
 
-/* "advance 1m" is no line of the measurement "advance": that would have an '='. */
+/* Returns true if the line is the directive `name`. A point of a measurement with that name differs from it in having
+ * an '='. */
 static bool is_directive(struct kap_str line, const char *name)
 {
     const struct kap_str first = take_word(&line);
     return kap_str_is(first, name) && (line.n == 0 || !memchr(line.p, '=', line.n));
 }
 
+/* Parses a time: "+DURATION" from the start of the case, a number in the case's precision, or RFC 3339. */
 static enum kap_status read_time(const struct feeder *f, struct kap_str s, int64_t *ret, struct kap_error *err)
 {
     int64_t i, ns;
@@ -83,7 +97,7 @@ static enum kap_status read_time(const struct feeder *f, struct kap_str s, int64
     return KAP_OK;
 }
 
-/* Its time, if it has one; `rest` is the line without. */
+/* If the line ends with a time, stores that in *ret and the line without it in *rest, and returns true. */
 static bool split_time(const struct feeder *f, struct kap_str line, struct kap_str *rest, int64_t *ret)
 {
     struct kap_error ignored;
@@ -97,7 +111,7 @@ static bool split_time(const struct feeder *f, struct kap_str line, struct kap_s
     return true;
 }
 
-/* The part of a line that names its series. */
+/* Returns the measurement and tags of a line, which end at the first unescaped space. */
 static struct kap_str get_series(struct kap_str line)
 {
     for (size_t i = 0; i < line.n; i++) {
@@ -109,7 +123,8 @@ static struct kap_str get_series(struct kap_str line)
     return line;
 }
 
-/* "host,dc" of "cpu,host=a,dc=b". */
+/* Appends the measurement of a series to `name`, and its tag keys to `dims`. For "cpu,host=a,dc=b" they are "cpu" and
+ * "host,dc". */
 static void split_series(struct kap_str series, struct kap_buf *name, struct kap_buf *dims)
 {
     bool in_name = true, in_key = false;
@@ -131,7 +146,8 @@ static void split_series(struct kap_str series, struct kap_buf *name, struct kap
     }
 }
 
-/* The clock for a point of that time; the next point may show that the time is a mistake. */
+/* Returns the time to which the clock advances for a point of the time `time_ns`. It looks at the next line with a
+ * time, so that the clock does not follow a point that is dated far ahead. */
 static int64_t get_clock_time(const struct feeder *f, int64_t time_ns)
 {
     struct kap_str rest = f->rest, line, before;
@@ -142,8 +158,9 @@ static int64_t get_clock_time(const struct feeder *f, int64_t time_ns)
     return time_ns;
 }
 
-/* --- feeding --- */
+/* --- Feeding text --- */
 
+/* Passes the collected lines of one series to the query node as a batch. */
 static enum kap_status end_series(struct feeder *f, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -158,7 +175,8 @@ static enum kap_status end_series(struct feeder *f, struct kap_error *err)
     return kap_runner_check(f->runner, err);
 }
 
-/* The query was answered, be it without a row. */
+/* Feeds the last batch of the current response, if one is open, and reports to the query node that the response is
+ * complete, even if it was empty. */
 static enum kap_status end_response(struct feeder *f, struct kap_error *err)
 {
     KAP_TRY(end_series(f, err));
@@ -169,6 +187,7 @@ static enum kap_status end_response(struct feeder *f, struct kap_error *err)
     return kap_runner_check(f->runner, err);
 }
 
+/* Handles the line "batch TIME [NODE]", which begins a response. The default is the first query node. */
 static enum kap_status begin_response(struct feeder *f, struct kap_str line, struct kap_error *err)
 {
     (void)take_word(&line);
@@ -187,6 +206,7 @@ static enum kap_status begin_response(struct feeder *f, struct kap_str line, str
     return KAP_OK;
 }
 
+/* Handles a line with a point. It is fed at once to a stream task, and collected into a batch within a response. */
 static enum kap_status feed_point_line(struct feeder *f, struct kap_str line, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -208,6 +228,7 @@ static enum kap_status feed_point_line(struct feeder *f, struct kap_str line, st
     return KAP_OK;
 }
 
+/* Handles one line, which is a directive or a point. */
 static enum kap_status feed_text_line(struct feeder *f, struct kap_str line, struct kap_error *err)
 {
     int64_t ns;
@@ -234,7 +255,7 @@ static enum kap_status feed_text(struct feeder *f, struct kap_error *err)
     return end_response(f, err);
 }
 
-/* --- recordings --- */
+/* --- Feeding recordings --- */
 
 static enum kap_status feed_point(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
@@ -278,7 +299,7 @@ static enum kap_status feed_recording(struct feeder *f, struct kap_error *err)
     return batch ? feed_batches(f, err) : kap_srpl_each(f->c->recording, feed_point, f, err);
 }
 
-/* --- the whole --- */
+/* --- Entry points --- */
 
 enum kap_status kap_task_test_find_start(const struct kap_task_test_case *c, int64_t *ret_ns, struct kap_error *err)
 {

@@ -1,3 +1,5 @@
+/* Compares the expected and the actual output of a case of `kapacitor test` line by line, and prints their differences.
+ * internal.h describes the exported functions. */
 #include "tasks/offline/test/internal.h"
 
 #include "base/diff.h"
@@ -10,7 +12,8 @@ static struct kap_str trim_end(struct kap_str s)
     return s;
 }
 
-/* Empty lines at the end do not count. */
+/* Splits a text into lines without trailing white space, and drops empty lines at the end. The caller frees `v` of the
+ * result. */
 static struct kap_lines split_lines(struct kap_str text)
 {
     struct kap_lines l = kap_lines_of(text);

@@ -1,4 +1,7 @@
-/* One run of a case: a rig whose services note down what would leave the process. */
+/* Runs one case of `kapacitor test` on an offline runner (a task instance without threads, whose clock follows the
+ * data). The services that nodes call are replaced by functions that send nothing. They append alerts, writes, HTTP
+ * requests and errors as text to the case's outputs, which task_test.c compares with the expectations. internal.h
+ * describes the outputs and the exported functions. */
 #include "tasks/offline/test/internal.h"
 
 #include "alerts/state/event.h"
@@ -12,18 +15,19 @@
 #include "base/data/line.h"
 #include "stream/runtime/offline_runner.h"
 
+/* The state of one run of a case. */
 struct run {
     const struct kap_task_test_case *c;
     struct kap_graph *graph;
-    struct kap_topics *topics; /* for inhibition */
+    struct kap_topics *topics; /* A private alert table, which only decides whether alerts are inhibited. */
     struct kap_task_test_outputs *out;
     struct kap_services services;
     struct kap_runner *runner;
-    struct kap_field *fields; /* sorted */
+    struct kap_field *fields; /* Scratch array of `cap` elements for the fields of a point, sorted by key. */
     size_t cap;
 };
 
-/* --- outputs --- */
+/* --- Outputs --- */
 
 static struct kap_task_test_output *find_or_add_output(struct kap_task_test_outputs *o, enum kap_task_test_kind kind,
                                                        struct kap_str key)
@@ -50,7 +54,7 @@ void kap_task_test_outputs_done(struct kap_task_test_outputs *o)
     *o = (struct kap_task_test_outputs){ 0 };
 }
 
-/* On one line, and such that YAML can hold it. */
+/* Appends `s` with its control characters escaped, so that it stays on one line and is valid in YAML. */
 static void add_escaped(struct kap_buf *b, struct kap_str s)
 {
     for (size_t i = 0; i < s.n; i++) {
@@ -64,6 +68,7 @@ static void add_escaped(struct kap_buf *b, struct kap_str s)
     }
 }
 
+/* Appends each line of `s`, indented and escaped. */
 static void add_lines(struct kap_buf *b, const char *indent, struct kap_str s)
 {
     while (s.n) {
@@ -76,14 +81,14 @@ static void add_lines(struct kap_buf *b, const char *indent, struct kap_str s)
     }
 }
 
-/* --- points --- */
+/* --- Points that nodes emit --- */
 
 static int compare_field_keys(const void *a, const void *b)
 {
     return kap_sym_cmp(((const struct kap_field *)a)->key, ((const struct kap_field *)b)->key);
 }
 
-/* Line protocol, fields by name, the time readable. */
+/* Appends a point as line protocol, with its fields sorted by name and its time in RFC 3339. */
 static void add_point(struct run *r, const char *indent, const struct kap_point *p, struct kap_buf *b)
 {
     KAP_AUTO_BUF struct kap_buf line = { 0 };
@@ -106,7 +111,7 @@ static void add_point(struct run *r, const char *indent, const struct kap_point 
     kap_buf_addc(b, '\n');
 }
 
-struct watched_node { /* a node whose points are wanted */
+struct watched_node { /* The context for capturing the points that one node emits. */
     struct run *r;
     struct kap_str node;
 };
@@ -138,6 +143,7 @@ static void on_batch_point(void *ctx, const struct kap_point *p)
     add_point(w->r, "  ", p, get_output_text(w->r, KAP_TASK_TEST_POINTS, w->node));
 }
 
+/* Captures the points of the named node as an output. Fails if there is no such node. */
 static enum kap_status watch_node(struct run *r, struct kap_str node, struct kap_error *err)
 {
     KAP_AUTO_FREE char *name = kap_strndup(node.p, node.n);
@@ -152,7 +158,7 @@ static enum kap_status watch_node(struct run *r, struct kap_str node, struct kap
     return KAP_OK;
 }
 
-/* What is asked for, and of the rest what leaves the graph's ends. */
+/* Captures the points of each node for which the case has an expectation. */
 static enum kap_status watch_expected_nodes(struct run *r, struct kap_error *err)
 {
     for (size_t i = 0; i < r->c->nexpect; i++)
@@ -161,8 +167,9 @@ static enum kap_status watch_expected_nodes(struct run *r, struct kap_error *err
     return KAP_OK;
 }
 
-/* --- alerts --- */
+/* --- Alerts --- */
 
+/* Appends an indented line "NAME: TEXT" below an alert. */
 static void add_alert_property(struct kap_buf *b, const char *name, struct kap_str text)
 {
     kap_buf_addf(b, "  %s: ", name);
@@ -179,13 +186,15 @@ static void add_data(struct kap_buf *b, const struct kap_event *ev)
     add_alert_property(b, "data", kap_buf_str(&text));
 }
 
-/* Every alert node has a topic of its own, as if all had handlers: also one that a script forgot them for. */
+/* Reports one global handler for every alert node. A node without handlers would emit no events, and a test should show
+ * its alerts too. */
 static size_t count_global_handlers(void *ctx, const struct kap_graph_node *node, bool *changes_only)
 {
     return 1;
 }
 
-/* The output has the levels that the node has seen, so the table gets a copy of the event. */
+/* Applies the event to the alert table, and returns true if another alert inhibits it. The table gets a copy, so that
+ * the output shows the levels as the node has set them. */
 static bool apply_and_check_inhibited(struct run *r, struct kap_event *ev)
 {
     struct kap_event *copy = kap_event_derive(ev, ev->topic);
@@ -197,7 +206,9 @@ static bool apply_and_check_inhibited(struct run *r, struct kap_event *ev)
     return is_inhibited;
 }
 
-/* An event of that topic, and then, for a node with .topic(), the same one on it. */
+/* Appends an event to the output "alerts", unless it is inhibited or causes no notification. For a node with .topic(),
+ * the same event arrives a second time for that topic, with `origin` set. That one adds at most the name of the
+ * topic. */
 static void on_alert(void *ctx, struct kap_event *ev)
 {
     struct run *r = ctx;
@@ -232,11 +243,11 @@ static void on_alert(void *ctx, struct kap_event *ev)
         add_data(b, ev);
 }
 
-/* --- the other ways out --- */
+/* --- httpOut, writes, requests and errors --- */
 
 static void add_json(struct kap_buf *b, const json_t *v)
 {
-    if (json_is_real(v)) { /* as few digits as identify the number */
+    if (json_is_real(v)) { /* Print the fewest digits that identify the number. */
         kap_number_json(b, json_real_value(v));
         return;
     }
@@ -244,7 +255,7 @@ static void add_json(struct kap_buf *b, const json_t *v)
     kap_buf_adds(b, text ? text : "null");
 }
 
-/* A row as a point: "cpu,host=a mean=3.5 2020-01-01T00:00:10Z". */
+/* Appends each row of a series of an httpOut result as a point, such as "cpu,host=a mean=3.5 2020-01-01T00:00:10Z". */
 static void add_series(struct kap_buf *b, json_t *series)
 {
     const json_t *columns = json_object_get(series, "columns");
@@ -279,6 +290,7 @@ static void add_series(struct kap_buf *b, json_t *series)
     }
 }
 
+/* Stores the result of an httpOut node as the output for its endpoint. */
 static void on_publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
 {
     struct run *r = ctx;
@@ -286,7 +298,7 @@ static void on_publish(void *ctx, struct kap_str task, struct kap_str endpoint, 
     json_t *tree = ok ? json_loadb(json.p, json.n, 0, NULL) : NULL;
     size_t i;
     json_t *series;
-    kap_buf_reset(b); /* the latest one counts */
+    kap_buf_reset(b); /* Only the latest result is kept. */
     if (!tree)
         kap_buf_adds(b, "(cannot be shown as JSON)\n");
     json_array_foreach(json_object_get(tree, "series"), i, series) add_series(b, series);
@@ -302,6 +314,8 @@ static enum kap_status on_write(void *ctx, const struct kap_influxdb_lines *w, s
     return KAP_OK;
 }
 
+/* Appends a request to the output "http". Responds with status 200 and the body that the case gives for the URL, if
+ * any. */
 static void on_http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
     struct run *r = ctx;
@@ -315,6 +329,7 @@ static void on_http(void *ctx, const struct kap_http_request *req, struct kap_ht
     *ret = (struct kap_http_reply){ .status = 200, .body = kap_str(body ? body : "") };
 }
 
+/* Passes a point of kapacitorLoopback back into the task's own input. */
 static enum kap_status on_loopback(void *ctx, const struct kap_point *p, const struct kap_loop_origin *origin,
                                    struct kap_error *err)
 {
@@ -322,7 +337,7 @@ static enum kap_status on_loopback(void *ctx, const struct kap_point *p, const s
     return KAP_OK;
 }
 
-/* Errors of nodes: "mean2: ..". */
+/* Appends an error that a node has logged to the output "errors", in the form "mean2: MESSAGE". */
 static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
                    const struct kap_kv *kvs, struct kap_str line)
 {
@@ -335,7 +350,7 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
     kap_buf_addc(b, '\n');
 }
 
-/* --- the whole --- */
+/* --- Running a case --- */
 
 static void set_services(struct run *r)
 {
@@ -351,6 +366,7 @@ static void set_services(struct run *r)
     r->services.loopback = on_loopback;
 }
 
+/* Starts the task, feeds it the data of the case, and ends its input. */
 static enum kap_status run_task(struct run *r, struct kap_error *err)
 {
     int64_t start_ns;

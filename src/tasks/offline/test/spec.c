@@ -1,4 +1,6 @@
-/* Reading a test file. */
+/* Reads a test file of `kapacitor test` into a struct kap_task_test_spec (internal.h): parses the YAML, validates its
+ * cases, and compiles the TICKscript that it names. docs/guides/testing.md describes the keys. The parameter `where` of
+ * many functions is the prefix of their error messages, such as "FILE: case 2". */
 #include "tasks/offline/test/internal.h"
 
 #include "base/yaml.h"
@@ -9,7 +11,7 @@
 #include "base/data/line.h"
 #include "lang/tick/tick.h"
 
-#define DEFAULT_START_NS (INT64_C(1577836800) * 1000000000) /* 2020-01-01T00:00:00Z */
+#define DEFAULT_START_NS (INT64_C(1577836800) * 1000000000) /* The default start of the clock, 2020-01-01T00:00:00Z. */
 
 static const char *const kind_names[KAP_TASK_TEST_KINDS] = {
     [KAP_TASK_TEST_ALERTS] = "alerts", [KAP_TASK_TEST_POINTS] = "points", [KAP_TASK_TEST_HTTP_OUT] = "http-out",
@@ -26,16 +28,21 @@ bool kap_task_test_kind_has_keys(enum kap_task_test_kind kind)
     return kind == KAP_TASK_TEST_POINTS || kind == KAP_TASK_TEST_HTTP_OUT;
 }
 
-/* --- files --- */
+/* --- Files --- */
 
+/* The state of reading one test file. */
 struct spec_reader {
+    /* The result. */
     struct kap_task_test_spec *spec;
     const struct kap_registry *registry;
+    /* Path of the test file. */
     const char *path;
+    /* Receives the offending line of a script that has an error. */
     struct kap_buf *out;
 };
 
-/* A path in the file is seen from the folder of the file that names it. */
+/* Returns the path `name`, which appears in `file`, resolved relative to the folder of `file`. The result is in the
+ * arena of the spec. */
 static const char *resolve_path(const struct spec_reader *r, const char *file, struct kap_str name)
 {
     const char *slash = strrchr(file, '/');
@@ -46,6 +53,7 @@ static const char *resolve_path(const struct spec_reader *r, const char *file, s
 
 typedef enum kap_status (*read_fn)(const char *path, size_t max, struct kap_buf *out, struct kap_error *err);
 
+/* Reads a file with the function `read`, and returns its contents in the arena of the spec. */
 static enum kap_status read_text(const struct spec_reader *r, read_fn read, const char *path, struct kap_str *ret,
                                  struct kap_error *err)
 {
@@ -55,6 +63,7 @@ static enum kap_status read_text(const struct spec_reader *r, read_fn read, cons
     return KAP_OK;
 }
 
+/* Reads a YAML file into `text`, and parses it into *ret, which the caller owns. */
 static enum kap_status read_yaml(const char *path, struct kap_buf *text, json_t **ret, struct kap_error *err)
 {
     KAP_TRY(kap_text_read_file(path, KAP_TASK_TEST_FILE_BYTES, text, err));
@@ -63,8 +72,9 @@ static enum kap_status read_yaml(const char *path, struct kap_buf *text, json_t 
     return KAP_OK;
 }
 
-/* --- values --- */
+/* --- Values --- */
 
+/* Fails if the object has a key that is not among `names`, and suggests the most similar name. */
 static enum kap_status check_keys(const json_t *object, const char *where, const char *const *names, size_t n,
                                   struct kap_error *err)
 {
@@ -85,7 +95,8 @@ static enum kap_status check_keys(const json_t *object, const char *where, const
     return KAP_OK;
 }
 
-/* *ret stays when there is no such key. */
+/* Sets *ret to the string object[key]. Leaves *ret unchanged if the key is missing or null, and fails if it has another
+ * type. */
 static enum kap_status get_text(const json_t *object, const char *where, const char *key, struct kap_str *ret,
                                 struct kap_error *err)
 {
@@ -108,7 +119,7 @@ static enum kap_status get_duration(const json_t *object, const char *where, con
     return KAP_OK;
 }
 
-/* --- cases --- */
+/* --- Cases --- */
 
 static enum kap_status add_expectation(struct kap_task_test_case *c, const char *where, enum kap_task_test_kind kind,
                                        struct kap_str key, const json_t *v, struct kap_error *err)
@@ -123,6 +134,8 @@ static enum kap_status add_expectation(struct kap_task_test_case *c, const char 
     return KAP_OK;
 }
 
+/* Reads the key `expect` of a case, which has a text for each kind of output, or for each node or endpoint of a
+ * kind. */
 static enum kap_status read_expect(struct kap_task_test_case *c, const char *where, const json_t *expect,
                                    struct kap_error *err)
 {
@@ -149,6 +162,7 @@ static enum kap_status read_expect(struct kap_task_test_case *c, const char *whe
     return KAP_OK;
 }
 
+/* Reads the list `alerts-with` into flags. The names are in the order of the bits of enum kap_task_test_with. */
 static enum kap_status read_alerts_with(struct kap_task_test_case *c, const char *where, const json_t *list,
                                         struct kap_error *err)
 {
@@ -168,6 +182,7 @@ static enum kap_status read_alerts_with(struct kap_task_test_case *c, const char
     return KAP_OK;
 }
 
+/* Reads the input of a case (one of `data`, `file` and `recording`), and its database and retention policy. */
 static enum kap_status read_input(const struct spec_reader *r, struct kap_task_test_case *c, const char *where,
                                   const json_t *json, struct kap_error *err)
 {
@@ -220,14 +235,19 @@ static enum kap_status read_case(const struct spec_reader *r, struct kap_task_te
     return read_expect(c, where, json_object_get(json, "expect"), err);
 }
 
-/* --- the task --- */
+/* --- The task under test --- */
 
+/* The definition of the task under test. */
 struct task {
+    /* The text of the script, "stream" or "batch" if the file says so, and the first "DB.RP" if it lists any. */
     struct kap_str script, type, dbrp;
+    /* The file that contains the script, for error messages. */
     const char *script_path;
     struct kap_tick_vars vars;
 };
 
+/* Reads the task's vars from `v`, which is either the vars themselves or the path of a file with them, relative to
+ * `file`. */
 static enum kap_status read_vars(const struct spec_reader *r, const char *file, const json_t *v, struct task *t,
                                  struct kap_error *err)
 {
@@ -251,7 +271,8 @@ static enum kap_status load_script(const struct spec_reader *r, const char *path
     return read_text(r, kap_text_read_file, path, &t->script, err);
 }
 
-/* "telegraf.autogen" of the first of a list, which has texts or {db: .., rp: ..}. */
+/* Sets t->dbrp to the first element of a list as "DB.RP". An element is such a string or {db: .., rp: ..}. An empty
+ * list changes nothing. */
 static void read_first_dbrp(const struct spec_reader *r, const json_t *list, struct task *t)
 {
     const json_t *first = json_array_get(list, 0);
@@ -263,7 +284,8 @@ static void read_first_dbrp(const struct spec_reader *r, const json_t *list, str
         t->dbrp = kap_str(kap_arena_printf(r->spec->arena, "%s.%s", db, rp));
 }
 
-/* A definition as the load directory has it: its template is in the folder beside. */
+/* Reads a task definition in the format of the server's load directory. Its template, if it has one, is
+ * ../templates/ID.tick. */
 static enum kap_status read_task_file(const struct spec_reader *r, const char *path, struct task *t,
                                       struct kap_error *err)
 {
@@ -290,6 +312,8 @@ static enum kap_status read_task_file(const struct spec_reader *r, const char *p
     return st;
 }
 
+/* Reads the task from the test file's `script` or `task`. The `dbrps` and `vars` of the test file override those of a
+ * task definition. */
 static enum kap_status read_task(const struct spec_reader *r, struct task *t, struct kap_error *err)
 {
     const json_t *tree = r->spec->tree;
@@ -309,6 +333,7 @@ static enum kap_status read_task(const struct spec_reader *r, struct task *t, st
     return read_vars(r, r->path, json_object_get(tree, "vars"), t, err);
 }
 
+/* Evaluates the parsed script into the graph of the spec. On an error, appends the offending line to r->out. */
 static enum kap_status evaluate_script(const struct spec_reader *r, const struct task *t,
                                        struct kap_tick_script *script, struct kap_error *err)
 {
@@ -332,7 +357,8 @@ static enum kap_status evaluate_script(const struct spec_reader *r, const struct
     return st;
 }
 
-/* The destination of data that name none: what the script, or the task, reads first. */
+/* Sets the database and retention policy of the cases that name none. They are the first of the task's `dbrps`, else
+ * the first that the script declares, else telegraf.autogen. */
 static void set_default_dbrp(const struct spec_reader *r, const struct task *t, const struct kap_tick_script *script)
 {
     const struct kap_dbrp *dbrps;

@@ -1,3 +1,6 @@
+/* The top level of `kapacitor test` (task_test.h). Runs each case of a test file twice, compares its outputs with each
+ * other and with the expectations, and writes the report. With the option `update`, it rewrites wrong expectations in
+ * the file. internal.h defines the terms. */
 #include "tasks/offline/test/internal.h"
 
 #include "base/files.h"
@@ -10,16 +13,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The state of testing one file. */
 struct file_test {
     const char *path;
     const struct kap_task_test_options *opt;
+    /* Receives the report. */
     struct kap_buf *out;
     struct kap_task_test_result *result;
+    /* The expectations to rewrite, with their new texts in `arena`. */
     struct kap_task_test_edit *edits;
     size_t nedits;
     struct kap_arena *arena;
 };
 
+/* Prints the line "VERDICT FILE: CASE". `color_code` is the terminal's escape sequence for the verdict. */
 static void print_verdict(const struct file_test *t, const char *verdict, const char *color_code,
                           const struct kap_task_test_case *c)
 {
@@ -32,15 +39,18 @@ static void print_output_name(const struct kap_task_test_output *o, struct kap_b
     kap_buf_addf(out, "    %s%s%.*s:\n", kap_task_test_kind_name(o->kind), o->key.n ? ": " : "", KAP_STR_ARG(o->key));
 }
 
-/* The i-th output belongs to the i-th expectation; the rest was not asked for. */
+/* Returns true if the i-th output makes the case fail. The first outputs correspond to the expectations in order; the
+ * others have none. */
 static bool is_output_wrong(const struct kap_task_test_case *c, const struct kap_task_test_outputs *o, size_t i)
 {
     const struct kap_str got = kap_buf_str(&o->v[i].text);
     if (i < c->nexpect)
         return !kap_task_test_is_same(c->expect[i].text, got);
-    return o->v[i].kind == KAP_TASK_TEST_ERRORS && got.n > 0; /* an error is never expected unless it is said */
+    /* Of the outputs without an expectation, only errors make a case fail. */
+    return o->v[i].kind == KAP_TASK_TEST_ERRORS && got.n > 0;
 }
 
+/* Prints a diff for each wrong output. */
 static void print_diffs(const struct file_test *t, const struct kap_task_test_case *c,
                         const struct kap_task_test_outputs *o)
 {
@@ -53,6 +63,7 @@ static void print_diffs(const struct file_test *t, const struct kap_task_test_ca
     }
 }
 
+/* Prints all outputs as YAML that can be pasted into the case as its `expect`. */
 static void print_outputs(const struct file_test *t, const struct kap_task_test_outputs *o)
 {
     enum kap_task_test_kind last = KAP_TASK_TEST_KINDS;
@@ -75,6 +86,7 @@ static void print_outputs(const struct file_test *t, const struct kap_task_test_
     }
 }
 
+/* Adds an edit for each expectation of a case that differs from its output. */
 static void add_edits(struct file_test *t, size_t case_index, const struct kap_task_test_case *c,
                       const struct kap_task_test_outputs *o)
 {
@@ -87,6 +99,7 @@ static void add_edits(struct file_test *t, size_t case_index, const struct kap_t
     }
 }
 
+/* Returns the name of the first kind of output in which two runs differ, or NULL if they agree. */
 static const char *first_difference(const struct kap_task_test_outputs *a, const struct kap_task_test_outputs *b)
 {
     for (size_t i = 0; i < a->n && i < b->n; i++)
@@ -95,6 +108,8 @@ static const char *first_difference(const struct kap_task_test_outputs *a, const
     return a->n == b->n ? NULL : "outputs";
 }
 
+/* Decides from its two runs whether a case has passed, counts it, and reports it. With the option `update`, a wrong
+ * expectation is queued for rewriting and is not a failure. */
 static void evaluate_case(struct file_test *t, size_t case_index, const struct kap_task_test_case *c,
                           const struct kap_task_test_outputs *first, const struct kap_task_test_outputs *second)
 {
@@ -118,6 +133,7 @@ static void evaluate_case(struct file_test *t, size_t case_index, const struct k
         print_outputs(t, first);
 }
 
+/* Runs a case twice, to detect a task that is not deterministic, and reports the result. */
 static void run_case(struct file_test *t, size_t case_index, const struct kap_task_test_case *c,
                      struct kap_graph *graph)
 {
@@ -137,7 +153,7 @@ static void run_case(struct file_test *t, size_t case_index, const struct kap_ta
     kap_task_test_outputs_done(&second);
 }
 
-/* Beside the file, then in its place, with the rights that it had. */
+/* Replaces a file atomically: writes a temporary file with the same permissions next to it, and renames that. */
 static enum kap_status replace_file(const char *given, const struct kap_buf *text, struct kap_error *err)
 {
     struct stat old;
@@ -157,6 +173,7 @@ static enum kap_status replace_file(const char *given, const struct kap_buf *tex
     return kap_fail(err, KAP_EIO, "write %s: %s", path, strerror(why));
 }
 
+/* Applies the collected edits to the test file, and saves it in the encoding and with the line endings that it had. */
 static enum kap_status update_file(struct file_test *t, const struct kap_task_test_spec *spec, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -179,7 +196,8 @@ enum kap_status kap_task_test_run_file(const char *path, const struct kap_task_t
     struct file_test t = { .path = path, .opt = options, .out = out, .result = ret, .arena = arena };
     struct kap_task_test_spec spec;
     const enum kap_log_level level = kap_log_get_level();
-    kap_log_set_level(KAP_LOG_OFF); /* what nodes log is listened to instead */
+    /* The errors of nodes are not printed; run.c captures them as a subscriber of the log. */
+    kap_log_set_level(KAP_LOG_OFF);
     enum kap_status st = kap_task_test_spec_read(path, options->registry, &spec, out, err);
     if (st == KAP_OK) {
         for (size_t i = 0; i < spec.ncases; i++)

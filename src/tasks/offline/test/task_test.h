@@ -1,10 +1,12 @@
-/* `kapacitor test`: tasks tried on given data, without a server, on a clock that the data moves.
+/* Implements `kapacitor test`, which runs unit tests for TICKscripts without a server.
  *
- * A test file is YAML: a script and cases, each with data and what is expected to come of it (docs/guides/testing.md).
- * Each case runs twice on a rig of its own (stream/runtime/offline_runner.h); what the two make must be the same, and what was
- * expected. Nothing leaves the process: alerts, writes and requests are noted down instead.
+ * A test file is YAML. It names a script and has cases, each with input data and the expected output
+ * (docs/guides/testing.md). Each case runs twice, on a new offline runner (stream/runtime/offline_runner.h) whose clock
+ * follows the data. It passes if both runs give the same output, and that is the expected one. Nothing is sent: alerts,
+ * writes and HTTP requests are recorded as text instead.
  *
- * Ownership: as each function says. Threads: one at a time in the process, as the log is listened to. */
+ * Ownership: arguments are borrowed for the call. Threads: a process can run only one test at a time, because it
+ * captures the errors of nodes from the process-wide log. */
 #ifndef KAP_TASKS_OFFLINE_TEST_TASK_TEST_H
 #define KAP_TASKS_OFFLINE_TEST_TASK_TEST_H
 
@@ -13,23 +15,31 @@
 
 struct kap_registry; /* lang/pipeline/descriptor.h */
 
+/* Maximum size of a test file, and of a script or data file that it names. */
 #define KAP_TASK_TEST_FILE_BYTES (64 << 20)
 
 struct kap_task_test_options {
+    /* The types of nodes and handlers that scripts may use. */
     const struct kap_registry *registry;
-    const char *run; /* a shell pattern that names of cases must fit; NULL: all */
-    bool update;     /* what came becomes what is expected: the file is written anew */
-    bool show;       /* what came is printed, in the form of `expect` */
-    bool verbose;    /* cases that are right are named too */
+    /* Only cases whose name matches this shell pattern are run. NULL runs all. */
+    const char *run;
+    /* Rewrite the test file, replacing wrong expectations with the actual output. */
+    bool update;
+    /* Print the actual output, in the format of the key `expect`. */
+    bool show;
+    /* Also list the cases that pass. */
+    bool verbose;
+    /* Use terminal colors in the report. */
     bool color;
 };
 
 struct kap_task_test_result {
-    size_t passed, failed, updated; /* cases; expectations */
+    size_t passed, failed, updated; /* Numbers of passed and failed cases, and of updated expectations. */
 };
 
-/* Runs the cases of one file and appends what there is to say to `out`. KAP_EINVAL, KAP_EIO: the file, or what it
- * names, cannot be read; the message says where. */
+/* Runs the cases of the test file at `path`, appends the report to `out`, and adds the counts to *ret. A failed case is
+ * not an error. Returns KAP_EINVAL or KAP_EIO if the file, or a file that it names, is invalid or cannot be read; the
+ * message says where. */
 enum kap_status kap_task_test_run_file(const char *path, const struct kap_task_test_options *options,
                                        struct kap_buf *out, struct kap_task_test_result *ret, struct kap_error *err);
 

@@ -1,4 +1,6 @@
-/* Writing what came into the file, in the place of what was expected: only those texts change. */
+/* Rewrites expectations in the YAML text of a test file with the actual output, for `kapacitor test -update`. It walks
+ * the events of libyaml's parser to find the byte range of each value to replace. Everything else is copied, so that
+ * comments and layout are preserved. internal.h describes the exported functions. */
 #include "tasks/offline/test/internal.h"
 
 #include "base/json.h"
@@ -8,31 +10,44 @@
 
 #define DEPTH_MAX 16
 
+/* A YAML mapping or sequence that encloses the parser's position. */
 struct level {
-    bool is_map, has_key, is_flow; /* flow: written as {..} or [..] */
-    struct kap_str key;            /* of the map's value that comes next */
-    size_t column;                 /* of that key */
-    size_t item;                   /* of the sequence's value that comes next */
+    /* Whether it is a mapping, whether the key of its next value has been read, and whether it is in flow style ({..}
+     * or [..]). */
+    bool is_map, has_key, is_flow;
+    /* In a mapping, the key of the next value. */
+    struct kap_str key;
+    /* Column of that key. */
+    size_t column;
+    /* In a sequence, the index of the next value. */
+    size_t item;
 };
 
-struct value_span { /* of the text of an expectation: bytes */
+/* The location of a value that an edit replaces. */
+struct value_span {
     const struct kap_task_test_edit *edit;
+    /* The value's range of bytes in the file, and the column of its key. */
     size_t from, to, column;
+    /* The value is inside {..} or [..], where a block scalar is not allowed. */
     bool is_flow;
 };
 
+/* The state of searching a file for the values to replace. */
 struct span_search {
     struct kap_str file;
     struct kap_arena *arena;
+    /* The `depth` enclosing collections, outermost first. */
     struct level levels[DEPTH_MAX];
     size_t depth;
     const struct kap_task_test_edit *edits;
     size_t nedits;
+    /* The `n` values found so far, in the order of the file. */
     struct value_span *spans;
     size_t n;
 };
 
-/* libyaml counts characters. */
+/* Converts a position that libyaml reports, which counts characters after any byte order mark, to a byte offset in
+ * `s`. */
 static size_t to_byte_offset(struct kap_str s, size_t character)
 {
     size_t i = kap_utf8_bom_length(s);
@@ -47,7 +62,8 @@ static bool is_at_key(const struct level *l, const char *name)
     return l->is_map && kap_str_is(l->key, name);
 }
 
-/* cases / number / expect / kind (/ key) */
+/* Returns the edit for the value at the parser's position, or NULL. An expectation has the path
+ * cases/INDEX/expect/KIND, followed by /KEY for the kinds that have keys. */
 static const struct kap_task_test_edit *find_current_edit(const struct span_search *f)
 {
     const struct level *l = f->levels;
@@ -64,6 +80,7 @@ static const struct kap_task_test_edit *find_current_edit(const struct span_sear
     return NULL;
 }
 
+/* Moves the innermost collection on to its next key or item. */
 static void end_value(struct span_search *f)
 {
     if (f->depth == 0)
@@ -75,6 +92,7 @@ static void end_value(struct span_search *f)
         l->item++;
 }
 
+/* Handles a scalar: remembers it if it is a key, and records its location if it is a value to replace. */
 static void handle_scalar(struct span_search *f, const yaml_event_t *e)
 {
     struct level *l = f->depth ? &f->levels[f->depth - 1] : NULL;
@@ -116,6 +134,7 @@ static enum kap_status handle_event(struct span_search *f, const yaml_event_t *e
     return KAP_OK;
 }
 
+/* Parses the file and fills f->spans. */
 static enum kap_status find_spans(struct span_search *f, struct kap_error *err)
 {
     yaml_parser_t parser;
@@ -155,7 +174,8 @@ void kap_task_test_write_block(struct kap_str text, size_t column, struct kap_bu
     }
 }
 
-/* "  # why" behind a value; a block has it behind its sign. */
+/* Returns the comment that follows the value at the bytes [`value`, `end`), with the white space before it, as in "  #
+ * why". Returns "" if there is none. A block scalar has its comment on the line of its '|' or '>'. */
 static struct kap_str find_comment(struct kap_str file, size_t value, size_t end)
 {
     const bool is_block = value < end && (file.p[value] == '|' || file.p[value] == '>');
@@ -171,13 +191,16 @@ static struct kap_str find_comment(struct kap_str file, size_t value, size_t end
     return kap_strn(file.p + from, (line_end ? (size_t)(line_end - file.p) : file.n) - from);
 }
 
+/* Copies the file to `out`, with each found value replaced by the text of its edit. A comment after the old value is
+ * kept. */
 static void write_with_edits(const struct span_search *f, struct kap_buf *out)
 {
     size_t at = 0;
     for (size_t i = 0; i < f->n; i++) {
         const struct value_span *p = &f->spans[i];
         size_t to = p->to;
-        /* A block's end is where the next thing begins: its last line feed stays. */
+        /* libyaml ends a block scalar where the next token begins. Exclude the white space in between, so that the last
+         * line feed is preserved. */
         while (to > p->from && (f->file.p[to - 1] == '\n' || f->file.p[to - 1] == ' ' || f->file.p[to - 1] == '\r'))
             to--;
         kap_buf_addn(out, f->file.p + at, p->from - at);
@@ -191,7 +214,8 @@ static void write_with_edits(const struct span_search *f, struct kap_buf *out)
         const struct kap_str comment = find_comment(f->file, p->from, to);
         KAP_AUTO_BUF struct kap_buf block = { 0 };
         kap_task_test_write_block(p->edit->text, p->column, &block);
-        const size_t head_bytes = p->edit->text.n ? 1 : block.n; /* '|', or all of '' */
+        /* The comment goes after the '|', or after all of '' for an empty text. */
+        const size_t head_bytes = p->edit->text.n ? 1 : block.n;
         kap_buf_addn(out, block.p, head_bytes);
         kap_buf_add(out, comment);
         kap_buf_addn(out, block.p + head_bytes, block.n - head_bytes);
