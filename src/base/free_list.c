@@ -12,7 +12,7 @@ enum { STEP_BYTES = 256, CACHE_LINE_BYTES = 64, MAX_CACHED = 1024 };
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 static const bool is_caching_enabled = false; /* Free at once, so that the sanitizer detects use after free. */
 #else
-static const bool spares = true;
+static const bool is_caching_enabled = true;
 #endif
 
 static size_t size_class_of(size_t bytes)
