@@ -63,7 +63,7 @@ static void align_replica(struct kap_tasks *t, struct kap_definition *def)
         return;
     }
     if (running_run_ns != 0 && def->reloading && (!def->enabled || (should_run && running_run_ns != def->run_ns)))
-        kap_tasks_stop_saving(t, def->id);
+        kap_tasks_stop_and_save(t, def->id);
     else if (running_run_ns != 0 && (!def->enabled || (should_run && running_run_ns != def->run_ns)))
         /* Keep the state for a moment. The task may even have been enabled again before this member saw it disabled. */
         kap_tasks_park(t, def->id);

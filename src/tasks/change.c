@@ -326,7 +326,7 @@ static enum kap_status update_task(struct kap_tasks *t, struct kap_definition *o
         else if (st == KAP_OK && begins_new_run)
             st = kap_tasks_start_locally(t, def, err);
         else if (st == KAP_OK && is_reload)
-            kap_tasks_stop_saving(t, def->id);
+            kap_tasks_stop_and_save(t, def->id);
         else if (st == KAP_OK && old->enabled && !def->enabled)
             kap_tasks_park(t, def->id);
         if (st == KAP_OK && (begins_new_run || is_retry))

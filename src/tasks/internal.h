@@ -486,7 +486,7 @@ void kap_tasks_remove_positions(struct kap_tasks *t);
 enum kap_status kap_tasks_init_checkpoints(struct kap_tasks *t, struct kap_error *err);
 /* Stops a task and writes its checkpoint, if checkpoints are on, so that the next start continues from its state. The
  * caller holds the change lock. */
-void kap_tasks_stop_saving(struct kap_tasks *t, struct kap_str id);
+void kap_tasks_stop_and_save(struct kap_tasks *t, struct kap_str id);
 /* Writes `state` as the task's checkpoint. A failure is logged, and returns false. The caller holds the change lock, or
  * otherwise excludes starts and stops of the task. */
 bool kap_tasks_write_checkpoint(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint, struct kap_str state,

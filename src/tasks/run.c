@@ -106,7 +106,7 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
         kap_tasks_set_next_run(t, def->id, def->run_ns);
     if (input_buffer && awaits_replicas && t->opt.before_reload_stop)
         t->opt.before_reload_stop(t->opt.cluster_ctx, def->id, old_run_ns, def->run_ns);
-    kap_tasks_stop_saving(t, def->id);
+    kap_tasks_stop_and_save(t, def->id);
     const bool overlaps = t->opt.after_reload_stop &&
                           t->opt.after_reload_stop(t->opt.cluster_ctx, def->id,
                                                    input_buffer && awaits_replicas ? old_run_ns : 0);
@@ -235,7 +235,7 @@ void kap_tasks_release_replica(struct kap_tasks *t, struct kap_str id, bool keep
     const struct kap_running_task r = kap_tasks_get_running(t, id);
     const bool should_stop = r.is_leaving || (r.is_awaiting_state && !kap_tasks_is_placed(t, id));
     if (should_stop && keeps_checkpoint)
-        kap_tasks_stop_saving(t, id);
+        kap_tasks_stop_and_save(t, id);
     else if (should_stop)
         kap_tasks_stop_discarding(t, id, false);
     kap_unlock(&t->change_lock);
@@ -246,7 +246,7 @@ void kap_tasks_request_state_again(struct kap_tasks *t, struct kap_str id)
     kap_lock(&t->change_lock);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     if (t->is_started && def && def->enabled && kap_tasks_get_replica(t, id).status >= KAP_TASK_PRESENT) {
-        kap_tasks_stop_saving(t, id);
+        kap_tasks_stop_and_save(t, id);
         kap_tasks_start_or_await_state(t, def);
     }
     kap_definition_unref(def);

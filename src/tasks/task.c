@@ -117,7 +117,7 @@ bool kap_tasks_stop(struct kap_tasks *t)
     for (size_t i = 0; i < n; i++) {
         have_all_started &= !kap_tasks_get_running(t, v[i]->id).is_awaiting_state;
         if (kap_tasks_get_running(t, v[i]->id).run_ns != 0)
-            kap_tasks_stop_saving(t, v[i]->id);
+            kap_tasks_stop_and_save(t, v[i]->id);
         kap_definition_unref(v[i]);
     }
     kap_free(v);

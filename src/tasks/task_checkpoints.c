@@ -122,7 +122,7 @@ bool kap_tasks_write_checkpoint(struct kap_tasks *t, struct kap_str id, uint64_t
 }
 
 /* A task that has failed has no state to save. It keeps its latest checkpoint for the next start. */
-void kap_tasks_stop_saving(struct kap_tasks *t, struct kap_str id)
+void kap_tasks_stop_and_save(struct kap_tasks *t, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     const struct kap_running_task r = kap_tasks_get_running(t, id);

@@ -131,7 +131,7 @@ static bool is_superseded(void *ctx, const struct kap_replog_event *e, bool is_o
  * and so `deadman`, need no such points, and its `aggregate` handlers collect its own events. A member posts its own
  * problems again while they last. Other posted alerts, and recoveries that the table has made, would be lost. */
 static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
-                                const struct kap_replog_partition_start *parting)
+                                const struct kap_replog_partition_start *partition_start)
 {
     struct kap_event *ev = e->decoded ? kap_event_ref(e->decoded) : decode_event(ctx, e);
     int64_t run_ns;
@@ -139,8 +139,8 @@ static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
     if (is_raised && kap_event_is_posted(ev))
         is_raised = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC);
     else if (is_raised && ev->task.n)
-        is_raised = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < parting->wall_ns &&
-                    ((int64_t)ev->sequence > parting->resubmitted_after_ns || kap_str_is(ev->name, "stats"));
+        is_raised = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < partition_start->wall_ns &&
+                    ((int64_t)ev->sequence > partition_start->resubmitted_after_ns || kap_str_is(ev->name, "stats"));
     kap_event_unref(ev);
     return is_raised;
 }

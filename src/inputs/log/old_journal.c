@@ -19,7 +19,7 @@ struct reading {
 };
 
 /* Returns the number of the journal's files, and deletes them if `should_remove` is set. */
-static size_t count_files(const char *folder, bool should_remove)
+static size_t count_or_remove_files(const char *folder, bool should_remove)
 {
     size_t n;
     KAP_AUTO_FREE uint64_t *numbers = kap_segment_list(&kap_journal_format, folder, &n);
@@ -48,7 +48,7 @@ bool kap_old_journal_read(const char *folder, int64_t after_ns,
     const struct kap_journal_options options = { .folder = folder, .max_bytes = UINT64_MAX };
     struct kap_journal *journal;
     struct kap_error ignored; /* After an error the files stay for the next start. */
-    if (count_files(folder, false) == 0 || kap_journal_open(&options, &journal, &ignored) != KAP_OK)
+    if (count_or_remove_files(folder, false) == 0 || kap_journal_open(&options, &journal, &ignored) != KAP_OK)
         return false;
     struct reading r = { .parser = kap_line_parser_new(), .fn = fn, .ctx = ctx };
     kap_own_series_init(&r.series);
@@ -63,5 +63,5 @@ bool kap_old_journal_read(const char *folder, int64_t after_ns,
 
 void kap_old_journal_remove(const char *folder)
 {
-    (void)count_files(folder, true);
+    (void)count_or_remove_files(folder, true);
 }

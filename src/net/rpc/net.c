@@ -354,23 +354,23 @@ void kap_rpc_net_call_address(struct kap_rpc_net *net, struct kap_str address, s
     kap_rpc_conn_send(c, KAP_RPC_REQUEST, channel, call->id, bytes);
 }
 
-struct kap_str kap_rpc_net_caller_ip(const struct kap_rpc_net *net, uint64_t number)
+struct kap_str kap_rpc_net_caller_ip(const struct kap_rpc_net *net, uint64_t call)
 {
-    const struct inbound *in = kap_map_get(net->inbound, kap_rpc_number_key(&number));
+    const struct inbound *in = kap_map_get(net->inbound, kap_rpc_number_key(&call));
     return in && !in->conn->is_outgoing && strcmp(in->conn->address, "?") != 0 ? kap_str(in->conn->address)
                                                                                : KAP_STR("");
 }
 
-struct kap_str kap_rpc_net_caller_key(const struct kap_rpc_net *net, uint64_t number)
+struct kap_str kap_rpc_net_caller_key(const struct kap_rpc_net *net, uint64_t call)
 {
-    const struct inbound *in = kap_map_get(net->inbound, kap_rpc_number_key(&number));
+    const struct inbound *in = kap_map_get(net->inbound, kap_rpc_number_key(&call));
     return in ? kap_strn(in->conn->hello.key, in->conn->hello.key_n) : KAP_STR("");
 }
 
-void kap_rpc_net_reply(struct kap_rpc_net *net, uint64_t number, enum kap_status status, struct kap_str bytes,
+void kap_rpc_net_reply(struct kap_rpc_net *net, uint64_t call, enum kap_status status, struct kap_str bytes,
                        const struct kap_error *err)
 {
-    struct inbound *in = kap_map_del(net->inbound, kap_rpc_number_key(&number));
+    struct inbound *in = kap_map_del(net->inbound, kap_rpc_number_key(&call));
     if (!in)
         return;
     in->conn->open_requests--;

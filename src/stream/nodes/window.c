@@ -47,7 +47,7 @@ struct state {
     /* During on_rows() it collects the emitted windows; otherwise NULL. */
     struct kap_windows *windows;
     /* The longest time from a point until the window that contains it is due. */
-    int64_t span_ns;
+    int64_t max_wait_ns;
     /* A point is late if it is older than the end of the window by more than this. */
     uint64_t late_ns;
     /* A point up to this far before the end is neither late nor is_far_back(). */
@@ -123,11 +123,11 @@ static enum kap_status open_window(struct kap_node *n, void *state, struct kap_e
     kap_reduce_note_selector(kap_node_graph(n), &s->keep);
     s->placeholder_name = kap_sym_c("barrier");
     const int64_t fill_ns = s->cfg->fill_period ? s->cfg->period_ns : 0;
-    if (__builtin_add_overflow(s->cfg->every_ns, fill_ns, &s->span_ns))
-        s->span_ns = INT64_MAX;
-    s->late_ns = (uint64_t)KAP_MAX(s->cfg->period_ns, s->span_ns);
+    if (__builtin_add_overflow(s->cfg->every_ns, fill_ns, &s->max_wait_ns))
+        s->max_wait_ns = INT64_MAX;
+    s->late_ns = (uint64_t)KAP_MAX(s->cfg->period_ns, s->max_wait_ns);
     s->jump_ns = s->cfg->every_ns < KAP_AHEAD_NS ? (uint64_t)KAP_AHEAD_NS - (uint64_t)s->cfg->every_ns : 0;
-    s->back_ns = KAP_MIN(s->late_ns, (uint64_t)s->span_ns + (uint64_t)KAP_AHEAD_NS);
+    s->back_ns = KAP_MIN(s->late_ns, (uint64_t)s->max_wait_ns + (uint64_t)KAP_AHEAD_NS);
     s->host = kap_sym_c("host");
     s->has_gaps = s->cfg->every_ns > s->cfg->period_ns;
     const struct kap_graph *graph = kap_node_graph(n)->graph;
@@ -279,7 +279,7 @@ static inline bool is_later_by(int64_t a_ns, int64_t b_ns, uint64_t by_ns)
 /* Returns whether `t_ns` is so far before the end of the window that a wrong timestamp may have set that end. */
 static inline bool is_far_back(const struct state *s, const struct group *g, int64_t t_ns)
 {
-    return is_later_by(g->next_emit_ns, t_ns, (uint64_t)s->span_ns + (uint64_t)KAP_AHEAD_NS);
+    return is_later_by(g->next_emit_ns, t_ns, (uint64_t)s->max_wait_ns + (uint64_t)KAP_AHEAD_NS);
 }
 
 /* Returns false for an ordinary time, which is within the window or soon after it, and needs no further checks. */
@@ -325,11 +325,11 @@ static bool is_premature(const struct kap_node *n, struct state *s, const struct
         return false;
     const int64_t now_ns = kap_node_now(n);
     if (g->set_back_ns && !is_later_by(now_ns, g->set_back_ns, KAP_AHEAD_NS))
-        return is_later_by(t_ns, add_saturating(g->next_emit_ns, -s->span_ns), KAP_AHEAD_NS);
+        return is_later_by(t_ns, add_saturating(g->next_emit_ns, -s->max_wait_ns), KAP_AHEAD_NS);
     const bool is_one_host = kap_group_has_dim(kg, s->host) || (tags && kap_tags_eq(tags, kg->tags));
     if (is_one_host || is_later_by(now_ns, g->next_emit_ns, KAP_AHEAD_NS))
         return false;
-    const int64_t last_ns = g->ring.n ? kap_ring_last_time(&g->ring) : add_saturating(g->next_emit_ns, -s->span_ns);
+    const int64_t last_ns = g->ring.n ? kap_ring_last_time(&g->ring) : add_saturating(g->next_emit_ns, -s->max_wait_ns);
     const bool is_jump = !g->runs_ahead && !kap_node_is_far_ahead(n, last_ns) &&
                          is_later_by(t_ns, last_ns, KAP_AHEAD_NS);
     return is_jump || has_two_clocks(s, g, kg);
@@ -379,7 +379,7 @@ static __attribute__((noinline)) bool admit_unusual_point(struct kap_node *n, st
         }
         g->runs_ahead = kap_node_is_far_ahead(n, p->time_ns);
     } else if (is_far_back(s, g, p->time_ns) &&
-               kap_was_far_ahead(n, add_saturating(g->next_emit_ns, -s->span_ns), p->time_ns)) {
+               kap_was_far_ahead(n, add_saturating(g->next_emit_ns, -s->max_wait_ns), p->time_ns)) {
         set_window_back(n, s, g, p);
     } else if (is_imported(n, s, g, p->time_ns)) {
         kap_node_error(n, p->group, "dropped a point that is more than ten minutes older than the open window");
