@@ -1,6 +1,7 @@
-/* The commands "kapacitor-ctl crash list" and "crash retry". A server records its crashes with the *work* that it was
- * doing, such as a task, a handler or a file. Work that makes it crash is *quarantined*, which means that it is not run
- * any more. "list" shows both for the whole cluster, and "retry" lifts the quarantine of one piece of work. */
+/* The commands "kapacitor-ctl crash list" and "crash retry", whose functions ctl.h declares. A server records its
+ * crashes with the "work" that it was doing, such as a task, a handler or a file. Work that makes it crash is
+ * "quarantined", which means that it is not run any more. "list" shows the crashes and the quarantined work of the
+ * whole cluster, and "retry" lifts the quarantine of one piece of work. */
 #include "ctl.h"
 
 #include "base/activity.h"

@@ -1,6 +1,6 @@
 /* The declarations that the files of kapacitor-ctl share. kapacitor-ctl is the command-line tool for administering a
- * cluster through the HTTP API of one member. main.c parses the command line and has the table of commands; the larger
- * commands are in the other files.
+ * cluster through the HTTP API of one of its servers, a "member". main.c parses the command line and has the table of
+ * commands; the larger commands are in the other files.
  *
  * All command functions have the same signature. They get the client for the member and the command's one argument
  * (NULL if there is none), and print their result. The program has a single thread. */
@@ -16,11 +16,15 @@ enum kap_status ctl_show(json_t *response, void (*format)(const json_t *answer, 
 /* Reports the success of a command that has no result: prints "{}" with the flag -json, and otherwise nothing. */
 enum kap_status ctl_print_success(struct kap_error *err);
 
-/* The commands "crash list" and "crash retry NAME", in crash.c. */
+/* The commands "crash list" and "crash retry NAME", in crash.c. The first lists the crashes of all members, and the
+ * "work", such as a task or a handler, that is no longer run because it caused them. The second lets one such piece of
+ * work run again. */
 enum kap_status ctl_crash_list(struct kap_client *c, const char *argument, struct kap_error *err);
 enum kap_status ctl_crash_retry(struct kap_client *c, const char *work, struct kap_error *err);
 
-/* The flags of the commands "member add" and "member token", in member.c, followed by these commands. */
+/* The flags of "member add". The two functions below are in member.c. ctl_member_add() adds the server at an RPC
+ * address to the cluster. ctl_member_token() prints a new join token, with which an admin permits another cluster to
+ * add this server. */
 extern struct ctl_member_flags {
     /* The fingerprint that the new member's key must have, and the file with its join token. NULL if not given. */
     const char *fingerprint, *token_file;
@@ -28,12 +32,14 @@ extern struct ctl_member_flags {
 enum kap_status ctl_member_add(struct kap_client *c, const char *address, struct kap_error *err);
 enum kap_status ctl_member_token(struct kap_client *c, const char *argument, struct kap_error *err);
 
-/* The flags of the "queue" commands, in queue.c, followed by these commands. They are about the points that are queued
- * for InfluxDB, and `name` is that of an [[influxdb]] section of the configuration. */
+/* The flags of the "queue" commands, whose functions are below and in queue.c. They are about the points that are
+ * queued for InfluxDB, and `name` is that of an [[influxdb]] section of the configuration. "retry" sends the points at
+ * once, "drop" deletes them, and "export" prints those of this member as line protocol. */
 extern struct ctl_queue_flags {
-    /* Restrict the command to a database, a retention policy, or points from before a time. NULL if not given. */
+    /* Restrict the command to a database or a retention policy, and "drop" to the points that arrived before a time.
+     * Each is NULL if not given. */
     const char *database, *policy, *before;
-    /* Act on the points that InfluxDB has rejected, instead of the queued ones. */
+    /* Makes "drop" and "export" act on the points that InfluxDB has rejected, instead of the queued ones. */
     bool refused;
 } ctl_queue_flags;
 enum kap_status ctl_queue_list(struct kap_client *c, const char *argument, struct kap_error *err);

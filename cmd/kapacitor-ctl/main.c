@@ -1,8 +1,9 @@
 /* kapacitor-ctl: the command-line tool that forms, grows and shrinks a cluster and shows its state. It is an HTTP
- * client of the member that -url names.
+ * client of the member (a server of the cluster) that -url names.
  *
  * A command is a noun, usually a verb, and at most one argument, as in "member add HOST:PORT". The table `commands`
- * drives both the dispatch and the help. This file also implements the short commands; ctl.h declares the others. */
+ * drives both the dispatch and the help. This file also implements the short commands; ctl.h declares the others. It
+ * exports ctl_show(), which prints and releases a response, and ctl_print_success() for commands without a result. */
 #include "base/files.h"
 #include "ctl.h"
 
@@ -179,7 +180,8 @@ static enum kap_status key_show(struct kap_client *c, const char *argument, stru
     return get_and_show(c, "/cluster/gossip-key", kap_format_gossip_key, err);
 }
 
-/* Starts the rotation of the gossip key, and polls until the old key is no longer in use. */
+/* Starts the rotation of the key that encrypts the members' gossip messages, and polls until the old key is no longer
+ * in use. Fails after ROTATION_WAIT_NS. */
 static enum kap_status key_rotate(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     const int64_t end = kap_clock_mono(&kap_clock_system) + ROTATION_WAIT_NS;
@@ -250,8 +252,8 @@ static enum kap_status list_equal_points(struct kap_client *c, const char *argum
     return get_and_show(c, "/cluster/databases", kap_format_equal_points, err);
 }
 
-/* Sets how the cluster counts equal points of a database. Warns if no task reads that database, which suggests a wrong
- * name. */
+/* Sets how the cluster counts equal points of a database: `rule` is "each" to count every write, or "once" to count
+ * only the first. Warns if no task reads that database, which suggests a wrong name. */
 static enum kap_status set_equal_points(struct kap_client *c, const char *database, const char *rule,
                                         struct kap_error *err)
 {

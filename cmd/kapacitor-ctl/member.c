@@ -1,5 +1,6 @@
-/* The commands "kapacitor-ctl member add" and "member token". "add" makes the cluster take in another server. If that
- * server has an admin, the admin must permit this with a *join token*, which "token" obtains from that server. */
+/* The commands "kapacitor-ctl member add" and "member token", whose functions ctl.h declares. "add" adds another server
+ * to the cluster. If that server has an admin, the admin must permit this with a "join token", which the command
+ * "token" obtains from that server and prints. */
 #include "ctl.h"
 
 #include "base/mem.h"
@@ -54,8 +55,8 @@ static enum kap_status request_add(struct kap_client *c, const char *address, co
     return st;
 }
 
-/* If the server demands a join token that was not given, a user at a terminal is asked for it, and the request is
- * repeated. */
+/* Adds the server at the RPC address to the cluster. If the server demands a join token that was not given, a user at a
+ * terminal is asked for it, and the request is repeated. */
 enum kap_status ctl_member_add(struct kap_client *c, const char *address, struct kap_error *err)
 {
     char token[TOKEN_BYTES];

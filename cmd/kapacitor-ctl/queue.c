@@ -1,7 +1,7 @@
-/* The commands of "kapacitor-ctl queue". Members queue points on disk while InfluxDB is unavailable, and keep the
- * points that it has rejected. These commands list, retry, pause, resume, delete and export them through
- * /influxdb/queues. The argument `name` is that of an [[influxdb]] section of the configuration, and flags can narrow a
- * command to one database or retention policy. */
+/* The commands of "kapacitor-ctl queue", whose functions ctl.h declares. The members of a cluster queue points on disk
+ * while InfluxDB is unavailable, and keep the points that it has rejected (-refused). These commands list, retry,
+ * pause, resume, delete and export them through /influxdb/queues. The argument `name` is that of an [[influxdb]]
+ * section of the configuration, and flags can narrow a command to one database or retention policy. */
 #include "ctl.h"
 
 #include "client/format.h"

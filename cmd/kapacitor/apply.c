@@ -4,7 +4,10 @@
  * It reads the directory (`wanted`), fetches what the server has (`current`), and sends a request for each difference.
  * A failure is reported, and the other definitions are still applied. With -plan the differences are only reported.
  * With -prune the definitions that the directory lacks are removed. A "rule" is an alerting rule in a Prometheus rule
- * file, from which a task is generated. A "finding" is an error or warning of the server's validation. */
+ * file, from which a task is generated. A "finding" is an error or warning of the server's validation.
+ *
+ * apply.h declares the exported functions. apply_report() and apply_report_failure() add a change or a failure to the
+ * report, and apply_parse_arguments() parses the flags and the directory argument of a command. */
 #include "apply.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -239,7 +242,7 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
     struct kap_error err;
     if (definitions_find(wanted, d->kind, d->id) || has_failed(r, d))
         return;
-    /* A rule file was refused, and may be the one that defines this task. */
+    /* A rule file has an error, and may be the one that defines this task. */
     if (rules_is_generated_task(d) && rules_have_error(wanted))
         return;
     const bool is_complete = rules_is_generated_task(d) ? rules_are_complete(wanted)
@@ -317,7 +320,7 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
     }
 }
 
-/* Lets the server validate the definitions, and prints the warnings. Errors are recorded only in a plan; in a real run
+/* Lets the server validate the definitions, and prints the warnings. Errors are recorded only with -plan; in a real run
  * the server reports them when it refuses the change. */
 static void validate_definitions(struct kap_client *c, const struct definitions *wanted, struct apply_run *r)
 {

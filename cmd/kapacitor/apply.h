@@ -25,8 +25,8 @@ struct apply_run {
     struct kap_buf out;
     /* The report as JSON arrays, for -json. */
     json_t *changes, *errors, *warnings;
-    /* Maps the ID of each task on the server to the file that it was applied from. It is NULL in a plan, and if the
-     * server does not store files. */
+    /* Maps the ID of each task on the server to the file that it was applied from. It is NULL with -plan, and if the
+     * server does not store these files or they could not be fetched. */
     json_t *task_files;
     /* An array with the names of the configuration sections that this run changes. */
     json_t *changed_sections;
@@ -46,7 +46,8 @@ void apply_report_failure(struct apply_run *r, const char *kind, const char *id,
  *      DIR/users/NAME.yaml                              type, permissions, password or password-file
  *      DIR/people/NAME.yaml, DIR/schedules/NAME.yaml    people who can be on call, and their schedules */
 void apply_access(struct kap_client *c, const char *dir, struct apply_run *r);
-/* Validates the file at `path` without a server. `folder` says what the file defines, and is "config" or "users". */
+/* Validates the YAML or JSON file at `path` without a server, and without reading the secrets that it refers to.
+ * `folder` says what the file defines, and is "config" or "users". The file's name must have an extension. */
 enum kap_status apply_check_file(const char *folder, const char *path, struct kap_error *err);
 /* Parses a command's flags and its one directory argument, which may be before or after them. Returns the directory. On
  * a usage error, prints it, sets `*code` to the exit code and returns NULL. */

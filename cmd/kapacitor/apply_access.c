@@ -1,10 +1,11 @@
-/* The part of `kapacitor apply` that adds and updates configuration sections, users, on-call people and schedules (see
- * apply.h).
+/* The part of `kapacitor apply` that adds and updates configuration sections, users, on-call people and schedules.
+ * apply.h declares the two exported functions: apply_access() applies all such files of a directory, and
+ * apply_check_file() validates one configuration or user file without a server.
  *
- * Each YAML or JSON file is compared with the server's object of the same name, and is sent if it differs. A file may
- * have a "reference" in place of a secret, which names a file or an environment variable with the value. The report
- * never shows such values. An "element" is one instance of a repeatable configuration section: the file slack@ops.yaml
- * defines the element "ops" of [slack]. */
+ * Each YAML or JSON file is compared with the server's object of the same name, and is sent if it differs, unless the
+ * run is only a "plan" (-plan). A file may have a "reference" in place of a secret, which names a file or an
+ * environment variable with the value. The report never shows such values. An "element" is one instance of a repeatable
+ * configuration section: the file slack@ops.yaml defines the element "ops" of [slack]. */
 #include "apply.h"
 #include "alerts/handlers/handlers.h"
 #include "base/json_member.h"
@@ -220,8 +221,8 @@ static enum kap_status apply_config(struct kap_client *c, const struct definitio
 
 /* --- Users --- */
 
-/* Removes "password" and "password-file" from the file's body, and returns the password in `*ret`, or NULL if there is
- * none. The caller owns it. */
+/* Removes "password" and "password-file" from the file's body. Sets `*ret` to the trimmed content of the password file,
+ * or else to the password, or to NULL if there is neither. The caller owns `*ret`. */
 static enum kap_status take_password(const struct definition_source *f, json_t **ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };

@@ -90,7 +90,7 @@ struct rules {
     json_t *flag_vars;
     /* The effective vars of the rule under test. */
     json_t *vars;
-    /* The databases and retention policies that the rules read. */
+    /* The databases and retention policies ("dbrps") that the rules read. */
     struct kap_dbrp *dbrps;
     size_t ndbrps;
 };
@@ -357,8 +357,8 @@ static int check_count(int64_t n, const char *counted, int64_t at_most)
     return EXIT_TOO_MANY_NOTIFICATIONS;
 }
 
-/* Prints the result, releases it, and returns the exit code. The limit applies to the rule's own count, even if that is
- * lower than the count of the rule that it is compared with. */
+/* Prints the result, releases it, and returns the exit code. The limit `at_most` applies to the count of the rule under
+ * test, even if that is lower than the count of the rule that it is compared with. */
 static int show_result(json_t *result, int64_t at_most)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -380,8 +380,8 @@ static int show_result(json_t *result, int64_t at_most)
 
 /* --- Prometheus rule files --- */
 
-/* Backtests one alerting rule on the server, and compares it with its task if the server has that with a different
- * script. Returns the result, which the caller owns, or NULL after printing an error. */
+/* Backtests one alerting rule on the server. If the server already has the rule's task, but with a different script,
+ * the two are compared. Returns the result, which the caller owns, or NULL after printing an error. */
 static json_t *run_alerting_rule(struct kap_client *c, struct kap_backtest b, const char *path,
                                  const struct kap_rule_task *task)
 {

@@ -2,9 +2,12 @@
  * `apply`, without a server.
  *
  * Each script is parsed and evaluated, so that errors are shown with their line. All definitions are then passed
- * together to the validation that the server uses too (api/validation/validation.h), which returns "findings": errors
- * and warnings. Messages go to standard error. The file also implements kap_command_show_script_error() of
- * commands.h. */
+ * together, as a "proposal", to the validation that the server uses too (api/validation/validation.h), which returns
+ * "findings": errors and warnings. A "rule file" has alerting rules of Prometheus, each of which becomes a task.
+ * Messages go to standard error.
+ *
+ * The file also implements kap_command_show_script_error() of commands.h, with which other commands print the line of a
+ * script that an error refers to. */
 #include "alerts/handlers/handlers.h"
 #include "api/validation/validation.h"
 #include "apply.h"

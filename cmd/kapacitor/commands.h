@@ -68,8 +68,9 @@ int kap_command_print(const struct kap_buf *out);
  * the URL, and is "&fields=.." or "". The caller owns the array in `*ret`. */
 enum kap_status kap_command_list(struct kap_client *c, const char *path, const char *list_key, char **patterns,
                                  size_t n, const char *query, json_t **ret, struct kap_error *err);
-/* Completes the reload of the task at `path`, after a PATCH with the field "reload". Kapacitor 1.x ignores that field,
- * so there the task is disabled and enabled again. Such a server is recognized by having no versions of tasks. */
+/* Completes the reload of the task at the API path `path`, after a PATCH with the field "reload". Kapacitor 1.x ignores
+ * that field, so there the task is disabled and enabled again. Such a server is recognized by its 404 response to GET
+ * `path`/versions. */
 enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path, struct kap_error *err);
 
 /* Sets "vars" in `body` from the JSON or YAML file at `path`, and resolves references to secrets. The file is either

@@ -60,7 +60,8 @@ struct side {
     bool *is_paired;
     /* The set of the paired changes, with keys from make_event_key(). */
     struct kap_map *paired_events;
-    /* Maps each named topic to the IDs of the tasks that publish to it. It is NULL until first needed. */
+    /* Maps each topic that an alert node names with topic() to the IDs of the tasks that publish to it. It is NULL
+     * until first needed. */
     json_t *publishers;
 };
 
@@ -412,8 +413,8 @@ static int64_t get_known_since(const struct changes *all)
     return all->n ? KAP_MIN(all->since_ns, all->v[0].time_ns) : all->since_ns;
 }
 
-/* Finds all differences and sorts them by time. The range is narrowed to what both sides know, and the tolerance grows
- * by the polling interval. */
+/* Finds all differences and sorts them by time. The start of the range moves to the time from which both sides have
+ * data, and `near_ns` grows by the polling interval of a side that was recorded with -collect. */
 static void find_differences(struct comparison *c)
 {
     int64_t every_ns = 0;

@@ -1,5 +1,6 @@
 /* Generates the completion scripts for zsh and fish that `kapacitor completion` prints (the command is in
- * completion.c). Each script has fixed parts, and lines that are generated from the command tables of commands.h. */
+ * completion.c). Each script has fixed parts, and lines that are generated from the command tables. commands.h declares
+ * those tables, and also kap_completion_zsh() and kap_completion_fish(), which append the whole script to a buffer. */
 #include "commands.h"
 
 /* --- zsh --- */

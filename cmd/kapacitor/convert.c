@@ -1,8 +1,9 @@
 /* The command `kapacitor convert`, which translates an alertmanager.yml of Prometheus Alertmanager into a directory for
  * `kapacitor apply`. It needs no server.
  *
- * This file runs the steps that convert.h declares, writes the resulting files, and prints the report. The report's
- * "remarks" are notes and "losses", which are settings that could not be converted. */
+ * This file runs the steps that convert.h declares, writes the resulting files, and prints the report. The YAML is read
+ * into a tree of nodes. To "take" a key is to read its node and mark it as used, and keys that stay unused are
+ * reported. The report's "remarks" are notes and "losses", which are settings that could not be converted. */
 #include "convert.h"
 
 #include "base/files.h"
@@ -19,7 +20,7 @@
 /* The folders of the output directory. */
 static const char *const folders[] = { "handlers", "inhibitions", "config" };
 
-/* The general differences, which every report lists. */
+/* The general differences from Alertmanager, which every report lists. */
 static const char differences[] =
     "Differences from Alertmanager:\n"
     "  - Default texts are Kapacitor's, and .Receiver is the ID of the handler.\n"

@@ -33,7 +33,8 @@ struct node {
     struct node *first, *next;
     /* The converter has handled the node, so it is not reported at the end. */
     bool is_used;
-    /* No alert is routed to this node, so only unknown keys below it are reported, not unsupported ones. */
+    /* Set in a receiver to which no alert is routed, and in the "global" map. Only unknown keys below such a node are
+     * reported, not unsupported ones. */
     bool is_unreached;
 };
 
@@ -86,7 +87,8 @@ json_t *convert_find_files(struct conversion *cv, const struct node *path);
 /* Turns `name` into a valid ID that no output file in `folder` has yet. `folder` ends with its separator, as
  * "handlers/" and "config/slack@" do. */
 const char *convert_make_id(struct conversion *cv, const char *folder, const char *name);
-/* Adds the output file `folder` + `id` + ".yaml", and takes ownership of its content `tree`. */
+/* Adds the output file `folder` + `id` + ".yaml" to `cv->files`, and takes ownership of its content `tree`. Nothing is
+ * written to disk yet. */
 void convert_add_file(struct conversion *cv, const char *folder, const char *id, json_t *tree);
 
 /* Returns the child of `map` with this key, or NULL. Does not mark it as used. */
@@ -124,8 +126,9 @@ void convert_inhibitions(struct conversion *cv);
 
 /* Validates a named time interval and marks its keys as used (convert_hours.c). */
 void convert_check_interval(struct conversion *cv, struct node *interval);
-/* Sets "hours" and "zone" of `handler` from the route's time intervals (convert_hours.c). Returns false if the route is
- * muted at all times. */
+/* Sets "hours" and "zone" of `handler` from the route's time intervals (convert_hours.c). Sets nothing if the route is
+ * active at all times, or if it needs more ranges than a handler can have, which is a loss. Returns false if the route
+ * is muted at all times. */
 bool convert_hours(struct conversion *cv, struct node *route, json_t *handler);
 
 /* What a route passes on to the handlers of its receiver. */
@@ -135,7 +138,8 @@ struct route_info {
     json_t *settings;        /* The fields that each of the handlers gets: grouping, repetition and hours. */
 };
 
-/* Adds a handler for each destination of the receiver, for the alerts of one route (convert_receivers.c). */
+/* Adds a handler for each destination of the receiver, for the alerts of one route (convert_receivers.c). A destination
+ * is one item of a list such as slack_configs. One that cannot be converted is reported as a loss. */
 void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_info *route);
 /* Checks the global settings and marks the known ones as used (convert_receivers.c). Call it after all receivers are
  * converted. */

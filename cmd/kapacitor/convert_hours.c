@@ -1,9 +1,14 @@
 /* The part of `kapacitor convert` that turns the active and mute time intervals of an Alertmanager route into the
- * fields "hours" and "zone" of a handler. convert.h explains nodes, taking and losses.
+ * fields "hours" and "zone" of a handler. convert.h declares the two exported functions. convert_check_interval()
+ * validates one named interval. convert_hours() sets those fields for one route, and returns false if the route is
+ * muted at all times.
  *
  * The intervals are combined in a bitmap of all minutes of a week, which is then written as ranges such as "mon-fri
  * 08:00-18:00". A named interval is a list of "parts", each with weekdays, times and a time zone. What a handler cannot
- * express, such as dates or a second zone, is reported as a loss and mutes nothing. */
+ * express, such as dates or a second zone, is reported to the user as a "loss" and mutes nothing.
+ *
+ * A node is a value in alertmanager.yml. To "take" a key is to read its node and mark it as used, so that it is not
+ * reported as unconverted at the end. */
 #include "convert.h"
 
 #include "alerts/silences/time_window.h"
@@ -49,7 +54,7 @@ static unsigned take_weekdays(struct conversion *cv, struct node *part)
     return days;
 }
 
-/* Returns the time "HH:MM" under `key` in minutes since midnight. */
+/* Returns the time "HH:MM" under `key` in minutes since midnight. If it is invalid, records an error and returns 0. */
 static int take_minute(struct conversion *cv, struct node *range, const char *key)
 {
     const char *text = node_take_text(cv, range, key);

@@ -1,9 +1,15 @@
-/* The part of `kapacitor convert` that turns Alertmanager's receivers into handlers. convert.h explains nodes, taking
- * and losses.
+/* The part of `kapacitor convert` that turns Alertmanager's receivers into handlers.
  *
  * A "destination" is one item of a receiver's list, such as slack_configs. For each route that uses the receiver, it
  * becomes one handler file. Its account (the service's address and login) becomes a section of the server's
- * configuration. The tables in convert_services.c say where each key goes. */
+ * configuration. The tables in convert_services.c say where each key goes.
+ *
+ * convert.h declares convert_receiver(), which adds the handlers of one receiver for one route, and convert_global(),
+ * which checks the "global" settings. convert_services.h declares convert_keys(), which copies the keys that one table
+ * lists into the handler or its section.
+ *
+ * A node is a value in alertmanager.yml. To "take" a key is to read its node and mark it as used. A "loss" is a setting
+ * that cannot be converted, and is reported to the user; so is each key that stays unused. */
 #include "convert_services.h"
 
 #include "alerts/state/event.h"
@@ -71,7 +77,8 @@ static void inherit_global(struct conversion *cv, const struct service *s, struc
     take_http_config(cv, destination);
 }
 
-/* Unsupported global settings are not reported here, but through the copies in the destinations that inherit them. */
+/* Checks the global settings, and marks the known ones as used. Unsupported ones are not reported here, but through the
+ * copies in the destinations that inherit them. */
 void convert_global(struct conversion *cv)
 {
     if (!cv->global)
@@ -248,7 +255,7 @@ static json_t *make_handler(const struct destination *d, const char *id, const s
 }
 
 /* Adds the destination's handler file and its section. Returns false, and adds nothing, if the destination is
- * incomplete or invalid, in a dry run, and after an error. */
+ * incomplete or invalid, while receivers are only being validated (`is_dry_run`), and after an error. */
 static bool add_handler(struct destination *d, const struct service *s, const char *receiver,
                         const struct route_info *route)
 {

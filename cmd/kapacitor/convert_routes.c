@@ -1,10 +1,14 @@
 /* The part of `kapacitor convert` that turns Alertmanager's route tree into the match expressions of handlers, and its
- * inhibit_rules into inhibitions. convert.h explains nodes, taking and losses.
+ * inhibit_rules into inhibitions. convert.h declares convert_routes() and convert_inhibitions(), which add the output
+ * files for these.
  *
  * Handlers are independent of each other, so the tree is flattened. An alert ends at a route if it satisfies the label
  * matchers of the route and of all its ancestors, unless it also matches a child of the route, or at any level an
  * earlier sibling without `continue`. The expression of a route is therefore the required matchers, followed by the
- * negation of each excluded route. */
+ * negation of each excluded route.
+ *
+ * A node is a value in alertmanager.yml. To "take" a key is to read its node and mark it as used. A "loss" is a setting
+ * that cannot be converted, and is reported to the user; so is each key that stays unused. */
 #include "convert.h"
 
 #include "alerts/silences/matcher_list.h"
@@ -175,7 +179,7 @@ struct route_settings {
     int64_t wait_ns, interval_ns, repeat_ns;
 };
 
-/* Takes a duration and limits it to what a handler accepts, from one second to ten years. */
+/* Takes a duration and limits it to what a handler accepts, from one second to ten years. Zero is an error. */
 static int64_t take_interval(struct conversion *cv, struct node *route, const char *key, int64_t otherwise_ns)
 {
     const int64_t ns = node_take_duration(cv, route, key, otherwise_ns), max_ns = 3650 * (24 * KAP_HOUR);

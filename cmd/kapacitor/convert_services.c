@@ -1,9 +1,13 @@
 /* The rules by which `kapacitor convert` translates each notification service of Alertmanager, such as Slack or
- * PagerDuty. convert_services.h explains the structs, and convert.h nodes, taking and losses.
+ * PagerDuty. convert_services.h explains the structs. A "destination" is one item of a receiver's list, such as
+ * slack_configs. It becomes a handler, and its address and login become a "section" of the server's configuration.
  *
  * Each service has a table for the keys that map directly: Alertmanager's key, the target object, our key, flags, and
  * Alertmanager's default template. Most also have a function for the other keys. `convert_services` at the end lists
- * them all. A key that nothing here takes is reported to the user as lost. */
+ * them all.
+ *
+ * A node is a value in alertmanager.yml (convert.h). To "take" a key is to read its node and mark it as used. A key
+ * that nothing takes is reported to the user as a "loss": a setting that could not be converted. */
 #include "convert_services.h"
 
 #include "base/address.h"
@@ -28,7 +32,8 @@ static void append_item(json_t *object, const char *key, json_t *item)
     json_array_append_new(json_object_get(object, key), item);
 }
 
-/* Takes a value that may be in a file. If the file is unusable, marks the destination as incomplete and returns "". */
+/* Takes a value that may be in a file. If the file is unusable, marks the destination as incomplete, so that it gets no
+ * handler, and returns "". */
 static const char *take_secret(struct destination *d, struct node *map, const char *key)
 {
     const char *text = node_take_secret(d->cv, map, key);

@@ -1,5 +1,5 @@
 /* Describes the notification services that `kapacitor convert` supports, such as Slack and mail. convert_services.c
- * defines the tables, and convert_receivers.c applies them. convert.h explains nodes, taking and losses.
+ * defines the tables, and convert_receivers.c applies them. A node is a value in alertmanager.yml (convert.h).
  *
  * A "destination" is one item of a list such as slack_configs in an Alertmanager receiver. It becomes a handler, and
  * its account (the service's address and login) becomes a section of the server's configuration. */
@@ -46,7 +46,8 @@ struct key_mapping {
     enum target target;
     const char *target_key;
     unsigned flags;
-    /* The name of the template that Alertmanager uses if the key is missing, or NULL if there is none. */
+    /* The name of the template that Alertmanager uses if the key is missing, or NULL if there is none. It is converted
+     * only if the user's template files override a part of it. */
     const char *default_template;
 };
 
@@ -66,14 +67,15 @@ struct service {
     const char *required_section_option;
     /* Alertmanager's send_resolved is false by default for this service. */
     bool omits_resolved;
-    /* The service can have several named sections. Otherwise all its handlers share one section. */
+    /* The service can have several named sections, called workspaces. Otherwise all its handlers share one section. */
     bool has_workspaces;
 };
 
 extern const struct service convert_services[]; /* All supported services, ending with an empty entry. */
 
-/* Converts the keys of `from`, which is the destination's node, a map below it, or NULL. The values are set in `into`,
- * or in the target of each mapping if `into` is NULL. */
+/* Converts those keys of the node `from` that the table `keys` lists, and marks them as used. `from` is the
+ * destination's node or a map below it; if it is NULL, nothing happens. The values are set in `into`, or in the target
+ * of each mapping if `into` is NULL. */
 void convert_keys(struct destination *d, struct node *from, const struct key_mapping *keys, json_t *into);
 
 #endif

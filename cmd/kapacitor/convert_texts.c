@@ -1,9 +1,14 @@
-/* The part of `kapacitor convert` that converts notification templates. convert.h declares its functions and explains
- * nodes and losses.
+/* The part of `kapacitor convert` that converts notification templates.
  *
  * In Alertmanager, a receiver's text can call named templates that are built in or come from the user's template files.
  * A handler's text must stand alone, so the `define` block of each template that it calls, directly or indirectly, is
- * appended to it. */
+ * appended to it.
+ *
+ * convert.h declares the exported functions. convert_read_templates() reads the user's template files, and
+ * convert_text() returns a text with the definitions that it needs. convert_default_text() does so for a default
+ * template of Alertmanager that the user has overridden, and convert_plain_to_html() for a plain text that must become
+ * HTML. A node is a value in alertmanager.yml, and a "loss" is a setting that is reported to the user as not
+ * converted. */
 #include "convert.h"
 
 #include "client/program.h"
@@ -194,8 +199,8 @@ json_t *convert_default_text(struct conversion *cv, const struct node *at, const
                : NULL;
 }
 
-/* Only the literal text between the template's actions is escaped here. The values of actions are escaped when they are
- * rendered. */
+/* Converts a plain-text template into preformatted HTML. Only the literal text between the template's actions is
+ * escaped here. The values of actions are escaped when they are rendered. */
 json_t *convert_plain_to_html(struct conversion *cv, const struct node *plain)
 {
     json_t *expanded = convert_text(cv, plain, plain->text, false);

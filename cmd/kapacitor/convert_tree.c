@@ -1,6 +1,10 @@
-/* The base of `kapacitor convert`: reads alertmanager.yml into a tree of nodes, returns their values, reads the files
- * that they name, and records errors, remarks and output files. convert.h explains the terms and the exported
- * functions. */
+/* The base of `kapacitor convert`, which translates the configuration of Prometheus Alertmanager. convert.h declares
+ * the exported functions.
+ *
+ * convert_read_file() reads alertmanager.yml into a tree of nodes, one for each YAML value. The node_take functions
+ * return the value of a key and mark its node as used; nodes that stay unused are reported at the end. The other
+ * functions find the files that the configuration names, collect the output files in memory, and record the first error
+ * and the "remarks" for the report. A remark is a note, or a "loss": a setting that could not be converted. */
 #include "convert.h"
 
 #include "base/base64.h"
@@ -108,7 +112,8 @@ bool node_take_bool(struct conversion *cv, struct node *map, const char *key, bo
     return otherwise;
 }
 
-/* Both the syntax of Prometheus and that of Go are accepted, because Alertmanager's timeouts have the latter. */
+/* Returns the duration under `key`, or `otherwise_ns` if it is missing or invalid. Both the syntax of Prometheus and
+ * that of Go are accepted, because Alertmanager's timeouts have the latter. */
 int64_t node_take_duration(struct conversion *cv, struct node *map, const char *key, int64_t otherwise_ns)
 {
     const struct node *n = node_take(cv, map, key, NODE_TEXT);

@@ -1,6 +1,7 @@
-/* The last step of `kapacitor convert`: reports each key of alertmanager.yml that the conversion has not marked as used
- * (see convert.h). A key that Alertmanager knows is reported with the consequence of losing it, and any other key as
- * unknown. */
+/* The last step of `kapacitor convert`, which translates the configuration of Prometheus Alertmanager. The earlier
+ * steps mark each node (a value in alertmanager.yml) that they have converted as used. convert_report_unused(), which
+ * convert.h declares, reports the remaining keys to the user as "losses". A key that Alertmanager knows is reported
+ * with the consequence of losing it, and any other key as unknown. */
 #include "convert.h"
 
 /* The keys of Alertmanager 0.34 for which some or all handlers have no equivalent, with the consequence. Each key has a

@@ -3,7 +3,7 @@
  *
  * Each builds a JSON body from flags and files, asks the server whether the object exists, sends the matching request,
  * and then prints the warnings of the server's validation. The file also implements kap_command_put_vars() of
- * commands.h. */
+ * commands.h, which reads the values of a script's variables from a file. */
 #include "api/validation/validation.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -63,7 +63,8 @@ static bool has_extension(const char *path, const char *extension)
     return kap_str_has_extension(kap_str(path), extension);
 }
 
-/* A var that is itself named "vars" has a "type", which tells it from the "vars" of a task file. */
+/* Sets "vars" in `body` from a file that has either the vars themselves or a whole task. A var that is itself named
+ * "vars" has a "type", which distinguishes it from the "vars" of a task file. */
 enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_error *err)
 {
     json_t *tree = NULL;
@@ -154,9 +155,9 @@ static int report_script_failure(const struct kap_error *err, const json_t *body
     return KAP_EXIT_FAILED;
 }
 
-/* Prints the validation's warnings about definitions that the server has accepted, as Kapacitor 1.5.7 would, although
- * they will not work. `kinds` is a word such as "tasks", and `definitions` maps IDs to bodies. Takes ownership of
- * `definitions`. */
+/* Validates definitions that the server has just accepted, and prints the warnings. Like Kapacitor 1.5.7, the server
+ * accepts some definitions that will not work. `kinds` is a word such as "tasks", and `definitions` maps IDs to bodies.
+ * Takes ownership of `definitions`. */
 static void show_warnings(struct kap_client *c, const char *kinds, json_t *definitions)
 {
     json_t *proposal = json_pack("{s:o}", kinds, definitions), *findings = findings_fetch(c, proposal);

@@ -870,7 +870,8 @@ bool definition_is_same(const struct definition *wanted, const struct definition
         if (!is_task || strcmp(key, "dbrps") != 0)
             same &= is_same_field(key, v, json_object_get(current->body, key), margin, diff);
     }
-    /* The scripts of rules must be identical, because a label may contain a line that looks like a dbrp statement. */
+    /* The scripts of Prometheus rules must be identical. Their canonical texts are not enough, because a label may
+     * contain a line that looks like a dbrp statement, and those are left out. */
     if (wanted->is_rule)
         same &= json_equal(json_object_get(wanted->body, "script"), json_object_get(current->body, "script"));
     json_object_foreach(current->body, key, v)

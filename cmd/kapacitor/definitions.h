@@ -45,7 +45,8 @@ struct definition {
     char *id;
     /* The path of the file, or NULL for a definition from the server. */
     char *path;
-    /* The definition as the API takes it, without the ID except in a handler. It is NULL if the file is broken. */
+    /* The definition as the API takes it. The ID is left out, except that some kinds, such as handlers, repeat it. It
+     * is NULL if the file is broken. */
     json_t *body;
     /* Why the definition is invalid, or NULL if it is valid. */
     char *error;
@@ -75,11 +76,12 @@ struct definitions {
     } rules;
 };
 
-/* The message about a file in `nested_file`. */
+/* The message about a file in `nested_file`. To prune is to remove definitions that the directory lacks (`apply
+ * -prune`). */
 #define DEFINITIONS_IN_SUBFOLDER "subfolders are not read, so nothing of this kind is pruned: move the file up, or out"
 
-/* Adds the definitions in one file. A broken file is added as a definition with an error. Call definitions_sort() after
- * the last file. */
+/* Adds the definitions in one file. References to secrets become placeholders (secrets.h). A broken file is added as a
+ * definition with an error. Call definitions_sort() after the last file. */
 void definitions_add_file(struct definitions *all, enum definition_kind kind, const char *path);
 void definitions_sort(struct definitions *d);
 /* Fails if the directory has none of the folders that `apply` reads. */
@@ -88,8 +90,9 @@ enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
  * "tasks". */
 void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char *path, const char *message),
                                void *ctx);
-/* Reads all definitions of a directory into `*ret`. A broken file becomes a definition with an error. Returns KAP_EIO
- * if the directory or one of its folders cannot be read. */
+/* Reads all definitions of a directory into `*ret`. A broken file, or a second file for the same ID, becomes a
+ * definition with an error. Returns KAP_EIO if the directory, or its folder of templates, tasks, rules, handlers or
+ * inhibitions, cannot be read. Any other unreadable folder counts as missing. */
 enum kap_status definitions_read(const char *dir, struct definitions *ret, struct kap_error *err);
 /* Fetches the server's templates, tasks, handlers and inhibitions into `*ret`. */
 enum kap_status definitions_fetch(struct kap_client *c, struct definitions *ret, struct kap_error *err);
@@ -109,8 +112,9 @@ void definitions_done(struct definitions *d);
 /* Returns the definition of this kind and ID, or NULL. The set must be sorted. */
 const struct definition *definitions_find(const struct definitions *d, enum definition_kind kind, const char *id);
 /* Returns true if the server's definition `current` is equivalent to the file's definition `wanted`. The layout of
- * scripts and the spelling of durations do not count. Otherwise appends lines that describe the differences to `diff`,
- * each starting with `margin`. */
+ * scripts and the spelling of durations do not count. Nor does a field that `wanted` omits, except in handlers and
+ * silences, and for the status of a task. Otherwise appends lines that describe the differences to `diff`, each
+ * starting with `margin`. These lines may show secrets. */
 bool definition_is_same(const struct definition *wanted, const struct definition *current, const char *margin,
                         struct kap_buf *diff);
 /* Formats a definition as a file. Appends the file's path below the directory to `name`, and its content to `text`. */

@@ -27,8 +27,8 @@ static void add_value(struct kap_buf *b, const json_t *v)
     kap_buf_adds(b, text ? text : "null");
 }
 
-/* Appends the point of a trace or step, as in "cpu,host=a usage=3 2020-01-01T00:00:01Z". For a batch, appends what all
- * its points share. */
+/* Appends the point of a trace or step, as in "cpu,host=a usage=3 2020-01-01T00:00:01Z". For a batch, appends the word
+ * "batch" and the name, tags and time of the batch. */
 static void add_message(struct kap_buf *b, const json_t *step)
 {
     json_t *point = json_object_get(step, "point"), *batch = json_object_get(step, "batch"), *v;

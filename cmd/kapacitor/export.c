@@ -3,7 +3,8 @@
  *
  * The directory may already have files if -force is given. A definition then stays in the file that has it, and
  * unchanged files are not rewritten. The new texts are collected in memory before any of them is written. rules.c
- * restores Prometheus rule files from their generated tasks, and export_secrets.c replaces secrets by references. */
+ * restores Prometheus rule files from their generated tasks, and export_secrets.c replaces secrets by references to
+ * files or environment variables. */
 #include "apply.h"
 #include "base/files.h"
 #include "base/json_member.h"
@@ -93,8 +94,8 @@ struct export_run {
     json_t *files;
 };
 
-/* Adds the server's schedules, people and silences to `all`. If any definition can have secrets, checks that the user
- * sees them. */
+/* Adds the server's schedules, people and silences to `all`. If there are handlers, inhibitions, people or schedules,
+ * fails unless the user may see their secrets. */
 static enum kap_status fetch_on_call_and_silences(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
     KAP_TRY(definitions_add_on_call(c, DEFINITION_SCHEDULE, true, all, err));

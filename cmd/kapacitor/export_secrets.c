@@ -1,9 +1,12 @@
-/* The part of `kapacitor export` that replaces the secrets in definitions by references (see secrets.h).
+/* The part of `kapacitor export` that replaces the secrets in definitions by references. secrets.h declares
+ * secrets_export(), which does so for all of the server's definitions, and stores the new secrets.
  *
  * A "reference" is {"secret-file": PATH} or {"secret-env": NAME} in place of a string. The secrets themselves are
- * written to a "location": a folder with one file each, or a file of environment variables. A definition whose existing
- * file has references never gets a secret in plain text, and no stored secret is overwritten while a file refers to
- * it. */
+ * written to a "location": a folder with one file each, or a file of environment variables. They are recognized with a
+ * "masked" copy of the definition, in which a fixed text replaces each of them.
+ *
+ * A definition whose existing file has references gets no secret in plain text, except inside a script, and no stored
+ * secret is overwritten while a file refers to it. */
 #include "secrets.h"
 
 #include "base/files.h"

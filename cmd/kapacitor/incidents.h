@@ -1,8 +1,8 @@
 /* The subcommands `report` and `incidents` of `kapacitor alerts`, which open_alerts.c calls. An "incident" is a group
  * of alerts that the server regards as belonging together.
  *
- * Both functions print to standard output and return the exit code. `last` is the duration in the flag -last, or NULL
- * if it is not given. */
+ * Both functions print to standard output, as JSON if -json is given, and return the exit code. `last` is the duration
+ * in the flag -last, or NULL if it is not given. */
 #ifndef KAP_CMD_KAPACITOR_INCIDENTS_H
 #define KAP_CMD_KAPACITOR_INCIDENTS_H
 
@@ -11,7 +11,7 @@
 /* Prints a summary of the period `last`, 12 hours by default: the open and ended incidents, who acknowledged them, and
  * the notifications. */
 int kap_alerts_print_report(struct kap_client *c, const char *last);
-/* Lists the open incidents, and also those that ended within `last`. */
+/* Lists the open incidents and, if `last` is not NULL, those that ended within that time. At most 1000 are listed. */
 int kap_alerts_list_incidents(struct kap_client *c, const char *last);
 
 #endif

@@ -200,7 +200,8 @@ struct collector {
     bool is_first_poll;
 };
 
-/* Appends the object as one line. Fails with KAP_ESTATE, which tells a write error from a failed request. */
+/* Appends the object as one line. Fails with KAP_ESTATE, by which callers distinguish a write error from a failed
+ * request. */
 static enum kap_status write_line(const struct collector *c, const json_t *o, struct kap_error *err)
 {
     const bool ok = json_dumpf(o, c->file, JSON_COMPACT) == 0 && fputc('\n', c->file) != EOF && fflush(c->file) == 0;
@@ -222,7 +223,7 @@ static void set_time(json_t *line, const json_t *state, bool begins)
 }
 
 /* Writes a line if the alert's level differs from the one in `levels`, which maps the topic's IDs to levels, and
- * updates that. */
+ * updates `levels`. The first poll only updates it. */
 static enum kap_status record_event(const struct collector *c, const char *topic, json_t *levels, const json_t *event,
                                     struct kap_error *err)
 {

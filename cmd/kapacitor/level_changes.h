@@ -26,7 +26,8 @@ struct change {
 struct changes {
     struct change *v;
     size_t n, cap;
-    /* Changes before this time are unknown. It is 0 if all are known. */
+    /* Changes before this time are unknown. For a file of the `log` handler it is the time of the first event. It is 0
+     * if the input gives no such time. */
     int64_t since_ns;
     /* The interval at which the server was polled, so levels that lasted less may be missing. It is 0 if none are
      * missing. */
@@ -45,8 +46,9 @@ enum kap_status changes_fetch(struct kap_client *c, int64_t from_ns, int64_t to_
 enum kap_status changes_read(const char *path, struct changes *ret, struct kap_error *err);
 void changes_done(struct changes *c);
 
-/* Polls the server's alerts every `every_ns`, and appends their changes to the file. Runs for `for_ns`, or forever if
- * that is 0. If a poll fails, the next one is still made. */
+/* Appends a header line with the server's tasks to the file, then polls the server's alerts every `every_ns` and
+ * appends their changes. Runs for `for_ns`, or forever if that is 0. If a poll fails, the next one is still made. Fails
+ * if the tasks cannot be fetched or the file cannot be written. */
 enum kap_status changes_collect(struct kap_client *c, const char *path, int64_t every_ns, int64_t for_ns,
                                 struct kap_error *err);
 

@@ -1,6 +1,7 @@
 /* The entry point of `kapacitor`, the command-line client of the server's HTTP API. It parses the global flags, finds
  * the command in the tables of the other files, creates the HTTP client and runs the command. It also implements the
- * help and the output helpers of commands.h. */
+ * kap_command functions of commands.h that print a command's help, a usage error, or its output as text or JSON. Those
+ * that return an int return the program's exit code. */
 #include "base/files.h"
 #include "base/gotime.h"
 #include "base/mem.h"

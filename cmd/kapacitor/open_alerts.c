@@ -97,7 +97,7 @@ static int list_alerts(struct kap_client *c, char **words, size_t n)
 }
 
 /* Posts an action, such as an acknowledgement, for the named alerts to `path`. Each name is TOPIC/ID and is split at
- * its first slash, because the name of a topic has none. */
+ * its first slash, so the ID may contain slashes. */
 static int change_alerts(struct kap_client *c, const struct kap_command *self, const char *path, char **names, size_t n)
 {
     struct kap_error err;

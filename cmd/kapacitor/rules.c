@@ -1,6 +1,7 @@
 /* Converts between Prometheus rule files and the tasks that are generated from their alerting rules; rules.h explains
- * the module. For an export, the rules are recovered from the tasks' scripts and written to a file, which is then read
- * back to verify that it generates the same scripts. */
+ * the module. A "finding" is an error or a warning from the validation of definitions. For an export, the rules are
+ * recovered from the tasks' scripts and formatted as a file, which is then parsed again to verify that it generates the
+ * same scripts. */
 #include "rules.h"
 
 #include "base/json_member.h"

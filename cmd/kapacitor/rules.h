@@ -22,18 +22,20 @@ bool rules_have_error(const struct definitions *all);
 /* Returns true if `all` has every rule of its directory: the rules folder exists, and none of its files is broken or in
  * a subfolder. */
 bool rules_are_complete(const struct definitions *all);
-/* Has the server pass the PromQL expressions that differ from those of its own tasks (`server`) to the metrics store,
- * which alone can parse them. Returns the findings, which the caller owns, or NULL if no expression is new. */
+/* Has the server check each PromQL expression in `all` that differs from the one in its own definitions, `server`. The
+ * server passes them to its metrics store, such as Prometheus, which alone can parse them. Returns the findings, which
+ * the caller owns, or NULL if no expression is new. */
 json_t *rules_check_expressions(struct kap_client *c, const struct definitions *all, const struct definitions *server);
-/* Records `message` as the rule's error, and blocks the other rules of its file, so that no part of the file is
- * applied. */
+/* Records `message` as the rule's error, and sets `is_blocked` in all rules of its file, so that no part of the file is
+ * applied. The rule must not have an error yet. */
 void rules_refuse_file(const struct definitions *all, struct definition *rule, const char *message);
 /* Edits the findings about rules in place. Removes their line and character, which refer to the generated scripts, and
  * keeps only one copy of a warning that several rules share. */
 void rules_shorten_findings(const struct definitions *all, json_t *findings);
-/* Restores rule files from the generated tasks in `server`, and adds their texts to `files` by path. Sets `is_rule` in
- * each task that a new rule file, or one in the directory's definitions `present`, covers, so that it needs no other
- * file. */
+/* Restores rule files from the generated tasks in `server`, and adds their texts to `files` under their paths below
+ * `dir`. Only enabled tasks whose script the file reproduces exactly are included, and an existing file is never
+ * replaced. `present` has the definitions that are already in `dir`. Sets `is_rule` in each task that a new or existing
+ * rule file covers, so that it needs no other file. */
 void rules_collect_files(const char *dir, struct definitions *server, const struct definitions *present, json_t *files);
 
 #endif

@@ -1,5 +1,8 @@
 /* Resolves the references to secrets in definition files, and keeps secrets out of the differences that `kapacitor
- * apply` prints. secrets.h explains the terms and the exported functions. */
+ * apply` prints. secrets.h describes the exported functions.
+ *
+ * A "reference" is {"secret-file": PATH} or {"secret-env": NAME} in place of a string. In a "masked" copy of a
+ * definition, a fixed text replaces each secret. */
 #include "secrets.h"
 
 #include "alerts/notify/sent_content.h"

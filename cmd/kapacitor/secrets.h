@@ -16,11 +16,13 @@ json_t *secrets_find_part(const struct definition *d);
 enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_error *err);
 /* Reads the secrets of all references into the bodies. A definition whose secret cannot be read gets an error. */
 void secrets_resolve_all(struct definitions *all);
-/* Works like definition_is_same(), but the description in `diff` shows no secret. */
+/* Returns true if the file's definition `wanted` is equivalent to the server's `current`. Otherwise appends the
+ * differences to `diff`, like definition_is_same(). That text hides the values for which the file has references, and
+ * the server's secrets that the file no longer has. A secret that the file has in plain text is not hidden. */
 bool secrets_compare_definitions(const struct definition *wanted, const struct definition *current, const char *margin,
                                  struct kap_buf *diff);
-/* Returns a new copy of the body in which a mask replaces each value that the descriptors of handlers and nodes declare
- * secret. */
+/* Returns a new copy of the body in which a fixed text, the "mask", replaces each secret: the options that handlers and
+ * nodes declare secret, and the URL of a calendar. */
 json_t *secrets_mask_values(const struct definition *d);
 /* Returns true if a value from secrets_mask_values() is the mask. */
 bool secrets_is_masked(const json_t *value);

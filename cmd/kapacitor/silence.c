@@ -214,7 +214,7 @@ static void warn_about_missed_alerts(struct kap_client *c, const json_t *silence
     json_decref(wider);
 }
 
-/* Prints to standard error how many open alerts the silence matches, and the first of them. */
+/* Prints to standard error how many open alerts the silence matches, and lists up to 20 of them. */
 static void print_hits(struct kap_client *c, const json_t *silence)
 {
     enum { MAX_SHOWN = 20 };

@@ -1,6 +1,9 @@
 /* The commands `kapacitor enable`, `disable`, `reload` and `delete`. Their arguments are IDs or glob patterns. Each
- * command lists the matching objects on the server, and then sends one request for each. The file also implements
- * kap_command_list() and kap_command_finish_reload() of commands.h. */
+ * command lists the matching objects on the server, and then sends one request for each.
+ *
+ * The file also implements two helpers of commands.h. kap_command_list() fetches all pages of a list.
+ * kap_command_finish_reload() disables and enables a task on Kapacitor 1.x, which ignores a request to reload and is
+ * recognized by having no versions of tasks. */
 #include "base/mem.h"
 #include "commands.h"
 

@@ -116,8 +116,8 @@ static enum kap_status load_config(const struct arguments *a, struct kap_config 
     return kap_config_load(&args, ret, err);
 }
 
-/* Sets the log's level and format, and opens its file. `keep_level` is for a reload, since an operator may have changed
- * the level at run time. */
+/* Sets the log's level and format, and opens its file. With `keep_level` the level is only validated. A reload uses
+ * that, since an operator may have changed the level at run time. */
 static enum kap_status open_log(const struct kap_config *config, const struct arguments *a, bool keep_level,
                                 struct kap_error *err)
 {

@@ -1,6 +1,6 @@
 /* Tracks what each thread is working on, and whether it makes progress. A crash report names the work of the crashed
- * thread (server/crash/signals.h), so that work which crashes the server repeatedly can be quarantined. The watchdog
- * (server/crash/watchdog.h) reads the progress to detect threads that hang.
+ * thread (server/crash/signals.h), so that work which crashes the server repeatedly can be quarantined, that is, not
+ * run again (base/quarantine.h). The watchdog (server/crash/watchdog.h) reads the progress to detect threads that hang.
  *
  * Any thread may call these functions. Recording work and progress costs a few instructions and takes no lock. */
 #ifndef KAP_BASE_ACTIVITY_H
@@ -23,9 +23,10 @@ enum kap_work_kind {
     KAP_WORK_HANDLER,
     /* Sending an event to a handler. Parts: topic, handler and event ID. Version: time of the event. */
     KAP_WORK_DELIVERY,
-    /* A stored definition. Parts: its kind and ID. Version: hash of the content. */
+    /* A stored definition, such as that of a task or a user. Parts: its kind and ID. Version: hash of the content. */
     KAP_WORK_DEFINITION,
-    /* An entry of the cluster's input. Parts: database. Version: hash of the entry. */
+    /* An entry of the log through which a cluster replicates written points. Parts: database. Version: hash of the
+     * entry. */
     KAP_WORK_ENTRY,
     /* A file. Parts: its name in the data directory. */
     KAP_WORK_FILE,

@@ -1,5 +1,6 @@
-/* The list of IP addresses that outgoing HTTP requests must not reach (the option -blacklist-cidrs). The list is
- * checked after the name lookup, right before connecting, so no host name can bypass it.
+/* The list of IP addresses that outgoing HTTP requests must not connect to (the option -blacklist-cidrs). The list is
+ * checked after the name lookup, right before connecting, so no host name can bypass it. For a request through a proxy,
+ * only the proxy's address is checked.
  *
  * The list is set once at startup, before other threads exist. After that, all functions are thread-safe. */
 #ifndef KAP_BASE_BLOCKED_ADDRESSES_H

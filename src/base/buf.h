@@ -11,7 +11,8 @@
 #include <stdarg.h>
 
 struct kap_buf {
-    /* The bytes. Every append leaves them NUL-terminated. NULL before the first append. */
+    /* The bytes, or NULL before the first append. Every append leaves them NUL-terminated, but kap_buf_reset() does
+     * not. */
     char *p;
     /* Bytes in use, bytes allocated, and the limit for `n`. A `max` of 0 means no limit. */
     size_t n, cap, max;
@@ -29,8 +30,8 @@ static inline void kap_buf_reset(struct kap_buf *b)
 
 /* The slow path of kap_buf_reserve(), which checks the limit and reallocates. */
 char *kap_buf_grow(struct kap_buf *b, size_t n);
-/* Makes space for `n` more bytes and a NUL, and returns where to write them. The caller then increases `b->n`. Returns
- * NULL if the limit would be exceeded. */
+/* Makes space for `n` more bytes and a NUL, and returns where to write them. The caller then increases `b->n`, and
+ * writes the NUL if it is needed. Returns NULL and sets `failed` if the limit would be exceeded. */
 static inline char *kap_buf_reserve(struct kap_buf *b, size_t n)
 {
     return b->n + n < b->cap && !b->max ? b->p + b->n : kap_buf_grow(b, n);

@@ -30,7 +30,9 @@ static const struct {
     const char *name;
     int min, max;
     const char *const *words;
-    int first_word; /* Value of `words[0]`. `words` lists the names that may replace numbers, or is NULL. */
+    /* The value that `words[0]` stands for. `words` is the NULL-terminated list of names that may replace numbers in
+     * this field, or NULL. */
+    int first_word;
 } fields[FIELDS] = {
     [SECOND] = { "second", 0, 59, NULL, 0 },
     [MINUTE] = { "minute", 0, 59, NULL, 0 },
@@ -397,7 +399,8 @@ static int64_t find_skipped(const struct kap_cron *c, const struct kap_tz *zone,
     return at_s != NEVER && kap_tz_to_utc(zone, at_s + old_offset_s, KAP_TZ_LIKE_GO) == at_s ? at_s : NEVER;
 }
 
-/* Each round of the loop searches one period in which the zone's UTC offset is constant. */
+/* Each round of the loop searches one period in which the zone's UTC offset is constant. In an hour that the clocks
+ * repeat, a fixed time of day is accepted in only one of the two passes, and an interval (is_interval()) in both. */
 bool kap_cron_next(const struct kap_cron *c, const struct kap_tz *zone, int64_t after_ns, int64_t *ret_ns)
 {
     int64_t from_s = after_ns / KAP_S + (after_ns % KAP_S >= 0), next_s = NEVER;

@@ -12,7 +12,8 @@
 /* Parse the whole of `s` into *ret_ns. Both return KAP_EINVAL for invalid syntax or overflow. */
 enum kap_status kap_duration_parse_influx(struct kap_str s, int64_t *ret_ns, struct kap_error *err);
 enum kap_status kap_duration_parse_go(struct kap_str s, int64_t *ret_ns, struct kap_error *err);
-/* Appends the duration in the largest unit that divides it: 90 s is "90s", 3600 s is "1h", and 0 is "0s". */
+/* Appends the duration in the largest unit that divides it: 90 s is "90s", 3600 s is "1h", and 0 is "0s". Fractions of
+ * a microsecond are dropped. */
 void kap_duration_format_influx(struct kap_buf *b, int64_t ns);
 /* Appends the duration as Go prints it: 3723 s is "1h2m3s", and 0 is "0s". */
 void kap_duration_format_go(struct kap_buf *b, int64_t ns);

@@ -1,8 +1,8 @@
 /* Error handling for the whole program: a status code for the caller, and a message that a user can act on.
  *
  * A function that can fail returns enum kap_status and takes `struct kap_error *err` as its last parameter. The caller
- * may pass NULL if it needs no message. Outputs are untouched on failure. The message is stored in the struct, so there
- * is nothing to free.
+ * may pass NULL if it needs no message. After a failure, the other outputs must not be used unless the function's
+ * comment says what they hold. The message is stored in the struct, so there is nothing to free.
  *
  * A caller adds context in front with kap_wrap(), so a message reads from the outside in: "task 'cpu': line 3 char 9:
  * unexpected '}'". The functions only touch their arguments. */

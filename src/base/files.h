@@ -29,7 +29,8 @@ void kap_open_standard_streams(void);
 /* Creates or truncates a private file, and opens it for writing. Returns NULL and sets errno on failure. */
 FILE *kap_create_private(const char *path);
 /* Atomically replaces the file at `path` with a private file that contains `bytes`. Even after a power failure it has
- * either the old or the new contents. */
+ * either the old or the new contents. The temporary file is PATH.new, so only one thread at a time may replace a given
+ * path. If only the final sync of the folder fails, the error is returned although the file has been replaced. */
 enum kap_status kap_file_replace(const char *path, struct kap_str bytes, struct kap_error *err);
 /* Copies a file into a private file, and syncs the copy to disk. A failure leaves no partial copy. */
 enum kap_status kap_file_copy(const char *from, const char *to, struct kap_error *err);

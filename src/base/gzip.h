@@ -5,8 +5,9 @@
 
 #include "base/buf.h"
 
-/* A streaming compressor, which appends gzip data to the buffer `out`. kap_packer_add() compresses the next part of the
- * input. kap_packer_end() completes the output and frees the packer. */
+/* A streaming compressor, which appends gzip data to the buffer `out`. That buffer must have no size limit.
+ * kap_packer_add() compresses the next part of the input. kap_packer_end() completes the output and frees the
+ * packer. */
 struct kap_packer;
 struct kap_packer *kap_packer_new(struct kap_buf *out);
 void kap_packer_add(struct kap_packer *p, struct kap_str part);
@@ -18,16 +19,19 @@ struct kap_unpacker;
 struct kap_unpacker *kap_unpacker_new(void);
 void kap_unpacker_free(struct kap_unpacker *u); /* Accepts NULL. */
 /* Decompresses bytes from the front of *from into `to`, and advances *from. Returns the number of bytes written. If
- * that equals `capacity`, there may be more output, so call it again. */
+ * that equals `capacity`, there may be more output, so call it again. Invalid input stops the output, and is reported
+ * by kap_unpacker_get_error(). */
 size_t kap_unpacker_read(struct kap_unpacker *u, struct kap_str *from, char *to, size_t capacity);
 /* Returns the error message, worded as in Go, or NULL if there has been no error. */
 const char *kap_unpacker_get_error(const struct kap_unpacker *u);
 /* Returns whether the input so far is valid and ends exactly at the end of a gzip member. */
 bool kap_unpacker_is_complete(const struct kap_unpacker *u);
 
-void kap_gzip(struct kap_str from, struct kap_buf *to); /* Compresses `from`, and appends the result to `to`. */
-/* Decompresses `from`, and appends the result to `to`. Returns false and appends nothing if the input is invalid or
- * incomplete, or if the result would exceed `max_bytes`. */
+/* Compresses `from`, and appends the result to `to`, which must have no size limit. */
+void kap_gzip(struct kap_str from, struct kap_buf *to);
+/* Decompresses `from`, and appends the result to `to`. Returns false and appends nothing if the input is empty, invalid
+ * or incomplete, or if the result would exceed `max_bytes`. Space for `max_bytes` is reserved in advance, so it also
+ * fails if that is 4 GiB or more, or does not fit into the limit of `to`. */
 bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to);
 
 #endif

@@ -15,8 +15,8 @@
 
 /* Sets the URL of the request, and the proxy that the environment specifies for it. As in Go programs, HTTP_PROXY also
  * counts in upper case, and loopback addresses never use a proxy, whatever no_proxy says. Bytes that are not allowed in
- * a URL are percent-encoded, as in a browser's address bar. Also makes the request respect the blocked addresses
- * (base/blocked_addresses.h). */
+ * a URL are percent-encoded, as in a browser's address bar. Unless the scheme is smtp or smtps, this also makes the
+ * request respect the blocked addresses (base/blocked_addresses.h). */
 void kap_http_url(CURL *h, struct kap_str url);
 /* Makes the request use this proxy for every address, regardless of the environment. "" means no proxy. Call it after
  * kap_http_url(). */
@@ -46,12 +46,12 @@ void kap_http_allow_slow_reader(CURL *h, size_t body_bytes);
  * timeout on a reused connection, later requests avoid all connections that have been idle since then, because those
  * are probably dead too. */
 void kap_http_note_result(CURL *h, CURLcode code);
-/* Makes the request follow redirects, as Go programs do. After a 301 or 302, a POST remains a POST and keeps its
- * body. */
+/* Makes the request follow up to 10 redirects, as Go programs do. After a 301 or 302, a POST remains a POST and keeps
+ * its body. */
 void kap_http_follow(CURL *h);
-/* Performs the request like curl_easy_perform(), and blocks until it ends. Returns CURLE_ABORTED_BY_CALLBACK within a
- * second when *cancel becomes true, or when the server's shutdown is overdue (base/stopping.h). `cancel` may be
- * NULL. */
+/* Performs the request like curl_easy_perform(), and blocks until it ends, so it must not be called on the main
+ * thread's event loop. Returns CURLE_ABORTED_BY_CALLBACK within a second when *cancel becomes true, or when the
+ * server's shutdown has exceeded its time limit (base/stopping.h). `cancel` may be NULL. */
 CURLcode kap_http_perform(CURL *h, const _Atomic bool *cancel);
 /* Returns whether a response body is an HTML page, such as a login form or the error page of a proxy. Such a response
  * did not come from the service itself. */

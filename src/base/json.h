@@ -47,7 +47,8 @@ static inline void kap_json_key(struct kap_json *j, const char *key)
     kap_json_keyn(j, kap_str(key));
 }
 
-/* Each of the following functions writes one value. */
+/* Each of the following functions writes one value. For a NaN or an infinity, kap_json_f64() writes null and sets
+ * `bad_float`. */
 void kap_json_str(struct kap_json *j, struct kap_str s);
 void kap_json_cstr(struct kap_json *j, const char *s); /* Writes null if `s` is NULL. */
 void kap_json_i64(struct kap_json *j, int64_t i);
@@ -56,7 +57,8 @@ void kap_json_f64(struct kap_json *j, double f);
 void kap_json_bool(struct kap_json *j, bool b);
 void kap_json_null(struct kap_json *j);
 void kap_json_raw(struct kap_json *j, struct kap_str json); /* Copies a complete JSON value unchanged. */
-void kap_json_time(struct kap_json *j, int64_t time_ns);    /* Writes an RFC 3339 string in UTC, with nanoseconds. */
+/* Writes an RFC 3339 string in UTC, with up to nine decimals and no trailing zeros. */
+void kap_json_time(struct kap_json *j, int64_t time_ns);
 
 /* Makes a writer build a jansson tree in place of text. Code in this process can then use the output of any function
  * that writes JSON, without parsing it:
@@ -74,8 +76,9 @@ struct kap_json_tree {
 void kap_json_tree_init(struct kap_json *j, struct kap_json_tree *tree);
 /* Ends the writer and returns the tree, which the caller releases. Returns NULL if nothing was written. */
 json_t *kap_json_tree_done(struct kap_json *j);
-/* Internal: json.c calls these functions of json_tree.c when a writer builds a tree. They take over the references that
- * are passed to them. */
+/* Internal: json.c calls these functions of json_tree.c when a writer builds a tree. `sync` inserts any pending raw
+ * text as a value. `add` and `open` insert a value or a container, and take over its reference. `close` ends the
+ * container, and `key` sets the key for the next value. The last two functions return a new jansson value. */
 void kap_json_tree_sync(struct kap_json *j);
 void kap_json_tree_add(struct kap_json *j, json_t *v);
 void kap_json_tree_open(struct kap_json *j, json_t *container);

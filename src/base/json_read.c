@@ -1,5 +1,6 @@
-/* Implements the reading functions of base/json.h. jansson does the parsing. This file adds what is needed to accept
- * the same input as Go: very large integers, and keys in any case. It also limits the nesting depth. */
+/* Implements the reading functions that base/json.h declares. kap_json_read() parses text into a tree of the jansson
+ * library, limits its nesting depth, and reads integers beyond 64 bits as floats. kap_json_name_members() renames the
+ * keys of an object that differ from the expected ones only in case. Both exist to accept the same input as Go. */
 #include "base/json.h"
 
 #include "base/error.h"

@@ -1,5 +1,9 @@
-/* Implements the server's log (base/log.h) and the logging of crashes (base/log_fatal.h). This file formats lines as
- * logfmt or JSON, passes them to the subscribers, and applies rate limits. log_output.c writes the finished lines. */
+/* Implements the server's log (base/log.h), and kap_log_fatal() of base/log_fatal.h, which logs a line from a signal
+ * handler during a crash. This file formats lines as logfmt or JSON, and applies rate limits. log_output.c writes the
+ * finished lines.
+ *
+ * Lines also go to two kinds of callbacks. Subscribers, which stream the log to clients, get the lines of all levels.
+ * The one keeper, which stores lines in the server's history, gets those from KAP_LOG_INFO up. */
 #include "base/log.h"
 #include "base/clock.h"
 #include "base/duration.h"

@@ -1,8 +1,8 @@
 /* The server's log. By default, lines are written in logfmt, which users' tools parse:
  *   ts=2018-01-02T15:04:05.678Z lvl=info msg="opened service" service=http addr=:9092
  *
- * There is one logger for the process, whose level and output the daemon sets. Modules in the layers below the stream
- * engine do not log, but return errors. All functions are thread-safe. */
+ * There is one logger for the process, whose level and output the daemon sets. A line is dropped if the output does not
+ * accept it in time (base/log_output.h). All functions are thread-safe. */
 #ifndef KAP_BASE_LOG_H
 #define KAP_BASE_LOG_H
 
@@ -90,7 +90,8 @@ enum kap_log_level kap_log_get_level(void);
 bool kap_log_level_parse(struct kap_str s, enum kap_log_level *ret);
 /* Selects JSON objects in place of logfmt for the output. Subscribers still get logfmt. */
 void kap_log_set_json(bool on);
-/* Directs the log to "STDERR", "STDOUT" or a file, which is created if necessary and appended to. */
+/* Directs the log to "STDERR" (also for ""), "STDOUT" or a file, which is appended to. A missing file is created,
+ * together with its folder. */
 enum kap_status kap_log_open(const char *path, struct kap_error *err);
 /* A subscriber receives every line of every level, with its fields and its logfmt text. Log streaming uses this. The
  * callback runs on the thread that logs, under a lock, and must neither log nor block. */

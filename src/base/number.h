@@ -15,8 +15,9 @@ void kap_number_format(struct kap_buf *b, double f, char verb, int precision);
 /* Append an integer in decimal. */
 void kap_number_i64(struct kap_buf *b, int64_t i);
 void kap_number_u64(struct kap_buf *b, uint64_t u);
-/* Parses all `n` bytes at `p` as [+-]digits[.digits][e[+-]digits], with correct rounding. Returns false for any other
- * form. Ordinary numbers take a fast path that neither allocates nor depends on the locale. */
+/* Parses all `n` bytes at `p` as [+-]digits[.digits][e[+-]digits], with correct rounding. The digits on one side of the
+ * point may be missing. Returns false for any other form. A number beyond the range of doubles is accepted, and becomes
+ * infinite or zero. Ordinary numbers take a fast path that neither allocates nor depends on the locale. */
 bool kap_number_parse(const char *p, size_t n, double *ret);
 
 /* Parses an unsigned 64-bit integer into a signed one. A value above INT64_MAX becomes INT64_MAX and sets *ret_capped,

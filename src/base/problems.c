@@ -42,7 +42,8 @@ static kap_mutex lock = KAP_MUTEX("base/problems");
 static struct kap_map *entries[KAP_PROBLEM_KINDS];
 /* For each kind, whether its map has an entry. */
 static atomic_bool has_any[KAP_PROBLEM_KINDS];
-/* Counts the calls of kap_problems_new_generation(). */
+/* Counts the calls of kap_problems_new_generation(). A generation is one round of a periodic check, which afterwards
+ * ends the problems that it has not raised again in that round. */
 static uint64_t latest_generation;
 static const struct kap_clock *clock_in_use = &kap_clock_system;
 

@@ -6,8 +6,8 @@
  * database that fails, and not each task that suffers from it. Subjects and texts are shown to all readers, so they
  * must not contain credentials.
  *
- * Any thread may call these functions, including the control loop, and with any lock held. Nothing here blocks or
- * logs. */
+ * Any thread may call these functions, including the main thread's event loop, and with any lock held. They only take
+ * one mutex briefly, and never log. */
 #ifndef KAP_BASE_PROBLEMS_H
 #define KAP_BASE_PROBLEMS_H
 
@@ -25,7 +25,7 @@ enum kap_problem_kind {
 
 /* Opens a problem, or replaces its text if it is already open. The text is a sentence without a full stop that names
  * the subject, as in "InfluxDB main answers no queries: connection refused". `subject` is empty if the kind has no
- * tag. */
+ * subject, that is, no `tag` in base/problem_kinds.h. */
 void kap_problem_raise(enum kap_problem_kind kind, struct kap_str subject, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Ends a problem if it is open. This takes no lock while the kind has no open problem, so it is cheap enough to call

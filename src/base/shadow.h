@@ -1,5 +1,6 @@
 /* The flag for shadow mode (`kapacitord -shadow`). In this mode the server processes the same data as a production
- * server that runs beside it, but changes nothing outside itself. The few modules with external effects check the flag:
+ * server that runs beside it, but changes nothing outside itself. Each module with external effects has to respect the
+ * mode. The main ones are:
  *
  * - alerts/notify/dispatch_run.c, for notifications
  * - stream/runtime/shadow_services.c, for the external effects of tasks
@@ -12,7 +13,7 @@
 
 #include <stdbool.h>
 
-/* The text that the history shows in place of the endpoint's response to a notification. */
+/* The text that the alert history shows in place of the response of the service that would have been notified. */
 #define KAP_SHADOW_RESPONSE "would have been sent: this server runs in shadow mode"
 
 /* Turns shadow mode on. Also sets KAPACITOR_SHADOW=true for the programs that the server starts, such as user-defined

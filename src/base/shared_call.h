@@ -58,7 +58,7 @@ enum kap_shared_call_outcome {
     KAP_SHARED_CALL_RAN,
     /* Another replica's result counts, and is in *ret. `run` may have been called here too. */
     KAP_SHARED_CALL_KNOWN,
-    /* The `cancel` flag ended the wait, and there is no result. */
+    /* The `cancel` flag was set, or this member was removed from the cluster. There is no result. */
     KAP_SHARED_CALL_CANCELLED,
 };
 

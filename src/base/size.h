@@ -5,7 +5,8 @@
 
 #include "base/str.h"
 
-/* Parses the whole of `s` into *ret_bytes. Returns false if it is not a size, or is too large. */
+/* Parses the whole of `s` into *ret_bytes. Returns false if it is not a whole number with an optional unit, or is too
+ * large. */
 bool kap_size_parse(struct kap_str s, uint64_t *ret_bytes);
 
 #endif

@@ -35,7 +35,7 @@ struct kap_stat_writer {
 };
 
 /* Begins a statistic. Write its values next, and then call kap_stat_end(). `tags` has alternating names and values and
- * ends with NULL, or is NULL itself. The tags for the host and the IDs are added. */
+ * ends with NULL, or is NULL itself. Tags after the 16th are ignored. The tags for the host and the IDs are added. */
 void kap_stat_begin(struct kap_stat_writer *w, const char *name, const char *const *tags);
 /* A counter only grows while the server runs; a gauge may go down. */
 enum kap_stat_type { KAP_STAT_COUNTER, KAP_STAT_GAUGE };

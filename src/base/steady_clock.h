@@ -53,8 +53,10 @@ struct kap_retention {
 
 /* Returns the state for keeping records for `age_ns`. An age of 0 keeps them forever. */
 struct kap_retention kap_retention_begin(const struct kap_clock *system, int64_t age_ns);
-/* Call this after kap_retention_begin() with the time of each stored record. The trusted time then continues from the
- * newest record that is too old to have been stamped by a wall clock that is still distrusted. */
+/* Call this after kap_retention_begin() with the time of each stored record, so that a wall clock that is ahead at
+ * startup is not trusted at once. The trusted time then continues from the newest record that is at least a day old (or
+ * `age_ns`, if that is shorter) by the wall clock. Newer records are ignored, because the wrong clock may have stamped
+ * them. */
 void kap_retention_note_record(struct kap_retention *r, int64_t time_ns);
 /* Returns the time before which records may be deleted, or INT64_MIN if they are kept forever. */
 int64_t kap_retention_find_limit(struct kap_retention *r);

@@ -74,8 +74,8 @@ struct kap_str kap_utf8_cut(struct kap_str s, size_t max);
  * otherwise 0. */
 size_t kap_utf8_bom_length(struct kap_str s);
 int kap_hex_digit(char c); /* Returns the value of a hexadecimal digit, or -1 if `c` is not one. */
-/* Matches a name against a shell pattern, like Go's path.Match(). Returns 1 for a match, 0 for none, and -1 for an
- * invalid pattern. */
+/* Matches a name against a shell pattern, like Go's path.Match(), in which '*' and '?' never match a '/'. Returns 1 for
+ * a match, 0 for none, and -1 for an invalid pattern. */
 int kap_glob(struct kap_str pattern, struct kap_str name);
 /* Finds a suggestion for a "did you mean" hint. Returns the index of the entry of `names` with the smallest edit
  * distance to `name`, or -1 if none is close. */

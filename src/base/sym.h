@@ -14,7 +14,7 @@ struct kap_sym {
     uint32_t id;
     /* Length of the text in bytes. */
     uint32_t n;
-    /* kap_str_hash() of the text. */
+    /* kap_str_hash() of the text, or 0 for the empty symbol. */
     uint64_t hash;
     /* The text is not empty and has only ASCII letters, digits and underscores, so no format needs to escape it. */
     bool is_word;

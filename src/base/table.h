@@ -53,6 +53,8 @@ void kap_table_remove(struct kap_table *t, uint64_t hash, const void *item);
 /* Returns the next item of an iteration, or NULL at the end. *i must be 0 for the first call. Removing items during an
  * iteration is allowed, but adding is not. */
 void *kap_table_next(const struct kap_table *t, size_t *i);
-void kap_table_fit(struct kap_table *t); /* Frees unused memory after many items were removed. */
+/* Frees unused memory after many items were removed. This may rebuild the table, so do not call it during an
+ * iteration. */
+void kap_table_fit(struct kap_table *t);
 
 #endif

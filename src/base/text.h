@@ -19,7 +19,8 @@ void kap_text_save_like(struct kap_buf *text, struct kap_str file);
 /* Reads a file, converts it with kap_text_decode(), and appends it to `out`. Returns KAP_ENOTFOUND if the file does not
  * exist, and KAP_ELIMIT if it has more than `max` bytes. Error messages include the path. */
 enum kap_status kap_text_read_file(const char *path, size_t max, struct kap_buf *out, struct kap_error *err);
-/* Like kap_text_read_file(), but appends the bytes without any conversion. */
+/* Like kap_text_read_file(), but appends the bytes without any conversion. After an error, `out` may have a part of the
+ * file. */
 enum kap_status kap_data_read_file(const char *path, size_t max, struct kap_buf *out, struct kap_error *err);
 
 /* Returns a description such as "a non-breaking space" if a character is invisible or looks like an ASCII one, and NULL

@@ -28,7 +28,8 @@
 #define KAP_MOVE_NS (15 * KAP_S)                 /* By this time the tasks of the silent member run on other members. */
 /* The silence of a member no longer suggests that this member is the one that is cut off. */
 #define KAP_CUT_OFF_NS (60 * KAP_S)
-/* The stored responses to a member's shared calls (requests that one member makes for all) are discarded. */
+/* A stored response to a shared call (a request that one member makes for all) is discarded. Unlike the times above,
+ * this one counts from the arrival of that response. */
 #define KAP_RESPONSE_NS (5 * KAP_MINUTE)
 
 /* --- Measured from the moment when this member's network works again --- */
@@ -41,14 +42,15 @@
 
 /* --- Measured from the time of an input entry in the replicated log --- */
 
-/* Each entry has a time by the clock, and a position, which is a strictly increasing time. A position that is at most
- * this much later than the entry's time also becomes its time. Positions get further ahead than this if the clock of a
- * member does. */
+/* An input entry carries written points or a step of time. Each has a time by the clock, and a position, which is a
+ * strictly increasing time that orders the entries. A position that is at most this much later than the entry's time
+ * also becomes its time. Positions get further ahead than this if the clock of a member does. */
 #define KAP_POSITION_AHEAD_NS (100 * KAP_MS)
 
 /* --- Measured from the start of this member, while no message has arrived from some other members --- */
 
-/* Tasks stop waiting for state from those members, and start from their local checkpoints. */
+/* Tasks stop waiting for a copy of their state from those members, and start from the state that was saved on the local
+ * disk (their checkpoints). */
 #define KAP_START_NS (3 * KAP_S)
 #define KAP_START_LEAD_NS (5 * KAP_S)    /* This member stops waiting for those members, and becomes the leader. */
 #define KAP_START_ABSENT_NS (10 * KAP_S) /* Those members count as absent, even if they have newer task states. */

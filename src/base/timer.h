@@ -34,7 +34,8 @@ void kap_timer_start(struct kap_timer *t, const char *name, kap_timer_fn fn, voi
 /* Requests a run after at most `ns` nanoseconds, or as soon after that as the current run has ended. Several requests
  * result in one run. This never blocks, and does nothing for a stopped timer. */
 void kap_timer_within(struct kap_timer *t, int64_t ns);
-/* Stops a timer, and waits until any current run has ended. Returns false if the timer was already stopped. */
+/* Stops a timer, and waits until any current run has ended. So neither the timer's own callback nor the main thread's
+ * event loop may call it. Returns false if the timer was already stopped. */
 bool kap_timer_stop(struct kap_timer *t);
 
 #endif

@@ -28,7 +28,9 @@ struct kap_tz *kap_tz_from_changes(const struct kap_tz_change *changes, size_t n
 void kap_tz_free(struct kap_tz *tz); /* Accepts NULL. */
 /* Returns the zone's offset in seconds at an instant, which is given in nanoseconds. */
 int64_t kap_tz_ahead_s(const struct kap_tz *tz, int64_t time_ns);
-/* Returns the latest abbreviation that the zone's file has for an offset, such as "CEST", or "" if there is none. */
+/* Returns the latest abbreviation that the zone's file has for an offset, such as "CEST", or "" if there is none. For a
+ * zone that was not loaded from a file, including `kap_tz_local`, it returns "UTC" for the offset 0 and otherwise
+ * "". */
 const char *kap_tz_find_abbreviation(const struct kap_tz *tz, int64_t ahead_s);
 /* Converts an instant to local time, both in seconds. */
 int64_t kap_tz_to_local(const struct kap_tz *tz, int64_t instant_s);

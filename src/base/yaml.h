@@ -17,11 +17,12 @@
 typedef bool (*kap_yaml_is_text_fn)(const char *key);
 
 /* Reads the first document of a text into *ret. Valid JSON is read as JSON. Otherwise unquoted scalars are typed as in
- * YAML 1.1 (https://yaml.org/type/): null, booleans (also yes, no, on and off), and numbers (also 0x1f, 0b11, the octal
- * 0644, and 1_000). Anchors, aliases and merges (`<<`) are resolved. `is_text` may be NULL.
+ * YAML 1.1 (https://yaml.org/type/): null, booleans (also y, n, yes, no, on and off), and numbers (also 0x1f, 0b11, the
+ * octal 0644, and 1_000). Keys are always strings, and a repeated key has its last value. Anchors, aliases and merges
+ * (`<<`) are resolved. `is_text` may be NULL.
  *
- * Returns KAP_EINVAL with the line and column of a syntax error, KAP_ELIMIT if the text is too large or too deeply
- * nested, and KAP_ENOTFOUND if it is empty or has only comments. */
+ * Returns KAP_EINVAL with the line and column of a syntax error, KAP_ELIMIT if the text is too large, is too deeply
+ * nested or exceeds KAP_YAML_ALIASED, and KAP_ENOTFOUND if it is empty or has only comments. */
 enum kap_status kap_yaml_read(struct kap_str text, kap_yaml_is_text_fn is_text, json_t **ret, struct kap_error *err);
 
 /* Reads a file of Prometheus or Alertmanager, and records line numbers for error messages. *ret gets an array of all
@@ -32,7 +33,8 @@ enum kap_status kap_yaml_read_located(struct kap_str text, json_t **ret, struct 
 /* Returns the line of the member `key` in the object `value`, or the line of `value` itself if `key` is NULL. Returns 0
  * if the line is unknown, as it is for a null value. */
 size_t kap_yaml_find_line(const struct kap_map *lines, const json_t *value, const char *key);
-/* Rewrites an error message of the readers above to the form "PATH:LINE: cause", and returns the error's status. */
+/* Rewrites an error message of the readers above to the form "PATH:LINE: cause", and returns the error's status. Any
+ * message that does not begin with "yaml: line" only gets "PATH: " in front. `err` must not be NULL. */
 enum kap_status kap_yaml_name_file(struct kap_error *err, const char *path);
 
 /* Appends the tree as YAML, with one entry on each line and multi-line strings as blocks. Reading the result gives the

@@ -8,8 +8,9 @@
 
 #include <jansson.h>
 
-/* Appends the report of one backtest. `show` adds a list of individual alerts: "lost" for those that only the compared
- * rule raises, "new" for those that only the tested rule raises, or "all". If it is NULL, no alerts are listed. */
+/* Appends the report of one backtest. `show` adds a list of individual alerts. It is "lost" for those of the compared
+ * rule that the tested rule does not raise, or raises only at a lower level; "new" for the opposite case; or "all". If
+ * it is NULL, no alerts are listed. */
 void kap_format_backtest(const json_t *result, const char *show, struct kap_buf *out);
 /* Appends a summary table with one row for each backtest, followed by their errors. `results` is a JSON object that
  * maps rule IDs to results. */

@@ -3,8 +3,8 @@
  *
  * The server's URL may contain credentials, which are sent with every request: http://user:password@host:9092, or
  * ?u=USER&p=PASSWORD. A failed request reports the server's own message, with KAP_ENOTFOUND for HTTP status 404,
- * KAP_EINVAL for 400 and KAP_EIO for others. KAP_ETIMEOUT means that the server cannot be reached or does not respond
- * in time. */
+ * KAP_EINVAL for 400 and KAP_EIO for others. KAP_ETIMEOUT means that the transfer itself failed: there was no
+ * connection, a TLS error or a timeout, or a response that is not streamed had more than 256 MiB. */
 #ifndef KAP_CLIENT_HTTP_H
 #define KAP_CLIENT_HTTP_H
 
@@ -22,11 +22,12 @@ void kap_client_free(struct kap_client *c); /* Frees a client. Accepts NULL. */
 /* Sends the bearer token with each request, unless the URL has credentials. The token is not sent to other hosts after
  * a redirect. */
 void kap_client_set_token(struct kap_client *c, struct kap_str token);
-/* Sets the time limit of each request. For streaming requests it limits only connecting. The default, 0, means no
- * limit. */
+/* Sets the time limit of each request. For kap_client_follow() and kap_client_follow_post() it limits only connecting,
+ * and for kap_client_download() also the time without data. The default, 0, means no limit. */
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns);
 /* Sends a request and waits for the response, whose body is appended to `out`. Both `body` and `out` may be NULL.
- * `path` is relative to /kapacitor/v1, as in "/tasks?pattern=a", unless it starts with /kapacitor/. */
+ * `path` is relative to /kapacitor/v1, as in "/tasks?pattern=a", unless it starts with /kapacitor/. The response's
+ * X-Kapacitor-Warning headers are printed to standard error, except for validation warnings. */
 enum kap_status kap_client_call(struct kap_client *c, const char *method, const char *path, const struct kap_str *body,
                                 struct kap_buf *out, struct kap_error *err);
 /* Like kap_client_call(), but with JSON bodies. Unless `ret` is NULL, `*ret` is set to the parsed response, which the

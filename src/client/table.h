@@ -11,15 +11,20 @@
 
 struct kap_text_column {
     const char *title;
-    int width;             /* Minimum width, including the gap to the next column. */
-    bool is_fixed;         /* The column keeps `width` even if a cell is wider. Such a cell is not truncated. */
-    bool is_right_aligned; /* Cells are aligned to the right. */
+    /* Minimum width, including the gap between columns. The gap follows a left-aligned cell, and precedes a
+     * right-aligned one. */
+    int width;
+    /* The column keeps `width` even if a cell is wider. Such a cell is not truncated. */
+    bool is_fixed;
+    /* Cells are aligned to the right. */
+    bool is_right_aligned;
 };
 
 struct kap_text_table;
 
 /* Returns an empty table with `n` columns. The array is copied, but the titles are borrowed. */
 struct kap_text_table *kap_text_table_new(const struct kap_text_column *columns, size_t n);
+/* Frees a table. `t` must not be NULL. */
 void kap_text_table_free(struct kap_text_table *t);
 /* Adds a row. `cells` has one string for each column, and the strings are copied. */
 void kap_text_table_add_row(struct kap_text_table *t, const char *const *cells);

@@ -1,12 +1,13 @@
-/* Translates the section [tls] of kapacitor.conf to a GnuTLS priority string (config/tls.h). */
+/* Translates the section [tls] of kapacitor.conf to a GnuTLS priority string (config/tls.h). The table `suites` lists
+ * the supported cipher suites. */
 #include "config/tls.h"
 
 #include "base/mem.h"
 
 static const struct {
-    /* `kx` is NULL for the suites of TLS 1.3, which do not fix the key exchange. */
+    /* The suite's name in kapacitor.conf, and GnuTLS's names of its key exchange, cipher and MAC. `kx` is NULL for the
+     * suites of TLS 1.3, which do not fix the key exchange. */
     const char *name, *kx, *cipher, *mac;
-    /* The supported cipher suites: the name in kapacitor.conf, and GnuTLS's names of the key exchange, cipher and MAC. */
 } suites[] = {
     { "TLS_RSA_WITH_AES_128_CBC_SHA", "RSA", "AES-128-CBC", "SHA1" },
     { "TLS_RSA_WITH_AES_256_CBC_SHA", "RSA", "AES-256-CBC", "SHA1" },

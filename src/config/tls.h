@@ -1,6 +1,6 @@
 /* Helpers for the TLS settings of the configuration. The main one translates the section [tls] for GnuTLS, which the
- * HTTPS server (libmicrohttpd) uses. kapacitor.conf has the names of Go for versions ("1.2", "TLS1.2") and cipher
- * suites ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"). All functions are thread-safe. */
+ * HTTPS server (libmicrohttpd) uses. kapacitor.conf uses the Go language's names for versions ("1.2", "TLS1.2") and
+ * cipher suites ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"). All functions are thread-safe. */
 #ifndef KAP_CONFIG_TLS_H
 #define KAP_CONFIG_TLS_H
 

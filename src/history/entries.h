@@ -74,14 +74,15 @@ struct kap_history_task {
     uint64_t alerts;
     /* Time of the latest such change. */
     int64_t last_ns;
-    /* The counts of the latest days with activity, in no particular order. */
+    /* The counts of each day, in a ring indexed by the day's number modulo KAP_HISTORY_DAYS. An element may be unused
+     * or left from an earlier week, so check its `number`. */
     struct kap_history_day {
         /* The day, counted from the epoch, or 0 if this element is unused. */
         int64_t number;
         /* Numbers of changes to a level other than OK, of recoveries, and of recoveries after less than five
          * minutes. */
         uint32_t alerts, ended, brief;
-        /* Number of notifications that this member sent to people. */
+        /* Number of notifications that this member sent to people, as opposed to logs and programs. */
         uint32_t messages;
     } days[KAP_HISTORY_DAYS];
 };

@@ -33,7 +33,7 @@ enum { LONG_STRING = 255 };
 /* The kinds of records that this file writes; the kind follows the version. Kinds 1 and 2 are in legacy_records.c.
  * - NOTE: a line of the server's log about the cluster.
  * - ALERT_COUNTS: one part of the saved statistics of tasks (alert_counts.h).
- * - LOCATED_ALERT: an open alert with the locations of its host (locator.h).
+ * - LOCATED_ALERT: an open alert with the locations of its host, which are tag values such as site=ams (locator.h).
  * - NOTIFIED_TASK: the ID of a task about which a notification was sent to people. */
 enum record { NOTE = 3, ALERT_COUNTS = 4, LOCATED_ALERT = 5, NOTIFIED_TASK = 6 };
 enum { NOTES_MAX = 256 }; /* Maximum number of log lines that wait to be written. Further ones are dropped. */
@@ -96,8 +96,8 @@ struct kap_history {
 
 /* --- Encoding log lines --- */
 
-/* Writes a string for kap_history_read_string(). Short strings, which are the most frequent, have a length of one
- * byte. */
+/* Writes a string for kap_history_read_string(). The length of a short string, which is the most frequent case, takes
+ * only one byte. */
 static void put_string(struct kap_snap *w, struct kap_str s)
 {
     kap_snap_byte(w, (uint8_t)KAP_MIN(s.n, (size_t)LONG_STRING));
@@ -302,8 +302,8 @@ static void add_value(struct kap_json *j, const struct kap_kv *kv)
     }
 }
 
-/* Queues a log line for the journal if it is from the service "cluster", "run" or "load", or announces a new leader. It
- * is called on the thread that logs, which must not wait. */
+/* Queues a log line for the journal if it is from the service "cluster", "run" or "load", or says that this member has
+ * become the leader. It is called on the thread that logs, which must not wait. */
 static void on_log_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
                         const struct kap_kv *kvs)
 {

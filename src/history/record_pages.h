@@ -76,8 +76,9 @@ size_t record_compare_digests(struct kap_str ours, struct kap_str theirs, struct
  * true, and s->copies otherwise. Returns true if this is the last page. */
 bool record_page_read(const struct kap_record_set *s, bool own, struct record_range range,
                       struct kap_journal_position *position, struct kap_buf *page);
-/* Stores in s->copies the records of a page whose keys are not in `stored_keys`, and adds their keys to that set. If
- * `stored_keys` is NULL, the keys are looked up in the journals, for the times that the page covers. */
+/* Stores in s->copies the records of a page whose keys are not in `stored_keys`, and adds their keys to that set.
+ * Records that are too old for that journal are skipped. If `stored_keys` is NULL, the keys are looked up in the
+ * journals, for the times that the page covers. */
 void record_page_store(const struct kap_record_set *s, struct kap_str page, struct record_keys *stored_keys);
 /* Appends one record to a page. */
 void record_page_add(struct kap_buf *page, int64_t time_ns, struct kap_str record);

@@ -13,7 +13,8 @@ enum kap_remark {
     KAP_REMARK_ABSENCE, /* An absence or cancellation, as in "Holiday" or "Shift cancelled". */
 };
 
-/* Classifies a part of a title by the phrases that it contains. Only whole words match, in any letter case. */
+/* Classifies a part of a title by the phrases that it contains. Only whole words match, in any letter case. A
+ * cancellation has precedence over a duty, and a duty over other absences. */
 enum kap_remark kap_classify_remark(struct kap_str text);
 
 #endif

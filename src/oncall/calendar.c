@@ -1,5 +1,6 @@
-/* Turns iCalendar text into a sorted list of entries (calendar.h). It parses the syntax with ical.c, reads each VEVENT
- * with event.c, groups the events by UID, and has series.c list the repetitions of each group. */
+/* Turns iCalendar text into a sorted list of entries, one for each repetition of an event (calendar.h). It parses the
+ * syntax with ical.c, reads each VEVENT with event.c, groups the events by UID, and has series.c list the repetitions
+ * of each group. */
 #include "oncall/calendar.h"
 
 #include "oncall/event.h"

@@ -11,22 +11,23 @@
 
 #include "oncall/schedule.h"
 
-/* Limits of one calendar: the size of its text, its entries, and the problems that are kept. */
+/* Limits of one calendar: the size of its text, the number of its entries, and the number of problems that are kept. */
 enum { KAP_CALENDAR_BYTES = 16 << 20, KAP_CALENDAR_ENTRIES = 100000, KAP_CALENDAR_PROBLEMS = 20 };
 
 /* The parts of an event that say who is on call. All entries that come from one event share its label. */
 struct kap_calendar_label {
     /* The event's SUMMARY, without a priority prefix such as "[L2]". */
     struct kap_str title;
+    /* The attendees, without those who have declined or do not participate. Each has a mail address and a display
+     * name. */
     struct kap_attendee {
         struct kap_str address, name;
-        /* The attendees who have not declined. */
     } * attendees;
     size_t nattendees;
     /* Among overlapping entries the highest priority wins. It is n for the title prefix "[Ln]", plus 100 for
      * PRIORITY:1, as in Grafana OnCall. */
     int priority;
-    /* Outlook shows the event's time as "Away". */
+    /* The event has X-MICROSOFT-CDO-BUSYSTATUS:OOF, so Outlook shows its time as "Away". */
     bool is_out_of_office;
 };
 
@@ -53,8 +54,9 @@ struct kap_calendar {
 };
 
 /* Parses `text`, and lists the entries that overlap the range. The caller frees the result. `tz` is the zone of all-day
- * events, and of times without a zone unless the calendar names its own. Events that ended before `from_ns` add no
- * problems. */
+ * events, and of times without a zone unless the calendar names its own. Events that ended before `from_ns` usually add
+ * no problems. Fails if the text is not a complete calendar, is too large, or has rules that take too much work to
+ * expand. */
 enum kap_status kap_calendar_read(struct kap_str text, const struct kap_tz *tz, int64_t from_ns, int64_t to_ns,
                                   struct kap_calendar **ret, struct kap_error *err);
 void kap_calendar_free(struct kap_calendar *c); /* Accepts NULL. */

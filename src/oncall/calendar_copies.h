@@ -15,14 +15,15 @@
 enum kap_status kap_calendar_file_read(const char *path, struct kap_buf *out, struct kap_error *err);
 
 /* Reads the schedule's copy, without its first line, into the empty buffer `out`. Returns false if there is no readable
- * copy for this address. */
+ * copy for this address; the content of `out` is then undefined. */
 bool kap_calendar_copy_read(const char *data_dir, struct kap_str schedule, struct kap_str address, struct kap_buf *out);
 /* Replaces the schedule's copy with `text`, unless it is unchanged. */
 enum kap_status kap_calendar_copy_write(const char *data_dir, struct kap_str schedule, struct kap_str address,
                                         struct kap_str text, struct kap_error *err);
 void kap_calendar_copy_remove(const char *data_dir, struct kap_str schedule);
-/* Cleans up the folder at startup. Removes the copies of schedules for which address_of() returns an empty string. A
- * copy that an earlier release wrote without a hash gets the hash of its schedule's current address. */
+/* Cleans up the folder at startup. address_of() returns the address of a schedule's calendar, or an empty string if
+ * there is none, and then the copy is removed. A copy that an earlier release wrote without a hash gets the hash of its
+ * schedule's current address. */
 void kap_calendar_copies_tidy(const char *data_dir, struct kap_str (*address_of)(void *ctx, struct kap_str schedule),
                               void *ctx);
 

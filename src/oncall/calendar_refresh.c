@@ -1,6 +1,10 @@
 /* The thread that keeps the calendars of on-call schedules up to date. Every 10 minutes it reads each calendar from its
  * address, which is a URL or a file. It parses the text, stores a copy on disk (calendar_copies.h), and installs the
- * result in the schedule's struct plan (impl.h). After a failure it uses the stored copy, and retries sooner.
+ * result in the schedule's "plan", which is the schedule together with its loaded calendar. After a failure it uses the
+ * stored copy, and retries sooner. A "source" is the thread's own state for one calendar.
+ *
+ * impl.h declares the exported functions. They start and stop the thread, and wake it after a schedule has changed.
+ * oncall_read_calendar_range() parses the stored copy for a range of time that the plan does not cover.
  *
  * HTTP requests run concurrently on a libcurl multi handle, and a shutdown aborts them. "The lock" is
  * kap_oncall.lock. */
@@ -18,7 +22,8 @@
 #define READ_EVERY_NS (10 * KAP_MINUTE)
 /* Pause after the first failure. It doubles with each further one, up to READ_EVERY_NS. */
 #define RETRY_NS (10 * KAP_S)
-/* A plan keeps the entries from this long before the time of reading until AHEAD_NS after it. */
+/* A plan keeps the repetitions of the calendar's events from this long before the time of reading until AHEAD_NS after
+ * it. */
 #define BEFORE_NS (7 * 24 * KAP_HOUR)
 #define AHEAD_NS (92 * 24 * KAP_HOUR)
 /* The timeout of a request, the limit of concurrent requests, and the longest sleep of the thread. */
@@ -136,8 +141,8 @@ static void load_copy(const struct calendars *c, struct source *s)
         install_calendar(c, s, calendar);
 }
 
-/* Records a failed attempt and schedules the retry. The stored copy is parsed again, so that its entries extend as far
- * ahead as those of a calendar that can be read. */
+/* Records a failed attempt and schedules the retry. The stored copy is parsed again, so that the plan still covers
+ * AHEAD_NS from now. */
 static void handle_failure(const struct calendars *c, struct source *s, const char *why)
 {
     load_copy(c, s);

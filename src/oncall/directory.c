@@ -1,5 +1,9 @@
-/* Finds the people whom an entry of an on-call calendar names (directory.h). A title is first looked up as a whole,
- * then as a list ("ann, ben"), and then in parts ("Database: ann"). A title that describes an absence names nobody. */
+/* Finds the people whom an entry of an on-call calendar names (directory.h). A "directory" maps names and mail
+ * addresses to the IDs of people. A name's "rank" says where it comes from, and the lower rank wins: an ID, then a
+ * further name, then a mail address. A "label" is the title and attendees of an entry.
+ *
+ * A title is first looked up as a whole, then as a list ("ann, ben"), and then in parts ("Database: ann"). A title that
+ * describes an absence names nobody. */
 #include "oncall/directory.h"
 
 #include "base/arena.h"
@@ -62,7 +66,8 @@ void kap_directory_free(struct kap_directory *d)
     kap_arena_free(d->arena);
 }
 
-/* Maps `key` to the person, unless the key already has this rank or a better one. */
+/* Maps `key` to the person, unless the key already has this rank or a better one. If another person has it with the
+ * same rank, it is marked as ambiguous. */
 static void put_name(struct kap_directory *d, struct kap_str key, struct kap_str person, enum kap_name_rank rank)
 {
     struct name *known = kap_map_get(d->names, key);

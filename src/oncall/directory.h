@@ -20,20 +20,23 @@ void kap_directory_free(struct kap_directory *d); /* Accepts NULL. */
 /* Adds `name` as a name of the person whose ID is `person`. */
 void kap_directory_add(struct kap_directory *d, struct kap_str name, struct kap_str person, enum kap_name_rank rank);
 
-/* The result of kap_directory_find(). Its strings are borrowed from the directory and the label. */
+/* The result of kap_directory_find(). Its strings are borrowed from the directory and from the `label` that was
+ * passed. */
 struct kap_named {
     /* IDs of the people. There is space for one more than can be on call, so that the caller notices an excess. */
     struct kap_str people[KAP_ON_CALL_PEOPLE + 1];
     size_t n;
     /* The entry is an absence or is cancelled, and so names nobody. */
     bool is_absence;
-    /* `unknown` is set. */
+    /* A name was not recognized, and `unknown` has it. */
     bool has_unknown;
-    /* A name in the title that matches no person. */
+    /* The first name in the title that matches no person, or the whole title if neither the title nor an attendee names
+     * anybody. It is valid only if `has_unknown` is set. */
     struct kap_str unknown;
 };
-/* Finds the people whom an entry names: those in its title or, if there are none, its attendees. While the directory is
- * empty, each valid ID in the title counts as a person, so that a calendar can be tried before people are defined. */
+/* Finds the people whom an entry names. `label` has the entry's title and attendees, and the attendees count only if
+ * the title names nobody. While the directory is empty, each valid ID in the title counts as a person, so that a
+ * calendar can be tried before people are defined. */
 void kap_directory_find(const struct kap_directory *d, const struct kap_calendar_label *label, struct kap_named *ret);
 
 #endif

@@ -1,5 +1,9 @@
-/* Reads one VEVENT of an on-call calendar: its times, its title and attendees, and the problems to report to the user.
- * event.h declares the functions and defines the terms. */
+/* Reads one VEVENT of an on-call calendar in iCalendar format (RFC 5545). event.h declares the functions.
+ *
+ * A "moment" is a date or time with its zone. A local time counts seconds since 1970 on the clocks of a zone, and an
+ * instant counts them in UTC. A "label" is the event's title, attendees and priority. A "problem" is a message for the
+ * user about an event that was not fully understood. A "change" is an event with a RECURRENCE-ID, which replaces one
+ * repetition of the main event with the same UID. */
 #include "oncall/event.h"
 
 #include "base/mem.h"
@@ -63,7 +67,8 @@ bool event_parse_moment(struct calendar_reader *r, struct event *e, const struct
     if (t.is_date || t.is_utc)
         return true;
     const struct kap_str name = kap_ical_parameter(p, "TZID");
-    /* The parameters are scanned again for each value of a list, so long ones count against the work budget. */
+    /* The parameters are scanned again for each value of a list, so long ones count against `steps_left`, the limit on
+     * the work for one calendar. */
     r->steps_left -= (int64_t)p->parameters.n / 16;
     ret->is_floating = name.n == 0;
     ret->zone = name.n ? kap_zones_find(r->zones, name) : r->floating;
@@ -75,9 +80,9 @@ bool event_parse_moment(struct calendar_reader *r, struct event *e, const struct
     return true;
 }
 
-/* The duration is measured in local time, because calendar programs end each repetition at the same time of day, even
- * across a change to or from daylight saving time. So a weekly shift from Monday 09:00 to Monday 09:00 leaves no
- * gap. */
+/* Returns the duration from `start` to `end`. It is measured in local time, because calendar programs end each
+ * repetition at the same time of day, even across a change to or from daylight saving time. So a weekly shift from
+ * Monday 09:00 to Monday 09:00 leaves no gap. */
 struct length event_compute_length(struct moment start, struct moment end)
 {
     const int64_t end_s = end.zone == start.zone ? end.local_s : kap_tz_to_local(start.zone, moment_instant_s(end));

@@ -3,6 +3,8 @@
  *
  * Terms:
  * - Event: a VEVENT of the calendar. It is unrelated to alert events.
+ * - Entry: one repetition of an event in the result, with its start and end.
+ * - Label: the title, attendees and priority of an event, which its entries share.
  * - Series: the events with one UID. Its main event says when it repeats. A change is an event with a RECURRENCE-ID,
  *   which replaces one repetition.
  * - Local time: seconds since 1970-01-01 00:00 on the clocks of a zone. An instant is the same count in UTC.
@@ -32,7 +34,7 @@ struct calendar_reader {
 /* A date or time as the calendar gives it. */
 struct moment {
     int64_t local_s;
-    /* NULL means UTC. A date has the schedule's zone. */
+    /* The zone of `local_s`, or NULL for UTC. A date has the zone of the on-call schedule. */
     const struct kap_tz *zone;
     /* `is_date` is set for a day without a time, and `is_floating` for a time that names no zone. */
     bool is_date, is_floating;
@@ -80,7 +82,7 @@ static inline int64_t moment_instant_s(struct moment m)
 /* Reads a VEVENT into `ret`. Errors are recorded in its `problem`. */
 void event_read(struct calendar_reader *r, const struct kap_ical_component *source, struct event *ret);
 /* Parses `value`, which is one date or time of the property `p`. If it is invalid, records a problem of `e` and returns
- * false. */
+ * false. An unknown time zone also records a problem, but then the schedule's zone is used and the result is true. */
 bool event_parse_moment(struct calendar_reader *r, struct event *e, const struct kap_ical_property *p,
                         struct kap_str value, struct moment *ret);
 /* Returns the duration from `start` to `end`. */
@@ -92,7 +94,8 @@ size_t event_get_label(struct calendar_reader *r, struct event *e);
 /* Records a problem of the event, unless it already has one. */
 void event_set_problem(struct calendar_reader *r, struct event *e, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Adds the event's problem, if it has one, to the calendar's list, together with the event's title and date. */
+/* Adds the event's problem, if it has one, to the calendar's list, together with the event's title and date. Does
+ * nothing if that list is full. */
 void event_report_problem(struct calendar_reader *r, const struct event *e);
 
 /* Adds to the calendar the entries of `n` events that have the same UID, and reorders `events` (series.c). */

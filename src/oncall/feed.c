@@ -1,5 +1,6 @@
-/* Writes an on-call schedule as an iCalendar feed (feed.h). Subscribing programs recognize an entry by its UID, which
- * contains the entry's start. So that start must not depend on when the feed is requested. */
+/* Writes an on-call schedule as an iCalendar feed (feed.h). Each shift, a range of time with the same people on call,
+ * becomes one or more entries (VEVENT). Subscribing programs recognize an entry by its UID, which contains the entry's
+ * start. So that start must not depend on when the feed is requested. */
 #include "oncall/feed.h"
 
 #include "oncall/ical.h"

@@ -12,12 +12,15 @@ struct kap_calendar_feed {
     struct kap_buf *out;
     struct kap_str schedule;
     int64_t now_ns;
-    int64_t from_ns, to_ns; /* The range for which the caller must add the shifts, in order. */
+    /* The range for which the caller must add the shifts, in order. It begins one month earlier than the feed, so that
+     * the events of long shifts get stable start times. */
+    int64_t from_ns, to_ns;
 };
 
 /* Appends the head of the calendar to `out`, and returns the feed. `schedule` is the schedule's ID. */
 struct kap_calendar_feed kap_feed_begin(struct kap_buf *out, struct kap_str schedule, int64_t now_ns);
-/* Appends a shift, unless nobody is on call in it. `feed` is a struct kap_calendar_feed, so that this function can be
+/* Appends a shift, which is a range of time with the same people on call, unless nobody is on call in it. A shift that
+ * covers whole months is split into several events. `feed` is a struct kap_calendar_feed, so that this function can be
  * the callback of kap_schedule_each_shift(). */
 void kap_feed_add(void *feed, const struct kap_shift *s);
 void kap_feed_end(const struct kap_calendar_feed *f);

@@ -64,13 +64,13 @@ enum { MAX_DEPTH = 8, MAX_LINES = 1000000, MAX_QUOTED_BYTES = 40 };
 
 struct parser {
     struct kap_arena *arena;
+    /* `open` is the stack of open components. Element 0 stands for the file, and element `depth` is the innermost. */
     struct level {
         struct kap_str name;
         /* Where to link the next nested component. */
         struct kap_ical_component **child;
         /* Where to link the next property. */
         struct kap_ical_property **property;
-        /* The stack of open components. Element 0 stands for the file, and element `depth` is the innermost. */
     } open[MAX_DEPTH + 1];
     size_t depth;
 };

@@ -1,8 +1,8 @@
 /* Parses the syntax of iCalendar (RFC 5545), the format of on-call calendars: components, properties, and the values of
  * times and durations. It also has arithmetic for dates.
  *
- * A local time is a count of seconds since 1970-01-01 00:00 on the clocks of its zone. All results belong to the arena
- * that is passed in. The functions are thread-safe. */
+ * A local time (`local_s`) is a count of seconds since 1970-01-01 00:00 on the clocks of its zone. Names are compared
+ * without regard to letter case. All results belong to the arena that is passed in. The functions are thread-safe. */
 #ifndef KAP_ONCALL_ICAL_H
 #define KAP_ONCALL_ICAL_H
 

@@ -5,6 +5,7 @@
  * - Contact: one way to reach a person, such as a mail address.
  * - Schedule: says who is on call, by rotations or by an external calendar. Its escalation steps say who is notified
  *   after which delay (schedule.h).
+ * - Plan: a schedule together with its loaded calendar.
  * - Override: puts a person on call in one schedule for a limited time.
  * - Duty: one person who is on call for a range of time.
  * - Directory: maps the names that occur in calendars to people.
@@ -75,11 +76,11 @@ struct plan {
 
 struct kap_oncall {
     struct kap_oncall_options opts;
-    /* Increases with each change of a definition and each loaded calendar, so that users know when to resolve steps
-     * again. */
+    /* Increases with each change of a definition and each loaded calendar, so that the alert table knows when to look
+     * up the people of escalation steps again. */
     _Atomic uint64_t revision;
-    /* Protects all fields below. It is taken while the lock of the topics is held, so never call into the topics with
-     * it. */
+    /* Protects all fields below. It is taken while the lock of the alert topics is held, so never call a kap_topics
+     * function while holding it. */
     kap_mutex lock;
     /* Map IDs to struct person, struct plan and struct override. */
     struct kap_map *people, *schedules, *overrides;
@@ -103,8 +104,9 @@ struct kap_duties oncall_get_calendar_duties(const struct plan *p);
 
 /* Parses the definition of an override (overrides.c). The caller frees the result by freeing its arena. */
 enum kap_status oncall_override_read(const json_t *json, struct override **ret, struct kap_error *err);
-/* Validates a new override, and adds to `json` its creation time and what the user may omit: the ID, the start, and the
- * time zone. Takes the lock. */
+/* Validates a new override, and completes `json` with what the user may omit: the ID, the start, and the time zone of
+ * its times. The creation time is recorded in a generated ID, or in the key "made" if the override has its own ID and
+ * overlaps another. Fails if the schedule or person is unknown, or the end has passed. Takes the lock. */
 enum kap_status oncall_override_complete(struct kap_oncall *o, json_t *json, struct kap_error *err);
 /* Returns the duties of a schedule's overrides, oldest first. The array belongs to `arena`. The caller holds the
  * lock. */
@@ -115,8 +117,9 @@ struct kap_schedules oncall_make_callbacks(struct kap_oncall *o);
 /* Returns the plan's escalation steps with the people whom each notifies at `now_ns`. The caller holds the lock, and
  * frees the result with kap_steps_free(). */
 struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns);
-/* Finds the people who are on call next after those at `time_ns`, and stores them and the start of their shift. Returns
- * their number, or 0 if nobody else is on call within 400 days. The caller holds the lock. */
+/* Finds the first shift after `time_ns` in which somebody is on call, and whose people differ from those at `time_ns`.
+ * Stores its people and its start, and returns their number, or 0 if there is no such shift within 400 days. The caller
+ * holds the lock. */
 size_t oncall_find_next_on_call(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
                                 int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE]);
 /* Calls fn() with each person named in the plan's rotations, calendar and steps. A person may occur more than once. The
@@ -127,9 +130,9 @@ void oncall_each_person(const struct plan *p, void (*fn)(void *ctx, struct kap_s
 /* Loads the stored copies of the calendars, and then starts the thread that refreshes them. */
 enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *err);
 void oncall_calendars_stop(struct kap_oncall *o);
-/* Provides a schedule's calendar for a range of time that goes beyond the three months that a plan keeps, by parsing
- * the stored copy. The caller frees `*ret`. It is NULL if the plan has no calendar or covers the range. Takes the
- * lock. */
+/* Provides a schedule's calendar for a range of time that goes beyond what a plan keeps (from a week ago to three
+ * months ahead), by parsing the copy on disk. The caller frees `*ret`. It is NULL if the plan has no calendar or covers
+ * the range. Fails if there is no copy, or if the range has too many repetitions. Takes the lock. */
 enum kap_status oncall_read_calendar_range(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns,
                                            int64_t to_ns, struct kap_calendar **ret, struct kap_error *err);
 /* Wakes the calendar thread after a schedule was defined or deleted. The caller holds the lock. */

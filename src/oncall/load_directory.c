@@ -1,6 +1,7 @@
 /* Loads people and on-call schedules from the load directory, the folder from which the server reads definitions as
  * files. Each person or schedule is one YAML or JSON file, whose name is its ID. The loader
- * (config/definitions/files.h) walks the folders and calls these functions. */
+ * (config/definitions/files.h) walks the folders, and calls these functions through the table `oncall_folders`, which
+ * impl.h declares. */
 #include "oncall/impl.h"
 
 #include "config/definitions/references.h"

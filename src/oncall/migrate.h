@@ -6,8 +6,9 @@
 
 #include <jansson.h>
 
-/* Replaces each rejected value in `definition` by what earlier releases understood it to mean. Returns a JSON array
- * with a message for each such value, which the caller owns. Only `definition` changes, not the stored text. */
+/* Replaces each rejected value in `definition` by what earlier releases understood it to mean, or removes it if they
+ * ignored it. An invalid calendar address stays. Returns a JSON array with a message for each such value, which the
+ * caller owns. Only `definition` changes, not the stored text. */
 json_t *kap_on_call_migrate(json_t *definition);
 
 #endif

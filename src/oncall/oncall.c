@@ -1,5 +1,9 @@
-/* Parses, stores and deletes the definitions of people, on-call schedules and overrides (oncall.h). impl.h has the
- * structures and terms.
+/* Parses, stores and deletes the definitions of people, on-call schedules and overrides (oncall.h). A person has
+ * contacts, such as a mail address, and an override puts a person on call for a limited time.
+ *
+ * A "plan" is a schedule together with its loaded calendar. The "directory" maps the names that calendars use to
+ * people, and a plan's "roster" lists who is on call when according to its calendar. impl.h has the structures. It also
+ * declares the oncall_ functions here, which find a person, and build and cache the directory and the rosters.
  *
  * A change is first stored in the registry of definitions, under the key "person/ID", "schedule/ID" or "override/ID".
  * On every member the registry then calls the functions of `definition_type`, which update the maps in memory. "The

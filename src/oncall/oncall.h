@@ -4,10 +4,11 @@
  * below, and the alert table looks up people through callbacks that kap_oncall_new() registers with the topics.
  *
  * All three kinds are definitions, like tasks, so every member of the cluster has them. Calendars are read again every
- * 10 minutes. If that fails, the last stored copy is used, even after a restart.
+ * 10 minutes. If that fails, the last stored copy is used, even after a restart. A "problem" is a message for the user,
+ * for example about an unknown person or a time when nobody is on call.
  *
- * The daemon owns the module, which borrows what its options point to. All functions are thread-safe. Those with an
- * `err` parameter may block on storage. */
+ * The daemon owns the module, which borrows what its options point to. All functions are thread-safe. kap_oncall_get()
+ * and those with an `err` parameter may block on storage. */
 #ifndef KAP_ONCALL_ONCALL_H
 #define KAP_ONCALL_ONCALL_H
 
@@ -26,14 +27,15 @@ struct kap_oncall_options {
 
 /* Loads the stored definitions, and starts the thread that reads calendars. */
 enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap_oncall **ret, struct kap_error *err);
-/* Stops following definitions and calendars. Call it before `definitions` is shut down. Accepts NULL. */
+/* Stops receiving changes of definitions, and stops the thread that reads calendars. Call it before `definitions` is
+ * shut down. Accepts NULL. */
 void kap_oncall_stop(struct kap_oncall *o);
 void kap_oncall_free(struct kap_oncall *o); /* Frees the module. Call it when no more alerts are sent. Accepts NULL. */
 
 enum kap_oncall_kind { KAP_ONCALL_PERSON, KAP_ONCALL_SCHEDULE, KAP_ONCALL_OVERRIDE, KAP_ONCALL_KINDS };
-/* Creates a definition, or replaces the one with the same ID. An override without an ID gets one. The ID is appended to
- * `ret_id`, which may be NULL. Returns KAP_EDENIED if the definition uses programs or files of the server that `access`
- * does not allow. */
+/* Creates a definition, or replaces the one with the same ID. An override without an ID gets one, and storing an
+ * override also deletes those that ended more than 30 days ago. The ID is appended to `ret_id`, which may be NULL.
+ * Returns KAP_EDENIED if the definition uses programs or files of the server that `access` does not allow. */
 enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
                                struct kap_host_access access, struct kap_buf *ret_id, struct kap_error *err);
 /* Validates the definition of a person without a running server, and calls fn() with each of its contacts. */
@@ -58,10 +60,12 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j);
 /* Writes the key "problems" for one schedule into the open JSON object. Writes nothing if the schedule does not exist,
  * or before the first attempt to read its calendar. */
 void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, struct kap_json *j);
-/* Writes "shifts": [{"from", "to", "people"}, ..] for a range of time into the open JSON object. */
+/* Writes "shifts": [{"from", "to", "people"}, ..] for a range of time into the open JSON object. Returns KAP_ENOTFOUND
+ * if the schedule does not exist. After any failure the array is empty. */
 enum kap_status kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
                                        struct kap_json *j, struct kap_error *err);
-/* Appends the schedule's shifts to `out` as an iCalendar feed (feed.h). */
+/* Appends the schedule's shifts to `out` as an iCalendar feed (feed.h). Returns KAP_ENOTFOUND if the schedule does not
+ * exist. After any failure `out` may have an incomplete feed. */
 enum kap_status kap_oncall_write_feed(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out,
                                       struct kap_error *err);
 /* Calls fn() with the ID of each contact of a person, under the module's lock. Returns false if the person does not

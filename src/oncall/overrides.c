@@ -1,9 +1,14 @@
-/* Parses, completes and orders overrides. An override puts a person on call in one schedule for a limited time. Where
- * two overlap, the one that was created later wins, so each records its creation time. impl.h declares the functions.
+/* Parses, completes and orders overrides. An override puts a person on call in one schedule for a limited time; its
+ * "duty" is that person with the range of time. Where two overlap, the one that was created later wins, so each records
+ * its creation time.
  *
- * Members that run an earlier release reject an override with an unknown key. Therefore the creation time is encoded in
- * the ID, which is a UUID of version 7 (RFC 9562). The key "made" is added only if the user has chosen the ID and the
- * override overlaps another. */
+ * impl.h declares the exported functions. oncall_override_read() parses an override, oncall_override_complete()
+ * validates a new one and adds what the user has omitted, and oncall_list_overrides() returns the duties of a
+ * schedule's overrides, oldest first.
+ *
+ * Members of the cluster that run an earlier release reject an override with an unknown key. Therefore the creation
+ * time is encoded in the ID, which is a UUID of version 7 (RFC 9562). The key "made" is added only if the user has
+ * chosen the ID and the override overlaps another. */
 #include "oncall/impl.h"
 
 #include "base/time_input.h"

@@ -15,13 +15,15 @@ struct kap_str kap_on_call_get_text(const json_t *v);
 void kap_on_call_normalize_keys(json_t *definition);
 /* Returns an error unless `json` is an object that has only keys from `known`, a list that ends with NULL. */
 enum kap_status kap_on_call_check_keys(const json_t *json, const char *const *known, struct kap_error *err);
-/* Reads the string under `key`. A missing key or null gives an empty string, and any other type is an error. */
+/* Reads the string under `key`. A missing key or null gives an empty string. Any other type, or a string with a null
+ * character, is an error. */
 enum kap_status kap_on_call_read_text(const json_t *json, const char *key, struct kap_arena *arena, struct kap_str *ret,
                                       struct kap_error *err);
 /* Reads the ID of a person, schedule or override. The same characters are allowed as in the IDs of tasks. */
 enum kap_status kap_on_call_read_id(const json_t *v, struct kap_arena *arena, struct kap_str *ret,
                                     struct kap_error *err);
-/* Reads a duration like "5m", which must not be negative. The result is 0 if `v` is NULL. */
+/* Reads the value of a key "after", which is a delay like "5m" and must not be negative. The result is 0 if `v` is
+ * NULL. */
 enum kap_status kap_on_call_read_after(const json_t *v, int64_t *ret_ns, struct kap_error *err);
 
 /* Parses a person or schedule from the text of a YAML or JSON file. `name` is the file's name without extension, and

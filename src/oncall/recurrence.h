@@ -51,9 +51,9 @@ struct kap_recurrence {
 /* Parses the value of an RRULE. `start` is the DTSTART, which supplies the days and times that the rule leaves open. */
 enum kap_status kap_recurrence_parse(struct kap_str text, struct kap_ical_time start, struct kap_recurrence *ret,
                                      struct kap_error *err);
-/* Calls fn(), in order, with each repetition after the start that lies between `from_s` and `to_s` inclusive. `*steps`
- * is a work budget: each day and each time that is examined subtracts one, and fn() may subtract more. Returns false if
- * the budget ran out. */
+/* Calls fn(), in order, with each repetition after the start that lies between `from_s` and `to_s` inclusive. The start
+ * itself is not passed, and UNTIL is not applied. `*steps` is a work budget: each day and each time that is examined
+ * subtracts one, and fn() may subtract more. Returns false if the budget ran out. */
 bool kap_recurrence_each(const struct kap_recurrence *r, int64_t from_s, int64_t to_s, int64_t *steps,
                          void (*fn)(void *ctx, int64_t local_s), void *ctx);
 

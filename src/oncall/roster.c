@@ -1,6 +1,9 @@
-/* Builds a roster, the list of who is on call when, from a calendar (roster.h). It first finds the people of each
- * label, which is the title and attendees that an event's entries share. Then it sweeps through the entries in order of
- * time. Between two consecutive starts or ends, the open duties with the highest priority form a shift. */
+/* Builds a roster, the list of who is on call when, from a calendar (roster.h). An "entry" is one repetition of a
+ * calendar's event, and a "label" is the title and attendees that the event's entries share. A "duty" is one person
+ * with a range of time, and a "problem" is a message for the user.
+ *
+ * The people of each label are first looked up in the directory, which maps names to people. Then the entries are swept
+ * in order of time. Between two consecutive starts or ends, the open duties with the highest priority form a shift. */
 #include "oncall/roster.h"
 
 #include "base/arena.h"

@@ -1,5 +1,6 @@
-/* A roster says who is on call according to a calendar. It is built from the calendar's entries by finding the people
- * whom they name (directory.h). Where entries overlap, only those with the highest priority count.
+/* A roster says who is on call according to a calendar. It is built from the calendar's entries, one for each
+ * repetition of an event. The people whom an entry names are looked up in a "directory", which maps names and mail
+ * addresses to people (directory.h). Where entries overlap, only those with the highest priority count.
  *
  * A roster owns its contents, and is read-only once built. */
 #ifndef KAP_ONCALL_ROSTER_H
@@ -15,7 +16,7 @@ struct kap_roster {
     size_t n, cap;
     /* All people whom the calendar names, each once. */
     struct kap_people people;
-    /* A message for the user, such as that an entry names an unknown person. */
+    /* The messages for the user, such as that an entry names an unknown person. */
     struct kap_roster_problem {
         struct kap_str text;
         /* The end of the last entry that has this problem. */

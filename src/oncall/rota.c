@@ -1,5 +1,7 @@
-/* Computes who is on call in a schedule at a given time, and when that changes. schedule.h declares the functions. An
- * override has precedence, then the calendar, then the last rotation that applies.
+/* Computes who is on call in a schedule. schedule.h declares the exported functions: kap_schedule_at() finds the people
+ * at one time, kap_schedule_next_change() the next time at which they may change, and kap_schedule_each_shift() lists
+ * the shifts in a range. An override, which puts a person on call for a limited time, has precedence. Then comes the
+ * calendar, and then the last rotation that applies.
  *
  * In a rotation people take turns, and a change is a weekly time at which a turn can end, such as Monday 09:00. A duty
  * is one person with a range of time, from an override or the calendar. Days count from 1970-01-01, and days and

@@ -96,7 +96,8 @@ size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar,
 int64_t kap_schedule_next_change(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                                  int64_t time_ns);
 
-struct kap_shift { /* A range of time in which the same people are on call. */
+/* A range of time in which the same people are on call. */
+struct kap_shift {
     int64_t from_ns, to_ns;
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     size_t n; /* Number of people, which is 0 if nobody is on call. */

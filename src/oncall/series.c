@@ -4,7 +4,9 @@
  * exceptions.
  *
  * A local time counts seconds since 1970 on the clocks of the main event's zone, and an instant counts them in UTC.
- * Steps are the units of a work budget (recurrence.h). event.h declares series_add(), the entry point. */
+ * Steps are the units of a work budget, each about one day or time examined. A problem is a message for the user about
+ * an event. event.h declares the entry point, series_add(), which adds the entries and problems of one series to the
+ * calendar. */
 #include "oncall/event.h"
 
 #include "oncall/recurrence.h"

@@ -1,6 +1,13 @@
-/* Writes people, on-call schedules and their shifts as JSON or as a calendar feed, for the API (oncall.h). It also
- * finds the problems of a schedule, which are messages for the user about such things as unknown people and times when
- * nobody is on call. impl.h has the structures and terms.
+/* Writes people, on-call schedules and their shifts as JSON or as a calendar feed, for the API. It also finds the
+ * problems of a schedule, which are messages for the user about such things as unknown people and times when nobody is
+ * on call.
+ *
+ * oncall.h declares the exported functions. kap_oncall_json() writes the overview of all people and schedules, and
+ * kap_oncall_problems_json() the problems of one schedule. kap_oncall_shifts_json() and kap_oncall_write_feed() write
+ * its shifts.
+ *
+ * A "plan" is a schedule together with its loaded calendar (impl.h). Its "roster" lists the duties from that calendar,
+ * where a "duty" is one person with a range of time. An "override" puts a person on call for a limited time.
  *
  * The exported functions take kap_oncall.lock. The static functions that use a plan or person run with it held. */
 #include "oncall/impl.h"

@@ -1,6 +1,11 @@
 /* Resolves the escalation steps of an on-call schedule, such as "notify who is on call", to actual people and their
- * contacts. The alert table requests this through the callbacks of struct kap_schedules
- * (alerts/notify/escalation_steps.h), which this file implements. impl.h has the structures and terms.
+ * contacts, which are the ways to reach them. A "plan" is a schedule together with its loaded calendar, and an
+ * "override" puts a person on call for a limited time.
+ *
+ * The alert table requests this through the callbacks of struct kap_schedules (alerts/notify/escalation_steps.h), which
+ * oncall_make_callbacks() returns. impl.h declares that function and three more: oncall_resolve_steps() returns the
+ * people of each step, oncall_find_next_on_call() those of the next shift, and oncall_each_person() visits everybody
+ * whom a plan names. oncall.h declares kap_oncall_each_contact(), which lists the contacts of one person.
  *
  * The callbacks and kap_oncall_each_contact() take kap_oncall.lock. The functions that they call run with it held. */
 #include "oncall/impl.h"

@@ -28,7 +28,8 @@ struct kap_zones {
     /* `definitions` maps a TZID to its VTIMEZONE component, and `cache` maps a name to its struct cached_zone. */
     struct kap_map *definitions, *cache;
     const struct kap_tz *of_schedule;
-    /* The time up to which rules are expanded, and the caller's work budget. */
+    /* The time up to which recurrence rules are expanded, and the caller's work budget, from which each day and time
+     * that a rule examines is subtracted. */
     int64_t to_s, *steps;
 };
 

@@ -18,7 +18,8 @@ struct kap_zones *kap_zones_new(const struct kap_ical_component *calendars, cons
 void kap_zones_free(struct kap_zones *z);
 /* Returns the zone of the on-call schedule, as passed to kap_zones_new(). */
 const struct kap_tz *kap_zones_of_schedule(const struct kap_zones *z);
-/* Returns the zone with this name, or NULL if the name is unknown or its definition is not understood. */
+/* Returns the zone with this name, or NULL if the name is unknown or its definition is not understood. Once 1000
+ * distinct names have been looked up, all further ones count as unknown. */
 const struct kap_tz *kap_zones_find(struct kap_zones *z, struct kap_str name);
 
 #endif

@@ -20,13 +20,15 @@ struct kap_salvaged_record {
     struct kap_db_value values[KAP_SALVAGE_COLUMNS]; /* Text and blobs are valid only during the callback. */
 };
 
-/* Returns whether the write-ahead log PATH-wal has frames that SQLite would drop. Frames that a crash or a full disk
- * has left half written do not count. */
+/* Returns whether the write-ahead log PATH-wal is damaged, so that SQLite would drop committed frames. These frames do
+ * not count as damage: those left over from an earlier use of the file, uncommitted ones, and those that a crash or a
+ * full disk has left half written. */
 bool kap_salvage_log_is_damaged(const char *path);
 /* Returns the database's schema version (PRAGMA user_version), or 0 if the header is damaged. */
 uint32_t kap_salvage_version(const char *path);
-/* Calls `fn` for each readable record of the database, in no particular order. The intact frames of its write-ahead log
- * are taken into account. */
+/* Calls `fn` for each readable record of the database, in no particular order. The intact, committed frames of its
+ * write-ahead log are used too. Page 1, which has the schema, and records that contain a float are skipped. The
+ * database must have pages of 4096 bytes. */
 void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_salvaged_record *record), void *ctx);
 
 #endif

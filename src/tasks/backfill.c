@@ -5,11 +5,11 @@
  *
  * 1. kap_backfill_new_if_needed() begins to buffer the live input, and kap_backfill_queue() makes the task wait as if
  *    for the state of another member.
- * 2. The reader thread ("past") runs the past points through the nodes (inputs/backfill/backfill.h). The tasks with the
- *    shortest lookback, the span of past data that they need, come first. Tasks that read the same measurements share
- *    one read.
- * 3. The scheduler thread ("filling") starts the task with the new state, and with the buffered points that were not
- *    read.
+ * 2. The reader thread (named "past") runs the past points through the nodes (inputs/backfill/backfill.h). The tasks
+ *    with the shortest lookback, the span of past data that they need, come first. Tasks that read the same
+ *    measurements share one read.
+ * 3. The scheduler thread (named "filling") starts the task with the new state, and with the buffered points that were
+ *    not read.
  *
  * After a change of the script, the nodes that lost their state are backfilled in the same way, and the others keep
  * theirs. A task whose backfill fails or takes longer than DEFAULT_LIMIT_NS starts without it. The reader thread exists
@@ -37,10 +37,12 @@
 /* Pause before a read is repeated, as when InfluxDB does not respond because it is starting too. */
 #define RETRY_PAUSE_NS KAP_S
 #define REQUEST_WAIT_NS KAP_S /* How long an API request waits for a backfill. It is halved for each waiting task. */
-#define RELOAD_AGE_NS (200 * KAP_MS)        /* A checkpoint that is no older than this was written by a reload. */
-#define MARGIN_NS KAP_MINUTE                /* Extra time that is read, because the data may lag behind the clock. */
-#define SHORT_LOOKBACK_NS (10 * KAP_MINUTE) /* Lookbacks up to this length always share a read. */
-/* One read serves at most MAX_GROUP_TASKS tasks, whose lookbacks are at most LOOKBACK_RATIO times the shortest one. */
+#define RELOAD_AGE_NS (200 * KAP_MS) /* A checkpoint that is no older than this was written by a reload. */
+#define MARGIN_NS KAP_MINUTE         /* Extra time that is read, because the data may lag behind the clock. */
+/* Tasks with the same sources share a read if their lookbacks are up to this length, whatever LOOKBACK_RATIO says. */
+#define SHORT_LOOKBACK_NS (10 * KAP_MINUTE)
+/* One read serves at most MAX_GROUP_TASKS tasks. Their lookbacks are at most LOOKBACK_RATIO times the shortest one, or
+ * else at most SHORT_LOOKBACK_NS. */
 enum { MAX_GROUP_TASKS = 256, LOOKBACK_RATIO = 4 };
 /* Most reloaded tasks that may wait at a time. Each has to read the keys of its buffered points. */
 enum { RELOADS_MAX = 64 };
@@ -67,8 +69,9 @@ struct kap_backfill {
     struct kap_recovery *missed;
     /* Estimate of the lookback, which orders and groups the reads. */
     int64_t lookback_ns;
-    /* Monotonic times. At `deadline_ns` the task starts in any case. Before `not_before_ns` it is neither read nor
-     * started. */
+    /* Monotonic times. At `deadline_ns` the task starts even without its backfill. A replay of the input log
+     * (STEP_REPLAYING) suspends the deadline, and renews it when it ends. Until that deadline, the task is neither read
+     * nor started before `not_before_ns`. */
     int64_t deadline_ns, not_before_ns;
     /* The task is waiting for a read, replaying the input log before that, being read, ready to start, or started. */
     enum { STEP_QUEUED, STEP_REPLAYING, STEP_READING, STEP_READY, STEP_STARTED } step;
@@ -402,8 +405,8 @@ static enum kap_status read_group(struct kap_backfills *all, struct kap_error *e
     return kap_past_backfill(&options, tasks, all->ngroup, err);
 }
 
-/* Waits until the alert events from replays of the input log are stored. A task that started earlier would regard the
- * events that its topics still lack as lost, and leave out the recoveries that follow them. */
+/* Waits until the alert events from replays of the input log are stored. A task that started before they are stored
+ * would regard them as lost, and leave out the OK events that follow them. */
 static void await_events(const struct kap_backfills *all)
 {
     const struct kap_tasks *t = all->tasks;

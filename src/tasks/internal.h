@@ -242,7 +242,7 @@ struct kap_task_request {
     bool has_file;
     struct kap_str file;
     /* Recorded with the task's new version. `by` is the author that the request claims, and `user` the one who is
-     * logged in. */
+     * logged in. `program` names the program that made the change. */
     struct kap_str note, by, user, program;
     /* Version numbers, or 0 if not given. The update fails unless `if_version` is the latest version. `restore_version`
      * is the version to return to. */
@@ -310,7 +310,7 @@ char *kap_tasks_get_error(struct kap_tasks *t, struct kap_str id);
 void kap_tasks_set_error(struct kap_tasks *t, struct kap_str id, const char *error);
 /* The same for a caller that holds the table lock. */
 void kap_task_entry_set_error(struct kap_task_entry *e, const char *error);
-/* Puts a definition into the table only, not into the store. Consumes the caller's reference. */
+/* Puts a copy of the definition into the table only, not into the store. Releases the caller's reference to `def`. */
 void kap_tasks_table_put(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def);
 /* Removes a definition from the table only. For a task, calls the option `on_deleted`. */
 void kap_tasks_table_remove(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id);
@@ -372,7 +372,8 @@ struct kap_starter_pool *kap_starter_pool_new(void);
 bool kap_starter_pool_free(struct kap_starter_pool *starts);
 
 /* --- Backfilling from the input log and InfluxDB (backfill.c) --- */
-/* Starts the backfill thread. Returns NULL if backfilling is off or the thread cannot be started. */
+/* Starts the scheduler thread, which runs the backfills. Returns NULL if backfilling is off or the thread cannot be
+ * started. */
 struct kap_backfills *kap_backfills_new(struct kap_tasks *t);
 void kap_backfills_free(struct kap_backfills *all); /* All tasks must have been stopped. Accepts NULL. */
 struct kap_backfill;
@@ -383,7 +384,7 @@ bool kap_backfill_new_if_needed(struct kap_backfills *all, struct kap_definition
 /* Makes the task replay its recovery in the background first, so that it is backfilled afterwards. Call this before
  * kap_backfill_queue(). */
 void kap_backfill_replay_first(struct kap_backfill *f, const struct kap_task_options *opt);
-/* Queues a backfill and consumes the reference `f`. The task becomes a waiting task, until the backfill thread starts
+/* Queues a backfill and consumes the reference `f`. The task becomes a waiting task, until the scheduler thread starts
  * it with kap_tasks_start_waiting(). The caller holds the change lock. */
 void kap_backfill_queue(struct kap_backfills *all, struct kap_backfill *f);
 /* Returns whether the task is waiting for its backfill. `all` may be NULL. */
@@ -395,8 +396,9 @@ void kap_backfills_await(struct kap_backfills *all, struct kap_str id);
 /* --- The state of tasks that were just disabled (parked_state.c) --- */
 /* Stops a task that was disabled, and parks its state. The caller holds the change lock. */
 void kap_tasks_park(struct kap_tasks *t, struct kap_str id);
-/* Turns the parked state into the task's checkpoint if the script or variables have changed, and otherwise discards it.
- * Called before a start, under the change lock. */
+/* Turns the parked state into the task's checkpoint if the script or variables have changed, and otherwise discards it,
+ * because disabling and enabling an unchanged task is meant to reset it. Called before a start, under the change
+ * lock. */
 void kap_tasks_unpark(struct kap_tasks *t, const struct kap_definition *def);
 /* Frees the parked states that have expired. */
 void kap_tasks_expire_parked(struct kap_tasks *t);

@@ -10,7 +10,11 @@
  * or restarted meanwhile. It then reports its own result and frees itself.
  *
  * A task that needs a backfill, which builds its state from past points, is passed to backfill.c instead of the engine,
- * and comes through here again afterwards. internal.h declares the functions and defines the other terms. */
+ * and comes through here again afterwards.
+ *
+ * internal.h defines the other terms, and declares the functions that start a task, wait for a start, and create and
+ * free the pool of starter threads. task.h declares kap_task_restrict_input_buffer(), which limits an input buffer to
+ * the measurements that a task's graph reads. */
 #include "tasks/internal.h"
 
 #include "base/activity.h"
@@ -135,7 +139,8 @@ static void ensure_change_lock(struct start *s)
 }
 
 /* Returns false if the task, or the whole module, was stopped or restarted during a background start. That cannot
- * happen while the caller waits with the change lock. Valid after ensure_change_lock(). */
+ * happen while the caller waits with the change lock. Valid after ensure_change_lock(). start_in_engine() updates
+ * `s->generation`, because the start itself changes the task's generation, which must not count as a restart. */
 static bool is_still_wanted(const struct start *s)
 {
     return !s->holds_change_lock ||

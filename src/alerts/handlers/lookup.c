@@ -33,12 +33,12 @@ static kap_mutex lock = KAP_MUTEX("handlers/lookup");
 /* Is signalled when any lookup ends. */
 static pthread_cond_t lookup_ended = PTHREAD_COND_INITIALIZER;
 static struct kap_map *running_jobs; /* The unfinished jobs, by their `key`. */
+/* The cached, fully qualified name of this machine. `name` is empty until a lookup has succeeded. */
 static struct {
     char name[NI_MAXHOST];
     bool is_running;
     /* Callers wait for a result until this monotonic time. 0 before the first lookup. */
     int64_t wait_until_ns;
-    /* The cached, fully qualified name of this machine. `name` is empty until a lookup has succeeded. */
 } own_name;
 
 /* Drops a reference, and frees the job with the last one. The caller holds `lock`. */

@@ -1,5 +1,6 @@
 /* A "session" is one connection to an MQTT broker, using MQTT 3.1.1 over TCP, TLS or WebSocket. It can only publish.
- * mqtt_clients.c keeps the sessions of the `mqtt` handler. docs/architecture.md explains why no library is used.
+ * mqtt_clients.c keeps the sessions of the `mqtt` handler. docs/internals/dependencies.md explains why no library is
+ * used.
  *
  * Only one thread may use a session at a time, and the calls block. A call that fails closes the session. Arguments are
  * needed only during the call. */

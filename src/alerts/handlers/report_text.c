@@ -11,10 +11,10 @@
 
 #define ZERO_WIDTH_SPACE "\xe2\x80\x8b"
 
+/* How each enum kap_text_style writes line breaks and links. */
 static const struct {
     const char *line_break;
     enum kap_link_markup links;
-    /* How each enum kap_text_style writes line breaks and links. */
 } styles[] = {
     [KAP_STYLE_PLAIN] = { "\n", KAP_LINKS_PLAIN },     [KAP_STYLE_SLACK] = { "\n", KAP_LINKS_ANGLES },
     [KAP_STYLE_GOOGLE] = { "\n", KAP_LINKS_ANGLES },   [KAP_STYLE_MARKDOWN] = { "\n", KAP_LINKS_MARKDOWN },

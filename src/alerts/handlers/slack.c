@@ -130,7 +130,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_array_end(j);
     kap_json_member_str(j, "channel", kap_or(o->channel, c->channel));
     const struct kap_str icon = kap_or(o->icon_emoji, c->icon_emoji), username = kap_or(o->username, c->username);
-    /* Send no emoji then, as Slack would prefer even the configuration's one to the URL. */
+    /* With an icon URL, omit the configuration's emoji, which Slack would prefer to the URL. */
     if (o->icon_url.n && !o->icon_emoji.n)
         kap_json_member_str(j, "icon_url", o->icon_url);
     /* A bot may lack the permission to set its icon and name, so empty ones are omitted. */

@@ -23,7 +23,7 @@ struct kap_snmpv3 {
     struct kap_str auth_passphrase;
     /* "DES" or "AES" (the default). */
     struct kap_str priv_protocol;
-    /* If it is empty, traps are not encrypted. */
+    /* If it is empty, traps are not encrypted. Encryption requires `auth_passphrase` too. */
     struct kap_str priv_passphrase;
     struct kap_str context_name;
     /* Hexadecimal digits. By default, the ID is derived from the server's ID. */

@@ -11,6 +11,8 @@
  *   combined.
  * - The lease is the time until which this member of the cluster may send. After it, another member may deliver the
  *   same events.
+ * - The caller, in comments on fields, is the dispatcher's user, which queues and cancels deliveries and receives their
+ *   outcomes (cluster/alerts/alerts.c).
  *
  * The path of a delivery:
  * 1. kap_dispatch_send_all() appends it to its ID queue, which becomes ready (dispatch.c).
@@ -339,7 +341,8 @@ void dispatch_forget_failure(struct id_queue *q);
 /* --- Results (dispatch_retry.c) --- */
 /* Ends a job: removes its deliveries or schedules their retries, starts further jobs, reports the outcomes to the
  * callbacks, and frees `j`. `verdicts` has one element for each attempt. `has_response` says that an HTTP endpoint
- * responded, with whatever status. The lock is released during the callbacks. */
+ * responded, with whatever status. The lock is released during the callbacks. A job whose delivery was cancelled ends
+ * as with dispatch_abort_job() instead. */
 void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                          bool has_response);
 

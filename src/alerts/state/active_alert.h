@@ -15,6 +15,8 @@
  * - An *episode* lasts from the event that opens a row to its recovery.
  * - A row is *muted* while a silence, an acknowledgement or an inhibition by another alert applies to it.
  * - A *data time* comes from the points that caused an event, unlike a wall-clock time.
+ * - A *handover* passes an alert to another person, who is then notified.
+ * - An *incident* is a group of related alerts, which can be acknowledged together.
  *
  * This header has only the data structure and its basic operations. due_notifications.c and escalation.c decide what is
  * sent.
@@ -225,7 +227,7 @@ void kap_active_alert_free(struct kap_active_alert *alert);
 bool kap_active_alert_has_due(const struct kap_active_alert *alert);
 /* Records a change of the row's level, after the caller has updated the sources. `time_ns` is the data time of the
  * change, and `wall_ns` the leader's clock. Leaving OK begins a new episode, and returning to OK removes the
- * escalations. */
+ * escalations. The caller sets `open_ns`. */
 void kap_active_alert_set_level(struct kap_active_alert *alert, enum kap_level level, int64_t time_ns, int64_t wall_ns);
 /* Stores a copy of the acknowledgement that the alert has at its end in `past_ack`. */
 void kap_active_alert_set_past_ack(struct kap_active_alert *alert, struct kap_str by, struct kap_str note,
@@ -281,10 +283,10 @@ void kap_active_alert_encode(const struct kap_active_alert *alert, struct kap_bu
 /* Returns the decoded active alert, which the caller owns, or NULL if the data is damaged. */
 struct kap_active_alert *kap_active_alert_decode(struct kap_str encoded);
 
-/* Merges the notification log and the escalations of `other`, which is another version of the same row, into the first
- * argument (merge.c). This is mainly needed after a partition. The first argument must be the version with the later
- * event. If only one version has changed since both were equal, `trusted` is that version. It is NULL if both have
- * changed. */
+/* Merges the notification log, the timestamps and the escalations of `other`, which is another version of the same row,
+ * into the first argument (merge.c). This is mainly needed after a partition. The first argument must be the version
+ * with the later event. If only one version has changed since both were equal, `trusted` is that version. It is NULL if
+ * both have changed. Timestamps and escalations are merged only if both versions are open in the same episode. */
 void kap_active_alert_merge(struct kap_active_alert *alert, const struct kap_active_alert *other,
                             const struct kap_active_alert *trusted);
 /* Marks the pinned destinations as uncertain for which `other` still had a pending notification. Call it after merging

@@ -192,6 +192,7 @@ static void serve_v3(void *ctx, struct kap_request *rq)
         kap_api_write(ctx, rq, &w, &(struct kap_write_responses){ refuse_v3, NULL, respond_partial_v3, bad });
 }
 
+/* A path that begins with "//" is below the root, instead of below KAP_HTTP_BASE. */
 const struct kap_route kap_routes_write_influxdb[] = {
     { "POST", "//api/v2/write", serve_v2, FLAGS, 0, "bucket org orgID precision", NULL, &intake_v2 },
     { "POST", "//api/v3/write_lp", serve_v3, FLAGS, 0, "db precision accept_partial no_sync" },

@@ -3,8 +3,8 @@
  * alert, with its notifications, acknowledgement, silences and escalations, and then what the row's alerts have in
  * common.
  *
- * Each write_x() function adds members to the JSON object that is currently open, except write_value() and
- * write_next_step(), which write a value. */
+ * The static functions whose names begin with "write_" add members to the JSON object that is currently open, except
+ * write_value() and write_next_step(), which write a value. */
 #include "api/console/alert_select.h"
 
 #include "alerts/state/topics.h"

@@ -1,6 +1,9 @@
 /* Runs backtests in child processes, one at a time (backtest_process.h). Each request gets a background thread that
  * waits for its turn, starts `kapacitord backtest`, and copies the output into a buffer, from which the HTTP server
- * streams the response. */
+ * streams the response.
+ *
+ * The global variable `turn` lets one backtest run at a time. Its `is_busy` is set while one runs, and `changed` is
+ * signalled when that ends. `nwaiting` counts the backtests that wait, and `lock` protects it and `is_busy`. */
 #include "api/v1/backtest_process.h"
 
 #include "base/mem.h"
@@ -48,8 +51,6 @@ static struct {
     pthread_cond_t changed;
     bool is_busy;
     unsigned nwaiting;
-    /* Lets one backtest run at a time. `is_busy` is set while one runs, and `changed` is signalled when it ends. `nwaiting`
- * counts the backtests that wait. `lock` protects both. */
 } turn = { .lock = KAP_MUTEX("v1/backtest_process:turn"), .changed = PTHREAD_COND_INITIALIZER };
 
 static void unref(struct run *r)

@@ -1,13 +1,15 @@
 /* /cluster/databases: the settings for how a cluster treats the writes to each database. Kapacitor 1.5.7 has no such
  * routes.
  *
- *   GET    /cluster/databases       {"databases": [{"name": "telegraf", "forward": true, "equal-points": "auto"}]}
- *   POST   /cluster/databases       Takes one such object. A setting that is left out keeps its value. 204.
- *   DELETE /cluster/databases/NAME  Sets "forward" to false. 204.
+ *    GET    /cluster/databases       {"databases": [{"name": "telegraf", "forward": true, "equal-points": "auto"}]}
+ *    POST   /cluster/databases       Takes one such object. A setting that is left out keeps its value. 204.
+ *    DELETE /cluster/databases/NAME  Sets "forward" to false. 204, or "not found" if it is false already.
  *
  * "forward" says that the clients of the database can switch to another member, so that a minority of the cluster may
- * refuse their writes. "equal-points" says whether equal points that are written several times count each time or
- * once. */
+ * refuse their writes. "equal-points" says how often equal points count that are written several times:
+ * - "each": every write counts, except for those of InfluxDB subscriptions.
+ * - "once": they count once, and so do lines without a time that are written to several members.
+ * - "auto", the default: a point counts again if it arrives at the same member, but not at another one. */
 #include "api/v1/resource.h"
 #include "base/json_member.h"
 #include "cluster/input/writes.h"

@@ -1,4 +1,5 @@
-/* Encodes and decodes the building blocks of this project's binary formats, such as the input log and forwarded points:
+/* Encodes and decodes the building blocks of this project's binary formats, such as those of received points that are
+ * stored on disk or forwarded to other servers:
  * - varints: unsigned LEB128 numbers (`u64`), which are zigzag-encoded first if they are signed (`i64`)
  * - little-endian numbers of a fixed size (`le32`, `le64`, `f64`)
  * - strings: the length as a varint, then the bytes

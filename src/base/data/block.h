@@ -1,6 +1,7 @@
 /* A block is a batch of points that does not belong to a task yet: the result of a query for one series, or one record
- * of a batch recording (a .brpl file). It has no group (base/data/group.h), because groups exist only within a task.
- * The task instance that receives the block derives the group from the block's tags.
+ * of a batch recording (a .brpl file). It has no group, because groups (the parts into which groupBy splits the data,
+ * base/data/group.h) exist only within a task. The running task that receives the block derives the group from the
+ * block's tags.
  *
  * The creator owns a block, and one thread at a time uses it. */
 #ifndef KAP_BASE_DATA_BLOCK_H
@@ -19,7 +20,7 @@ struct kap_block {
     bool has_time;
     /* The time of the batch as a whole. */
     int64_t time_ns;
-    /* Their `group` is NULL. */
+    /* The `n` points. The `group` of each is NULL. */
     struct kap_point *points;
     size_t n, cap;
     /* Holds the fields and strings of the points. */

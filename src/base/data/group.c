@@ -1,5 +1,9 @@
-/* Implements the table of a task's groups (base/data/group.h, base/data/group_census.h). One hash table interns the
- * lists of dimensions. A second one finds a group by its dimensions and their values. */
+/* Implements the table of a task's groups (base/data/group.h). The tags that a groupBy splits a stream by are its
+ * dimensions, and each combination of their values is a group. One hash table interns the lists of dimensions. A second
+ * one finds a group by its dimensions and their values.
+ *
+ * The last functions, which base/data/group_census.h declares, count the groups and find the tag that causes so many of
+ * them. */
 #include "base/data/group.h"
 
 #include "base/buf.h"
@@ -231,7 +235,8 @@ static bool differs_in_tag(const struct kap_group *g, const struct kap_tag *tag)
     return !kap_str_eq(get_tag_value(g->tags, tag->key), tag->val);
 }
 
-/* Each of the groups with the fewest differences from `g` votes for the tags in which it differs. */
+/* Finds the tag in which `g` most often differs from the groups that are most like it. Each of the groups with the
+ * fewest differences from `g` votes for the tags in which it differs. */
 const struct kap_sym *kap_groups_find_varying_tag(const struct kap_groups *gs, const struct kap_group *g)
 {
     const struct kap_tags *tags = g->tags;

@@ -23,8 +23,9 @@ struct kap_json_split {
  * error. */
 typedef enum kap_status (*kap_json_split_fn)(void *ctx, struct kap_str document, struct kap_error *err);
 
-/* Processes the next chunk, and calls `fn` for each document that it completes. Returns KAP_ELIMIT if a document is
- * larger than `max_bytes`, and KAP_EINVAL at a closing bracket that was never opened. */
+/* Processes the next chunk, and calls `fn` for each document that it completes. Only a closing bracket or brace
+ * completes a document, so bare numbers or strings are not split from what follows them. Returns KAP_ELIMIT if a
+ * document is larger than `max_bytes`, and KAP_EINVAL at a closing bracket that was never opened. */
 enum kap_status kap_json_split_feed(struct kap_json_split *s, struct kap_str piece, kap_json_split_fn fn, void *ctx,
                                     struct kap_error *err);
 /* Ends the stream, and passes any remaining text to `fn` as a last document, such as a bare number. Returns KAP_EINVAL

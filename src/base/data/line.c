@@ -1,9 +1,13 @@
-/* The core of the line protocol parser (base/data/line.h): batches of points, units of time, error messages, and the
- * loop that passes each line to the fast path (line_fast_path.c) or else to the slow path (line_slow_path.c).
- * base/data/line_private.h describes the internal functions.
+/* The core of the line protocol parser: batches of points, units of time, error messages, and the loop that passes each
+ * line to the fast path (line_fast_path.c) or else to the slow path (line_slow_path.c).
  *
- * A parsed point takes 32 bytes, and 8 more for each value. Points with the same fields share one shape, which lists
- * the field names and types. */
+ * base/data/line.h declares the public functions. The main one is kap_line_parse(), which turns a body of lines into a
+ * batch. base/data/line_private.h declares its steps, which other parsers use too: kap_line_begin() clears the batch
+ * and locks the series cache, kap_line_read() parses lines, kap_line_reject() records a bad one, and kap_line_finish()
+ * unlocks the cache and returns the errors.
+ *
+ * A parsed point takes 32 bytes, and a cell of 8 bytes for each value. Points with the same fields share one shape,
+ * which lists the field names and types. A batch's pin keeps the cache from freeing the series of its points. */
 #include "base/data/cell.h"
 #include "base/data/line_private.h"
 

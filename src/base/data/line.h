@@ -26,9 +26,10 @@
 /* Most fields of a point that uses cells. A point with more has its values in a shape of its own. */
 enum { KAP_LINE_FIELDS = 64 };
 
-/* The names and types of a point's fields, in their order. */
+/* A shape: the names and types of a point's fields, in their order. */
 struct kap_line_shape {
-    /* The measurement of all points with this shape, or NULL if they may have several. */
+    /* The family (a measurement in one database and retention policy) of all points with this shape, or NULL if they
+     * may have several. */
     const struct kap_family *family;
     uint32_t n;
     /* The shape belongs to a single point, whose values are in `fields` instead of in cells. */
@@ -48,8 +49,8 @@ struct kap_line_point {
     uint32_t series_id;
 };
 
-/* The points of one write. Initialize it with zeros. The layout is compact because a worker on another processor reads
- * what the parser has written. */
+/* The points of one write. Initialize it with zeros. The layout is compact because a thread that runs tasks reads, on
+ * another processor, what the parser has written. */
 struct kap_line_batch {
     /* A field whose unsigned value was too large and was clamped to INT64_MAX, or NULL. */
     const struct kap_sym *clamped_field;
@@ -72,7 +73,7 @@ void kap_line_batch_clear(struct kap_line_batch *b);
 void kap_line_batch_done(struct kap_line_batch *b);
 /* Returns the bytes that the batch has allocated. */
 size_t kap_line_batch_bytes(const struct kap_line_batch *b);
-/* Returns the same without the unused capacity of its arrays. */
+/* Like kap_line_batch_bytes(), but without the unused capacity of the batch's arrays. */
 size_t kap_line_batch_used(const struct kap_line_batch *b);
 /* Storage for the fields of one point that kap_line_batch_point() expands. */
 struct kap_line_field_buf {
@@ -110,7 +111,8 @@ void kap_line_parser_free(struct kap_line_parser *lp);
 /* Returns the length in nanoseconds of a unit such as "n", "us" or "Seconds", or 0 if the name is unknown. An empty
  * name means nanoseconds. */
 int64_t kap_line_precision(struct kap_str precision);
-/* Returns InfluxDB 1's name for a unit: "n", "u", "ms", "s", "m" or "h". */
+/* Returns InfluxDB 1's name for a unit: "n", "u", "ms", "s", "m" or "h". `unit_ns` must be the length of one of
+ * these. */
 const char *kap_line_precision_name(int64_t unit_ns);
 /* Replaces the content of `out` with the points of the valid lines in `body`. `source` is the database and retention
  * policy that they are written to. If there are bad lines, it returns an error that quotes as many of them as fit, and
@@ -137,8 +139,8 @@ void kap_line_write_name(struct kap_buf *b, struct kap_str s, enum kap_line_plac
  * backslash. */
 bool kap_line_has_name(struct kap_str s);
 /* Appends a point as a line with its newline. Tags and fields keep their order, the time is in units of `unit_ns`, and
- * floats have no exponent, as in InfluxDB. Fields that are missing, NaN or infinite are left out. If no field remains,
- * nothing is written. */
+ * floats have no exponent, as in InfluxDB. Tags with an empty key or value are left out, and so are fields that are
+ * missing, NaN or infinite. If no field remains, nothing is written. */
 void kap_line_write(struct kap_buf *b, const struct kap_point *p, int64_t unit_ns);
 
 #endif

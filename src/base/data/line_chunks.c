@@ -1,4 +1,7 @@
-/* Parses line protocol that arrives in chunks (base/data/line.h) or in separate messages (base/data/line_message.h).
+/* Parses line protocol that arrives in parts into one batch of points. kap_line_begin_chunks(), kap_line_add_chunk()
+ * and kap_line_end_chunks(), which base/data/line.h declares, take a body in chunks that may be cut anywhere.
+ * kap_line_read_message() of base/data/line_message.h takes a separate message, whose last line ends with it.
+ *
  * Complete lines are parsed in place. A line that spans chunks is first joined in a buffer. The series cache is locked
  * only while a chunk is parsed. */
 #include "base/data/line_private.h"

@@ -1,8 +1,11 @@
-/* The fast path of the line protocol parser (base/data/line_private.h). It parses ordinary lines in one pass, by
- * predicting the series, the field keys and the timestamp from earlier lines and only verifying them. At anything
- * unusual or invalid, a function returns NULL, 0 or false, and the line is left to the slow path. A layout holds the
- * predicted field keys and types of one family (measurement). A shape is the list of field names and types that the
- * resulting points share.
+/* The fast path of the line protocol parser. base/data/line_private.h declares its two functions:
+ * kap_line_begin_fast_path() prepares for a text, and kap_line_parse_fast() appends the points of its lines to the
+ * batch, up to the first line that needs the slow path.
+ *
+ * Ordinary lines are parsed in one pass, by predicting the series, the field keys and the timestamp from earlier lines
+ * and only verifying them. At anything unusual or invalid, a function returns NULL, 0 or false, and the line is left to
+ * the slow path. A layout holds the predicted field keys and types of one family (measurement). A shape is the list of
+ * field names and types that the resulting points share, and a cell holds one field value in eight bytes.
  *
  * The line loop is inlined into several variants. Most lines have enough text after their newline that no read can pass
  * the end of the body. For them `end` is NULL, and the compiler omits the bounds checks. There are further variants for
@@ -468,7 +471,7 @@ ALWAYS_INLINE const char *parse_line(struct kap_line_parser *lp, const char *p, 
     KAP_GROW(b->cells, b->cap_cells, b->ncells + KAP_LINE_FIELDS);
     KAP_GROW(b->points, b->cap, b->n + 1);
     if (wanted) {
-        /* A worker's processor last had this memory in its cache. */
+        /* This memory was last in the cache of another processor, which ran the tasks on an earlier batch. */
         __builtin_prefetch(b->points + b->n + PREFETCH_POINTS, 1);
         __builtin_prefetch(b->cells + b->ncells + PREFETCH_POINTS * 2, 1);
     }

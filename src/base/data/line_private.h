@@ -5,8 +5,9 @@
  * timestamp from earlier lines, and only verifies the prediction. The slow path (line_slow_path.c) parses all other
  * lines and reports errors.
  *
- * A series key is the start of a line ("cpu,host=a"), and a family is all series of one measurement. A shape is a list
- * of field names and types, and a cell holds one field value. A parser is used by one thread at a time. */
+ * A source is the database and retention policy that points are written to. A series key is the start of a line
+ * ("cpu,host=a"), and a family is all series of one measurement in a source. A shape is a list of field names and
+ * types, and a cell holds one field value. A parser is used by one thread at a time. */
 #ifndef KAP_BASE_DATA_LINE_PRIVATE_H
 #define KAP_BASE_DATA_LINE_PRIVATE_H
 
@@ -100,9 +101,9 @@ struct kap_line_parser {
     } time;
     struct kap_buf scratch;
     struct {
+        /* The `n` fields of the line that the slow path is parsing. */
         struct kap_field *v;
         size_t n, cap;
-        /* The fields of the line that the slow path is parsing. */
     } fields;
     /* Hash table that finds duplicate keys in a line with many fields. A slot has 1 + an index of `fields`, or 0 if it
      * is free. */

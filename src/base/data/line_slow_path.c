@@ -1,6 +1,7 @@
-/* The slow path of the line protocol parser (base/data/line_private.h). It handles every line that the fast path
- * leaves, including all invalid ones, and follows the format step by step. A line is first validated, and then its
- * fields are converted.
+/* The slow path of the line protocol parser. It handles every line that the fast path leaves, including all invalid
+ * ones, and follows the format step by step. base/data/line_private.h declares its functions. kap_line_parse_slow()
+ * validates one line, converts its fields and appends its point to the batch. kap_line_find_end() finds the newline
+ * that ends a line, skipping quoted and escaped ones. kap_line_convert_time() converts a timestamp to nanoseconds.
  *
  * The scan functions validate the part of the line `s` that begins at index *i, and advance *i past it. The order of
  * their checks decides which of several mistakes in a line is reported. That order and the messages match Kapacitor

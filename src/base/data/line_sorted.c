@@ -1,6 +1,9 @@
-/* Implements shared shapes for measurements whose fields come in varying order (base/data/line_sorted.h). The shape of
- * a set of fields is found by a hash that does not depend on their order, so a known set needs no sorting. Sets are
- * published in the family with a compare-and-swap, without a lock. */
+/* Implements base/data/line_sorted.h, which lets points share a shape (a list of field names and types) even if their
+ * fields come in varying order. A family is all series of one measurement, and keeps the sorted shapes of its sets of
+ * fields.
+ *
+ * The shape of a set of fields is found by a hash that does not depend on their order, so a known set needs no sorting.
+ * Sets are published in the family with a compare-and-swap, without a lock. */
 #include "base/data/line_sorted.h"
 
 #include "base/mem.h"

@@ -16,7 +16,8 @@ void kap_line_note_order(const struct kap_family *family, const struct kap_field
 /* Sorts fields by name. */
 void kap_line_sort_fields(struct kap_field *fields, size_t n);
 /* Returns the sorted shape for `n` fields (at most KAP_LINE_FIELDS), and stores their values at `ret` in the order of
- * that shape. `fields` may be reordered. Returns NULL if a name occurs twice. */
+ * that shape. A family shares at most 16 shapes, and any further one is allocated in the batch `b`. `fields` may be
+ * reordered. Returns NULL if a name occurs twice. */
 const struct kap_line_shape *kap_line_store_sorted(struct kap_line_batch *b, const struct kap_family *family,
                                                    struct kap_field *fields, uint32_t n, union kap_cell *ret);
 

@@ -1,5 +1,7 @@
-/* Writes points as InfluxDB line protocol (base/data/line.h). A table says which characters must be escaped in which
- * part of a line. */
+/* Writes InfluxDB line protocol; base/data/line.h declares the functions. kap_line_write() appends a point as one line,
+ * and leaves out tags and fields that the format cannot express. kap_line_write_name() appends a measurement, key or
+ * tag value with its escapes, and kap_line_has_name() says whether anything of such a name would remain. A table says
+ * which characters must be escaped in which part of a line. */
 #include "base/data/line.h"
 
 #include "base/mem.h"

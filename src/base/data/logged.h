@@ -66,7 +66,8 @@ struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const str
 
 struct kap_logged_family {
     struct kap_str db, rp, name;
-    /* The caller sets this to read the family. While it is NULL, the family's points are skipped. */
+    /* The database and retention policy to which the family's points are to belong. The caller sets this to read the
+     * family. While it is NULL, the family's points are skipped. */
     const struct kap_source *source;
 };
 

@@ -1,6 +1,11 @@
-/* Decodes the blocks of names and of points that the input log stores. base/data/logged.h describes the format and its
- * terms. Blocks of names extend a dictionary. Its series are looked up in the series cache only when a point needs
- * them. */
+/* Decodes the points in the input log, which keeps received points on the local disk. base/data/logged.h declares the
+ * functions and describes the format.
+ *
+ * kap_logged_read_names() adds a block of names to a dictionary. That numbers the families (measurements in a database
+ * and retention policy), the series, and the shapes (lists of field names and types). kap_logged_read_points() decodes
+ * a block of points, which refer to these numbers, into a batch. The block begins with spans, each of which has the
+ * number and time range of one family's points. A series is looked up in the series cache only when a point needs
+ * it. */
 #include "base/data/logged.h"
 
 #include "base/mem.h"
@@ -182,8 +187,8 @@ static const struct kap_line_shape *get_batch_shape(struct block_reader *r)
     return s->copy;
 }
 
-/* Reads one point and appends it to the batch. It is skipped if its family has no source, or if the cache rejects its
- * series or a name. */
+/* Reads one point and appends it to the batch. The point is skipped if the caller has not selected its family by
+ * setting `source`, or if the cache rejects its series or a name. */
 static void get_point(struct block_reader *r)
 {
     struct kap_logged_names *names = r->names;

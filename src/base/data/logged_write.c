@@ -1,8 +1,11 @@
-/* Encodes batches of points for the input log. base/data/logged.h describes the format and its terms.
+/* Encodes batches of points for the input log, which keeps received points on the local disk. base/data/logged.h
+ * declares the functions and describes the format. kap_logged_write() turns a batch into a block of new names and a
+ * block of points. The latter begins with spans, each of which has the number and time range of one family's points.
  *
- * The writer assigns a dictionary number to each family, series and shape, and emits its name when it first occurs.
- * Points are written in runs, which are consecutive points with the same family and shape. A tight loop handles the
- * most common points. */
+ * The writer assigns a dictionary number to each family (a measurement in a database and retention policy), series and
+ * shape (a list of field names and types), and emits its name when it first occurs. Each point begins with a head, a
+ * varint that identifies its series and says whether a new shape or time follows. Points are written in runs, which are
+ * consecutive points with the same family and shape. A tight loop handles the most common points. */
 #include "base/data/logged.h"
 
 #include "base/mem.h"
@@ -49,7 +52,7 @@ struct run {
     const struct kap_family *family;
     const struct kap_line_shape *shape;
     uint64_t family_hash;
-    /* Their numbers in the dictionary. */
+    /* The numbers of the family and of the shape in the dictionary. */
     uint32_t family_number, shape_number;
     /* Index in the writer's `spans`. */
     size_t span;

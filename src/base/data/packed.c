@@ -1,4 +1,7 @@
-/* Encodes and decodes packed points. base/data/packed.h describes the format and its terms.
+/* Encodes and decodes packed points, the compact binary form in which parsed writes are forwarded and buffered.
+ * base/data/packed.h describes the format. Each point begins with a head, a varint that identifies its series and says
+ * whether a new shape (a list of field names and types) or a new time follows. In a batch, each field value is in a
+ * cell of eight bytes.
  *
  * Both directions have a general function for any point, and a tight loop for usual points. A usual point has the same
  * time and shape as the previous one and the next series index, so its head is the single byte NEXT_SERIES. */
@@ -421,7 +424,8 @@ static __attribute__((noinline)) void get_usual_points(struct reader *r)
         const char *next = get_numbers(from + 1, floats, cells, cells + nfields);
         if (!next)
             break;
-        kap_prefetch_for_write(p + PREFETCH_POINTS); /* A worker's processor last had this memory in its cache. */
+        /* This memory was last in the cache of another processor, which ran the tasks on an earlier batch. */
+        kap_prefetch_for_write(p + PREFETCH_POINTS);
         kap_prefetch_for_write(cells + (size_t)2 * PREFETCH_POINTS);
         kap_prefetch(from + (size_t)8 * PREFETCH_POINTS);
         *p = (struct kap_line_point){ *series, time_ns, shape, first, (*series)->id };

@@ -1,10 +1,10 @@
 /* Points and batches as the nodes of a running task pass them to each other. A point is one measurement with tags,
- * fields and a time. A batch is a set of points of one group, such as a window. It is passed as a header followed by
- * its points.
+ * fields and a time. A batch is a set of points of one group (base/data/group.h), such as a window. It is passed as a
+ * header followed by its points.
  *
- * All that a message points to is valid only until the call that delivers it returns. A node that keeps a point must
- * copy it, with kap_point_copy() or into storage of its own. The field keys of a point are unique but in no particular
- * order, so output that shows fields sorts them by name. Only the worker thread that runs the task instance uses its
+ * All that a point or a header refers to is valid only until the call that delivers it returns. A node that keeps a
+ * point must copy it, with kap_point_copy() or into storage of its own. The field keys of a point are unique but in no
+ * particular order, so output that shows fields sorts them by name. Only the worker thread that runs the task uses its
  * points. */
 #ifndef KAP_BASE_DATA_POINT_H
 #define KAP_BASE_DATA_POINT_H
@@ -30,8 +30,8 @@ struct kap_point {
     /* The point's group within the task, or NULL if it has none yet. */
     struct kap_group *group;
     uint32_t nfields;
-    /* Set only on a point that enters a task: the engine's index has already found that the from() node selects it, so
-     * that node need not check again. */
+    /* Set only on a point that enters a task. The engine, which routes points to tasks, has already found that the
+     * from() node selects the point, so that node need not check again. */
     bool is_selected;
     const struct kap_field *fields;
 };
@@ -69,7 +69,7 @@ struct kap_batch {
     size_t n, cap;
 };
 void kap_batch_add(struct kap_batch *b, const struct kap_point *p); /* Appends a copy of the point. */
-/* Frees all points of the batch, and leaves `begin` unchanged. */
+/* Frees all points of the batch and their array, and leaves `begin` unchanged. */
 void kap_batch_clear(struct kap_groups *gs, struct kap_batch *b);
 
 #endif

@@ -11,8 +11,8 @@
 #include "base/data/line.h"
 
 /* Parses a request of protocol version 1.0 into `out`, as kap_line_parse() does for text. A bad series or sample is
- * dropped and reported in the error, while the others are kept. If the body is not a valid request, the batch is
- * empty. */
+ * dropped and reported in the error, while the others are kept. A series without a metric name is dropped without an
+ * error. If the body is not a valid request, the result is KAP_EINVAL and the batch is empty. */
 enum kap_status kap_remote_write_parse(struct kap_line_parser *lp, struct kap_series_cache *cache,
                                        const struct kap_source *source, struct kap_str body,
                                        const struct kap_line_options *opts, struct kap_line_batch *out,

@@ -1,5 +1,6 @@
-/* Converts a Prometheus remote write request of version 2.0 into one of version 1.0 (base/data/remote_write.h), so that
- * one parser handles both.
+/* Implements kap_remote_write_convert_v2() of base/data/remote_write.h. It converts a Prometheus remote write request
+ * of version 2.0 into one of version 1.0, so that one parser handles both. Only labels and samples are converted.
+ * Histograms and exemplars are counted and dropped.
  *
  * Version 2.0 stores each string once in a symbol table, and labels refer to it by index. Version 1.0 repeats the
  * strings in every series. A small request can therefore become very large, which is why the output has a size limit.
@@ -126,7 +127,8 @@ static bool write_sample(struct translation *t, struct kap_pb_message *sample)
     return !sample->is_broken;
 }
 
-/* Converts one series into `t->series`, and counts its samples, histograms and exemplars. */
+/* Converts the labels and samples of one series into `t->series`, and counts the samples. Its histograms and exemplars
+ * are only counted, and are dropped. */
 static bool write_series(struct translation *t, const struct kap_pb_message *series)
 {
     struct kap_pb_message labels = *series, samples = *series;

@@ -1,5 +1,7 @@
-/* Implements access to rows, which are several points in columnar form (base/data/rows.h). Columns come from a bump
- * allocator. The column of an original field is gathered from the points when it is first read, and is then cached. */
+/* Implements access to rows, which are several points in columnar form (base/data/rows.h). A column has the value of
+ * one field for each point, in cells of eight bytes, and a position is the index of a point in the columns. Columns
+ * come from a bump allocator. The column of a field that the points arrived with is gathered from them when it is first
+ * read, and is then cached. */
 #include "base/data/rows.h"
 
 #include "base/data/cell.h"

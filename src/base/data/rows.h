@@ -30,8 +30,11 @@ struct kap_rows_memory {
 struct kap_rows_field {
     const struct kap_sym *key;
     enum kap_type type;
-    uint32_t source; /* If `v` is NULL, the index among the points' original fields from which the column is loaded. */
-    const union kap_cell *v; /* The column, or NULL if it is loaded on demand. Read it with kap_rows_cells(). */
+    /* If `v` is NULL, the index among the points' original fields from which the column is loaded, or
+     * KAP_ROWS_LATER. */
+    uint32_t source;
+    /* The column, or NULL if it is loaded on demand. Read it with kap_rows_cells(). */
+    const union kap_cell *v;
 };
 
 /* The original points, which all rows derived from them share. `time_ns`, `tags`, `groups`, `cells` and `entry_index`
@@ -39,7 +42,7 @@ struct kap_rows_field {
 struct kap_row_points {
     /* The numbers of points and of their original fields. */
     uint32_t n, nfields;
-    /* The engine's index has already found that the from() node selects these points. */
+    /* The engine, which routes points to tasks, has already found that the from() node selects these points. */
     bool is_selected;
     /* Database, retention policy and measurement. */
     const struct kap_sym *db, *rp, *name;
@@ -79,8 +82,8 @@ bool kap_rows_has_tag(const struct kap_rows *r, const struct kap_sym *key);
 /* Returns the column of the field with this index, and loads it from the points if necessary. Returns NULL if the block
  * of memory is exhausted, or if the column has not been computed yet. */
 const union kap_cell *kap_rows_cells(const struct kap_rows *r, uint32_t field);
-/* Fills *ret with the point at a position. Its fields are stored in `fields`, which must have space for
- * `r->nfields`. */
+/* Fills *ret with the point at a position. Its fields are stored in `fields`, which must have space for `r->nfields`.
+ * No column of `r` may still be uncomputed (KAP_ROWS_LATER). */
 void kap_rows_point(const struct kap_rows *r, uint32_t position, struct kap_field *fields, struct kap_point *ret);
 
 #endif

@@ -1,6 +1,9 @@
 /* Implements the series cache (base/data/series.h): a hash table of series under a read-write lock, eviction with the
- * second-chance clock algorithm, and the parser for series keys. Evicted series are freed by epochs, so that readers
- * need no reference count on each series. */
+ * second-chance clock algorithm, and the parser for series keys such as "cpu,host=a". A source is a database and
+ * retention policy, and a family is all series of one measurement in a source.
+ *
+ * Code that uses series holds a pin, which keeps evicted series from being freed. Pins are counted by epoch, so that
+ * readers need no reference count on each series. */
 #include "base/data/series.h"
 
 #include "base/buf.h"

@@ -30,7 +30,7 @@ struct kap_family {
     const struct kap_source *source;
     /* The measurement. */
     const struct kap_sym *name;
-    /* Free for the owner of the cache, to be set in the `family_added` hook. */
+    /* A pointer for the use of the cache's owner, which sets it in the `family_added` hook. */
     void *user;
     /* Hash of the tag keys of the first series, or 0 until there is one. */
     uint64_t keys_hash;
@@ -91,7 +91,7 @@ struct kap_series_hooks {
     void (*retired)(void *ctx, struct kap_series *list);
 };
 
-/* Creates a cache for up to `max` series. `hooks` may be NULL. */
+/* Creates a cache for up to `max` series, but at least 16. `hooks` may be NULL. */
 struct kap_series_cache *kap_series_cache_new(size_t max, const struct kap_series_hooks *hooks);
 void kap_series_cache_free(struct kap_series_cache *c); /* All pins must have been released. */
 size_t kap_series_cache_len(struct kap_series_cache *c);
@@ -133,8 +133,8 @@ enum kap_status kap_series_add(struct kap_series_cache *c, const struct kap_sour
 /* Checks the next `n` IDs, and evicts the series that were not used since their last check. If the calls cover all
  * series every few minutes, the cache holds only the active series, and not all that ever existed. */
 void kap_series_age(struct kap_series_cache *c, size_t n);
-/* Limits the number of distinct names of measurements, tags and fields that input may create, because interned names
- * (struct kap_sym) are never freed. 0 means no limit. */
+/* Keeps input from creating new names of measurements, tags and fields once the process has about `max_names` interned
+ * names (struct kap_sym) of any origin, because those are never freed. 0 means no limit. */
 void kap_series_limit_names(struct kap_series_cache *c, size_t max_names);
 /* Interns a name from the input. Returns NULL if the name is new and the limit is reached. */
 const struct kap_sym *kap_series_intern_name(struct kap_series_cache *c, struct kap_str name);

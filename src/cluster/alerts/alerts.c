@@ -1,6 +1,11 @@
-/* Start and stop of the alert service (alerts.h), and its main cycle. After any input, and when the timer fires,
- * run_due_work() runs the replicated log and the alert table on the control loop, and passes the resulting deliveries
- * to the dispatcher. This file also deletes the alert state of finished tasks. alerts_impl.h has the types. */
+/* Start and stop of the alert service, which carries alert events from the tasks to the handlers, and its main cycle.
+ * After any input, and when the timer fires, run_due_work() runs the replicated log and the alert table on the control
+ * loop, and passes the resulting deliveries to the dispatcher, which sends them. This file also deletes the alert state
+ * of finished tasks. alerts.h, alerts_api.h and alerts_impl.h document the exported functions.
+ *
+ * The outbox keeps undelivered events on disk. A view is the set of members that reach each other and share one
+ * replicated log. A drain passes this member's deliveries to the others before it stops or is removed. A run of a task
+ * lasts from its enabling or a change to the next change, and is identified by its start time. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/burst.h"
@@ -95,7 +100,7 @@ static void on_topic_deleted(void *ctx, struct kap_str topic)
 
 /* --- The dispatcher --- */
 
-/* Releases the processed outcomes after they were confirmed. */
+/* Releases the outcomes of deliveries in `processed`, after they were confirmed to the dispatcher. */
 static void release_processed(struct kap_alerts *a)
 {
     for (size_t i = 0; i < a->nprocessed; i++) {

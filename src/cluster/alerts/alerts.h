@@ -1,10 +1,11 @@
 /* The alert service carries alert events through this process. Alert nodes pass it their events. It submits them to the
  * replicated log, whose leader accepts each event once for the whole cluster. Accepted events update the alert table,
- * and the leader passes them to the dispatcher, which notifies the handlers. The outbox keeps undelivered events on
- * disk.
+ * which has one row for each topic and event ID, and the leader passes them to the dispatcher, which notifies the
+ * handlers. The outbox keeps undelivered (pending) events and the rows on disk. A dead letter is a delivery that was
+ * given up.
  *
- * The service owns these parts, and connects them on the control loop. It also runs the replicated log for the other
- * modules that use it.
+ * The service owns these parts, and connects them on the control loop, which is the event loop of the main thread. It
+ * also runs the replicated log for the other modules that use it.
  *
  * Ownership: the daemon owns the service, which borrows its options. Threads: as each function says. */
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_H
@@ -45,8 +46,8 @@ void kap_alerts_wrap_row(struct kap_str packed, struct kap_buf *out);
 struct kap_str kap_alerts_unwrap_row(struct kap_str state);
 /* Begins to run the replicated log, and to deliver. Call it on the control loop's thread. */
 void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster);
-/* Reports that work has entered or left the quarantine (base/quarantine.h), and replays the dead letters that were
- * released. Call it on the control loop. */
+/* Reports that work has entered or left the quarantine, which blocks work that has crashed the server
+ * (base/quarantine.h). Replays the dead letters that it no longer blocks. Call it on the control loop. */
 void kap_alerts_quarantine_changed(struct kap_alerts *a);
 /* Begins a drain: passes the pending deliveries to other members, because this one stops or is removed. Calls done(ctx)
  * afterwards, or after `for_ns` at the latest. Call it on the control loop. */
@@ -56,7 +57,8 @@ void kap_alerts_resume(struct kap_alerts *a);
 /* Waits until the replicated log has the events that this member's tasks have raised so far. Returns false after five
  * seconds without that. Any thread but the control loop. */
 bool kap_alerts_await_logged(struct kap_alerts *a);
-/* Does the same, and then waits until those events that are pending are on this member's disk. */
+/* Calls kap_alerts_await_logged(), and then waits until the pending events are on this member's disk. It does not wait
+ * for a failing disk, and reports no failure. */
 void kap_alerts_await_stored(struct kap_alerts *a);
 /* These two are for a stop. kap_alerts_store() passes all pending events and states to the outbox, on the control
  * loop's thread. kap_alerts_flush() waits until they are on disk. */
@@ -64,7 +66,8 @@ void kap_alerts_store(struct kap_alerts *a);
 void kap_alerts_flush(struct kap_alerts *a);
 /* Stops the timers and the dispatcher, and closes the outbox. Call it on the control loop's thread. */
 void kap_alerts_close(struct kap_alerts *a);
-/* Frees the service after the control loop has run all posted calls. Accepts NULL. */
+/* Frees the service at once. Call it only after the control loop has run all calls that the service has posted. Accepts
+ * NULL. */
 void kap_alerts_free(struct kap_alerts *a);
 
 /* Sets the configuration overrides for handlers, which are borrowed. Call it before handlers are defined. */
@@ -100,14 +103,14 @@ void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev);
  * collected. Does not block. */
 void kap_alerts_send_node_command(struct kap_alerts *a, struct kap_str command);
 /* Opens or closes a bundle for the calling thread. While it is open, the thread's events may be passed on in batches.
- * Closing it passes on the rest. */
+ * Closing it passes on the rest, and may block like kap_alerts_collect(). */
 void kap_alerts_set_bundling(struct kap_alerts *a, bool open);
 
 /* Returns when the events that were collected so far are submitted to the replicated log. Any thread. */
 void kap_alerts_await_submitted(struct kap_alerts *a);
-/* Makes the leader delete the alert state of a deleted task, whose last run began at `last_run_ns`. If this member
- * follows a leader, it waits up to five seconds for the deletion, so that a new task with the same ID does not continue
- * that state. Any thread but the control loop. */
+/* Makes the leader delete the alert state of a deleted task, which was last enabled or changed at `last_run_ns`. If
+ * this member follows a leader, it waits up to five seconds for the deletion, so that a new task with the same ID does
+ * not continue that state. Any thread but the control loop. */
 void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns);
 
 /* --- For the cluster, on the control loop unless noted --- */

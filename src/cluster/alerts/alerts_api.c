@@ -1,6 +1,7 @@
-/* What the API shows of the alert service (alerts_api.h): pending deliveries, dead letters, stuck handlers and
- * statistics. The functions run on the caller's thread, and make a synchronous call to the control loop for data that
- * belongs to it. */
+/* What the API shows of the alert service: pending deliveries, dead letters (deliveries that were given up), stuck
+ * handlers (which have pending deliveries and complete none) and statistics. It also replays and deletes dead letters.
+ * alerts_api.h and alerts.h document the exported functions. Most run on the caller's thread, and make a synchronous
+ * call to the control loop for data that belongs to it. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/json_member.h"

@@ -1,6 +1,8 @@
 /* The part of the alert service (alerts.h) that API requests and tasks use: sending commands to the leader's alert
- * table, and inspecting this member's pending deliveries and dead letters. A dead letter is a delivery that was given
- * up.
+ * table, and inspecting this member's pending deliveries and dead letters. The table has one row for each topic and
+ * event ID, and a command is a request to change it, such as to end an alert. A dead letter is a delivery that was
+ * given up. A run of a task lasts from its enabling or a change to the next change, and a replica is that task on one
+ * member.
  *
  * Threads: any but the control loop. */
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_API_H
@@ -24,9 +26,9 @@ enum kap_topic_use {
     KAP_TOPIC_CLOSED,       /* A replica has stopped. Its run may continue on other members. */
     KAP_TOPIC_CLOSED_ALONE, /* The task has stopped on a server without other members. */
 };
-/* With persist-topics = false, makes the leader delete the rows that finished runs of a task have left in the anonymous
- * topic of one of its alert nodes. With KAP_TOPIC_OPENS it waits up to five seconds for that deletion, if this member
- * follows a leader. */
+/* With persist-topics = false, makes the leader delete the rows that finished runs of a task have left in `topic`, the
+ * anonymous topic that one of its alert nodes has for its own handlers. With KAP_TOPIC_OPENS it waits up to five
+ * seconds for that deletion, if this member follows a leader. It does nothing for the topics of replays. */
 void kap_alerts_forget_runs(struct kap_alerts *a, struct kap_str topic, enum kap_topic_use use);
 
 /* A handler that has pending deliveries, and completes none. The strings are valid only during the callback. */
@@ -51,9 +53,9 @@ size_t kap_alerts_each_pending(struct kap_alerts *a, size_t most,
 /* Writes the dead letters as a JSON array, the oldest first. */
 void kap_alerts_write_dead_letters(struct kap_alerts *a, struct kap_json *j);
 size_t kap_alerts_count_dead_letters(struct kap_alerts *a);
-/* These two deliver a dead letter again, or delete it. They return KAP_ENOTFOUND if there is no such letter, and
- * KAP_ESTATE if the server is stopping. A letter that is being replayed cannot be deleted, which also returns
- * KAP_ESTATE. */
+/* These two begin one more attempt to deliver a dead letter, without waiting for its outcome, or delete the letter.
+ * They return KAP_ENOTFOUND if there is no such letter, and KAP_ESTATE if the server is stopping. A letter that is
+ * being replayed cannot be deleted, which also returns KAP_ESTATE. */
 enum kap_status kap_alerts_replay_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err);
 enum kap_status kap_alerts_drop_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err);
 

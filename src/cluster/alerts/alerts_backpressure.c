@@ -1,9 +1,11 @@
-/* Blocks tasks while they raise alert events faster than these are delivered or stored. Tasks then wait in
- * kap_alerts_collect(). The control loop itself, on which this code runs, must not block, as the other members would
- * regard this one as failed.
+/* Blocks tasks while they raise alert events faster than these are delivered or stored. The control loop calls
+ * alerts_limit_tasks() (alerts_impl.h), which sets or clears `blocks_tasks`, and returns when to check again. Tasks
+ * then wait in kap_alerts_collect(). The control loop itself must not block, as the other members would regard this one
+ * as failed.
  *
- * Tasks may be 256 events ahead on a single server, and 1,024 in a cluster (backlog.h). An event is never written to
- * the outbox on disk if it is delivered within milliseconds, or within 0.2 s when other members have it too. */
+ * Tasks may be 256 events ahead on a single server, and 1,024 in a cluster (backlog.h). The outbox keeps undelivered
+ * events on disk. An event is never written there if it is delivered within milliseconds, or within 0.2 s when other
+ * members have it too. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/stopping.h"

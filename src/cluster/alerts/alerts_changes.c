@@ -1,6 +1,11 @@
 /* The work that follows changes of alerts and may block, so that the control loop cannot do it: writing the history,
- * changing stored silences, and storing the keys of action links. It runs on the history thread
- * (alerts/state/changes.h). The last section records delivery attempts in the history. */
+ * changing stored silences, and storing the keys of action links (signed links that acknowledge or silence an alert).
+ * It runs on the history thread (alerts/state/changes.h).
+ *
+ * The exported functions (alerts_impl.h, alerts.h) create the queue to that thread, set the store of silences, and
+ * queue the acknowledgement of an alert that joins an acknowledged incident, which is a group of related alerts. Those
+ * of the last section run on the threads that send notifications. They record each attempt in the history, and name the
+ * incidents of events. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"
@@ -141,8 +146,8 @@ void kap_alerts_set_silence_store(struct kap_alerts *a, struct kap_stored_silenc
 
 /* --- On threads of the dispatcher --- */
 
-/* Records the attempt to send the message of a group of alerts once for each of these alerts, so that the history of
- * each shows it. */
+/* Records the attempt to send a message that combines several alerts once for each of these alerts, so that the history
+ * of each shows it. */
 static void record_group_attempt(struct kap_history *history, struct kap_dispatch_attempt t,
                                  const struct kap_dispatch_outcome *o)
 {

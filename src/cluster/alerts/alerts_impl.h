@@ -4,8 +4,10 @@
  * Other threads put events into an inbox. The control loop submits them to the replicated log, whose leader accepts
  * each event once. Every member applies accepted events to its alert table (alerts/state/table.h), which has one row
  * for each topic and event ID. The leader passes the deliveries to the dispatcher, whose outcomes return through the
- * inbox. The outbox keeps undelivered events on disk. A command is a request that the leader executes on the table,
- * such as to end an alert.
+ * inbox. The outbox keeps undelivered events on disk, and a dead letter is a delivery that was given up. A command is a
+ * request that the leader executes on the table, such as to end an alert. To reconcile a row is to send its handlers
+ * what they still lack. A drain passes this member's deliveries to the others before it stops or is removed. A view is
+ * the set of members that reach each other and share one replicated log.
  *
  * Everything belongs to the control loop unless a comment names a lock or another thread.
  *
@@ -92,7 +94,7 @@ struct kap_alerts {
     struct incident_ack *incident_acks;
     /* The events whose deliveries have failed so far. */
     struct kap_failing *failing;
-    /* Number of events that were muted. */
+    /* Number of events that were muted by a silence, an acknowledgement or an inhibition. */
     uint64_t silenced;
     struct kap_replog *replog;
     /* The replicated log's count of views when the cluster was last given the current view. */
@@ -156,7 +158,8 @@ struct kap_alerts {
     /* Deliveries that are yet to be passed to the dispatcher. Each holds a reference to its event. */
     struct kap_dispatch_delivery *deliveries;
     size_t ndeliveries, deliveries_cap;
-    /* Positions of coming deliveries, which are announced to the dispatcher first. Their strings are in `names`. */
+    /* For handlers that get all events in order, the places of coming deliveries in that order. They are announced to
+     * the dispatcher before the deliveries. Their strings are in `names`. */
     struct kap_dispatch_position *announcements;
     size_t nannouncements, announcements_cap;
     struct kap_arena *names;
@@ -190,7 +193,7 @@ void alerts_topic_drop(void *ctx, struct kap_str topic);
 /* --- alerts_inbox.c --- */
 /* Processes all outcomes, events and commands in the inbox. */
 void alerts_read_inbox(void *alerts);
-void alerts_read_all(void *alerts); /* Does the same, and also submits all delayed events at once. */
+void alerts_read_all(void *alerts); /* Calls alerts_read_inbox(), and then submits all delayed events at once. */
 /* Processes only the outcomes in the inbox. */
 void alerts_read_outcomes(struct kap_alerts *a);
 /* Adds the outcomes of deliveries to the inbox. May be called on any thread. */
@@ -207,13 +210,14 @@ void alerts_on_executed(void *ctx, uint64_t number);
 struct kap_alert_table_driver alerts_table_driver(struct kap_alerts *a);
 /* Executes the commands that this member has received as the leader. */
 void alerts_execute_commands(struct kap_alerts *a);
-/* Executes commands, and on the leader sends what is due for the rows of the table. Returns when to call it again. */
+/* Executes commands, and on the leader sends what is due for the rows of the table. Returns the monotonic time at which
+ * to call it again, or INT64_MAX. */
 int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns);
 /* Records the result of a notification in its row. */
 void alerts_note_result(struct kap_alerts *a, const struct kap_notification_result *r);
 
 /* --- alerts_backpressure.c --- */
-/* Blocks or releases the tasks that raise events. Returns when to check again. */
+/* Blocks or releases the tasks that raise events. Returns the monotonic time at which to check again, or INT64_MAX. */
 int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns);
 
 /* --- alerts_changes.c --- */
@@ -246,7 +250,7 @@ int64_t alerts_links_store(struct kap_alerts *a);
 void alerts_note_pending(struct kap_alerts *a, struct kap_str packed);
 /* Loads the handlers of a task's topic from the task's script. This is for a task that does not run here. */
 enum kap_status alerts_load_script_handlers(struct kap_alerts *a, struct kap_str topic, struct kap_error *err);
-/* Does the same for the topic of an event, if that topic lacks its handlers. */
+/* Calls alerts_load_script_handlers() for the topic of an event, if that topic lacks its handlers. */
 void alerts_ensure_script_handlers(struct kap_alerts *a, const struct kap_event *ev);
 
 /* --- alerts_upgrade.c --- */
@@ -266,7 +270,8 @@ struct kap_replog_event alerts_replog_make_event(struct kap_event *ev);
 void alerts_replog_submit(struct kap_alerts *a, struct kap_event *ev);
 /* Reports the outcome of a delivery attempt to the replicated log. */
 void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
-/* Passes the leader's lease to the dispatcher, which sends nothing after the lease ends. */
+/* Passes the leader's lease to the dispatcher. The lease is the time until which this member may send, so that a leader
+ * that is cut off stops before another one takes over. */
 void alerts_update_lease(struct kap_alerts *a);
 
 #endif

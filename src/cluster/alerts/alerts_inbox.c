@@ -1,7 +1,10 @@
 /* The inbox of the alert service, by which other threads pass work to the control loop: events from alert nodes,
- * commands for the leader's alert table, and the outcomes of deliveries from the dispatcher. The loop takes the whole
- * inbox at once, and passes its content to the replicated log. Events and commands keep their order. alerts_impl.h has
- * the types, and declares the functions. */
+ * commands for the leader's alert table (such as to end an alert), and the outcomes of deliveries from the dispatcher,
+ * which sends the notifications. The loop takes the whole inbox at once, and passes its content to the replicated log.
+ * Events and commands keep their order, except for events that are delayed for an inhibition.
+ *
+ * The exported functions add to the inbox, read it on the loop, or wait until the leader has what was added. alerts.h,
+ * alerts_api.h and alerts_impl.h document them. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/state/group_event.h"
@@ -38,14 +41,14 @@ static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outco
         kap_failing_add(a->failing, o->ev, o->handler, kap_clock_wall(a->opts.clock));
     if (o->verdict == KAP_GIVE_UP)
         kap_dead_letters_add(a->dead_letters, o->ev, o->handler, o->error, kap_clock_wall(a->opts.clock));
-    /* Only a failed attempt is recorded in the table here. Final results come from the log. */
+    /* Only a failed attempt is recorded in the alert table here. Final results come from the replicated log. */
     if (o->verdict == KAP_RETRY && kap_replog_may_decide(a->replog))
         kap_event_spread_result(o->ev, o->handler, KAP_RESULT_RETRYING, kap_clock_wall(a->opts.clock), note_failure, a);
     alerts_replog_report_outcome(a, o);
 }
 
-/* Handles an outcome, and keeps it for its confirmation. The replay of a dead letter is no delivery of the log, so its
- * success is sent to the leader as a command. */
+/* Handles an outcome, and keeps it until it is confirmed to the dispatcher. The replicated log does not know the replay
+ * of a dead letter (a delivery that was given up), so the success of a replay is sent to the leader as a command. */
 static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
     if (a->dispatch && !kap_dead_letters_outcome(a->dead_letters, o->ev, o->handler, o->verdict, o->error)) {
@@ -263,7 +266,8 @@ void kap_alerts_set_bundling(struct kap_alerts *a, bool open)
         queue_events(a, &bundle.events, true);
 }
 
-/* Every member creates this event, and the leader accepts it once. */
+/* Queues the copy of an event that a `publish` handler passes to another topic. Every member creates this copy, and the
+ * leader accepts it once. */
 void alerts_publish(void *ctx, struct kap_str topic, struct kap_event *ev)
 {
     struct events one = { 0 };
@@ -326,7 +330,7 @@ static void select_last_command(void *arg)
     w->number = w->a->last_sent_command;
 }
 
-/* Selects a number that is executed when the log has all events so far. */
+/* Selects a command number that counts as executed once the replicated log has all events so far. */
 static void select_event_flush(void *arg)
 {
     struct awaited *w = arg;

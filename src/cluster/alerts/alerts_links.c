@@ -1,7 +1,7 @@
 /* Supplies what a notification needs beside its event: the URL of a web console that is up, the facts about the alert's
  * rule from the task's script, and the token for action links. An action link is a signed link that acknowledges or
  * silences an alert without a login. Notifications are built on the threads of the dispatcher, so this state has its
- * own locks. */
+ * own locks. alerts_impl.h and alerts.h document the exported functions. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/link.h"
@@ -97,7 +97,8 @@ void alerts_links_fill_env(struct kap_alerts *a, const struct kap_handler_type *
                                         .token = for_people && a->links.has_action_links ? make_token : NULL };
 }
 
-/* This blocks until the store has the key. */
+/* Stores the new keys for signing action links, and blocks until the store has them. Returns in how many milliseconds
+ * to try again, or 0 if there is no need. The caller holds `stored_lock`. */
 int64_t alerts_links_store(struct kap_alerts *a)
 {
     const int64_t now_ns = kap_clock_mono(a->opts.clock);

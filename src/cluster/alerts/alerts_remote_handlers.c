@@ -2,8 +2,10 @@
  * the task's events nevertheless: the task or its replay runs on other members, or it was disabled while events were
  * pending.
  *
- * Such handlers belong to the anonymous topic of an alert node. They are loaded at the first event of that topic, or at
- * the start for pending events. */
+ * Such handlers belong to the anonymous topic that each alert node has for them. alerts_ensure_script_handlers() loads
+ * them at the first event of that topic. At the start, alerts_note_pending() collects the topics of the undelivered
+ * events on disk, and kap_alerts_set_tasks() loads their handlers. alerts_impl.h and alerts.h declare these
+ * functions. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/map.h"
@@ -39,9 +41,9 @@ enum kap_status alerts_load_script_handlers(struct kap_alerts *a, struct kap_str
 void alerts_ensure_script_handlers(struct kap_alerts *a, const struct kap_event *ev)
 {
     struct kap_error err;
+    /* The failure is not logged for an OK event, as the alerts of a task are ended after its deletion. */
     if (a->tasks && kap_topics_lacks_inlines(a->topics, ev) &&
-        alerts_load_script_handlers(a, ev->topic, &err) != KAP_OK &&
-        ev->level != KAP_LEVEL_OK) /* A recovery is not logged, as the alerts of a task are ended after its deletion. */
+        alerts_load_script_handlers(a, ev->topic, &err) != KAP_OK && ev->level != KAP_LEVEL_OK)
         kap_log_often(KAP_LOG_WARN, "alert", "received an alert of an unknown task", kap_kv_n("topic", ev->topic),
                       kap_kv_s("err", err.msg));
 }

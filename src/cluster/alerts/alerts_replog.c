@@ -1,9 +1,12 @@
 /* The callbacks of the replicated log (struct kap_replog_io in protocol/replicated_log/replog.h). That log is a state
  * machine without I/O, which treats events and states as opaque. These functions connect it to the alert table, the
- * dispatcher, the outbox on disk and the other members. They run on the control loop.
+ * dispatcher that sends notifications, the outbox that keeps undelivered events on disk, and the other members. They
+ * run on the control loop. The exported functions (alerts_impl.h) create the log, load it from the outbox, and pass it
+ * events and the outcomes of deliveries.
  *
  * The log has an event in two forms: decoded, as a struct kap_event, and encoded, as bytes. What the log calls the
- * state of an event ID is a row of the alert table. */
+ * state of an event ID is a row of the alert table. A run of a task lasts from its enabling or a change to the next
+ * change. The lease is the time until which the leader may send. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/destination.h"
@@ -20,7 +23,7 @@ struct kap_replog_event alerts_replog_make_event(struct kap_event *ev)
     const bool derived = ev->publish_count > 0 || ev->task.n == 0;
     /* A published event has the `sequence` of the event from which it was made, so that is equal on all members too. */
     const bool is_of_entry = ev->is_of_entry || (ev->publish_count > 0 && ev->task.n > 0);
-    /* The message of a group of alerts must not become a row, even when it is read from the disk. */
+    /* A message that combines several alerts must not become a row, even when it is read from the disk. */
     const bool is_group = kap_event_is_group(ev);
     return (struct kap_replog_event){ .source = { ev->source[0], ev->source[1] },
                                       .topic = ev->topic,
@@ -125,11 +128,13 @@ static bool is_superseded(void *ctx, const struct kap_replog_event *e, bool is_o
     return is_past;
 }
 
-/* Returns true if the winner of a partition raises this event itself, so that the losing side may retract it.
+/* Returns true if the winner of a partition raises this event itself, so that the losing side may withdraw it. The
+ * winner is the side whose log continues; the losing side joins it, and resubmits the points that only it has received.
  *
  * The winner has the runs of tasks that began before the partition, and gets the resubmitted points. Its `stats` nodes,
- * and so `deadman`, need no such points, and its `aggregate` handlers collect its own events. A member posts its own
- * problems again while they last. Other posted alerts, and recoveries that the table has made, would be lost. */
+ * and so `deadman`, need no such points, and its `aggregate` handlers collect its own events. Posted alerts come from
+ * other programs or from the server itself instead of a task. A member posts those about its own problems again while
+ * they last. Other posted alerts, and OK events that the table has made, would be lost. */
 static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
                                 const struct kap_replog_partition_start *partition_start)
 {
@@ -175,7 +180,8 @@ static void set_row(void *ctx, struct kap_str topic, struct kap_str id, struct k
         kap_alert_db_drop_state(a->db, topic, id);
 }
 
-/* Merges the row of a joining member into the leader's. Returns false if they are equal. */
+/* Merges the row of a joining member into the leader's. Returns false if the row was ignored, as when both are
+ * equal. */
 static bool merge_row(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str encoded,
                       struct kap_replog_merge how)
 {
@@ -215,7 +221,8 @@ static void release_event(void *ctx, void *decoded)
     kap_event_unref(decoded);
 }
 
-/* Announces the position of an event to the dispatcher, for the handlers that get the events of all IDs in order. */
+/* Announces the place of an event in the log's order to the dispatcher, for the handlers that get the events of all IDs
+ * in order. */
 static void announce_event(struct kap_alerts *a, const struct kap_event *ev, uint64_t order)
 {
     for (size_t i = 0; i < a->decision.nin_order; i++) {
@@ -291,13 +298,13 @@ static void on_accepted_again(void *ctx, const struct kap_replog_event *e, const
     kap_event_unref(ev);
 }
 
-/* The ID of a group's message whose delivery has ended. */
+/* The ID of a message that combines several alerts, and whose delivery has ended. */
 struct ended_group {
     struct kap_alerts *a;
     struct kap_str id;
 };
 
-/* Records the result of a group's message for one of its alerts. */
+/* Records the result of a message that combines several alerts for one of them. */
 static void note_grouped_result(void *ctx, const struct kap_notification_result *r)
 {
     const struct ended_group *group = ctx;
@@ -305,7 +312,8 @@ static void note_grouped_result(void *ctx, const struct kap_notification_result 
     alerts_note_result(group->a, r);
 }
 
-/* Records the result of a group's message for each alert in it. Returns false if the event is not such a message. */
+/* Records the result of a message that combines several alerts for each of them. Returns false if the event is not such
+ * a message. */
 static bool note_group_result(struct kap_alerts *a, const struct kap_replog_event *e, struct kap_str handler,
                               enum kap_send_result result, int64_t wall_ns)
 {
@@ -350,8 +358,8 @@ static enum kap_delivery_keeps get_keep_rule(void *ctx, struct kap_str topic, st
     struct kap_handler *h = kap_topics_find_handler(a->topics, topic, handler);
     const enum kap_deliver deliver = h ? h->rules.deliver : KAP_DELIVER_ALL;
     kap_handler_unref(h);
-    /* The log knows only the previous level within an event's own group, and several groups may share the ID. So the
-     * table decides whether the handler was sent an open alert. */
+    /* The log knows only the previous level within an event's own groupBy group, and several groups may share the ID.
+     * So the table decides whether the handler was sent an open alert. */
     if (deliver == KAP_DELIVER_INCIDENT &&
         kap_topics_is_open_at_handler(a->topics, (struct kap_row_name){ topic, id }, handler))
         return KAP_DELIVERY_KEEPS_NEWEST;
@@ -376,7 +384,7 @@ static void queue_delivery(void *ctx, const struct kap_replog_event *e, struct k
                                                                       e->accepted_ns };
 }
 
-/* Cancels a delivery. Returns false if it was already sent. */
+/* Cancels a delivery. Returns false if the dispatcher has no such delivery, or is already sending it. */
 static bool cancel_delivery(void *ctx, const struct kap_replog_event *e, struct kap_str handler)
 {
     struct kap_alerts *a = ctx;
@@ -399,7 +407,9 @@ void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatc
         [KAP_GIVE_UP] = KAP_DELIVERY_GAVE_UP,
     };
     const struct kap_replog_key key = { o->ev->key[0], o->ev->key[1] };
-    if (o->is_late) /* This applies to any verdict, as an attempt that has failed may have arrived too. */
+    /* A late attempt may have arrived after newer events from other members. It is noted whatever its verdict, as even
+     * a failed one may have arrived. */
+    if (o->is_late)
         kap_replog_note_late(a->replog, o->ev->topic, o->ev->id);
     if (kap_replog_report_outcome(a->replog, key, o->handler,
                                   o->is_unreached ? KAP_DELIVERY_UNREACHED : verdicts[o->verdict]))
@@ -442,8 +452,8 @@ static void store_change(void *ctx, const struct kap_replog_store *op)
     case KAP_REPLOG_STORE_DROP: kap_alert_db_drop(a->db, key, op->is_marked); break;
     case KAP_REPLOG_STORE_STATE: store_state(a, op); break;
     case KAP_REPLOG_STORE_TOPIC: kap_alert_db_drop_topic(a->db, op->topic); break;
-    /* Topics always have a name, so the position is stored under an empty one. It is then read first at the next
-     * start. */
+    /* Topics always have a name, so the position of the log (how far this member has got in it) is stored under an
+     * empty one. It is then read first at the next start. */
     case KAP_REPLOG_STORE_POSITION: kap_alert_db_put_state(a->db, KAP_STR(""), KAP_STR(""), 0, op->blob); break;
     }
 }
@@ -483,7 +493,7 @@ static void load_state(void *ctx, struct kap_str topic, struct kap_str id, uint6
     if (!kap_packed_row_get_event(encoded, &event) || kap_event_decode(event, &ev, &err) != KAP_OK)
         return;
     struct kap_replog_event latest = alerts_replog_make_event(ev);
-    /* A recovery that the table has made has the time of the clock instead of the data, which would make later points
+    /* An OK event that the table has made has the time of the clock instead of the data, which would make later points
      * look old. */
     latest.is_derived |= !ev->sequence;
     latest.topic = topic;

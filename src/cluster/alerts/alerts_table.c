@@ -1,7 +1,11 @@
 /* The callbacks of the alert table (struct kap_alert_table_driver in alerts/state/table.h), which has one row for each
  * topic and event ID. They turn the leader's decisions into entries of the replicated log, and supply facts about tasks
- * and incidents. This file also makes the leader reconcile the rows: it compares each with what its handlers were sent,
- * and sends the difference. Everything but wake_loop() runs on the control loop. */
+ * and incidents (groups of related alerts).
+ *
+ * The exported functions (alerts_impl.h) return these callbacks, record the result of a notification in its row, and
+ * execute commands, which are requests to the leader such as to end an alert. alerts_reconcile() also makes the leader
+ * compare each row with what its handlers were sent, and send the difference. Everything but wake_loop() runs on the
+ * control loop. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"
@@ -25,7 +29,7 @@ static void notify_handler(void *ctx, struct kap_event *ev, struct kap_str handl
     kap_replog_notify(a->replog, &e, &handler, handler.n > 0);
 }
 
-/* Appends an entry for a row that has changed without an event. A row that is gone is also deleted from the outbox. */
+/* Appends an entry for a row that has changed without an event. A row that is gone is also deleted from the disk. */
 static void on_row_changed(void *ctx, struct kap_row_name row, int64_t time_ns)
 {
     const struct kap_alerts *a = ctx;
@@ -35,7 +39,7 @@ static void on_row_changed(void *ctx, struct kap_row_name row, int64_t time_ns)
         kap_alert_db_drop_state(a->db, row.topic, row.id);
 }
 
-/* Appends an event that the table itself has made, such as a recovery. */
+/* Appends an event that the table itself has made, such as the OK event that ends an alert. */
 static void raise_event(void *ctx, struct kap_event *ev)
 {
     const struct kap_alerts *a = ctx;
@@ -43,8 +47,8 @@ static void raise_event(void *ctx, struct kap_event *ev)
     kap_replog_accept(a->replog, &e);
 }
 
-/* Has the leader execute a command. The leader executes its own directly. In the queue it would count as a new alert,
- * with which a member that was removed from its cluster begins to reconcile rows again. */
+/* Has the leader execute a command that the table has made. If this member leads, it executes the command directly: a
+ * queued command would switch a member that was removed from its cluster from ALERTS_IDLE back to ALERTS_ACTIVE. */
 static void pass_command(void *ctx, struct kap_str command)
 {
     struct kap_alerts *a = ctx;
@@ -97,7 +101,7 @@ static void load_handlers(void *ctx, struct kap_str topic)
     struct kap_alerts *a = ctx;
     struct kap_error err;
     if (a->tasks)
-        /* Errors are ignored, as the rows of a deleted task have stored where their recoveries go. */
+        /* Errors are ignored, as the rows of a deleted task have stored where their OK events go. */
         (void)alerts_load_script_handlers(a, topic, &err);
 }
 
@@ -144,8 +148,9 @@ static size_t list_earlier_alerts(void *ctx, const struct kap_listed_alert *aler
     return n;
 }
 
-/* Returns the storm of an alert: the alerts of its task in the incident of one location. For an alert that has ended,
- * it also reports whether others are still open. */
+/* Returns the storm of an alert, which is the set of alerts that its task has in the incident of one location (such as
+ * a site). The key is 0 if there is none. For an alert that has ended, it also reports whether others are still
+ * open. */
 static struct kap_storm find_storm(void *ctx, const struct kap_listed_alert *alert)
 {
     struct kap_incidents *all = kap_history_incidents(((const struct kap_alerts *)ctx)->opts.history);

@@ -1,6 +1,10 @@
 /* Converts the alert data of release 0.2.0 at the first start. That release stored two things beside the states of
- * topics: what each contact of a person was sent, under the topic "/notified", and the times at which posted alerts
- * expire, in the file "posted-alerts". Both move into the rows of the alert table, and are then deleted. */
+ * topics: what each contact (one way to reach a person) was sent, under the topic "/notified", and the times at which
+ * alerts that other programs have posted expire, in the file "posted-alerts". Both move into the rows of the alert
+ * table, and are then deleted.
+ *
+ * alerts_note_old_record() collects the records while the stored states are loaded, and alerts_convert_old() then
+ * converts everything. alerts_impl.h declares both. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/activity.h"
@@ -64,8 +68,8 @@ static void convert_contact(struct kap_alerts *a, struct kap_str key, const stru
         kap_replog_store_state(a->replog, row.topic, row.id);
 }
 
-/* Converts all records, and deletes them. The outbox keeps the order of its changes, so the records are deleted only
- * when the rows are on disk. */
+/* Converts all records, and deletes them. The alert database keeps the order of its changes, so the records are deleted
+ * only when the rows are on disk. */
 static void convert_contacts(struct kap_alerts *a)
 {
     struct kap_str key;

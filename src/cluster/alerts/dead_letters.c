@@ -1,5 +1,5 @@
-/* The list of deliveries that were given up (dead_letters.h). Memory has only a summary of each letter. Its event stays
- * in the outbox on disk until it is replayed. */
+/* The list of dead letters, which are deliveries that were given up (dead_letters.h). Memory has only a summary of each
+ * letter. Its event stays in the database on disk, and is read for a replay. */
 #include "cluster/alerts/dead_letters.h"
 
 #include "base/duration.h"
@@ -19,7 +19,8 @@ struct letter {
     enum kap_level level;
     /* The event that the dispatcher is replaying, or NULL. */
     struct kap_event *replaying;
-    /* A copy of the event if it is to be replayed when a quarantine ends, or NULL. */
+    /* A copy of the event if its delivery is quarantined after a crash (base/quarantine.h), and is to be replayed when
+     * that ends. Otherwise NULL. */
     struct kap_event *quarantined;
 };
 
@@ -169,7 +170,7 @@ enum kap_status kap_dead_letters_read(struct kap_dead_letters *d, uint64_t id, s
 static void replay_letter(struct kap_dead_letters *d, struct letter *l, struct kap_event *ev)
 {
     if (l->replaying)
-        return; /* The request was repeated because its response was lost. */
+        return; /* The API request for the replay may have been repeated because its response was lost. */
     l->replaying = kap_event_ref(ev);
     kap_dispatch_send(d->dispatch, ev, kap_str(l->handler), 0);
 }

@@ -1,7 +1,7 @@
-/* Dead letters are deliveries that this member has given up because a retry cannot succeed: the endpoint rejects the
- * request, a template fails, or the handler was removed. Operators list, replay and delete them through the API. A
- * letter is kept in the outbox on disk until it is replayed successfully or deleted, or is the oldest of more than
- * KAP_DEAD_LETTERS_MAX.
+/* Dead letters are deliveries that this member has given up, typically because a retry cannot succeed: the endpoint
+ * rejects the request, a template fails, or the handler was removed. Operators list, replay and delete them through the
+ * API. A letter is kept in the outbox, the database of alert events on disk, until it is replayed successfully or
+ * deleted, or is the oldest of more than KAP_DEAD_LETTERS_MAX.
  *
  * Threads: the control loop. Ownership: the alert service (alerts.c) owns the list, which borrows the arguments of
  * kap_dead_letters_new(). */
@@ -30,10 +30,12 @@ void kap_dead_letters_add(struct kap_dead_letters *d, const struct kap_event *ev
 enum kap_status kap_dead_letters_read(struct kap_dead_letters *d, uint64_t id, struct kap_event **ret,
                                       struct kap_error *err);
 /* Passes the event from kap_dead_letters_read() to the dispatcher for one attempt, whose outcome
- * kap_dead_letters_outcome() handles. Returns KAP_ENOTFOUND if there is no such letter. */
+ * kap_dead_letters_outcome() handles. The caller keeps its reference. Does nothing if the letter is being replayed
+ * already. Returns KAP_ENOTFOUND if there is no such letter. */
 enum kap_status kap_dead_letters_replay(struct kap_dead_letters *d, uint64_t id, struct kap_event *ev,
                                         struct kap_error *err);
-/* Replays the letters that were given up because their delivery was quarantined, if it no longer is. */
+/* Replays the letters that were given up because their delivery was quarantined after it had crashed the server
+ * (base/quarantine.h), if that quarantine has ended. */
 void kap_dead_letters_release(struct kap_dead_letters *d);
 /* Deletes a letter. Returns KAP_ENOTFOUND if there is none, and KAP_ESTATE while it is being replayed. */
 enum kap_status kap_dead_letters_delete(struct kap_dead_letters *d, uint64_t id, struct kap_error *err);

@@ -1,7 +1,11 @@
 /* The apply thread of the cluster input, and the queue by which the control loop feeds it. The thread removes the
  * copies from each entry of the replicated log, and passes the remaining points to the engine. It also acknowledges
- * this member's committed writes, so the local tasks have a write by the time its client gets the response.
- * cluster_input_impl.h explains the terms. */
+ * this member's committed writes, so the local tasks have a write by the time its client gets the response. The
+ * exported functions (cluster_input_impl.h) queue an item for the thread, run the thread, and apply one entry.
+ *
+ * A copy is a point that the cluster has had already, according to the dedup window of recent hashes. A position is the
+ * place of an entry in the log, expressed as a time. In a merge (merge.c), a member that was away fetches the points
+ * that it has missed. The input log is this member's record of its points on disk. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/log.h"
@@ -142,8 +146,8 @@ static void await_engine_space(struct kap_cluster_input *o, const struct kap_inp
     }
 }
 
-/* Parses the points of an entry. Returns NULL for a tick, or if no point could be parsed. The caller owns the
- * result. */
+/* Parses the points of an entry. Returns NULL for a tick (an empty entry that only advances the time), or if no point
+ * could be parsed. The caller owns the result. */
 static struct kap_input *parse_entry(struct kap_cluster_input *o, struct kap_str bytes)
 {
     struct kap_input *in = NULL;
@@ -196,8 +200,8 @@ static bool is_quarantined(const struct kap_work *entry)
     return true;
 }
 
-/* Records a gap in the input log before the first entry. Points whose position is later than their time count as a gap
- * too, as a crash recovery could not place the timers between them. */
+/* Records a gap in the input log before the first entry. An entry whose position is later than its time counts as a gap
+ * too, as a replay of the log after a crash could not fire the timers at the right places between such entries. */
 static void note_gap(struct kap_cluster_input *o, struct kap_str bytes, const struct kap_entry_time *at)
 {
     const bool is_ahead = bytes.n && at->position_ns > at->clock_ns;

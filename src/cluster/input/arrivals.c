@@ -1,5 +1,7 @@
-/* Numbers the equal points that this member receives (arrivals.h). The counts are kept in a private dedup window, and a
- * number is released by recording a lower count. */
+/* Numbers the equal points that this member receives 0, 1, 2.., so that the cluster can tell a repeated point from a
+ * copy that was sent to another member too (arrivals.h). The counts are kept in a private dedup window, a table of
+ * point hashes in which each update appends a record. A write is open until its client has the result. The numbers of
+ * an unconfirmed write are released by recording a lower count. */
 #include "cluster/input/arrivals.h"
 
 #include "base/mem.h"
@@ -27,12 +29,12 @@ bool kap_arrivals_find_repeats(struct kap_arrivals *a, const struct kap_dedup_wr
     return highest > 0;
 }
 
-/* Sets the number of a point, and records its new count. `first` is the number of the first record of the point's
- * write.
+/* Sets the number of a point in `earlier` of its marker, and records its new count. `first` is the number of the first
+ * record of the point's write.
  *
- * The number that the marker proposes applies only if the point has an own key, or was in an earlier write to this
- * process. A client's first write of a point may repeat one that the previous process did not confirm, so it always
- * begins at 0. */
+ * The number that the marker proposes applies only if the point has an own key (it is TIMELESS or LOOPED), or was in an
+ * earlier write to this process. A client's first write of a point may repeat one that the previous process did not
+ * confirm, so it always begins at 0. */
 static void number_point(struct kap_arrivals *a, const struct kap_dedup_key *key, struct kap_dedup_marker *m,
                          uint64_t first)
 {

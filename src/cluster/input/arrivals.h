@@ -36,7 +36,7 @@ struct kap_arrivals {
     struct kap_dedup_window *table;
     /* The writes whose clients have no response yet, the newest first. */
     LIST_HEAD(kap_dedup_writes, kap_dedup_write) open;
-    /* Position at which the latest write was numbered. */
+    /* The position (a time in the replicated log) at which the latest write was numbered. */
     int64_t position_ns;
 };
 

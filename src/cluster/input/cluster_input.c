@@ -1,6 +1,12 @@
-/* Start and stop of the cluster input (cluster_input.h), its list of members, and its callbacks for the replicated log
- * and the state transfer. The callbacks of the log run on the control loop, and queue items for the apply thread
- * (apply.c). cluster_input_impl.h explains the terms. */
+/* Start and stop of the cluster input, which gives the tasks of all members the same points in the same order. This
+ * file also has its list of members, and its callbacks for the replicated log and the state transfer. The callbacks of
+ * the log run on the control loop, and queue items for the apply thread (apply.c). cluster_input.h and
+ * cluster_input_impl.h document the exported functions.
+ *
+ * A view is the set of members that reach each other and share one replicated log, and the epoch counts its changes. A
+ * member is in sync if it has all input of its view. A position is the place of an entry in the log, expressed as a
+ * time. After a partition the losing side joins the winner's view, and in a merge (merge.c) resubmits the points that
+ * only it has. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
@@ -166,7 +172,9 @@ static void on_entry(void *cluster_input, const struct kap_replog_entry *e)
     struct kap_cluster_input *o = cluster_input;
     if (!o->first_ns)
         o->first_ns = e->position_ns;
-    if (!o->has_all_responses) /* This is needed only once, as each later join fetches the missed responses. */
+    /* The input log records once from where on it has the responses to the requests of tasks. Each later join fetches
+     * the missed responses. */
+    if (!o->has_all_responses)
         cluster_input_store_responses_from(o, o->responses_from_ns ? o->responses_from_ns : e->position_ns);
     o->has_all_responses = true;
     cluster_input_note_entry(o, e);
@@ -197,7 +205,7 @@ static void on_view_change(void *cluster_input, enum kap_replog_step step)
 }
 
 /* Handles the result of a proposed write. A committed write is acknowledged by the apply thread, after its entry. If
- * the log took an equal write instead, the points of this one count as copies. */
+ * the log took an equal write of another member instead, the points of this one count as copies in the statistics. */
 static void on_write_result(void *cluster_input, struct kap_replog_write *w, bool is_committed)
 {
     struct cluster_input_write *write = (struct cluster_input_write *)(void *)w;

@@ -29,10 +29,11 @@ struct kap_cluster_input_options {
     /* The services of nodes, which are needed to read sideload sources. */
     const struct kap_services *services;
     const char *data_dir;
-    /* The input log on disk, or NULL if there is none. */
+    /* The input log, which keeps recent points on disk, or NULL if there is none. */
     struct kap_input_log *log;
-    /* The responses to the requests of tasks are stored in the input log, so that tasks make all missing outputs after
-     * a crash. This requires stored alerts, which would otherwise be sent again. */
+    /* The responses to the requests that tasks make, such as those of httpPost, are stored in the input log, so that
+     * tasks make all missing outputs after a crash. This requires stored alerts, which would otherwise be sent
+     * again. */
     bool stores_responses;
     /* Number of replicas of each task, or 0 if tasks run on all members. */
     int64_t task_redundancy;
@@ -55,17 +56,18 @@ void kap_cluster_input_stop(struct kap_cluster_input *o);
 void kap_cluster_input_refuse_writes(struct kap_cluster_input *o);
 /* Refuses all writes, and disconnects from the replicated log. Call it on the control loop's thread. Accepts NULL. */
 void kap_cluster_input_close(struct kap_cluster_input *o);
-/* Frees the object after the control loop has run all posted calls. Accepts NULL. */
+/* Frees the object at once. Call it only after the control loop has run all calls that the object has posted. Accepts
+ * NULL. */
 void kap_cluster_input_free(struct kap_cluster_input *o);
 
 /* Sets the list of members. Call it on the control loop's thread, before the replicated log gets the same list. */
 void kap_cluster_input_set_members(struct kap_cluster_input *o, const struct kap_member_life *members, size_t n);
 
 /* --- Functions for any thread --- */
-/* Returns the callbacks by which the state transfer uses the cluster input. */
+/* Returns the callbacks by which the state transfer, which moves tasks between members, uses the cluster input. */
 struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *o);
-/* Returns true if this member has started and has not been in sync with its cluster yet. The reason is then appended to
- * `why`. */
+/* Returns true if this member has others, and since its start has never had all the input that they have. The reason is
+ * then appended to `why`. */
 bool kap_cluster_input_is_not_ready(struct kap_cluster_input *o, struct kap_buf *why);
 void kap_cluster_input_write_stats(struct kap_cluster_input *o, struct kap_stat_writer *w);
 

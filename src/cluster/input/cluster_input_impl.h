@@ -10,10 +10,13 @@
  * - Position: the place of an entry in the replicated log, expressed as a time that always increases.
  * - Input log: this member's record on disk of the points that its engine has received, with their positions.
  * - Dedup window: the hashes of the cluster's recent points (dedup_window.h). A point that it already has is a copy.
- *   Each point of an entry has a dedup marker, which says when the point counts nevertheless (dedup_markers.h).
+ *   Each point of an entry has a dedup marker, which says whether the point counts although the window has an equal one
+ *   (dedup_markers.h).
  * - Merge: after joining a view, a member fetches the input that it has missed, and resubmits the points that only it
  *   has. Afterwards it is in sync, which means that it has all input of its view.
  * - Epoch: a local counter of this member's view changes. It shows whether a merge is still for the current view.
+ * - Responses of tasks: the results of the requests that tasks make, such as those of httpPost nodes.
+ * - Quarantine: the list of work that has crashed the server, and is refused (base/quarantine.h).
  *
  * Files:
  *   cluster_input.c   start and stop, the list of members, and the callbacks of the replicated log
@@ -26,7 +29,7 @@
  *   dedup_restore.c   stores the dedup window, and restores it after a restart
  *   copy_stats.c      counts copies, and warns about copies that cannot be recognised
  *   databases.c       the settings of each database
- *   responses.c       stores the responses to the requests of tasks in the input log
+ *   responses.c       stores the responses of tasks in the input log
  *   sideloads.c       reloads the sources of sideload nodes on all members */
 #ifndef KAP_CLUSTER_INPUT_CLUSTER_INPUT_IMPL_H
 #define KAP_CLUSTER_INPUT_CLUSTER_INPUT_IMPL_H
@@ -53,9 +56,9 @@ enum { CLUSTER_INPUT_PACKED = 1, CLUSTER_INPUT_OWN = 2 };
 
 /* A member that has joined the view resubmits these points from its former view. */
 enum { CLUSTER_INPUT_RESUBMITTED = 16 };
-/* The entry has no points, and marks where all replicas of a task change to the task's next run. Its time field
- * identifies that run (kap_transfer_apply_change_entry()). A negative time marks a reload of sideload sources
- * instead. */
+/* The entry has no points, and marks where all replicas of a task change to the task's next run (its new version). Its
+ * time field identifies that run (kap_transfer_apply_change_entry()). A negative time marks a reload of sideload
+ * sources instead. */
 enum { CLUSTER_INPUT_CHANGE = 4 };
 /* The entry is a control entry, which announces a condition to all replicas (stream/engine/control_entries.h). Its
  * database field has the subject, and its policy field the kind as a digit. Release 0.3.0 reads it as an empty
@@ -64,7 +67,7 @@ enum { CLUSTER_INPUT_CONTROL = 8 };
 enum {
     /* The entry ends with a trailer (trailers.c). */
     CLUSTER_INPUT_TRAILER = 32,
-    /* The sender has proposed this write in an earlier view, whose log may have it already. */
+    /* The proposing member has proposed this write in an earlier view, whose log may have it already. */
     CLUSTER_INPUT_RESENT = 64
 };
 
@@ -76,7 +79,8 @@ enum {
 struct cluster_input_trailer {
     /* Size of the whole trailer in bytes. */
     size_t size;
-    /* The encoded dedup markers of the points, and the Kafka bookmark (inputs/log/bookmarks.h). Both may be empty. */
+    /* The encoded dedup markers of the points, and the bookmark that says how far Kafka messages have been read
+     * (inputs/log/bookmarks.h). Both may be empty. */
     struct kap_str markers, bookmark;
     /* The `process_id` of the proposing member, and the hash by which the quarantine identifies the write. */
     uint64_t sender, content_hash;
@@ -265,8 +269,8 @@ struct kap_cluster_input {
     _Atomic int64_t first_ns;
     /* Position at which this member last got in sync. */
     _Atomic int64_t merged_ns;
-    /* The responses to the requests for all points from this position on were loaded from the input log. It is 0 if
-     * none were. */
+    /* The responses of tasks for all points from this position on were loaded from the input log. It is 0 if none
+     * were. */
     _Atomic int64_t responses_from_ns;
     /* Statistics:
      * - `sent`: writes that were proposed.
@@ -302,7 +306,7 @@ struct kap_cluster_input {
     struct kap_random random;
     /* The proposed writes that have a trailer. */
     TAILQ_HEAD(cluster_input_writes, cluster_input_write) proposed;
-    /* The input log has recorded the position from which it has all responses. */
+    /* The input log has recorded the position from which it has all responses of tasks. */
     bool has_all_responses;
     /* `is_closed` is set by kap_cluster_input_close(). `is_alone` means that the list of members is empty;
      * `has_members` then stays set until the remaining writes have completed. */
@@ -409,8 +413,8 @@ int64_t cluster_input_read_change(struct kap_str bytes);
 /* Frees a write that was committed or refused. After the last write of a client, it reports the result to that
  * client. */
 void cluster_input_complete_write(struct kap_cluster_input *o, struct cluster_input_write *w, bool is_committed);
-/* Handles a committed write whose entry this member has skipped. Queues it again if its sender will not repeat it, and
- * refuses it otherwise. Takes ownership of `w`. */
+/* Handles a committed write whose entry this member has skipped. Queues it again if its origin (a subscription, a
+ * datagram or a scrape) will not repeat it, and refuses it otherwise. Takes ownership of `w`. */
 void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *o, struct cluster_input_write *w);
 /* Proposes all queued writes to the replicated log, or refuses them after kap_cluster_input_refuse_writes(). Runs on
  * the control loop. */
@@ -444,8 +448,8 @@ void cluster_input_store_window_at_stop(struct kap_cluster_input *o);
 void cluster_input_restore_window(struct kap_cluster_input *o, int64_t position_ns);
 
 /* --- merge.c: merging after a join (apply thread, unless noted) --- */
-/* Returns true if the points from index `i` on begin with the two that report a failed scrape. May be called on any
- * thread. */
+/* Returns true if the points from index `i` on begin with the two that report a failed scrape: `up` with the value 0,
+ * and `scrape_duration_seconds`. May be called on any thread. */
 bool cluster_input_is_failed_scrape(const struct kap_line_batch *b, size_t i);
 /* Fetches the view's dedup window, and applies the missed points. `first` is the entry that will be applied next. */
 void cluster_input_begin_merge(struct kap_cluster_input *o, const struct kap_entry_time *first);
@@ -484,9 +488,10 @@ enum kap_status cluster_input_read_sideloads(void *cluster_input, struct kap_str
 /* Applies a reload entry: later input sees the values that were read. Runs on the apply thread. */
 void cluster_input_apply_sideloads(struct kap_str bytes, const struct kap_entry_time *at);
 
-/* --- responses.c: responses to the requests of tasks (control loop) --- */
+/* --- responses.c: responses to the requests that tasks make, as with httpPost (control loop) --- */
 /* Records in the input log that it will get the responses for all points from this position on. Position 0 withdraws
- * that promise. */
+ * that promise. Like the next two functions, it does nothing without an input log or without the option
+ * `stores_responses`. */
 void cluster_input_store_responses_from(struct kap_cluster_input *o, int64_t position_ns);
 /* Adds the result `code` of the request `key` to the input log. */
 void cluster_input_store_response(void *cluster_input, uint64_t key, int64_t code);

@@ -1,6 +1,7 @@
 /* Statistics and warnings about copies, which are points that the cluster leaves out because it has had them already.
  * This file counts them for each database. It also warns if equal lines without a time arrive at several members: each
- * member assigns its own time, so they are not recognised as copies. cluster_input_impl.h declares the functions. */
+ * member assigns its own time ("dates" them), so they are not recognised as copies. cluster_input_impl.h and writes.h
+ * declare the functions. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
@@ -29,8 +30,8 @@ uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_st
     return points;
 }
 
-/* Only the first line without a time in each entry is checked. That is enough, as the clients in question send each
- * member the same body. */
+/* Raises a problem if another member has just received an equal line without a time. Only the first such line in each
+ * entry of the replicated log is checked. That is enough, as the clients in question send each member the same body. */
 void cluster_input_check_dated_lines(struct kap_cluster_input *o, const struct kap_line_batch *b,
                                      const struct kap_dedup_window_entry *e, uint64_t sender)
 {

@@ -30,7 +30,7 @@ enum kap_dedup_marker_kind {
 struct kap_dedup_marker {
     enum kap_dedup_marker_kind kind;
     uint32_t earlier; /* Number of equal points that the receiving member had before this one. */
-    uint32_t origin;  /* For a looped point, a hash of its task and node. */
+    uint32_t origin;  /* For KAP_DEDUP_MARKER_LOOPED, a hash of the task and node that wrote the point. */
 };
 
 static inline bool kap_dedup_marker_always_counts(const struct kap_dedup_marker *m)

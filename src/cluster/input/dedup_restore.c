@@ -1,7 +1,10 @@
 /* Restores the dedup window, the hashes of the cluster's recent points, after a restart. The window is rebuilt from the
- * input log on disk. That log has gaps where this member was away, or where the log left out points. So the member
- * stores the whole window after each gap, and a restart adds the later points of the log to it. cluster_input_impl.h
- * declares the functions. */
+ * input log, which keeps this member's points on disk with their positions (their places in the replicated log,
+ * expressed as times). The input log has gaps where this member was away, or where it left out points. So the member
+ * stores the whole window after each gap, and a restart adds the later points of the log to it.
+ *
+ * The exported functions (cluster_input_impl.h) store the window if that is due, restore it, and read a range of the
+ * input log. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/log.h"

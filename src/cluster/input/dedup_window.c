@@ -1,6 +1,8 @@
-/* The storage of the dedup window (dedup_window.h): blocks of point hashes in the order of their arrival, and a hash
- * index that is built only for the blocks in which late points are looked up. dedup_window_impl.h describes the
- * layout. */
+/* The storage of the dedup window (dedup_window.h), which holds the hashes of the cluster's recent points. Each counted
+ * point appends a record with its hash and a consecutive number to a list of blocks. A hash index is built only for the
+ * blocks in which late points are looked up; a point is late unless it is newer than all others of its series. A note
+ * holds the count of a record, if that is not 1, and other rare data. A position is the place of an entry in the
+ * replicated log, expressed as a time. dedup_window_impl.h describes the layout. */
 #include "cluster/input/dedup_window_impl.h"
 
 #include "base/mem.h"

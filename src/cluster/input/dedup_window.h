@@ -34,10 +34,11 @@ struct kap_dedup_window_entry {
     struct kap_dedup_marker *markers;
     /* The version of the hash with which the points are recorded. */
     enum kap_hash_version version;
-    /* The sender has left a view whose log may already have this write. So even points whose markers always count are
-     * compared by their numbers. */
+    /* The proposing member has left another replicated log that may already have this write. So even points whose
+     * markers always count are compared by `earlier` of their markers. */
     bool is_resent;
-    /* The points come from the input log, so none is a copy. */
+    /* The points come from the input log, this member's record on disk of the points that have counted, so none is a
+     * copy. */
     bool is_counted;
 };
 

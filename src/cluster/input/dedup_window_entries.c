@@ -1,5 +1,15 @@
-/* Decides which points of an entry are copies, by comparing their dedup markers with the dedup window (dedup_window.h).
- * A batch is hashed in chunks, and compacted in place: the points that count move to its front. */
+/* Decides which points of an entry of the replicated log are copies, by comparing their dedup markers with the dedup
+ * window, which counts the cluster's recent points by their hashes. The exported functions (dedup_window.h) remove the
+ * copies from a batch, with or without recording the other points, and select the points that another member lacks. A
+ * batch is hashed in chunks, and compacted in place: the points that count move to its front.
+ *
+ * Terms:
+ * - Plain hash: the hash of the whole point. Its former version is that of release 0.3.0.
+ * - Own key: a variant of that hash by which some points are compared instead. It leaves out a time that the server has
+ *   assigned, or includes the kapacitorLoopback node that wrote the point.
+ * - Number of a point: `earlier` in its marker, which is how many equal points the receiving member had before. The
+ *   point is a copy if the window has counted more than that. Records of the window have consecutive numbers of their
+ *   own. */
 #include "cluster/input/dedup_window_impl.h"
 
 #include "base/mem.h"
@@ -9,7 +19,8 @@
 struct batch_chunk {
     struct kap_line_batch *b;
     const struct kap_dedup_window_entry *entry;
-    /* Number of the first record that this entry adds. Records from here on do not make a point a copy. */
+    /* Number of the first record that this entry adds. Records from here on do not make a point a copy, unless it has
+     * an own key. */
     uint64_t first;
     /* Index of the chunk's first point in the batch, and the number of its points. */
     size_t at, n;
@@ -91,7 +102,7 @@ static bool is_copy(struct kap_dedup_window *k, struct batch_chunk *p, size_t i,
         return false;
     if (!kap_dedup_marker_has_own_key(&m))
         return latest->count > m.earlier && latest->number < p->first;
-    /* A record that was restored from an input log has no own key, so it may stand for a point of any origin. */
+    /* A record that was restored from the points on disk has no own key, so it may stand for a point of any origin. */
     if (!latest->has_own_key && latest->count > (m.kind == KAP_DEDUP_MARKER_LOOPED ? m.earlier : 0))
         return true;
     const struct kap_dedup_key key = kap_hash_make_own_key(&hash_chunk(p, KAP_HASH_CURRENT)[i], &m);
@@ -119,8 +130,8 @@ static void add_point(struct kap_dedup_window *k, struct batch_chunk *p, size_t 
     keep_points(p, i, 1);
 }
 
-/* Returns how many points at the start of the chunk may take the fast path, as they have the number 0 and no own
- * key. */
+/* Returns how many points at the start of the chunk may take the fast path, as their `earlier` is 0 and they have no
+ * own key. */
 static size_t count_plain(const struct batch_chunk *p)
 {
     const struct kap_dedup_marker *markers = p->entry->markers;
@@ -169,8 +180,8 @@ void kap_dedup_window_remove_from(struct kap_dedup_window *k, struct kap_line_ba
     }
 }
 
-/* Returns true if the receiver of the exchange lacks the point, and sets the number in its marker. A record with the
- * former hash may lack its count, so it stands for any number of equal points. */
+/* Returns true if the member with the window `x->to` lacks the point, and sets the number in its marker. A record with
+ * the former hash may lack its count, so it stands for any number of equal points. */
 static bool pass_if_missing(struct kap_dedup_window_exchange *x, struct batch_chunk *p, size_t i)
 {
     const uint32_t received = find_version(x->to, p, i, KAP_HASH_CURRENT).count;

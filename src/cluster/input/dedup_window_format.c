@@ -1,5 +1,7 @@
-/* Encodes and decodes a dedup window (dedup_window.h), for the disk and for other members. The structs of
- * dedup_window_impl.h are written as they are in memory. The index is not written, as it is rebuilt on demand.
+/* Encodes and decodes a dedup window (dedup_window.h), the hashes of the cluster's recent points, for the disk and for
+ * other members. The structs of dedup_window_impl.h are written as they are in memory: blocks of hashes, notes with the
+ * counts of repeated points, and the newest time of each series. The index is not written, as it is rebuilt on demand.
+ * Format 1 is only read.
  *
  *   format 1  head, block..., (newest time, 24 bytes about its intervals)...
  *   format 2  MAGIC, versions, head, block..., (number of a block's notes, note...)..., newest time... */

@@ -1,9 +1,11 @@
-/* Internal layout of the dedup window (dedup_window.h), shared by dedup_window.c (records and their index),
- * dedup_window_entries.c (which points are copies) and dedup_window_format.c (the encoded form).
+/* Internal layout of the dedup window (dedup_window.h), which holds the hashes of the cluster's recent points. It is
+ * shared by dedup_window.c (records and their index), dedup_window_entries.c (which points are copies) and
+ * dedup_window_format.c (the encoded form).
  *
  * Each point that is counted appends a record: its 64-bit hash, with a consecutive number. Records are kept in blocks,
  * and the oldest block is dropped as a whole. Most points are newer than all others of their series (newest_times.h)
- * and need no search. So a block is added to the hash index only when a late point may be in it. */
+ * and need no search; the others are late. So a block is added to the hash index only when a late point may be in it. A
+ * position is the place of an entry in the replicated log, expressed as a time. */
 #ifndef KAP_CLUSTER_INPUT_DEDUP_WINDOW_IMPL_H
 #define KAP_CLUSTER_INPUT_DEDUP_WINDOW_IMPL_H
 
@@ -22,7 +24,8 @@ struct time_range {
 };
 #define NO_TIMES ((struct time_range){ INT64_MAX, INT64_MIN })
 
-/* Extra data of a record. A record has no note if its count is 1 and its point has no own key. */
+/* Extra data of a record. A record has no note if its count is 1 and its point has no own key, which is a variant of
+ * the hash from kap_hash_make_own_key(). */
 struct note {
     /* Position of the entry that added the record. */
     int64_t position_ns;

@@ -1,7 +1,11 @@
 /* Chooses the dedup markers for the points of a write, before it is proposed to the replicated log. A marker says when
- * a point counts and when it is a copy (dedup_markers.h). Its kind follows from the origin of the write and the
- * `equal-points` setting of the database. Its number is the count of equal points that this member has received before
- * (arrivals.h). cluster_input_impl.h declares the functions. */
+ * a point counts and when it is a copy of one that the cluster has had (dedup_markers.h). Its kind follows from the
+ * origin of the write and the `equal-points` setting of the database. Its number is the count of equal points that this
+ * member has received before (arrivals.h).
+ *
+ * cluster_input_make_dedup_write() computes the hashes and the kinds, and cluster_input_number_dedup_write() later sets
+ * the numbers, under `lock`. cluster_input_impl.h declares both. A position is the place of an entry in the replicated
+ * log, expressed as a time. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
@@ -84,8 +88,8 @@ void cluster_input_make_dedup_write(struct kap_cluster_input *o, const struct ka
      * again, and must then be copies. */
     if ((!from->loop && !from->messages && find_repeats(o, t)) || has_own_keys)
         continue_counts(o, from, t);
-    /* A node that is opened again may replay its points. Separate keys for each opening restart its numbers, so these
-     * points are copies. */
+    /* A kapacitorLoopback node that is opened again may replay its points. Separate keys for each opening restart its
+     * numbers, so these points are copies. */
     for (size_t i = 0; from->loop && i < b->n; i++)
         t->keys[i].hash ^= from->loop->instance;
 }

@@ -1,6 +1,7 @@
-/* The merge of a member that has joined a view, as after a restart or a partition. The member lacks some input of that
- * view, and may have input that the view lacks. A member that has all input of its view is in sync. The apply thread
- * takes these steps:
+/* The merge of a member that has joined a view, as after a restart or a partition. A view is the set of members that
+ * reach each other and share one replicated log, and a position is the place of an entry in that log, expressed as a
+ * time. The member lacks some input of the view, and may have input that the view lacks. A member that has all input of
+ * its view is in sync. The apply thread, which passes entries to the engine, takes these steps:
  *
  * 1. It fetches the dedup window (the hashes of recent points) of a member that is in sync, and the points that this
  *    member has missed.
@@ -8,11 +9,12 @@
  * 3. It passes the missed points to the other tasks. Copies are still recognised by this member's own window.
  * 4. When it has applied the entries up to the position of the fetched window, it switches to that window, which all
  *    members of the view use.
- * 5. It resubmits the points of its own input log that the fetched window lacks. The local tasks do not get them again.
- *    If this member was cut off, its newer writes have waited for this step.
+ * 5. It resubmits the points of its own input log on disk that the fetched window lacks. The local tasks do not get
+ *    them again. If this member was cut off, its newer writes have waited for this step.
  * 6. When these points are committed, this member is in sync.
  *
- * cluster_input_impl.h has the state of a merge, and declares the functions. */
+ * cluster_input_begin_merge() takes steps 1 to 3, and cluster_input_continue_merge() the others. cluster_input_impl.h
+ * declares them, and has the state of a merge. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/log.h"

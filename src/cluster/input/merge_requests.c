@@ -1,11 +1,13 @@
-/* Both sides of the request by which a member that has joined a view fetches what it needs for its merge (merge.c): the
- * dedup window of another member, and the points of that member's input log since the two last had the same input. The
- * state transfer carries the messages in pieces.
+/* Both sides of the request by which a member that was away fetches what it needs to rejoin the others (merge.c): the
+ * dedup window (the hashes of recent points) of another member, and the points of that member's input log on disk since
+ * the two last had the same input. The exported functions (cluster_input_impl.h) serve such a request, make one, and
+ * read the entries of its response. The state transfer carries the messages in pieces. A position is the place of an
+ * entry in the replicated log, expressed as a time.
  *
- *   request   kind, needs_all, last common position, position that the responder must have reached, last position that is
- *             wanted, latest format of the dedup window that the requester reads
- *   response  position and time of the latest applied entry, last common position, has_all, position after which the points are
- *             complete, dedup window, (position, entry)...
+ *   request   kind, needs_all, last common position, position that the responder must have reached,
+ *             last position that is wanted, latest format of the dedup window that the requester reads
+ *   response  position and time of the latest applied entry, last common position, has_all,
+ *             position after which the points are complete, dedup window, (position, entry)...
  *
  * `kind`, `needs_all` and `has_all` are constant. They are sent because release 0.4.0 expects them. */
 #include "cluster/input/cluster_input_impl.h"
@@ -135,8 +137,8 @@ enum kap_status cluster_input_serve_merge_request(void *cluster_input, struct ka
 
 /* --- Making a request --- */
 
-/* Sends the request to one member, and decodes its response into `ret`. Fails if that member is not in the view or not
- * connected. */
+/* Sends the request to one member, and decodes its response into `ret`. Fails if that member does not share this
+ * member's replicated log (is not in its view), or is not connected. */
 static enum kap_status request_from_member(struct kap_cluster_input *o, const char *id, const struct request *r,
                                            struct cluster_input_response *ret)
 {

@@ -13,7 +13,8 @@
 struct kap_newest_time {
     /* The `series_hash` of the points. */
     uint32_t hash;
-    /* Lower half of the record number of the series' latest point. */
+    /* Lower half of the consecutive number that the dedup window gave to the series' latest point (its record
+     * number). */
     uint32_t number;
     int64_t newest_ns;
 };

@@ -1,7 +1,10 @@
-/* Stores the responses to the requests of tasks, such as those of httpPost, in the input log, and loads them into the
- * replicated log at the start. After a crash of all members, no member has them in memory. A task that continues from
- * its checkpoint could then not tell the requests that were made from those that it still has to make.
- * cluster_input_impl.h declares the functions. */
+/* Stores the responses to the requests that tasks make, such as those of httpPost, in the input log, which keeps recent
+ * points on disk. After a crash of all members, no member has them in memory. A task that continues from its checkpoint
+ * could then not tell the requests that were made from those that it still has to make.
+ *
+ * The three exported functions (cluster_input_impl.h) record from which position of the input on all responses are
+ * stored, store one response, and load the stored ones into the replicated log at the start. They run on the control
+ * loop. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"

@@ -1,6 +1,10 @@
-/* Reloads the sources of sideload nodes in the whole cluster. First each member reads its sources. Then an entry of the
- * replicated log makes all replicas switch to the new values between the same two points. A source that one member
- * cannot read keeps its old values on all members. writes.h and cluster_input_impl.h declare the functions. */
+/* Reloads the sources of sideload nodes, the files or URLs from which they take values, in the whole cluster. First
+ * each member reads its sources. Then an entry of the replicated log makes all replicas switch to the new values
+ * between the same two points. A source that one member cannot read keeps its old values on all members.
+ *
+ * kap_cluster_input_reload_sideloads() (writes.h) runs a reload and waits for it. On each member,
+ * cluster_input_read_sideloads() serves its RPC, and cluster_input_apply_sideloads() applies its entry
+ * (cluster_input_impl.h). */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"

@@ -1,9 +1,14 @@
-/* The trailer at the end of an entry of the replicated log. It carries the dedup markers of the entry's points
- * (dedup_markers.h), and for Kafka messages a bookmark, which says how far they have been read. A write has its trailer
- * only while it is proposed. cluster_input_impl.h declares the functions.
+/* The trailer at the end of an entry of the replicated log. It carries the dedup markers, which say when the entry's
+ * points count and when they are copies (dedup_markers.h), and for Kafka messages a bookmark, which says how far they
+ * have been read.
  *
- *   trailer  [bookmark], markers, size of both (4 bytes), ID of the sending process (8), hash of the write for the quarantine (8)
- */
+ *   trailer  [bookmark], markers, size of both (4 bytes), ID of the sending process (8),
+ *            hash by which the write is quarantined if it crashes the server (8)
+ *
+ * The exported functions (cluster_input_impl.h) read a trailer, add it when a write is proposed, and remove it when the
+ * log returns the write. Meanwhile the write is in the list `proposed`, where cluster_input_flag_resent() and
+ * cluster_input_note_entry() find it. Writes with the same digest (hash) that arrive together become one entry, so
+ * cluster_input_add_trailer() changes the digest of a write that needs its own. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"

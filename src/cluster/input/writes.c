@@ -1,7 +1,12 @@
-/* The writes of this member in a cluster, from their arrival to their result (writes.h). The thread that has received
- * the points encodes them as entries and queues these. The control loop proposes them to the replicated log. When the
- * log has committed or refused all entries of a client, its callback gets the result. Ticks, task changes and control
- * entries take the same path. cluster_input_impl.h explains the terms and the format of an entry. */
+/* The writes of this member in a cluster, from their arrival to their result. The thread that has received the points
+ * encodes them as entries and queues these. The control loop proposes them to the replicated log. When the log has
+ * committed or refused all entries of a client, its callback gets the result. Ticks (empty entries that advance the
+ * time), task changes and control entries (which announce a condition to all replicas) take the same path. writes.h
+ * documents the entry points for inputs, and cluster_input_impl.h the other functions and the format of an entry.
+ *
+ * Each point gets a dedup marker with its number among the equal points that this member has received, by which the
+ * cluster recognises copies (arrivals.h). A view is the set of members that share one replicated log. A member that
+ * joins one resubmits the points that only it has. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/data/binary.h"
@@ -192,9 +197,9 @@ static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w
     o->is_posted = true;
 }
 
-/* The entry of this write was skipped here, and the view that committed it may have had no other member, so its points
- * may be lost. A client with a time limit repeats a refused write. The sender of a subscription, a datagram or a scrape
- * does not, so this member does. */
+/* Queues a committed write again, or refuses it. Its entry was skipped here, and the view that committed it may have
+ * had no other member, so its points may be lost. A client with a time limit repeats a refused write. The sender of a
+ * subscription, a datagram or a scrape does not, so this member does. */
 void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
     kap_lock(&o->lock);

@@ -13,10 +13,12 @@ struct kap_input; /* Defined in stream/engine/engine.h. */
 struct kap_write;
 struct kap_cluster_input;
 
-/* Receives the result of a write, on any thread. `why` explains a failure, and is a string constant. The status is:
- * - KAP_OK if the write is committed, and the tasks of this member have it;
+/* Receives the result of a write, on any thread, and possibly before the function that sends the write has returned.
+ * `why` explains a failure, and is a string constant. The status is:
+ * - KAP_OK if the write is committed, and the tasks of this member have it, or if it is acknowledged early for a
+ *   subscription;
  * - KAP_ELIMIT if a point is too large;
- * - KAP_EINVAL if the write is quarantined;
+ * - KAP_EINVAL if the write is quarantined, as it has crashed the server before;
  * - any other value if the client should try again. */
 typedef void (*kap_write_result_fn)(void *ctx, enum kap_status status, const char *why);
 /* Returns true if the client has stopped waiting for its response. It is called on any thread, until the write has its
@@ -33,8 +35,8 @@ bool kap_cluster_input_has_members(struct kap_cluster_input *o);
 /* Returns why the clients of that database have to use another member, as a string constant, or NULL if this member
  * accepts them. */
 const char *kap_cluster_input_get_refusal(struct kap_cluster_input *o, struct kap_str database);
-/* Proposes the points of a client, and reports the result to `done`. Takes ownership of `in`, which must have been
- * parsed with kap_write.is_ordered.
+/* Proposes the points of a client, and reports the result to `done`. Takes ownership of `in`, which must have at least
+ * one point, and must have been parsed with kap_write.is_ordered.
  *
  * An InfluxDB subscription (`is_subscription`) never repeats a write. So its write has no time limit, and is usually
  * acknowledged before the commit. */
@@ -52,7 +54,8 @@ struct kap_cluster_input_messages {
 void kap_cluster_input_send_messages(struct kap_cluster_input *o, struct kap_input *in,
                                      const struct kap_cluster_input_messages *messages, kap_write_result_fn done,
                                      void *done_ctx);
-/* Returns true if this server has no other members, or if it is the leader and has all input of its view. */
+/* Returns true if this server has no other members, or if it leads the replicated log and has all input of the members
+ * that share that log. */
 bool kap_cluster_input_is_leading(struct kap_cluster_input *o);
 
 /* Cancels the wait of the client with that `done_ctx`. Returns true if its `done` was still to be called; it then never
@@ -64,7 +67,8 @@ bool kap_cluster_input_cancel_wait(struct kap_cluster_input *o, const void *done
  * and when the server stops. */
 enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *o, const struct kap_write *w, bool may_wait,
                                              struct kap_error *err);
-/* Returns how many points of that database this member has left out as copies since its start. */
+/* Returns how many points of that database this member has left out since its start, as copies of points that the
+ * cluster had already. */
 uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_str database);
 
 /* How often equal points in a database count. */

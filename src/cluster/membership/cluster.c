@@ -1,9 +1,10 @@
-/* The core of struct kap_cluster (cluster.h). It opens the catalog, RPC and gossip, passes RPC traffic to the state
- * machines, and tracks the RPC connection ("link") to each member.
+/* The core of struct kap_cluster, this server's membership in a cluster (cluster.h, cluster_impl.h). It opens the
+ * catalog of replicated definitions, RPC and gossip, passes RPC traffic to the state machines of the catalog and the
+ * member list, and tracks the RPC connection ("link") to each member.
  *
  * Callbacks mostly set a dirty flag and call kap_cluster_schedule_update(). run_update() then does the resulting work
  * in a callback of its own, because the state machines must not be re-entered from their outputs. It also publishes
- * liveness, placement and the clocks for other threads, under the cluster's lock. */
+ * liveness, the placement (which members run each task) and the clocks for other threads, under the cluster's lock. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/mem.h"
 #include "base/timeouts.h"
@@ -147,8 +148,8 @@ void kap_cluster_note_tasks_disabled(struct kap_cluster *c)
     kap_loop_post(c->opts.loop, on_tasks_disabled, c);
 }
 
-/* Returns true if another cluster may add this server. That needs a join token if the server has an admin or a shared
- * secret. */
+/* Returns true if another cluster may add this server. That needs a join token, by which an admin of this server
+ * permits it, if the server has an admin or a shared secret. */
 static bool permits_add(void *ctx, const struct kap_join_parties *join, struct kap_str proof)
 {
     const struct kap_cluster *c = ctx;

@@ -43,7 +43,8 @@ struct kap_cluster_io {
     /* This member was removed from its cluster. The server must disable its tasks, and then call
      * kap_cluster_note_tasks_disabled(). */
     void (*removed)(void *ctx);
-    /* Returns true if this server has an admin. Another cluster then needs a join token to add it. */
+    /* Returns true if this server has an admin. Another cluster then needs a join token, the admin's permission, to add
+     * it. */
     bool (*has_admin)(void *ctx);
     /* The readiness has become KAP_CLUSTER_WORKS. */
     void (*began_work)(void *ctx);
@@ -92,7 +93,8 @@ enum kap_cluster_readiness kap_cluster_readiness(struct kap_cluster *c, struct k
 enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const struct kap_cluster_io *io,
                                 struct kap_cluster **ret, struct kap_error *err);
 void kap_cluster_start(struct kap_cluster *c);
-/* Reads the files of [rpc] tls-ca, tls-cert and tls-key again, for new connections. A failure changes nothing. */
+/* Reads the files of [rpc] tls-ca, tls-cert and tls-key again, for new connections. A failure changes nothing. Does
+ * nothing if tls-ca is not set. */
 enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_error *err);
 /* Reports after `io.removed` that the tasks from the former cluster are disabled. Tasks that are enabled from then on
  * run again. Any thread. */
@@ -113,15 +115,15 @@ struct kap_catalog *kap_cluster_catalog(struct kap_cluster *c);
 enum kap_status kap_cluster_copy_definitions(struct kap_cluster *c, const char *path, struct kap_error *err);
 /* Schedules the work that follows from a change of the catalog by another module, such as restarting the timer. */
 void kap_cluster_notify_change(struct kap_cluster *c);
-/* Returns a new token for kap_catalog_put() or kap_catalog_drop(). */
+/* Returns a new token, a number that identifies one call of kap_catalog_put() or kap_catalog_drop() in its result. */
 uint64_t kap_cluster_next_token(struct kap_cluster *c);
 /* Sets the one function that receives the result of each change with a token, once the change is durable or refused. */
 void kap_cluster_on_durable(struct kap_cluster *c, void (*fn)(void *ctx, uint64_t token, enum kap_status status),
                             void *ctx);
 /* Publishes the members that have all alert events, for the API. The first one is the leader, which delivers them. */
 void kap_cluster_set_alert_members(struct kap_cluster *c, const struct kap_str *ids, size_t n);
-/* Sends a message of the replicated log to a member. Returns false if it could not be sent, and it may be lost in any
- * case. */
+/* Sends a message of the replicated log to a member. Returns false if it could not be sent. Even a message that was
+ * sent may be lost. */
 bool kap_cluster_send(struct kap_cluster *c, struct kap_str member, struct kap_str bytes);
 
 /* Marks a member as leaving, so that placement gives it no tasks, or revokes that. An empty `member` means this one. */

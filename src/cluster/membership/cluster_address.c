@@ -1,6 +1,7 @@
-/* Keeps the network addresses of the cluster (cluster.h) up to date. It announces this member's addresses by RPC and
- * gossip, corrects them when the machine gets another IP address, and gives RPC the addresses that gossip has learned.
- * It also keeps a table of all members' API addresses, in which any thread may look up an address. */
+/* Keeps the network addresses of the cluster up to date. It announces this member's addresses by RPC and gossip,
+ * corrects them when the machine gets another IP address, and gives RPC the addresses that gossip has learned. It also
+ * keeps a table of all members' API addresses, in which any thread may look up an address. cluster_impl.h and cluster.h
+ * document the exported functions. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/address.h"
@@ -91,8 +92,8 @@ static bool is_running(const struct kap_cluster *c, size_t member)
            (c->others[member - 1].is_alive && !c->others[member - 1].is_presumed_dead);
 }
 
-/* People may open the console by any name of a machine. So the API port is also listed with the hosts of the RPC and
- * gossip addresses. */
+/* Rebuilds the table of API addresses. The caller holds the lock. People may open the console by any name of a machine,
+ * so the API port is also listed with the hosts of the RPC and gossip addresses. */
 void kap_cluster_note_api_addresses(struct kap_cluster *c)
 {
     kap_buf_reset(&c->api_addresses);

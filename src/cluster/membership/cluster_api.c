@@ -1,6 +1,7 @@
 /* Implements part of cluster_api.h: the operator's commands that add and remove members, the member list, and the
  * cluster's statistics. These functions are called on other threads, but the cluster's state belongs to the control
- * loop. So each puts its arguments and results into a small struct, and runs a function named .._on_loop there. */
+ * loop. So each puts its arguments and results into a small struct, and runs a function named .._on_loop there.
+ * kap_cluster_command_finished() and kap_cluster_get_member_status() (cluster_impl.h) run on that loop themselves. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/address.h"
 #include "base/duration.h"
@@ -192,6 +193,8 @@ int kap_cluster_get_rpc_port(struct kap_cluster *c)
     return kap_rpc_net_port(c->rpc);
 }
 
+/* A server in shadow mode (base/shadow.h), which runs beside a production server without any external effect, cannot
+ * add members. */
 enum kap_status kap_cluster_add_member(struct kap_cluster *c, struct kap_str rpc_address, struct kap_str fingerprint,
                                        struct kap_str join_token, kap_uuid ret_id, struct kap_error *err)
 {

@@ -37,12 +37,13 @@ void kap_cluster_each_member(struct kap_cluster *c, void (*fn)(void *ctx, const 
 bool kap_cluster_is_initialized(struct kap_cluster *c);
 void kap_cluster_get_ids(struct kap_cluster *c, kap_uuid cluster_id, kap_uuid server_id);
 /* Adds the server at `rpc_address`, waits for the result, and writes the server's member ID to `ret_id`. Its key must
- * have `fingerprint`, unless that is empty. `join_token` is needed if the server has an admin, and is empty otherwise.
- * The API turns KAP_EINVAL into status 400, KAP_ENOTFOUND into 404, KAP_ESTATE into 409, and other errors into 500. */
+ * have `fingerprint`, unless that is empty. `join_token` comes from kap_cluster_make_join_token() on that server. It is
+ * needed if the server has an admin or a shared secret, and is empty otherwise. The API turns KAP_EINVAL into status
+ * 400, KAP_ENOTFOUND into 404, KAP_ESTATE into 409, and other errors into 500. */
 enum kap_status kap_cluster_add_member(struct kap_cluster *c, struct kap_str rpc_address, struct kap_str fingerprint,
                                        struct kap_str join_token, kap_uuid ret_id, struct kap_error *err);
-/* Removes a member, and waits for the result. KAP_OK with a text in `err` means that the member is removed but could
- * not be informed yet; the text says why. */
+/* Lets a member transfer its tasks, removes it, and waits for the result. `err` must not be NULL: KAP_OK with a text in
+ * it means that the member is removed but could not be informed yet, and the text says why. */
 enum kap_status kap_cluster_remove_member(struct kap_cluster *c, struct kap_str member_id, struct kap_error *err);
 /* Calls `fn` for each observer. `fn` runs on the control loop. */
 void kap_cluster_each_observer(struct kap_cluster *c, void (*fn)(void *ctx, const struct kap_listed_observer *o),

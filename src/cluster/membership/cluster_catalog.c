@@ -1,7 +1,10 @@
 /* The driver of the catalog, the state machine that replicates definitions (protocol/catalog/catalog.h). This file
- * loads the catalog from catalog.db, and implements its outputs. Messages go to other members by RPC, entries go to the
- * database, and changes are reported to the member list or to the rest of the server. Everything but on_stored() runs
- * on the control loop. */
+ * implements its outputs: messages go to other members by RPC, entries go to the database, and changes are reported to
+ * the member list or to the rest of the server.
+ *
+ * kap_cluster_open_catalog() (cluster_impl.h) creates the catalog and loads it from catalog.db, and
+ * kap_cluster_copy_definitions() (cluster.h) copies that file for a backup. Everything but the latter and on_stored()
+ * runs on the control loop. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/mem.h"
 #include <jansson.h>
@@ -94,7 +97,8 @@ static bool is_task_enabled(struct kap_str task)
 }
 
 /* Returns true for a task that is enabled here, and disabled or deleted in the cluster to which this member is added.
- * Such a task must keep running, because the adder may itself be a removed member, whose tasks were all disabled. */
+ * Such a task must keep running, because the server that adds this one may itself be a removed member, whose tasks were
+ * all disabled. */
 static bool should_keep_own_task(void *ctx, const struct kap_catalog_entry *mine,
                                  const struct kap_catalog_entry *theirs)
 {

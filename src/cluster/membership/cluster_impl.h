@@ -1,7 +1,8 @@
 /* The fields of struct kap_cluster, and the functions that the files of cluster/membership share. cluster.h explains
- * the module, which connects the catalog and the member list to the network and the disk. A link is the RPC connection
- * to another member. Times are monotonic, and everything belongs to the control loop unless a comment says
- * otherwise. */
+ * the module, which connects the catalog (the replicated definitions) and the member list to the network and the disk.
+ * A link is the RPC connection to another member. The placement says where each task runs, and the readiness whether
+ * this server may accept data and run tasks. An observer takes part in gossip without being a member. Times are
+ * monotonic, and everything belongs to the control loop unless a comment says otherwise. */
 #ifndef KAP_CLUSTER_MEMBERSHIP_CLUSTER_IMPL_H
 #define KAP_CLUSTER_MEMBERSHIP_CLUSTER_IMPL_H
 
@@ -96,8 +97,8 @@ struct kap_cluster {
     struct kap_cluster_former former;
     /* The readiness was KAP_CLUSTER_WORKS at the previous update. */
     bool was_working;
-    /* Until this time, readiness waits for the definitions of all members. INT64_MAX until one member has agreed with
-     * us. */
+    /* Until this time, readiness waits for the definitions of all members. INT64_MAX until one member has been found to
+     * have the same catalog as this one. */
     int64_t all_agree_at_ns;
     /* Time at which our entry in the member list is checked, because another process with our ID may have overwritten
      * it. INT64_MAX if no check is due. */
@@ -195,7 +196,8 @@ void kap_cluster_join_setup(const struct kap_cluster *c, struct kap_members_conf
 /* Returns true if two versions of a definition differ only in their times and history. */
 bool kap_cluster_is_same_definition(const struct kap_catalog_entry *a, const struct kap_catalog_entry *b);
 /* Calls `fn` with a message for each address of [cluster] gossip-join at which a Kapacitor server outside this cluster
- * responds. It makes HTTP requests, less often with `is_periodic`. Any thread but the loop's. */
+ * responds. `may_pass` would mark a transient fault, and is always false. It makes HTTP requests, less often with
+ * `is_periodic`. Any thread but the loop's. */
 void kap_cluster_check_observers(struct kap_cluster *c, bool is_periodic,
                                  void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx);
 /* --- cluster_catalog.c --- */

@@ -1,11 +1,11 @@
-/* Supports two settings of [cluster] that name other servers.
+/* Supports two settings of [cluster] that name other servers. cluster_impl.h documents the exported functions.
  *
- * The servers in `join` form a cluster by themselves (protocol/members/member_join.c). This file supplies the callbacks
- * for that, including the hash that tells whether two servers have the same definition.
+ * The servers in `join` form a cluster by themselves (protocol/members/member_join.c). kap_cluster_join_setup()
+ * supplies the callbacks for that, including the hash that tells whether two servers have the same definition.
  *
  * The addresses in `gossip-join` are meant for observers, such as Serf agents, which gossip without being members. A
- * Kapacitor server there that is no member would send every alert a second time, so this file checks these addresses by
- * HTTP and reports such servers. */
+ * Kapacitor server there that is no member would send every alert a second time, so kap_cluster_check_observers()
+ * checks these addresses by HTTP and reports such servers. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/address.h"
@@ -17,7 +17,7 @@
 
 #define CHECK_TIMEOUT_NS (2 * KAP_S) /* Time limit for checking all addresses of gossip-join. */
 #define RECHECK_NS (30 * KAP_S)      /* The result for one address is reused for this long. */
-/* The same for periodic checks. It is longer because a Serf agent logs each request. */
+/* The time for which periodic checks reuse a result. It is longer because a Serf agent logs each request. */
 #define PERIODIC_RECHECK_NS (10 * KAP_MINUTE)
 
 /* --- Comparing definitions --- */

@@ -3,8 +3,9 @@
  * accepts, or send every alert a second time.
  *
  * /ready, writes, the placement of tasks, the creation of the first admin and the load directory all depend on the
- * readiness. It is evaluated on the control loop, and any thread may read it. Two members "agree" when they have found
- * their catalogs of definitions equal. */
+ * readiness. kap_cluster_update_readiness() evaluates it on the control loop, and any thread may read it with
+ * kap_cluster_readiness(). cluster_impl.h and cluster.h document the exported functions. Two members "agree" when they
+ * have found their catalogs of definitions equal. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/duration.h"

@@ -1,7 +1,8 @@
 /* Recovery of a server that has lost its catalog (catalog.db, with the definitions and the member list), its key or its
- * ID. Most of this runs at the start, before the cluster is created.
+ * ID. Most of this runs at the start, in kap_cluster_repair_catalog() and kap_cluster_recover(), before the cluster is
+ * created. cluster.h and cluster_impl.h document the exported functions.
  *
- * The file `nmembers` has a copy of the member list. With it, a member that has lost its catalog still reaches the
+ * The file "members" has a copy of the member list. With it, a member that has lost its catalog still reaches the
  * others, and receives the definitions from them.
  *
  * The others accept a member only with its ID and its key. Without them, a server with [cluster] join takes a new
@@ -9,7 +10,9 @@
  * server has any.
  *
  * A single server has no other member to get definitions from. It would end the alerts of lost tasks, and be open to
- * all without its admin. So it does not start until a backup is restored or the operator accepts the loss. */
+ * all without its admin. So it does not start until a backup is restored or the operator accepts the loss. A server in
+ * shadow mode (base/shadow.h), which runs beside a production server without any external effect, skips this
+ * recovery. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/files.h"
@@ -28,7 +31,7 @@
 
 /* This file has an ID that another server uses too. The next start replaces that ID. */
 #define COPIED_ID_FILE "server.id.copied"
-/* The largest size of the file `nmembers`. */
+/* The largest size of the file "members". */
 enum { LIST_BYTES = 1 << 20 };
 
 static char *make_path(const char *data_dir, const char *name)
@@ -42,7 +45,7 @@ static bool file_exists(const char *data_dir, const char *name)
     return access(path, F_OK) == 0;
 }
 
-/* --- The file `nmembers`: a CatalogMessage with the member entries, and their checksum in `digest` --- */
+/* --- The file "members": a CatalogMessage with the member entries, and their checksum in `digest` --- */
 
 /* Returns the checksum of the message without its `digest`. It is never 0. */
 static uint64_t compute_checksum(const Kap__Rpc__CatalogMessage *m)
@@ -93,7 +96,7 @@ void kap_cluster_save_member_list(struct kap_cluster *c)
     (void)kap_file_replace(path, kap_buf_str(&bytes), NULL);
 }
 
-/* Reads the file `nmembers`, and returns a message that the caller frees. Returns NULL if the file is missing or
+/* Reads the file "members", and returns a message that the caller frees. Returns NULL if the file is missing or
  * damaged; a damaged one is moved away. */
 static Kap__Rpc__CatalogMessage *read_member_list(const char *data_dir)
 {
@@ -148,7 +151,7 @@ static void note_member(void *ctx, const struct kap_catalog_row *row)
     kap__rpc__member_info__free_unpacked(own, NULL);
 }
 
-/* Writes the members from the file `nmembers` that the catalog lacks back into it. `copy` may be NULL. */
+/* Writes the members from the file "members" that the catalog lacks back into the catalog. `copy` may be NULL. */
 static void restore_member_list(struct kap_catalog_db *db, const Kap__Rpc__CatalogMessage *copy, struct catalog_scan *f)
 {
     for (size_t i = 0; copy && i < copy->n_entries; i++) {

@@ -55,8 +55,8 @@ void kap_cluster_each_observer(struct kap_cluster *c, void (*fn)(void *ctx, cons
 
 /* --- Members of topics and tasks --- */
 
-/* Returns the placement without the members that are presumed dead. Others already do their work, although their
- * failure is not certain yet. */
+/* Returns the placement (the members that can run tasks) without those that are presumed dead. Others already do their
+ * work, although their failure is not certain yet. */
 static struct kap_placement get_working_members(struct kap_cluster *c)
 {
     size_t n = 0;

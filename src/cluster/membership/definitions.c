@@ -94,7 +94,7 @@ struct change {
     enum kap_definition_kind kind;
     struct kap_str id, json;
     /* `is_configuration` is set if the definition comes from the server's own files. With [cluster] join it is then
-     * provisional, and loses against the cluster's version. */
+     * provisional: the cluster's version replaces it. `is_drop` is set for a deletion. */
     bool is_drop, is_configuration;
     struct kap_error *err;
     enum kap_status status;
@@ -193,7 +193,8 @@ static enum kap_status store_put(void *ctx, enum kap_definition_kind kind, struc
     return run_change(&c);
 }
 
-/* Drops an entry without a token, so that the catalog keeps the deletion and retries storing it. */
+/* Drops an entry without a token, which would ask for the result. The catalog then keeps the deletion after a failure,
+ * and retries storing it. */
 static void drop_with_retries(void *arg)
 {
     const struct change *c = arg;

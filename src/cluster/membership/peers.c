@@ -11,7 +11,7 @@
 #include "net/rpc/wire.h"
 #include "cluster/membership/cluster_impl.h"
 
-/* Size of the pool. Each member may have one call that waits for a task's state. */
+/* Size of the pool. Each other member may occupy one thread with a call that waits for a task's state. */
 enum { THREADS = 4 + KAP_MEMBERS_MAX };
 /* Limits: the kinds of calls, the calls that wait for a thread, and the size of the buffer that is kept for reuse. */
 enum { KINDS = 32, WAITING_MAX = 1024, SPARE_BYTES = 1 << 20 };

@@ -1,13 +1,16 @@
 /* Replicates the audit log and the alert history between members (records.h). A timer works in rounds: it stores the
- * records that have arrived, sends the new ones, and makes the comparisons that are due. A page is a batch of records,
- * and a digest has a checksum for each ten minutes (history/record_pages.h).
+ * records that have arrived, sends the new ones, and makes the comparisons that are due. For each kind of record a
+ * member has two journals (series of append-only files): its own records, and copies of those of others. A page is a
+ * batch of records, and a digest has a checksum for each ten minutes (history/record_pages.h).
  *
- * A message is the body of an HTTP request that is sent over RPC. It has its type, the kind of records, and then:
+ * A message is the body of an HTTP request that is sent over RPC. It has its type, the kind of records, and then the
+ * following. The response is after the arrow.
  *
  *   PAGE    a page
- *   DIGEST  the sender, the ID of its process, the start of a range  ->  the end of the range, a digest
- *   FETCH   a range, which journal, a position                       ->  whether it is the last page, a position, a page
- */
+ *   DIGEST  the sender, the ID of its process, the start of a range
+ *           ->  the end of the range, a digest
+ *   FETCH   a range, which journal, a position in it
+ *           ->  whether it is the last page, the next position, a page */
 #include "cluster/records/records.h"
 
 #include "base/data/binary.h"

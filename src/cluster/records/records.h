@@ -1,9 +1,10 @@
-/* Replicates the records of the audit log and of the alert history to every member, and deletes their old files.
+/* Replicates the records of the audit log and of the alert history to every member, and deletes their old files. The
+ * records are kept in journals, which are series of append-only files.
  *
  * A member sends its new records to each other one, from a position in its journal that advances when the other has
- * confirmed them. When a member appears, restarts or leaves, the members compare checksums of their records, and fetch
- * those that they lack. So a record lasts as long as one member has it. Writing a record to the local disk never waits
- * for this.
+ * confirmed them. Kinds that every member records itself are not sent. When a member appears, restarts or leaves, the
+ * members compare checksums of their records, and fetch those that they lack. So a record lasts as long as one member
+ * has it. Writing a record to the local disk never waits for this.
  *
  * Ownership: the options are borrowed. Threads: any. A timer in the background pool makes the calls, and stores the
  * records of other members. */
@@ -36,7 +37,8 @@ void kap_records_free(struct kap_records *r);
 /* Begins a round at once, because the members have changed or a record is urgent. Otherwise records are sent within a
  * second. */
 void kap_records_wake(struct kap_records *r);
-/* Queues a record of another member, which is stored unless this member has it already. */
+/* Queues a record of another member, which is stored unless this member has it already. The record is dropped if the
+ * queue is full, or the server is stopping. */
 void kap_records_receive(struct kap_records *r, enum kap_record_kind kind, int64_t time_ns, struct kap_str record);
 
 #endif

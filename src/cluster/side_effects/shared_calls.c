@@ -1,6 +1,7 @@
-/* Implements shared calls (shared_calls.h). The thread that has the work posts each step of a call to the control loop,
- * which passes it to the replicated log. The thread then waits on a condition variable for the log's decision: either
- * the result is known, or this member has to make the call. */
+/* Implements shared calls (shared_calls.h), by which one replica of a task makes a request or query, and all replicas
+ * use its result. The thread that has the work posts each step of a call to the control loop, which passes it to the
+ * replicated log. The thread then waits on a condition variable for the log's decision: either the result is known, or
+ * this member has to make the call. */
 #include "cluster/side_effects/shared_calls.h"
 
 #include "base/lock.h"
@@ -55,8 +56,8 @@ static void begin_call(void *call)
 {
     struct kap_shared_call *c = call;
     kap_replog_begin_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base);
-    /* A decision that is already there is not sent yet, so the leader's assignment to itself can share a message with
-     * the response. */
+    /* If the call is decided already, the log is not run yet. The leader's assignment of the call to itself can then
+     * share a message with the result. */
     if (!c->base.is_decided)
         kap_alerts_schedule_work(c->s->opts.alerts);
 }

@@ -280,8 +280,8 @@ bool kap_standby_service_admit_request(struct kap_standby_service *s, const stru
 {
     static _Thread_local struct kap_reachability reachability; /* Each thread makes the requests to one destination. */
     const struct kap_reachability_rule rule = { .for_ns = KAP_HEARD_AGAIN_NS };
-    /* A side that has lost sends nothing. The winner makes its requests, and its tasks would wait for them before they
-     * stop. */
+    /* A side that has lost a partition sends nothing. The winning side makes these requests, and the local tasks would
+     * wait for them before they stop. */
     for (; !(req->cancel && *req->cancel) && s->side != KAP_REPLOG_LOSING; kap_sleep(REPORT_NS)) {
         if (s->side == KAP_REPLOG_MAJORITY)
             return true;

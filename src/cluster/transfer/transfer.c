@@ -1,6 +1,12 @@
-/* The thread of the state transfer (transfer.h), and the tasks that leave this member. A task that is no longer placed
- * here keeps running until its new members report that they run it. A member that stops or is removed first announces
- * that it leaves, so that all its tasks move in this way. transfer_impl.h explains the terms. */
+/* The thread of the state transfer, which moves tasks between members together with their state, and the tasks that
+ * leave this member. A task that is no longer placed here (selected to run here) keeps running until its new members
+ * report that they run it. A member that stops or is removed first announces that it leaves, so that all its tasks move
+ * in this way. This file also finds the members that run a task, for the API. transfer.h and transfer_impl.h document
+ * the exported functions.
+ *
+ * A waiting task cannot start here until it has a state. A view is the set of members that reach each other and share
+ * one replicated log, and a member is in sync if it has all input of its view. A position is the place of an entry in
+ * that log, expressed as a time. A run is one version of an enabled task. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/log.h"
@@ -230,8 +236,8 @@ static enum kap_status handle_leaving(void *ctx, struct kap_str from, const Kap_
 
 /* --- Removal of a member --- */
 
-/* What clients write to a removed member reaches no task any more. So they have to use other members, until tasks run
- * here again. */
+/* Begins to refuse the clients that can use another member. What they write to a removed member reaches no task any
+ * more, until tasks run here again. */
 void kap_transfer_on_removed(struct kap_transfer *h)
 {
     kap_lock(&h->lock);
@@ -557,7 +563,8 @@ struct kap_transfer *kap_transfer_new(const struct kap_transfer_options *options
 {
     struct kap_transfer *h = KAP_NEW(struct kap_transfer);
     h->opts = *options;
-    atomic_init(&h->state_ns, INT64_MAX); /* Until the position is known, other members wait for this one. */
+    /* Until it is known how far the previous process had input, other members wait for this one. */
+    atomic_init(&h->state_ns, INT64_MAX);
     kap_mutex_init(&h->lock, "transfer/handover");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);

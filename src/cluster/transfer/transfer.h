@@ -6,10 +6,11 @@
  * the other members are asked whether they run it.
  * - If a member of the view does, that member is the donor. It sends its state, and the position of the last entry in
  *   that state. The task starts with the state and the buffered entries after that position.
- * - Otherwise the task starts with the newest local checkpoint, the points of the input log that the checkpoint lacks
- *   (stream/engine/recovery.h), and all buffered points.
+ * - Otherwise the task starts with the newest local checkpoint, the points that the checkpoint lacks from the input log
+ *   on disk (stream/engine/recovery.h), and all buffered points.
  *
- * A task that is no longer placed on this member continues here until its new members have it.
+ * A task is placed on the members that are selected to run it, each of which has a replica. A task that is no longer
+ * placed on this member continues here until its new members have it.
  *
  * A view is the set of members that reach each other and share one replicated log. A position is the place of an entry
  * in that log, expressed as a time. A member is in sync if it has all input of its view. A run of a task lasts from its
@@ -42,8 +43,8 @@ struct kap_transfer_feed {
     /* Returns the position at which this member last got in sync. Other members may have logged earlier points at other
      * positions. */
     int64_t (*merged_position)(void *ctx);
-    /* Returns the position from which the responses to the requests for all points were loaded from the input log, or 0
-     * if none were. */
+    /* Returns the position from which the input log has supplied the responses to all requests of tasks, such as those
+     * of httpPost, or 0 if it has supplied none. */
     int64_t (*loaded_responses)(void *ctx);
     /* Appends the response to a request that the member `to` has made with kap_transfer_fetch_input(). */
     enum kap_status (*serve_input)(void *ctx, struct kap_str to, struct kap_str request, struct kap_buf *out,
@@ -82,7 +83,8 @@ struct kap_transfer_options {
     bool (*await_events)(void *ctx);
     /* Called when the state of a task has been copied for another member. */
     void (*on_state_sent)(void *ctx, struct kap_str task);
-    /* Called when a task has stopped for a merge, after which it will use the state of another member. */
+    /* Called when a task has stopped because this member has missed input, after which it will use the state of another
+     * member. */
     void (*on_state_discarded)(void *ctx, struct kap_str task);
     /* The context of the four callbacks above. */
     void *ctx;
@@ -109,15 +111,17 @@ void kap_transfer_stop(struct kap_transfer *h);
  * runs. */
 void kap_transfer_end_sending(struct kap_transfer *h);
 /* Records the position of this stop on disk, and whether other members continue. Call it after the tasks have saved
- * their states. */
+ * their states. Does nothing on a server without other members. */
 void kap_transfer_record_stop(struct kap_transfer *h);
 void kap_transfer_free(struct kap_transfer *h); /* Accepts NULL. */
 
 /* --- Callbacks of struct kap_tasks_options --- */
-/* Makes a task await its state, which began at `since_ns`. The thread starts it later with kap_tasks_start_waiting().
- * Returns false if the server has no other members or is stopping. */
+/* Makes a task await its state. `since_ns` is the wall-clock time at which that state began, which a change of the task
+ * keeps. The thread starts the task later with kap_tasks_start_waiting(). Returns false if the server has no other
+ * members or is stopping. */
 bool kap_transfer_request_state(struct kap_transfer *h, struct kap_str id, int64_t run_ns, int64_t since_ns);
-/* Returns true if a task that is no longer placed here is to continue until other members have its state. */
+/* Returns true if a task that is no longer placed here is to continue until other members have its state. That holds
+ * for any task while the thread runs and the server has other members. */
 bool kap_transfer_can_send_state(struct kap_transfer *h, struct kap_str id);
 /* Sends a new checkpoint to the members that keep copies of it, if this member has the task's first replica. Blocks. */
 void kap_transfer_send_checkpoint(struct kap_transfer *h, const struct kap_saved_task *task);
@@ -137,8 +141,10 @@ bool kap_transfer_has_waiting_tasks(struct kap_transfer *h);
 void kap_transfer_on_in_sync(struct kap_transfer *h);
 /* Reports that the members, or their liveness, have changed. Any thread. */
 void kap_transfer_members_changed(struct kap_transfer *h);
-/* Makes this member accept no more tasks, and returns when others run its tasks, or after the timeout. Tasks that are
- * still starting get up to 6 s before the timeout begins. Any thread but the control loop. */
+/* Makes this member accept no more tasks, and returns when each of its tasks runs on another member, or after the
+ * timeout. Tasks that are still starting get up to 6 s before the timeout begins. It gives up if no other member is
+ * reachable. If this member is still there 30 s after the timeout, it accepts tasks again. Any thread but the control
+ * loop. */
 void kap_transfer_leave(struct kap_transfer *h, int64_t timeout_ns);
 /* Reports that this member was removed from its cluster, so that it refuses the clients that can use another member.
  * Any thread. */
@@ -155,7 +161,8 @@ bool kap_transfer_has_all_input(struct kap_transfer *h);
 /* Returns true if this member has all input of its view, and also reaches another member. */
 bool kap_transfer_is_in_sync(struct kap_transfer *h);
 /* Waits for the entry at which all replicas of a task change from `run_ns` to `next_run_ns`. The input then pauses, so
- * that the caller can stop the task, until kap_transfer_end_change() is called. */
+ * that the caller can stop the task, until kap_transfer_end_change() is called or a second has passed. It gives up
+ * after about three seconds, and returns at once unless kap_transfer_is_in_sync() is true. */
 void kap_transfer_await_change(struct kap_transfer *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns);
 void kap_transfer_end_change(struct kap_transfer *h);
 /* Applies the entry for a change to the run `run_ns`: returns when the local replica that waits for it has stopped, or

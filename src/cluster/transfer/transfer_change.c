@@ -1,7 +1,8 @@
 /* Makes all replicas of a changed task switch to its next run (the new version) at the same entry of the cluster's
- * input. Each replica waits until the others are ready too, and then proposes an entry for the change. The first of
- * these entries pauses the input on each member until the replica there has stopped. A replica that is not ready by
- * then changes later, and alerts for the points in between may be sent twice. transfer.h declares the functions.
+ * input. In kap_transfer_await_change(), each replica waits until the others are ready too, and then proposes an entry
+ * for the change. In kap_transfer_apply_change_entry(), the first of these entries pauses the input on each member
+ * until the replica there has stopped. A replica that is not ready by then changes later, and alerts for the points in
+ * between may be sent twice. transfer.h documents the exported functions.
  *
  * The replicas of a template's tasks receive a state from another member instead, as there may be thousands of them. */
 #include "cluster/transfer/transfer_impl.h"
@@ -15,9 +16,9 @@
 /* Time in which the last events of other members are offered to the leader, and accepted. */
 #define ACCEPTED_NS (150 * KAP_MS)
 
-/* This does not require another member to be reachable. At the end of a partition, the other side's changes arrive
- * before its members count as alive. A replica must keep its state then, as the merge decides which side gives it
- * up. */
+/* Returns true if this member has all input of the members with which it shares a replicated log (its view). This does
+ * not require another member to be reachable. At the end of a partition, the other side's changes arrive before its
+ * members count as alive. A replica must keep its state then, as it is decided only later which side gives it up. */
 bool kap_transfer_has_all_input(struct kap_transfer *h)
 {
     return h->opts.feed.is_in_sync(h->opts.feed.ctx, KAP_STR(""));

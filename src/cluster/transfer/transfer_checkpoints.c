@@ -1,9 +1,12 @@
-/* Copies checkpoints to other members. The first replica of a task sends each checkpoint to the members that would take
- * the task over if its replicas fail.
+/* Copies checkpoints, the saved states of tasks, to other members. With kap_transfer_send_checkpoint() (transfer.h),
+ * the first replica of a task sends each checkpoint to the members that would take the task over if its replicas fail.
+ * transfer_receive_checkpoint() (transfer_impl.h) stores it there.
  *
- * Such a member continues from the copy with the later points of its own input log. So the position of the copy must
- * divide that log into the points that the state has, and those that it lacks. Positions mean the same only within a
- * view, so copies pass only between members that are in sync. transfer_impl.h explains these terms. */
+ * Such a member continues from the copy with the later points of its own input log on disk. So the position of the
+ * copy, a place in the replicated log that is expressed as a time, must divide the input log into the points that the
+ * state has, and those that it lacks. Positions mean the same only within a view, the set of members that share one
+ * replicated log. So copies pass only between members that are in sync, which means that they have all input of their
+ * view. A member that joins a view gets in sync by a merge. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/mem.h"
@@ -12,7 +15,10 @@
 /* The write rate that is assumed when waiting for the receiver to store a checkpoint. */
 enum { SLOW_DISK_BYTES_A_SECOND = 16 << 20 };
 
-/* Members that were partitioned have logged the points of that time in different orders, and their logs agree again
+/* Raises the position of a checkpoint to at least `merged_ns`, at which this member's latest merge ended. Returns false
+ * if its input ends before that.
+ *
+ * Members that were partitioned have logged the points of that time in different orders, and their logs agree again
  * after the merge. So a state from before the merge has no position in the other log, and a later one has all points up
  * to the merge. A batch task (`input_ns` is 0) does not depend on the log. */
 bool transfer_fit_checkpoint(struct kap_saved_task *copy, int64_t merged_ns)
@@ -78,8 +84,8 @@ static enum kap_status send_pieces(struct kap_transfer *h, const char *to, const
 }
 
 /* Sends a checkpoint to one member. Checkpoints are sent again after each change of the view, and each merge of this
- * member. That the receiver is still merging shows only in its refusal (KAP_ETIMEOUT), so that schedules another
- * attempt too. */
+ * member. A receiver that is still merging refuses with KAP_ETIMEOUT, which is the only sign of that, so this refusal
+ * schedules another attempt too. */
 static void send_checkpoint_to(struct kap_transfer *h, const char *to, struct kap_saved_task copy)
 {
     if (!fit_to_input_log(h, kap_str(to), &copy))

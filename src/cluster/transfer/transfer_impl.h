@@ -99,12 +99,12 @@ struct waiting_task {
     int64_t outputs_known_ns;
     /* The buffered input. It is NULL if the definition does not evaluate, so that the task cannot start anyway. */
     struct kap_input_buffer *buffer;
-    /* The logged points to replay after a restart. It is NULL if the task did not run here before, or if there is no
-     * input log. */
+    /* The logged points to replay after a restart. It is NULL unless `is_restart` is set, or if there is no input
+     * log. */
     struct kap_recovery *recovery;
     /* The logged points to replay if the task is taken over from a member that is gone, or NULL. */
     struct kap_recovery *takeover_recovery;
-    /* One of the two recoveries above was planned, even if there is nothing to replay. */
+    /* One of the two replays above was planned, even if there is nothing to replay. */
     bool has_recovery;
     /* The member from which to fetch the state, or "" if none is known. */
     kap_uuid donor;
@@ -202,7 +202,8 @@ struct kap_transfer {
     int64_t leaving_until_ns;
     /* When the members last changed, or 0 if the checkpoints were sent again since then. */
     int64_t members_changed_ns;
-    /* Until this time clients are refused, as this member is being removed. It is 0 if they are not refused. */
+    /* Not 0 while clients are refused, as this member is being removed. The refusal ends at this time if the removal
+     * has not happened. */
     int64_t refuses_until_ns;
     /* A ring with the runs of the latest entries for task changes. `nchanges` counts all such entries. */
     int64_t applied_runs_ns[TRANSFER_CHANGES];
@@ -318,7 +319,7 @@ void transfer_register_handlers(struct kap_transfer *h);
 void transfer_expire_sessions(struct kap_transfer *h, bool all);
 void transfer_session_free(struct transfer_session *t);
 /* The next three functions need the lock. This one adds a new session to the list, and returns NULL if the list is
- * full. */
+ * full. The caller must set `until_ns`, or the session counts as abandoned. */
 struct transfer_session *transfer_session_new(struct transfer_session **list, uint64_t number, struct kap_str peer,
                                               struct kap_str id);
 /* Returns the session with that member and number, or NULL. */
@@ -331,8 +332,9 @@ void transfer_session_unlink(struct transfer_session **at, const struct transfer
 enum kap_status transfer_receive_checkpoint(void *state_transfer, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                             struct kap_error *err);
-/* Adjusts the position of a checkpoint to the input log of a member that got in sync at the position `merged_ns`.
- * Returns false if the checkpoint is from before that, so that no position fits. */
+/* Fits a checkpoint to the input log of a member that got in sync at the position `merged_ns`, by raising its position
+ * to at least `merged_ns`. Returns false if the checkpoint's input ends before that. The checkpoint of a batch task
+ * always fits, and is not changed. */
 bool transfer_fit_checkpoint(struct kap_saved_task *copy, int64_t merged_ns);
 
 #endif

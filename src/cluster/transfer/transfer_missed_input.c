@@ -1,7 +1,13 @@
-/* Handles the tasks that have missed input, in two cases. After a restart, they get a recovery from the input log, and
- * what the previous process recorded at its stop helps to decide which member starts them. After this member has joined
- * a view, the tasks that also run on another member stop, and await their state from there. transfer_impl.h explains
- * the terms. */
+/* Handles the tasks that have missed input, in two cases. transfer.h and transfer_impl.h document the exported
+ * functions.
+ *
+ * After a restart, transfer_plan_restart() plans the replay of their points from the input log on disk. What
+ * kap_transfer_record_stop() has recorded in the previous process helps to decide which member starts them: the one
+ * whose input went furthest, measured by its position (a place in the replicated log, expressed as a time).
+ *
+ * After this member has joined a view (the members that share one replicated log), kap_transfer_fetch_input() fetches
+ * the missed points. kap_transfer_stop_replicas() has the transfer thread stop the tasks that also run on another
+ * member, and these await their state from there. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/log.h"
@@ -139,7 +145,7 @@ static void collect_running_task(void *ctx, const struct kap_task_input *in)
     r->v[r->n] = KAP_NEW(struct waiting_task);
     *r->v[r->n++] = (struct waiting_task){
         .id = kap_strndup(in->id.p, in->id.n),
-    }; /* The run stays 0, which matches any, as other members may have changed the task meanwhile. */
+    }; /* `run_ns` stays 0, which matches any version of the task, as other members may have changed it meanwhile. */
 }
 
 /* Stops the tasks that another member runs or starts too, and makes them await their state. That includes tasks that

@@ -1,8 +1,18 @@
-/* The receiving side of the state transfer: it finds a state for each task that waits to start on this member. In each
- * round, the transfer thread asks the other members about their replicas. If one runs the task, it is the donor, and
- * its state is fetched in pieces. If none does, the members that wait for the task determine one that starts it from
- * its checkpoint, and the others then fetch the state from there. Meanwhile the task's input is buffered.
- * transfer_impl.h has the types, and explains the terms. */
+/* The receiving side of the state transfer: it finds a state for each task that waits to start on this member.
+ * kap_transfer_request_state() (transfer.h) adds such a task, and the transfer thread calls
+ * transfer_advance_waiting_tasks() (transfer_impl.h) in rounds. Each round asks the other members about their replicas.
+ * If one runs the task, it is the donor, and its state is fetched in pieces. If none does, the members that wait for
+ * the task determine one that starts it from its checkpoint, and the others then fetch the state from there. Meanwhile
+ * the task's input is buffered.
+ *
+ * Terms:
+ * - View: the members that reach each other and share one replicated log. A member that joins one gets all its input by
+ *   a merge, and is then in sync.
+ * - Position: the place of an entry in that log, expressed as a time.
+ * - Run: one version of an enabled task. A task is placed on the members that are selected to run it.
+ * - Recovery: the replay of the points that a checkpoint lacks, from the input log on disk.
+ * - Backfill: a task without any state reads past points before it starts.
+ * - Outputs: the alerts and requests of a task. A replay does not repeat those that the cluster knows were made. */
 #include "cluster/transfer/transfer_impl.h"
 
 #include "base/log.h"
@@ -240,8 +250,8 @@ static void start_without_donor(struct kap_transfer *h, struct waiting_task *s)
                                           .buffered_after_ns = s->buffered_after_ns,
                                           .is_restart = s->is_restart,
                                           .has_moved = !s->is_restart && !s->is_new_run };
-    /* The buffered points may be ones that this member had missed, and that an earlier run has processed elsewhere.
-     * Output IDs do not recognise the events of an earlier run as equal. */
+    /* The buffered points may be ones that this member had missed, and that an earlier run has processed elsewhere. The
+     * replicated log does not recognise the events of an earlier run as equal. */
     from.buffered.overlaps = s->run_ns != s->state_since_ns;
     if (s->takeover_recovery) {
         from.buffered.recovery = s->takeover_recovery;

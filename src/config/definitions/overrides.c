@@ -37,7 +37,7 @@ static const struct kap_config *get_base(const struct kap_overrides *o)
 struct stored_override {
     struct kap_config_change change;
     json_t *json; /* Owns `change.options`. */
-    char *id;     /* "SECTION/ELEMENT". The names in `change_lock` point into it. */
+    char *id;     /* "SECTION/ELEMENT". The names in `change` point into it. */
 };
 
 struct override_list {

@@ -19,8 +19,11 @@ enum { KAP_TOKENS_PER_USER = 100, KAP_TOKEN_NAME_BYTES = 64 };
 
 struct kap_token {
     struct kap_str name;
-    struct kap_user user; /* The token's owner, with the permissions that the token grants at most. */
-    bool is_sso; /* The owner logs in by single sign-on, and is distinct from a stored user of the same name. */
+    /* The token's owner, with the permissions that the token grants at most. */
+    struct kap_user user;
+    /* The owner logs in by single sign-on, and is distinct from a stored user of the same name. */
+    bool is_sso;
+    /* Wall-clock times of the token's creation and expiry. `expires_ns` is required; 0 does not mean never. */
     int64_t created_ns, expires_ns;
 };
 
@@ -30,8 +33,9 @@ struct kap_token_filter {
     const bool *is_sso; /* If not NULL, only tokens with this value of `is_sso` match. */
 };
 
-/* Creates a token, and appends its secret to `ret`. Also deletes the user's expired tokens. Returns KAP_EINVAL for an
- * invalid name, KAP_EEXIST if the user has a token of that name, and KAP_ELIMIT if the user has too many. */
+/* Creates a token, and appends its secret to `ret`. Also deletes the user's expired tokens, for which it takes
+ * `token->created_ns` as the current time. Returns KAP_EINVAL for an invalid name, KAP_EEXIST if the user has a token
+ * of that name, and KAP_ELIMIT if the user has too many. */
 enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *token, struct kap_buf *ret,
                                   struct kap_error *err);
 /* Looks up the token of a secret. For a stored user, *ret gets only those of its permissions that the user still has.

@@ -28,7 +28,8 @@ static size_t count_or_remove_files(const char *folder, bool should_remove)
     return n;
 }
 
-/* Decodes one record, and passes its points to the callback. A record with damaged names is skipped. */
+/* Decodes one record, and passes its points to the callback. A record whose database or retention policy cannot be read
+ * is skipped. */
 static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
 {
     struct reading *r = ctx;

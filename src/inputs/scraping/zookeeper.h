@@ -13,8 +13,9 @@ struct kap_zookeeper {
     int64_t timeout_ns;
 };
 
-/* Connects to ZooKeeper, reads the configured paths and all nodes below them, and calls `add` for each node that
- * contains a JSON object. Blocks until it is done or `cancel` is set. */
+/* Connects to ZooKeeper, reads the configured paths and the nodes below them, and calls `add` for each node that
+ * contains a JSON object. Missing paths are skipped, and children beyond a total of 100,000 paths are ignored. Blocks
+ * until it is done or `cancel` is set. After a cancellation it may return KAP_OK with only some of the targets. */
 enum kap_status kap_zookeeper_find_targets(const struct kap_zookeeper *z, const _Atomic bool *cancel,
                                            void (*add)(const json_t *member, struct kap_found *ret),
                                            struct kap_found *ret, struct kap_error *err);

@@ -184,7 +184,7 @@ struct ql_select {
     const char *mix_error;
 };
 
-/* Fails for a statement that InfluxDB would reject regardless of the data. */
+/* Fails for a statement that InfluxDB would reject regardless of the data. Also sets `s->mix_error`. */
 enum kap_status ql_select_check(struct ql_select *s, struct kap_error *err);
 /* Appends an expression as InfluxQL text. */
 void ql_expr_print(struct kap_buf *b, const struct ql_expr *e);

@@ -3,7 +3,10 @@
  * the checks are those of Kapacitor 1.5.7.
  *
  * A field here is one expression of the SELECT clause, a column is a reference to stored data, and a dimension is an
- * item of GROUP BY. The parser has converted function names to lower case. */
+ * item of GROUP BY. The parser has converted function names to lower case.
+ *
+ * ql_select_check() (ast.h) validates the statement as it is written. kap_influxql_check_interval() (influxql.h) later
+ * checks that its functions suit the dimensions that the task has set. */
 #include "base/mem.h"
 #include "lang/influxql/ast.h"
 

@@ -1,6 +1,9 @@
 /* Parses InfluxQL expressions into the tree of ast.h: columns, function calls, literals and binary operators. It
- * follows InfluxDB's parser, including the error messages. parser.h describes the exported functions. On failure a
- * function records the error in the parser and returns NULL or false. */
+ * follows InfluxDB's parser, including the error messages. On failure a function records the error in the parser and
+ * returns NULL or false.
+ *
+ * parser.h declares the exported functions. ql_parse_expr() parses a whole expression, ql_parse_regex() a /regular
+ * expression/ if one comes next, and ql_parse_path() a dotted name such as db.rp.cpu. */
 #include "lang/influxql/parser.h"
 
 #include "base/duration.h"

@@ -22,7 +22,7 @@
 struct kap_influxql;
 
 /* Parses and validates a text with exactly one SELECT statement. The caller frees the result with kap_influxql_free().
- * Typical errors are:
+ * Exceeding one of the limits above fails with KAP_ELIMIT. Typical errors are:
  *    failed to parse InfluxQL query: found FRM, expected FROM at line 1, char 10
  *    query must be a single select statement, got 2 statements
  *    query is not a select statement "SHOW DATABASES" */
@@ -95,7 +95,9 @@ void kap_influxql_align_group(struct kap_influxql *q);
  * or "linear". */
 enum kap_status kap_influxql_set_fill(struct kap_influxql *q, struct kap_value fill, struct kap_error *err);
 
-/* Appends the query's text, with "time >= START AND time < STOP" added to its WHERE clause. */
+/* Appends the query's text, with "time >= START AND time < STOP" added to its WHERE clause. As the existing condition
+ * gets no parentheses, the range applies only to the last operand of an outermost OR. GROUP BY has only the dimensions
+ * from kap_influxql_set_group_by(), and never those of the text. */
 void kap_influxql_print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, struct kap_buf *out);
 /* Like kap_influxql_print(), but also replaces now() in the WHERE clause by `now_ns`. Use it to run a query as of a
  * past time. */

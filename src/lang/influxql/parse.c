@@ -1,5 +1,8 @@
 /* The top level of the InfluxQL parser. It splits a text into statements, and accepts it only if it is exactly one
- * SELECT, which select.c parses. influxql.h describes the exported functions. */
+ * SELECT, which select.c parses.
+ *
+ * influxql.h declares the exported functions. kap_influxql_parse() returns such a query, which kap_influxql_free()
+ * frees. kap_influxql_next_statement() only splits the first statement off a text, without validating it. */
 #include "lang/influxql/parser.h"
 
 #include "base/mem.h"

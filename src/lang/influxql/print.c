@@ -1,6 +1,8 @@
 /* Turns a parsed query (ast.h) back into the InfluxQL text that is sent to InfluxDB, adding the time range and the
- * task's GROUP BY dimensions. The format is the one in which InfluxDB's own parser prints statements. influxql.h
- * describes the entry points. */
+ * task's GROUP BY dimensions. The format is the one in which InfluxDB's own parser prints statements.
+ *
+ * kap_influxql_print() and kap_influxql_print_at() (influxql.h) append the whole query, the latter with now() replaced
+ * by a given time. ql_expr_print() and ql_ident_print() (ast.h) append one expression or identifier. */
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/number.h"

@@ -1,5 +1,7 @@
 /* Reads the properties of a parsed InfluxQL query, and applies the settings of its batch task: the GROUP BY dimensions,
- * their alignment and the fill option. influxql.h describes the functions. */
+ * their alignment and the fill option. influxql.h declares the functions. The getters report what the query reads
+ * (measurements, databases, time zone), whether it writes with INTO, and which columns InfluxDB's response will have.
+ * The setters only store their values, which take effect when print.c prints the query. */
 #include "base/mem.h"
 #include "lang/influxql/ast.h"
 

@@ -1,6 +1,9 @@
 /* Parses the clauses of an InfluxQL SELECT statement into a `struct ql_select` (ast.h). The functions are in the order
  * of the clauses. Each returns false after recording an error in the parser (parser.h), and returns true without
- * consuming anything if its optional clause is absent. */
+ * consuming anything if its optional clause is absent.
+ *
+ * ql_parse_select() (parser.h) parses and validates everything after the keyword SELECT. ql_fill_find() (ast.h) looks
+ * up an option of fill() by its name. */
 #include "lang/influxql/parser.h"
 
 #include "base/gotime.h"

@@ -1,7 +1,11 @@
-/* The first step of compiling a lambda expression (internal.h): builds the checked tree from the syntax tree. Each
- * field reference and constant gets a slot, which is its index in the lambda's array of values, and function names are
- * looked up. Operators whose operand types are wrong regardless of the data are rejected, as Kapacitor 1.5.7 does when
- * a task is enabled. Unknown functions and all other type errors are left to specialise.c. */
+/* The first step of compiling a lambda expression (internal.h): kap_lambda_check() builds the "checked tree", which has
+ * a struct kap_lnode for each node of the syntax tree, with what is known about it without data. Each field reference
+ * and constant gets a slot, which is its index in the lambda's array of values, and function names are looked up.
+ * Operators whose operand types are wrong regardless of the data are rejected, as Kapacitor 1.5.7 does when a task is
+ * enabled. Unknown functions and all other type errors are left to specialise.c.
+ *
+ * internal.h declares that function and two helpers for error messages. kap_lnode_format() appends the text of a node,
+ * and kap_lnode_add_error_prefix() says in which arguments of the enclosing calls the node is. */
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/mem.h"

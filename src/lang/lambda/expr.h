@@ -104,7 +104,8 @@ struct kap_expr {
 
 const char *kap_op_text(enum kap_op op); /* Returns the spelling of an operator, such as "+", "AND" or "=~". */
 struct kap_buf;
-/* Appends an expression on one line and without comments, in the canonical spelling of the formatter. */
+/* Appends an expression without comments, in the canonical spelling of the formatter. It takes one line unless a string
+ * in it has line breaks. */
 void kap_expr_format(struct kap_buf *b, const struct kap_expr *e);
 /* Returns a deep copy in `a`. Compiled regexes are shared, without taking a reference. */
 struct kap_expr *kap_expr_copy(struct kap_arena *a, const struct kap_expr *e);

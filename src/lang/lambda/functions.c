@@ -1,7 +1,10 @@
 /* The table of the built-in functions of lambda expressions (functions.h), the matching of their signatures, and their
  * implementations. Only the string functions are elsewhere, in functions_str.c. Results and error texts follow
  * Kapacitor 1.5.7 and thus Go's library. An implementation can rely on its arguments matching one of its signatures in
- * the table. */
+ * the table.
+ *
+ * kap_code_call() (internal.h) runs a call in a compiled expression: it evaluates the arguments, calls the
+ * implementation, and records a failure in the evaluation `r`. */
 #include "lang/lambda/functions.h"
 #include "base/buf.h"
 #include "base/duration.h"

@@ -1,7 +1,11 @@
 /* The string functions of lambda expressions, such as strContains() and strReplace(). They are listed in the table in
  * functions.c, and behave like those of Go's package strings. Positions are byte offsets. A "rune" is a Unicode code
  * point, and a `set` is a string that is used as a set of runes. A byte that is not valid UTF-8 counts as one rune,
- * U+FFFD. */
+ * U+FFFD.
+ *
+ * functions_str.h declares them with KAP_STRING_FN(name), which stands for the function kap_fn_NAME. It computes `*ret`
+ * from `args`, or sets `err` and returns false. New strings are allocated in the scratch arena of the evaluation
+ * `r`. */
 #include "lang/lambda/functions_str.h"
 #include "base/buf.h"
 #include "base/mem.h"

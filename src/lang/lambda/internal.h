@@ -86,7 +86,7 @@ struct kap_run {
     enum kap_status status;
 };
 
-/* A node of typed code. */
+/* A node of typed code. `eval` computes the node's value, and `type` says which member of that union is valid. */
 struct kap_code {
     union {
         double (*f)(const struct kap_code *c, struct kap_run *r);
@@ -96,7 +96,6 @@ struct kap_code {
         struct kap_str (*s)(const struct kap_code *c, struct kap_run *r);
         const struct kap_regex *(*re)(const struct kap_code *c, struct kap_run *r);
         void (*any)(void);
-        /* Computes the node's value. `type` says which member is valid. */
     } eval;
     /* The slot of a reference or constant, which is read without calling `eval`. It is -1 for other nodes. */
     int slot;
@@ -145,7 +144,8 @@ struct kap_spec {
     bool over_columns;
     /* The evaluation fails for some values. */
     bool may_fail;
-    /* The number of nodes, and the number of calls other than if() and plain math, which include all stateful ones. */
+    /* `ncodes` is the number of nodes. `nstateful` is the number of calls other than if() and plain math, which include
+     * all calls of stateful functions. */
     uint32_t ncodes, nstateful;
 };
 

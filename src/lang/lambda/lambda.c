@@ -1,6 +1,7 @@
 /* Creates lambda expressions and their states, and evaluates them for single points (lambda.h). An evaluation looks up
  * the value of each referenced field or tag, selects the code that is specialised for the types of these values (a
- * "spec"), and runs it. internal.h explains the data structures. */
+ * "spec"), and runs it. A few specs are cached. internal.h explains the data structures, and declares
+ * kap_lambda_select_spec(), which finds or generates the spec for the current types. */
 #include "lang/lambda/lambda.h"
 #include "base/buf.h"
 #include "base/mem.h"
@@ -245,7 +246,8 @@ static enum kap_status look_up_refs(struct kap_lambda *l, const struct kap_lambd
         if (value) {
             if (!env->has_distinct_names && is_tag(env->tags, ref->name))
                 return kap_fail(err, KAP_EINVAL, "cannot have field and tags with same name \"%s\"", ref->name->s);
-            /* The field is a null that a join has filled in. Not even isPresent() accepts that. */
+            /* The field is a null that a join() node has filled in for a missing point. Even isPresent() fails for such
+             * a field. */
             if (value->type == KAP_MISSING)
                 return kap_fail(err, KAP_EINVAL, "reference \"%s\" is null", ref->name->s);
         } else {

@@ -1,7 +1,8 @@
 /* Compiles and evaluates lambda expressions, the formulas and conditions of TICKscript such as "usage" > 90. Nodes of
  * tasks evaluate them for each point, and handlers use them as match conditions. A name in double quotes is a
  * "reference" to a field or tag of the point. An expression is compiled once, specialised for the types that its
- * references turn out to have, and then evaluated without heap allocation.
+ * references turn out to have, and then evaluated quickly: apart from some string functions and error messages, that
+ * needs no heap allocation.
  *
  * A struct kap_lambda caches its specialisations, so each node of each running task needs its own. The state of the
  * stateful functions (sigma, count, spread, rand) is separate, with one struct kap_lambda_state for each group of
@@ -48,9 +49,10 @@ struct kap_lambda_extra {
     struct kap_value (*fn)(const void *ctx);
 };
 
-/* Compiles `e`, which is copied. `extra` is NULL, or an array that ends with a NULL name. Fails with the message of
- * Kapacitor 1.5.7 for the errors that it finds at compile time: operators on operands whose types are wrong regardless
- * of the data. */
+/* Compiles `e`, which is copied. `extra` is NULL, or an array that ends with a NULL name and outlives the lambda. Fails
+ * with the message of Kapacitor 1.5.7 for the errors that it finds at compile time: operators on operands whose types
+ * are wrong regardless of the data. Fails with KAP_ELIMIT if `e` is deeper than KAP_LAMBDA_DEPTH. An unknown function
+ * fails only in the evaluation. */
 enum kap_status kap_lambda_new(const struct kap_expr *e, const struct kap_lambda_extra *extra, struct kap_lambda **ret,
                                struct kap_error *err);
 /* Like kap_lambda_new(), but without the copy. The tree must outlive the lambda, as a tree in a task's graph does. */
@@ -65,7 +67,8 @@ bool kap_lambda_stateful(const struct kap_lambda *l);
 struct kap_lambda_state *kap_lambda_state_new(const struct kap_lambda *l);
 void kap_lambda_state_free(struct kap_lambda_state *s);
 void kap_lambda_state_reset(struct kap_lambda_state *s);
-/* Appends a snapshot of the state, with a format version and a hash of the expression. */
+/* Appends a snapshot of the state, with a format version and a hash of the expression. Appends nothing if `s` is
+ * NULL. */
 void kap_lambda_state_save(const struct kap_lambda_state *s, struct kap_buf *out);
 /* Restores a snapshot. Fails if it is damaged, has another version, or belongs to another expression. */
 enum kap_status kap_lambda_state_load(struct kap_lambda_state *s, struct kap_str data, struct kap_error *err);
@@ -87,7 +90,8 @@ size_t kap_lambda_refs(const struct kap_lambda *l, const struct kap_sym *const *
 bool kap_lambda_pure(const struct kap_lambda *l);
 
 /* Evaluates the expression for one point, with `s` as the state of its group. A string result points into the input,
- * the expression or `env->scratch`. */
+ * the expression or `env->scratch`. Fails if the result is missing, a time or a regex, because a field cannot hold
+ * these. */
 enum kap_status kap_lambda_eval(struct kap_lambda *l, struct kap_lambda_state *s, const struct kap_lambda_env *env,
                                 struct kap_value *ret, struct kap_error *err);
 /* Like kap_lambda_eval() for a condition. Fails with the message of Kapacitor 1.5.7 if the result is not a boolean. */
@@ -110,7 +114,9 @@ struct kap_lambda_rows {
 bool kap_lambda_prepare_rows(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_rows *ret);
 /* Evaluates the rows for which kap_lambda_prepare_rows() has just succeeded, and points `ret` at a column with the
  * results that kap_lambda_eval() would give. `states` has one state for each of the `r->n` points, or is NULL if `l` is
- * not stateful. Returns the number of points before the first one for which the evaluation fails. */
+ * not stateful. Returns the number of points before the first one for which the evaluation fails. Only their results
+ * are valid. Pass the failing point to kap_lambda_eval() to get its error. The fields and tags in `env` are not
+ * used. */
 uint32_t kap_lambda_rows_eval(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_state *const *states,
                               const struct kap_lambda_env *env, const union kap_cell **ret);
 /* Returns the environment for a point. The caller still sets `clock` and `scratch`. */

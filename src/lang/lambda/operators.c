@@ -3,7 +3,11 @@
  * lt_fi() is float < int.
  *
  * Most operators exist twice: NAME() evaluates one point, and NAME_rows() whole columns of points (base/data/rows.h).
- * Operands are evaluated from left to right, because functions in them may keep state. */
+ * Operands are evaluated from left to right, because functions in them may keep state.
+ *
+ * internal.h declares the exported functions. kap_operator_rule_find() returns the rule for an operator and two types,
+ * or NULL, and kap_operator_rules() the whole table. kap_op_explain_mismatch() appends the error message for types that
+ * have no rule. */
 #include "base/buf.h"
 #include "lang/lambda/internal.h"
 

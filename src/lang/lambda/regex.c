@@ -296,8 +296,8 @@ static size_t parse_group_reference(struct kap_str s, struct kap_str *name)
     return i + brace;
 }
 
-/* Returns the number of the group that a name or number refers to, or SIZE_MAX if there is none. Of several groups with
- * the same name it takes the first that matched. */
+/* Returns the number of the group that a name or number refers to. A number is not checked against the number of
+ * groups. Of several groups with the same name it takes the first that matched, and returns SIZE_MAX if none did. */
 static size_t find_group(const struct kap_regex *re, struct kap_str name, const PCRE2_SIZE *pairs, size_t npairs)
 {
     size_t index = 0;

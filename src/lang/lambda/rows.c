@@ -1,11 +1,15 @@
 /* Evaluates a lambda expression for many points at once, whose values are stored in columns (base/data/rows.h). If
  * every node of the compiled code has a form for columns, each node computes a whole column of results. Otherwise the
  * ordinary code runs point by point, with values from the columns. The evaluation stops at the first point for which it
- * fails, and the caller passes that point to kap_lambda_eval() to get the error. The entry points are declared in
- * lambda.h.
+ * fails, and the caller passes that point to kap_lambda_eval() to get the error.
+ *
+ * kap_lambda_prepare_rows() (lambda.h) selects the code for the types of the columns, called a "spec", or returns false
+ * if the points must be evaluated one by one. kap_lambda_rows_eval() then computes the column of results.
+ * kap_spec_analyse() (internal.h) notes in a new spec whether it works on columns and whether it may fail.
  *
  * A column has a cell for each of the `r->points->n` positions, of which `r->at` lists the `r->n` that are in use.
- * Cheap operations compute all positions. */
+ * Cheap operations compute all positions. A "reference" is a field or tag that the expression names, and a "slot" is
+ * the index of a reference or constant among the lambda's values. */
 #include "lang/lambda/internal.h"
 
 #include "base/mem.h"

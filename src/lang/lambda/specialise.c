@@ -1,11 +1,15 @@
-/* The second step of compiling a lambda expression (internal.h). It turns the checked tree into typed code for one
- * combination of the types of the referenced fields and tags. Each node of the code gets the function for its exact
- * types, so that the evaluation needs no type checks. The suffixes _f, _i, _b, _s and _re name the result type: float;
- * int, time or duration; bool; string; regex.
+/* The second step of compiling a lambda expression (internal.h). kap_lambda_specialise() turns the "checked tree",
+ * which check.c has made from the syntax tree, into typed code for one combination of the types of the referenced
+ * fields and tags. Each node of the code gets the function for its exact types, so that the evaluation needs no type
+ * checks. The suffixes _f, _i, _b, _s and _re name the result type: float; int, time or duration; bool; string; regex.
  *
  * As in Kapacitor 1.5.7, a type error within a comparison or logical operator is deferred: it becomes a node that
  * raises the error when it is reached, so that an AND or OR can skip it. Other type errors propagate upwards, and at
- * the root fail the whole expression. */
+ * the root fail the whole expression.
+ *
+ * internal.h declares the exported functions. Besides kap_lambda_specialise(), kap_code_value() evaluates a node of any
+ * type, kap_run_fail() records the first error of an evaluation, and kap_lnode_explain_not_bool() appends the message
+ * for a condition that is not boolean. */
 #include "base/buf.h"
 #include "lang/lambda/internal.h"
 
@@ -111,7 +115,8 @@ static struct result make_type_error(struct spec_ctx *x, const struct kap_lnode 
     return (struct result){ .type = KAP_TYPE_NONE, .error = store_error(x, n, b) };
 }
 
-/* Returns the node for a constant or a reference, whose value is read from its slot. */
+/* Returns the node for a constant, or for a reference to a field or tag. Its value is read from its slot, which is its
+ * index in the lambda's array of values. */
 static struct result make_leaf(struct spec_ctx *x, const struct kap_lnode *n, enum kap_type type)
 {
     struct kap_code *c = new_code(x, n, type);

@@ -1,7 +1,8 @@
 /* Infers which types a lambda expression can have before any data are seen, so that mistakes can be reported when it is
  * defined (kap_lambda_types() in lambda.h). A reference to a field may have any field type, and each operator and
  * function narrows the possibilities. An expression for which no type remains cannot work with any data. A set of types
- * is an unsigned with the bits 1 << kap_type. */
+ * is an unsigned with the bits 1 << kap_type. kap_lambda_types() returns the set for the result, and passes each
+ * mistake to a callback. kap_lambda_types_text() prints a set. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/lambda/internal.h"

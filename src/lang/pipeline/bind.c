@@ -1,6 +1,10 @@
 /* Implements kap_bind_call() of bind.h: finds the node type, handler type or property that a script's method call
  * names, and applies the call to the graph. If there is none, it explains the mistake and suggests a similar name.
- * property.c stores the values. */
+ * property.c stores the values.
+ *
+ * The "target" of a call is the node that it is made on, or the handler that was last added to that node. A "chain
+ * method" such as |window() creates a node. A UDF is a user-defined function, which scripts call as @name(). A "config
+ * struct" holds the settings of a node or handler. */
 #include "lang/pipeline/bind.h"
 
 #include "lang/pipeline/handler.h"
@@ -235,7 +239,7 @@ static const struct kap_arg *copy_values(struct kap_arena *arena, const struct k
 
 /* Appends the call to the node's `calls` if its arguments cannot be read back from the config struct. `p` is NULL for
  * the method that created the node or handler. Secrets are not recorded. The options of a UDF are needed while the task
- * runs, so they go to the graph's main arena; all other calls go to the temporary one. */
+ * runs, so they go to the graph's main arena; all other calls go to its `draft` arena, which is freed earlier. */
 static void record_call(struct kap_bind_target on, const struct kap_prop *p, const struct kap_bind_call *call)
 {
     if (p ? !kap_prop_is_call(p) || p->secret : call->nargs == 0)
@@ -250,7 +254,8 @@ static void record_call(struct kap_bind_target on, const struct kap_prop *p, con
     on.node->calls_end = &recorded->next;
 }
 
-/* Creates a node of `type` below the target, or all the nodes of a composite method. */
+/* Creates a node of `type` below the target. A method such as deadman() creates several nodes instead, with
+ * expand(). */
 static enum kap_status call_chain(struct kap_bind_target on, const struct kap_node_type *type,
                                   const struct kap_bind_call *call, struct kap_bind_target *ret, struct kap_error *err)
 {

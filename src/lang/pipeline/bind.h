@@ -16,8 +16,8 @@ struct kap_bind_target {
     int handler; /* Index into `node->handlers`, or -1 or KAP_BIND_DATA for the node itself. */
 };
 
-/* Stands for an alert node after a method that is not a plain property, such as all(). It is still the node itself, but
- * error messages name its type AlertNodeData, as in Kapacitor 1.5.7. */
+/* Stands for an alert node after one of its properties of the kind KAP_PROP_FLAG or KAP_PROP_CALL, such as all(). It is
+ * still the node itself, but error messages name its type AlertNodeData, as in Kapacitor 1.5.7. */
 #define KAP_BIND_DATA (-2)
 
 /* One method call, with its arguments already evaluated. */

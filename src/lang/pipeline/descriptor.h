@@ -67,7 +67,7 @@ enum kap_prop_kind {
     KAP_PROP_END,
     /* An int64_t. */
     KAP_PROP_INT,
-    /* A double. An int literal is accepted only where Kapacitor 1.5.7 accepts it. */
+    /* A double. A script must pass a float, and an int literal is an error. */
     KAP_PROP_FLOAT,
     /* A struct kap_str. */
     KAP_PROP_STRING,

@@ -5,7 +5,8 @@
 
 #include "lang/pipeline/graph.h"
 
-/* Appends the edges of the graph to `out`, in the form "digraph NAME {stream0 -> from1; ..}". */
+/* Appends the edges of the graph to `out`, in the form "digraph NAME {stream0 -> from1; ..}". The root node of a batch
+ * task is left out, here and in kap_graph_dot_running(). */
 void kap_graph_dot(const struct kap_graph *g, struct kap_str name, struct kap_buf *out);
 
 /* Supplies the statistics of a running task to kap_graph_dot_running(). */

@@ -1,5 +1,7 @@
 /* Builds, sorts, checks and frees the graph of a task's nodes, which graph.h explains. Nodes live in the graph's arena.
- * The arrays of nodes, parents, children and handlers are on the heap, because they grow. */
+ * The arrays of nodes, parents, children and handlers are on the heap, because they grow. A second arena, the "draft",
+ * holds what a running task does not need. kap_graph_settle() frees it, after computing each node's lineage, the hash
+ * that matches saved states to nodes. */
 #include "lang/pipeline/graph.h"
 
 #include "lang/pipeline/handler.h"

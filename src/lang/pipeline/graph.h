@@ -94,8 +94,8 @@ struct kap_graph_node {
     size_t nhandlers;
     /* The list of recorded calls, and the link at which the next one is appended. */
     struct kap_graph_call *calls, **calls_end;
-    /* A hash of the node and all its ancestors, which matches saved states to nodes. It is set when the graph is
-     * settled. */
+    /* A hash of the node's type and settings and of its parents' lineages, which matches saved states to nodes
+     * (json.h). It is set when the graph is settled. */
     uint64_t lineage;
 };
 
@@ -145,7 +145,7 @@ struct kap_graph *kap_graph_ref(struct kap_graph *g);
 void kap_graph_unref(struct kap_graph *g); /* Accepts NULL. */
 /* Sets the databases that the task reads. The array and its strings are copied. */
 void kap_graph_set_dbrps(struct kap_graph *g, const struct kap_dbrp *dbrps, size_t n);
-/* Makes the graph the owner of `p`. It calls free_fn(p) when it is freed itself. */
+/* Makes the graph the owner of `p`, so that free_fn(p) is called when the graph is freed. */
 void kap_graph_own(struct kap_graph *g, void *p, void (*free_fn)(void *p));
 /* Like kap_graph_own(), but `p` is already freed when the graph is settled. */
 void kap_graph_own_draft(struct kap_graph *g, void *p, void (*free_fn)(void *p));

@@ -10,6 +10,14 @@
  * handler of an alert node), or from a handler file or the API (a topic handler). Its "config" is the section of the
  * server's configuration that all handlers of the kind share.
  *
+ * Further terms:
+ * - A "topic" is a named stream of alert events, to which handlers are attached.
+ * - A "member" is one server of a cluster. The "leader" is the member that decides what is sent, and the others are
+ *   "followers".
+ * - A "summary" is one notification about several alerts. An "incident" is a group of related alerts, or the record
+ *   that a service such as PagerDuty keeps for an alert.
+ * - The "control loop" is the server's main thread, which must never block.
+ *
  * Ownership: descriptors are constants. An options struct lives in an arena of its creator and is read-only after
  * check(). */
 #ifndef KAP_LANG_PIPELINE_HANDLER_H
@@ -26,7 +34,7 @@ struct kap_event; /* alerts/state/event.h */
 enum kap_verdict {
     KAP_SENT,    /* The endpoint confirmed the delivery. */
     KAP_RETRY,   /* The attempt failed, but a later one may succeed. */
-    KAP_GIVE_UP, /* No attempt can succeed, so the event is kept as a dead letter. */
+    KAP_GIVE_UP, /* No attempt can succeed, so the event is kept as a dead letter, in the list of undelivered events. */
     KAP_UNSURE,  /* The event may have arrived, but was not confirmed. It is retried only a few times. */
 };
 

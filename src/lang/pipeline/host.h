@@ -34,10 +34,13 @@ struct kap_host_access {
 /* Checks that the right `has` includes `needs`. `what` is the subject of the error message, such as "the calendar". */
 enum kap_status kap_host_check(enum kap_host_right has, enum kap_host_right needs, const char *what,
                                struct kap_error *err);
-/* Checks that the user may define a handler of `type` with these options. */
+/* Checks that the user may define a handler of `type` with these options: whether it runs programs or writes files, and
+ * whether it would send configured secrets to another server. Paths in the options are left to
+ * kap_host_check_paths(). */
 enum kap_status kap_host_check_handler(struct kap_host_access has, const struct kap_handler_type *type,
                                        const void *options, struct kap_error *err);
-/* Checks every node of a task, with its handlers and file paths. The error names the node. */
+/* Checks every node of a task: the node itself, the file paths in its properties, and its handlers. The error names the
+ * node. */
 enum kap_status kap_host_check_graph(struct kap_host_access has, const struct kap_graph *g, struct kap_error *err);
 /* Checks that the user may read the files named in `object`, a struct that `props` describes. A path needs no
  * permission if the same property already has it in one of the structs in `granted`, which somebody else has defined.

@@ -1,6 +1,9 @@
-/* Writes a task's graph as JSON, and computes each node's lineage, a hash of its JSON and its parents' lineages
- * (json.h). Plain properties are read from the config struct of the node or handler. All other arguments come from the
- * method calls that bind.c has recorded in the node. */
+/* Writes a task's graph as JSON, and computes each node's lineage (json.h). The lineage is a hash of the node's type,
+ * arguments and properties, and of its parents' lineages. It recognises an unchanged node after its script is edited,
+ * so that the node can keep its state.
+ *
+ * Plain properties are read from the config struct, which holds the settings of the node or handler. All other
+ * arguments come from the method calls that bind.c has recorded in the node. */
 #include "lang/pipeline/json.h"
 
 #include "base/duration.h"
@@ -72,9 +75,11 @@ static void write_args(struct kap_json *j, const struct kap_arg *args, size_t na
     kap_json_array_end(j);
 }
 
-/* Returns true if the call was made on `handler`, which is an index into the node's handlers or is negative for the
- * node itself. KAP_BIND_DATA selects all calls on the node. With -1, those that follow a method such as all() of an
- * alert node are left out. */
+/* Returns true if the call is one of those that `handler` selects:
+ * - An index into the node's handlers selects the calls on that handler.
+ * - KAP_BIND_DATA selects all calls on the node itself.
+ * - -1 does so too, but leaves out the calls on an alert node that bind.c records with KAP_BIND_DATA. These are the
+ *   ones after a KAP_PROP_FLAG or KAP_PROP_CALL property, such as all(), up to the next handler. */
 static bool is_call_on(const struct kap_graph_call *c, int handler)
 {
     return c->handler == handler || (handler == KAP_BIND_DATA && c->handler < 0);
@@ -131,7 +136,8 @@ static void write_creation_args(struct kap_json *j, const struct kap_graph_node 
     }
 }
 
-/* Writes the "properties" of a node or handler, without secrets. `config` is the struct that `props` describes. */
+/* Writes the "properties" of a node or handler, without secrets. `config` is the struct that `props` describes.
+ * `handler` selects the recorded calls, as in is_call_on(). */
 static void write_properties(struct kap_json *j, const struct kap_graph_node *n, int handler,
                              const struct kap_prop *props, const void *config)
 {

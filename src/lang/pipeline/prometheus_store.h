@@ -20,8 +20,9 @@ struct kap_prometheus_store {
     bool enabled, insecure_skip_verify;
     struct kap_str name;
     struct kap_strings urls;
-    /* The time between queries; how far in the past expressions are evaluated; the time limit of a request; and how
-     * long after an outage of the store rules end no alerts, because its data have a gap. */
+    /* `interval_ns` is the time between queries, `offset_ns` how far in the past expressions are evaluated, and
+     * `timeout_ns` the time limit of a request. For `settle_ns` after an outage of the store, rules end no alerts,
+     * because the store's data have a gap. */
     int64_t interval_ns, offset_ns, timeout_ns, settle_ns;
     /* Size limit of a response, as a text for kap_size_parse() such as "16m". */
     struct kap_str max_response_size;

@@ -1,6 +1,11 @@
 /* Finds a property of a node, handler or configuration section by name, checks the arguments of a call, and stores them
- * in the object's config struct. The functions are declared in bind.h and property.h, and descriptor.h explains the
- * tables of properties. */
+ * in the object's config struct. That struct holds its settings, and descriptor.h explains the tables of properties
+ * that describe it.
+ *
+ * bind.h declares kap_bind_find(), which finds a property, and kap_bind_set(), which sets it. It also declares the
+ * comparisons of method names and of file keys, and kap_prop_arguments(), which returns a parameter list for
+ * documentation. property.h declares the two steps of kap_bind_set(): checking the number of arguments, and storing
+ * them. */
 #include "lang/pipeline/property.h"
 
 #include "base/buf.h"

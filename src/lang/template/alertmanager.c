@@ -1,6 +1,9 @@
 /* Implements what the templates of Prometheus' Alertmanager add to Go's: the methods of label sets and alert lists,
  * which alertmanager.h builds, and functions for lists and times. KAP_T_METHOD and KAP_T_FN (functions.h) define
- * functions with the call context `c`, the arguments `a`, the result `ret` and, for methods, the receiver `self`. */
+ * functions with the call context `c`, the arguments `a`, the result `ret` and, for methods, the receiver `self`.
+ *
+ * kap_tmethod_find_alertmanager() (internal.h) returns such a method by its name, or NULL. The functions are exported
+ * as the table kap_t_alertmanager_functions (functions.h). */
 #include "lang/template/alertmanager.h"
 
 #include "base/clock.h"

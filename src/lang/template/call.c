@@ -1,5 +1,6 @@
-/* Helpers with which the functions and methods of templates report an error, return a string and check the type of an
- * argument. functions.h declares and describes them. */
+/* Helpers for the functions and methods that templates can call, declared in functions.h. `c` is the context of the
+ * call. kap_t_fail() records an error in it and returns false. kap_t_return_text() makes the text of a buffer the
+ * call's result, and frees the buffer. kap_t_require_type() fails unless an argument has the named Go type. */
 #include "lang/template/functions.h"
 
 bool kap_t_fail(struct kap_tcall *c, const char *fmt, ...)

@@ -1,6 +1,7 @@
 /* Implements the template functions and, or, not, eq, ne, lt, le, gt and ge, with Go's rules and error messages.
  * KAP_T_FN (functions.h) defines a function with the call context `c`, the `n` arguments `a` and the result `ret`.
- * Functions that take `c` return false after recording an error in it. */
+ * Functions that take `c` return false after recording an error in it. functions.h declares them as kap_fn_and() and so
+ * on, for the table in functions.c. */
 #include "lang/template/functions.h"
 
 /* Returns the first argument that is false, or else the last one. */
@@ -30,7 +31,8 @@ KAP_T_FN(kap_fn_not)
 }
 
 /* Returns `v` as a float if it is an integer and `other` is a float, so that the two compare as they do in TICKscript's
- * lambda expressions. Go refuses such a comparison, and so do the Prometheus and Alertmanager dialects. */
+ * lambda expressions. Go refuses such a comparison, and so do templates that are written for Prometheus or Alertmanager
+ * (KAP_T_DIALECTS). */
 static struct kap_tvalue widen_integer(const struct kap_tcall *c, struct kap_tvalue v, struct kap_tvalue other)
 {
     if (kap_t_basic(v) == KAP_T_BASIC_INT && other.kind == KAP_T_FLOAT && !(c->flags & KAP_T_DIALECTS))

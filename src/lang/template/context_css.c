@@ -1,6 +1,9 @@
 /* Scans the CSS in the literal text of an HTML template, to track whether a position is in a string, a url() or a
- * comment. That context decides how an inserted value is escaped. page.h describes the scan functions, and context.h
- * the states. */
+ * comment. That context decides how an inserted value is escaped. context.h describes the states.
+ *
+ * page_scan_css() (page.h) scans CSS up to the start of a string, comment or url(), and page_scan_css_string() scans a
+ * string or url() up to its end. Both update the context `c`, and return the number of bytes consumed. kap_css_decode()
+ * (context.h) appends a text with its CSS escapes decoded. */
 #include "lang/template/page.h"
 
 #include <ctype.h>

@@ -1,6 +1,11 @@
 /* Scans the JavaScript in the literal text of an HTML template, to track whether a position is in code, a string, a
- * regular expression or a comment. That context decides how an inserted value is escaped. page.h describes the scan
- * functions, and context.h the states. */
+ * regular expression or a comment. That context decides how an inserted value is escaped. context.h describes the
+ * states.
+ *
+ * page.h declares the exported functions. page_scan_js() scans code up to the next quote or '/', and
+ * page_scan_js_quoted() scans a string or regular expression up to its end. Both update the context `c`, and return the
+ * number of bytes consumed. page_is_js_type() says whether the type attribute of a <script> means JavaScript or
+ * JSON. */
 #include "lang/template/page.h"
 
 #include "base/mem.h"

@@ -1,6 +1,9 @@
 /* Inspects a parsed template: searches its syntax tree, lists the named templates that it defines with {{define}}, and
- * finds {{template}} calls of names that it does not define. template.h and internal.h describe the exported
- * functions. */
+ * finds {{template}} calls of names that it does not define.
+ *
+ * kap_template_find_node() and kap_template_find_undefined_call() (internal.h) return the first matching node, or NULL.
+ * kap_template_has_undefined_call() (template.h) reports the name in such a call, and kap_template_list_defines()
+ * returns the name and source of each definition. */
 #include "base/mem.h"
 #include "lang/template/internal.h"
 

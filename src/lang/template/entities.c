@@ -1,7 +1,9 @@
 /* Decodes HTML character references (WHATWG, section 13.5), so that the escaping of HTML templates can analyse the
  * script, style or URL in an attribute value such as onclick="f(&quot;x&quot;)". All numeric references are decoded.
- * Named ones are decoded only for characters with a meaning in JavaScript, CSS or URLs, which are all ASCII. The others
- * stay as written, because the analysis treats them like letters. */
+ * Named ones are decoded only for characters with a meaning in JavaScript, CSS or URLs, which are all ASCII. The table
+ * `named_references` lists these. The others stay as written, because the analysis treats them like letters.
+ *
+ * The entry point is kap_template_unescape() (internal.h), which appends the decoded text. */
 #include "base/mem.h"
 #include "lang/template/internal.h"
 #include <ctype.h>
@@ -11,7 +13,6 @@ static const struct {
     /* The reference is also valid without its closing semicolon. */
     bool bare;
     const char *name;
-    /* The named references that are decoded. */
 } named_references[] = {
     { '\t', false, "Tab" },
     { '\n', false, "NewLine" },

@@ -1,7 +1,10 @@
 /* Prepares an HTML template for safe rendering, like Go's html/template. It runs once after parsing, and walks all
  * branches of the syntax tree while tracking the context (`struct kap_page`, context.h): whether a position is in text,
  * an attribute, a URL, a script and so on. Each {{..}} action gets the escapers for its context, which exec.c applies
- * to the action's value when rendering.
+ * to the action's value when rendering. An escaper encodes or rejects what would be unsafe in one context (escapers.c).
+ *
+ * The entry point is kap_template_escape() (internal.h). It fails if a value cannot be inserted safely, or if the
+ * template ends inside a tag, a script or the like.
  *
  * The escape functions take the context before a node in `*c`, and leave the context after the node there. */
 #include "base/buf.h"

@@ -1,7 +1,7 @@
 /* The escapers of Go's html/template. Each appends a value in a form that is safe in one context of an HTML page, such
- * as text, an attribute, a URL, JavaScript or CSS. escape.c chooses the escapers of each action, and exec.c applies
- * them through kap_tescape(). The escape functions encode special characters, while the filter functions replace an
- * unsafe value as a whole. */
+ * as text, an attribute, a URL, JavaScript or CSS. escape.c chooses the escapers of each {{..}} action, and exec.c
+ * applies them through kap_tescape() (internal.h), which appends a value as one escaper encodes it. The escape
+ * functions encode special characters, while the filter functions replace an unsafe value as a whole. */
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/mem.h"

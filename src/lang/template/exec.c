@@ -3,7 +3,12 @@
  * functions compute values.
  *
  * `dot` is the current data value, written "." in templates. `piped` is the result of the previous command in a
- * pipeline, which becomes the last argument of the next command. It is NULL for the first command. */
+ * pipeline, which becomes the last argument of the next command. It is NULL for the first command. An action is what
+ * stands between "{{" and "}}".
+ *
+ * kap_template_render() (template.h) appends a template's output for the given data. kap_template_run() (internal.h)
+ * does the same, with the data of a Prometheus rule as well. kap_template_render_simple() (template.h) is a shortcut
+ * for templates with only text and actions such as {{ .Name }}, and returns false for others. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/template/internal.h"
@@ -97,7 +102,7 @@ static enum kap_status call_method(struct state *s, const struct kap_tnode *n, s
 }
 
 /* Evaluates .NAME on `receiver`: calls its method of that name, or reads a struct field or map entry. A missing map
- * entry has no value, except that a missing label is "" in the Prometheus and Alertmanager dialects. */
+ * entry has no value, except that a missing label is "" in templates for Prometheus or Alertmanager. */
 static enum kap_status eval_field(struct state *s, const struct kap_tnode *n, struct kap_tvalue receiver,
                                   struct kap_str name, const struct args *args, struct kap_tvalue *ret)
 {

@@ -1,6 +1,7 @@
 /* Formats integers and floats for the template function printf, with the same output as Go's package fmt. fmt.h
- * describes the exported functions and `struct fmt_spec`, which is one parsed conversion such as "%08.3f". The verb is
- * the conversion's final letter. */
+ * declares the exported functions and `struct fmt_spec`, which is one parsed conversion such as "%08.3f". The verb is
+ * the conversion's final letter. fmt_integer() and fmt_float() append the formatted number, or return false if the verb
+ * does not apply to its type. */
 #include "lang/template/fmt.h"
 
 #include "base/mem.h"

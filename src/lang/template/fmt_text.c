@@ -1,6 +1,10 @@
-/* Quotes, pads and formats strings for the template function printf, with the same output as Go's package fmt. fmt.h
- * describes the exported functions and `struct fmt_spec`, which is one parsed conversion such as "%-8q". A rune is a
- * Unicode code point. */
+/* Quotes, pads and formats strings for the template function printf, with the same output as Go's package fmt. A
+ * `struct fmt_spec` is one parsed conversion such as "%-8q", and its verb is the final letter. A rune is a Unicode code
+ * point.
+ *
+ * fmt.h declares the `fmt_` functions. fmt_string() appends a formatted string, or returns false if the verb does not
+ * apply to strings. The others pad a text to the width, or append one rune as in a Go literal. internal.h declares
+ * kap_t_quote(), which appends a Go string literal, and kap_t_is_printable(), which is Go's unicode.IsPrint. */
 #include "lang/template/fmt.h"
 
 #include "base/mem.h"

@@ -1,7 +1,8 @@
 /* Formats a template value of any kind for one printf conversion (`struct fmt_spec`, fmt.h), with the same output as
  * Go's package fmt. Numbers and strings are passed on to fmt_number.c and fmt_text.c; times, maps, lists and structs
  * are handled here. If the verb (the conversion's final letter) does not apply to the value, the output is Go's error
- * text, such as "%!d(string=x)". `depth` counts the enclosing maps, lists and structs. */
+ * text, such as "%!d(string=x)". `depth` counts the enclosing maps, lists and structs. The entry point is fmt_value()
+ * (fmt.h), which appends the result to a buffer. */
 #include "lang/template/fmt.h"
 
 #include "base/duration.h"

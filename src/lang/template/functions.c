@@ -1,6 +1,9 @@
 /* Looks up template functions by name, and implements Go's built-in functions len, index, slice and call. KAP_T_FN
  * (functions.h) defines a function with the call context `c`, the `n` arguments `a` and the result `ret`. Functions
- * that take `c` return false after recording an error in it. */
+ * that take `c` return false after recording an error in it.
+ *
+ * kap_tfn_find() (internal.h) searches the tables of all files. It returns NULL if the name is unknown, or if the
+ * template's flags do not enable that function. */
 #include "lang/template/functions.h"
 
 #include "base/mem.h"

@@ -1,7 +1,7 @@
 /* Implements Prometheus' template functions that print a number with a unit, such as humanize, or convert it to a time
  * or duration. KAP_T_FN (functions.h) defines a function with the call context `c`, the arguments `a` and the result
  * `ret`. Functions that take `c` return false after recording an error in it. The `return_` helpers store the template
- * function's result in `*ret`. */
+ * function's result in `*ret`. The functions are exported as the table kap_t_humanize_functions (functions.h). */
 #include "lang/template/functions.h"
 
 #include "base/mem.h"

@@ -1,6 +1,7 @@
 /* Implements the string functions of Prometheus' and Alertmanager's templates. KAP_T_FN (functions.h) defines a
  * function with the call context `c`, the arguments `a` and the result `ret`; it returns false after recording an error
- * in `c`. A rune is a Unicode code point, and the `u_` functions are those of the ICU library. */
+ * in `c`. A rune is a Unicode code point, and the `u_` functions are those of the ICU library. The functions are
+ * exported as the table kap_t_string_functions (functions.h). */
 #include "lang/template/functions.h"
 
 #include "base/percent.h"

@@ -1,6 +1,8 @@
 /* Implements the template functions that format or escape text: Go's print, println, printf, html, js and urlquery, and
  * Kapacitor's json and jsonCompact. KAP_T_FN (functions.h) defines a function with the call context `c`, the `n`
- * arguments `a` and the result `ret`; it returns false after recording an error in `c`. */
+ * arguments `a` and the result `ret`; it returns false after recording an error in `c`. functions.h declares these
+ * functions, for the table in functions.c. internal.h declares kap_t_escape_html(), which appends a text as html
+ * escapes it. */
 #include "lang/template/functions.h"
 
 #include "base/escape.h"
@@ -25,6 +27,8 @@ KAP_T_FN(kap_fn_println)
     return kap_t_return_text(c, &b, ret);
 }
 
+/* `printf FORMAT ..` converts between integers and floats to suit the format, except in templates for Prometheus or
+ * Alertmanager. */
 KAP_T_FN(kap_fn_printf)
 {
     if (a[0].kind != KAP_T_STRING)
@@ -51,6 +55,8 @@ static struct kap_str join_args(struct kap_tcall *c, const struct kap_tvalue *a,
     return kap_arena_str(c->arena, kap_buf_str(&b));
 }
 
+/* The characters " & ' < > become entities, and NUL becomes U+FFFD. The first table maps a byte to the index of its
+ * replacement in the second, where index 0 means that the byte stays. */
 void kap_t_escape_html(struct kap_buf *b, struct kap_str s)
 {
     static const struct kap_escapes entities = {
@@ -115,11 +121,13 @@ static bool return_json(struct kap_tcall *c, struct kap_tvalue v, const char *su
     return true;
 }
 
+/* `json VALUE` returns the value's JSON, followed by a newline. */
 KAP_T_FN(kap_fn_json)
 {
     return return_json(c, a[0], "\n", ret);
 }
 
+/* `jsonCompact VALUE` returns the same JSON without the newline. */
 KAP_T_FN(kap_fn_json_compact)
 {
     return return_json(c, a[0], "", ret);

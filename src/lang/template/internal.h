@@ -216,7 +216,8 @@ enum kap_status kap_template_run(const struct kap_template *t, struct kap_tvalue
 typedef bool kap_tnode_test(const struct kap_template *t, const struct kap_tnode *n);
 /* Returns the first node of the template or its definitions for which `matches` is true, or NULL (defines.c). */
 const struct kap_tnode *kap_template_find_node(const struct kap_template *t, kap_tnode_test *matches);
-/* Returns the first {{template}} call whose name `t` does not define, or NULL. */
+/* Returns the first {{template}} call whose name `t` does not define, or NULL. The name of `t` itself counts as
+ * undefined. */
 const struct kap_tnode *kap_template_find_undefined_call(const struct kap_template *t);
 /* Like kap_t_printf(), but as in Go it does not convert between integers and floats (printf.c). */
 void kap_t_printf_strictly(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n);
@@ -231,7 +232,8 @@ size_t kap_template_column(const struct kap_template *t, size_t pos);
 void kap_template_unescape(struct kap_buf *b, struct kap_str s);
 /* Appends `v` as escaped by the escaper `how` (escapers.c). */
 void kap_tescape(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v);
-/* Appends `s` as escaped by the template function html (functions_text.c). */
+/* Appends `s` as the template function html escapes it: the characters " & ' < > become entities, and NUL becomes
+ * U+FFFD (functions_text.c). */
 void kap_t_escape_html(struct kap_buf *b, struct kap_str s);
 /* Like kap_t_map(), but with the Go type name `type`, which is borrowed. `strings` says that all values are strings
  * (value.c). */

@@ -1,7 +1,10 @@
 /* Implements the methods of Go's time.Time and time.Duration that templates can call, such as {{ .Time.Format "15:04"
  * }}, and looks methods up by name. KAP_T_METHOD (functions.h) defines a function with the call context `c`, the
  * receiver `self`, the arguments `a` and the result `ret`; it returns false after recording an error in `c`. `self.i`
- * is the time or duration in nanoseconds. */
+ * is the time or duration in nanoseconds.
+ *
+ * kap_tmethod_find() (internal.h) returns a value's method of a given name, or NULL. For maps and lists it searches
+ * Alertmanager's methods. */
 #include "lang/template/functions.h"
 
 #include "base/duration.h"

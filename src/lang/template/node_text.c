@@ -1,5 +1,5 @@
 /* Prints a node of a template's syntax tree (internal.h) as source text, in the form that Go uses. Error messages quote
- * it, as in: executing "id" at <.Tags.host>. */
+ * it, as in: executing "id" at <.Tags.host>. The entry point is kap_tnode_print() (internal.h). */
 #include "base/buf.h"
 #include "lang/template/internal.h"
 

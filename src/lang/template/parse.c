@@ -1,7 +1,10 @@
 /* The top level of the recursive-descent parser for Go's text/template language: literal text, {{if}}, {{with}},
  * {{range}}, {{template}}, {{block}} and {{define}}. It follows Go's package text/template/parse, including the error
- * messages. pipeline.c parses the expressions inside actions, and parser.h has the parser's state. A parameter
- * `context` names the current construct for error messages. */
+ * messages. pipeline.c parses the expressions inside actions ("{{ .. }}"), and parser.h has the parser's state. A
+ * parameter `context` names the current construct for error messages.
+ *
+ * The entry point is kap_template_parse() (internal.h), which parses a template's `text` into its `root` and its list
+ * of named templates. */
 #include "lang/template/parser.h"
 
 #include "base/mem.h"

@@ -1,5 +1,7 @@
 /* Helpers of the template parser, which parser.h describes: reading tokens with push-back, reporting errors with Go's
- * messages, and allocating the nodes of the syntax tree. */
+ * messages, and allocating the nodes of the syntax tree. internal.h declares kap_template_line() and
+ * kap_template_column(), which convert an offset in the source to its line, counted from 1, and to the number of bytes
+ * before it in that line. */
 #include "lang/template/parser.h"
 /* parser.h wraps these functions in macros for the static analyser. The macros must not apply to the definitions
  * below. */

@@ -1,5 +1,6 @@
 /* Parses the expression inside a template action ("{{ .. }}") by recursive descent, with Go's error messages. parser.h
- * has the parser's state. The grammar is:
+ * has the parser's state, and declares the exported functions: tp_parse_pipeline() parses a pipeline and its closing
+ * token, and tp_parse_literal() makes the node of a constant. The grammar is:
  *    pipeline = [declarations] command { "|" command }
  *    command  = operand { space operand }
  *    operand  = term { .Field }

@@ -1,7 +1,10 @@
 /* Implements Go's fmt.Sprintf and fmt.Sprint for template values (kap_t_printf() and kap_t_print() in template.h). This
  * file parses the format string: the flags, width, precision, argument index and verb (final letter) of each
  * conversion. fmt_value() then formats the argument. As in Go, a faulty format does not fail, but puts a text such as
- * "%!d(MISSING)" into the output. */
+ * "%!d(MISSING)" into the output.
+ *
+ * Unlike Go, kap_t_printf() converts between integers and floats to suit the verb. kap_t_printf_strictly() (internal.h)
+ * does not. kap_t_print() uses the default format, and puts a space between two arguments if neither is a string. */
 #include "lang/template/fmt.h"
 
 #include <ctype.h>

@@ -1,6 +1,7 @@
 /* Implements the templates of Prometheus alerting rules (prometheus.h), and Prometheus' template functions for queries
  * and links. KAP_T_FN (functions.h) defines a function with the call context `c`, the `n` arguments `a` and the result
- * `ret`; it returns false after recording an error in `c`. */
+ * `ret`; it returns false after recording an error in `c`. These functions are exported as the table
+ * kap_t_prometheus_functions (functions.h). */
 #include "lang/template/prometheus.h"
 
 #include "base/duration.h"

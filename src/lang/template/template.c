@@ -1,5 +1,6 @@
 /* Creates, checks and frees templates; template.h describes the interface. Parsed templates are reference-counted and
- * kept in a global cache, because the many tasks of an installation have few different template texts. */
+ * kept in a global cache, because the many tasks of an installation have few different template texts.
+ * kap_template_find_body() is declared in internal.h. */
 #include "lang/template/template.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -128,7 +129,8 @@ bool kap_template_is_constant(const struct kap_template *t, struct kap_str *ret)
     return true;
 }
 
-/* The list of definitions has one entry for each name, and includes the bodies of {{block}} actions. */
+/* Returns the body of the {{define}} or {{block}} with this name, or else that of `t` itself if it has the name, or
+ * else NULL. The list of definitions has one entry for each name. */
 struct kap_tnode *kap_template_find_body(const struct kap_template *t, struct kap_str name)
 {
     for (const struct kap_tdefine *d = t->defines; d; d = d->next)

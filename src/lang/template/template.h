@@ -178,7 +178,8 @@ void kap_template_free(struct kap_template *t); /* Releases a template. Accepts 
  * borrowed from `t`. */
 bool kap_template_is_constant(const struct kap_template *t, struct kap_str *ret);
 /* A much faster kap_template_render() for templates that consist only of literal text and actions such as {{ .Name }},
- * where each name is a string among `fields`. For any other template it returns false, and leaves `out` unchanged. */
+ * where each name is a string among `fields`. For any other template, including every HTML template with an action, it
+ * returns false, and leaves `out` unchanged. */
 bool kap_template_render_simple(const struct kap_template *t, const struct kap_tpair *fields, size_t n,
                                 struct kap_buf *out);
 /* Renders the template with the data `dot`, and appends the result to `out`. Intermediate strings are allocated in
@@ -197,7 +198,7 @@ struct kap_template_define {
 /* Returns the `*ret_n` definitions ({{define}} and {{block}}) of the template, copied into the arena. */
 struct kap_template_define *kap_template_list_defines(const struct kap_template *t, struct kap_arena *a, size_t *ret_n);
 /* Returns true if the template calls a template that it does not define. `*ret_name` is then that name, borrowed from
- * `t`. */
+ * `t`. A call of the template's own name counts as undefined. */
 bool kap_template_has_undefined_call(const struct kap_template *t, struct kap_str *ret_name);
 
 /* These append what Go's fmt.Sprintf and fmt.Sprint return, and implement the template functions printf and print.
@@ -205,7 +206,7 @@ bool kap_template_has_undefined_call(const struct kap_template *t, struct kap_st
 void kap_t_printf(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n);
 void kap_t_print(struct kap_buf *out, const struct kap_tvalue *args, size_t n);
 /* Appends the value as Go's encoding/json writes it, with HTML-safe escapes. Returns false if it contains NaN or an
- * infinity. */
+ * infinity, which are written as null. */
 bool kap_t_json(struct kap_tvalue v, struct kap_buf *out);
 
 #endif

@@ -1,5 +1,10 @@
 /* Builds the values that templates work on (`struct kap_tvalue`), reports their Go types and truth, and writes them as
- * JSON the way Go's encoding/json does. template.h and internal.h describe the exported functions. */
+ * JSON the way Go's encoding/json does.
+ *
+ * template.h declares kap_t_json() and the functions that make values from tags, fields, pairs and rows. Their results
+ * are in the given arena, and borrow their strings. Maps are sorted by key, and among equal keys the last one wins.
+ * internal.h declares kap_t_typed_map() and the functions that return a value's Go type name, its underlying basic
+ * type, and whether {{if}} takes it as true. */
 #include "base/buf.h"
 #include "base/json.h"
 #include "base/mem.h"

@@ -58,27 +58,28 @@ static inline struct value wrap_value(struct kap_value v, const struct kap_expr 
 /* Evaluates an expression. An identifier is not looked up, but returned with `is_name` set. */
 enum kap_status kap_eval_expr(struct eval *x, const struct kap_expr *e, struct value *ret);
 /* Evaluates an argument of a call, or a call that is a statement by itself, and looks up an identifier. The only
- * function that may be called directly here is time(); those of lambdas are allowed only inside an expression. */
+ * function that may be called directly here is time(); the functions of lambdas, such as abs(), are allowed only as
+ * operands or as the value of a variable. */
 enum kap_status kap_eval_arg(struct eval *x, const struct kap_expr *e, struct value *ret);
 /* Stores the value of a variable in `ret`. Fails with a hint at `at` if the name is undefined. */
 enum kap_status kap_eval_look_up(struct eval *x, struct kap_str name, const struct kap_expr *at, struct value *ret);
 
-/* --- lambda.c --- */
+/* --- Lambdas and constant expressions (lambda.c) --- */
 /* Adds the size of a copied string to `text_bytes`, and fails above a limit. Without it, variables that are built from
  * other variables could double in size with each line. */
 enum kap_status kap_eval_count_text(struct eval *x, struct kap_str text);
 /* If `v` is a regex, gives the graph a reference to it, because the graph outlives the parsed script. */
 void kap_eval_own_regex(struct eval *x, struct kap_value v);
-/* Copies the body of a lambda to the graph's arena, with variables replaced by their values, and prechecks it. `at` is
- * the position for messages, and may be NULL. */
+/* Copies the body of a lambda to the graph's arena, with variables replaced by their values, and passes it to
+ * kap_precheck_lambda() unless it is huge. `at` is the position for messages, and may be NULL. */
 enum kap_status kap_eval_lambda(struct eval *x, const struct kap_expr *body, const struct kap_expr *at,
                                 struct value *ret);
 /* Computes an expression of operators and functions outside a lambda, such as 2 * limit. */
 enum kap_status kap_eval_constant(struct eval *x, const struct kap_expr *e, struct value *ret);
 
-/* --- precheck.c --- */
+/* --- Finding what would fail once the task runs (precheck.c) --- */
 /* Checks the types and functions of a lambda. Like the next two functions, it reports what it finds as a warning, and
- * fails only in strict mode. */
+ * fails only in strict mode. All three do nothing unless the options set `warn` or `strict`. */
 enum kap_status kap_precheck_lambda(struct eval *x, const struct kap_expr *e, const struct kap_expr *at);
 /* Checks the alert templates and the result types of the lambdas among the arguments of a call. `on` is the target that
  * the call returned. */

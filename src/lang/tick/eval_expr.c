@@ -1,7 +1,11 @@
 /* Evaluates the expressions of a TICKscript while its graph is built: names, operators, lists, function calls, and
  * chains of method calls such as stream|from().measurement('cpu'). One method call with its operator is a "link" of the
- * chain, and is applied to the graph by kap_bind_call(). eval.h declares the entry points. Error texts follow Kapacitor
- * 1.5.7. */
+ * chain, and is applied to the graph by kap_bind_call(). Error texts follow Kapacitor 1.5.7. Temporary results are in
+ * the graph's "draft" arena, which a running task does not need.
+ *
+ * eval.h declares the entry points. kap_eval_expr() evaluates an expression, but returns a bare name as it is, and
+ * kap_eval_look_up() finds the value of such a name. kap_eval_arg() does both for an argument, where time() is the only
+ * function that may be called directly. */
 #include "lang/tick/eval.h"
 
 #include "base/buf.h"

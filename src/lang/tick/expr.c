@@ -1,5 +1,9 @@
 /* Parses the expressions of TICKscript by recursive descent (parser.h). A function that fails records the error in the
- * parser and returns NULL or false. The grammar is roughly:
+ * parser and returns NULL or false.
+ *
+ * tick_parse_expression() and tick_parse_operation() parse the rules of those names below, and tick_last_operand()
+ * returns the rightmost operand of a tree. kap_tick_list_links() (ast.h) returns the method calls of a chain from left
+ * to right, in an array that the caller frees. The grammar is roughly:
  *   expression = "lambda:" operation | list | chain | operation
  *   chain      = (identifier | call) { ("|" | "." | "@") (call | identifier) }
  *   operation  = primary { operator primary }

@@ -1,7 +1,7 @@
 /* Prints a parsed TICKscript in its canonical layout (kap_tick_format() in tick.h). Each method of a chain gets its own
  * line, indented by one step after | or @ and by two after a dot. Comments are kept, and so are line breaks in calls
  * and after operators. `indent` is a number of spaces, and `on_new_line` says that the output is at the start of a
- * line. */
+ * line. kap_tick_format_expr() (ast.h) prints a single expression in the same layout. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/tick/ast.h"

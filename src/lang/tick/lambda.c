@@ -1,7 +1,11 @@
 /* The part of TICKscript evaluation (eval.h) that handles lambdas and constant expressions. Both are first resolved:
  * the tree is copied with each variable replaced by its value, so that the copy does not depend on the parsed script. A
  * resolved lambda is kept in the graph for a node to compile. A constant expression such as 2 * limit is compiled and
- * run at once. */
+ * run at once.
+ *
+ * eval.h declares the exported functions. kap_eval_lambda() resolves a lambda, and "prechecks" it for mistakes that
+ * would fail at run time. kap_eval_constant() computes a constant expression. kap_eval_count_text() limits the total
+ * size of computed strings, and kap_eval_own_regex() gives the graph a reference to a regex. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/lambda/lambda.h"

@@ -78,8 +78,8 @@ static void compile_classes(void)
     (void)kap_regex_new(KAP_STR("[\\pL\\p{Nd}]"), &letter_or_digit, NULL);
 }
 
-/* Returns true if `r` matches one of the two regexes above. That is passed by address, as it may not be compiled
- * yet. */
+/* Returns true if `r` matches `*class`, which is one of the two regexes above. The regex is passed by address, as it
+ * may not be compiled yet. */
 static bool in_class(uint32_t r, struct kap_regex *const *class)
 {
     char utf8[4];

@@ -1,6 +1,10 @@
 /* The top level of the TICKscript parser. It parses statements, and implements the functions of tick.h that create,
  * inspect and free a parsed script or lambda. Expressions are parsed in expr.c. A parsing function that returns false
- * has recorded the error in the parser. */
+ * has recorded the error in the parser.
+ *
+ * kap_tick_parse() parses a whole script, and kap_tick_lambda_parse() a single expression. kap_tick_dbrps() returns the
+ * databases and retention policies that the script's `dbrp` statements name. kap_tick_task_type() says whether its
+ * chains start from `stream` or from `batch`, and returns KAP_TASK_INVALID for neither or both. */
 #include "lang/tick/parser.h"
 
 #include "base/mem.h"

@@ -28,7 +28,7 @@ struct tick_parser {
     enum kap_status status;
 };
 
-/* ---- parser.c ---- */
+/* --- Tokens, errors and tree nodes (parser.c) --- */
 
 void tick_parser_init(struct tick_parser *p, struct kap_str text, struct kap_arena *arena,
                       struct kap_tick_regexes *regexes, struct kap_error *err);
@@ -68,7 +68,7 @@ struct kap_expr *tick_parse_star(struct tick_parser *p);
 struct kap_expr *tick_parse_reference(struct tick_parser *p);
 struct kap_expr *tick_parse_identifier(struct tick_parser *p);
 
-/* ---- expr.c ---- */
+/* --- Expressions (expr.c) --- */
 
 /* Parses any expression, including chains of methods, lambdas and lists. */
 struct kap_expr *tick_parse_expression(struct tick_parser *p);

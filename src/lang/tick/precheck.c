@@ -1,6 +1,10 @@
 /* Finds mistakes in a TICKscript that would only show when the task is enabled or data arrive: type errors in lambdas,
  * invalid alert templates, and settings that a node will refuse. Kapacitor 1.5.7 accepts such scripts, so the mistakes
- * are warnings, unless the caller of kap_tick_eval() has asked for strict mode. eval.h declares the entry points. */
+ * are warnings, unless the caller of kap_tick_eval() has asked for strict mode.
+ *
+ * eval.h declares the entry points. kap_precheck_lambda() checks the types and functions of a lambda.
+ * kap_precheck_call() checks the alert templates and the result types of the lambdas in one method call.
+ * kap_precheck_nodes() runs the precheck() function of each node's type. */
 #include "base/buf.h"
 #include "base/mem.h"
 #include "lang/lambda/lambda.h"

@@ -1,7 +1,7 @@
 /* Hides the credentials in a TICKscript (secrets.h), in two passes. The first walks the syntax tree and collects the
  * positions of the literals that reach a secret property. The second runs the lexer over the text, and copies it with
- * the strings at those positions replaced. Which properties are secret is known from the descriptors of nodes and
- * handlers. */
+ * the strings at those positions replaced. Which properties are secret is known from the tables that describe the types
+ * of nodes and handlers. */
 #include "lang/tick/secrets.h"
 
 #include "base/mem.h"

@@ -1,6 +1,7 @@
 /* Hides the credentials in a TICKscript, so that the audit log can show the script. A string is secret if it reaches,
- * directly or through variables, a property or argument that its descriptor marks as secret or sensitive. The script is
- * only parsed and not evaluated, so this also works for templates, whose variables have no values. Threads: any. */
+ * directly or through variables, a property or argument that is marked as secret or sensitive in the tables that
+ * describe nodes and handlers (lang/pipeline/descriptor.h). The script is only parsed and not evaluated, so this also
+ * works for templates, whose variables have no values. Threads: any. */
 #ifndef KAP_LANG_TICK_SECRETS_H
 #define KAP_LANG_TICK_SECRETS_H
 
@@ -9,7 +10,7 @@
 #include "lang/pipeline/graph.h"
 
 /* Appends the script to `out` with each secret string replaced by '***'. Line numbers do not change. If the script
- * cannot be parsed, all strings are hidden.
+ * cannot be parsed, all strings are hidden, and the text from an invalid token on is left out.
  *
  * `vars` is a set of variable names, whose map values are unused. On entry it has the variables that are already known
  * to be secret, and those that this script uses as secrets are added. */

@@ -96,7 +96,8 @@ const struct kap_tick_var *kap_tick_vars_find(const struct kap_tick_vars *v, str
  * kap_tick_vars_done().
  *
  * Two statuses let the API respond like Kapacitor 1.5.7. KAP_EINVAL is for input that it rejects as "invalid JSON".
- * KAP_ESTATE is for a value that it decodes at first, and only later finds not to fit its type. */
+ * KAP_ESTATE is for a value that it decodes at first, and only later finds not to fit its type. Lists that are nested
+ * too deeply fail with KAP_ELIMIT. */
 enum kap_status kap_tick_vars_from_json(const json_t *json, struct kap_tick_vars *ret, struct kap_error *err);
 /* Like kap_tick_vars_from_json(), for JSON text. */
 enum kap_status kap_tick_vars_parse(struct kap_str json, struct kap_tick_vars *ret, struct kap_error *err);
@@ -133,8 +134,9 @@ struct kap_tick_options {
 };
 
 /* Evaluates the script into a checked graph, to which the caller gets a reference. `vars` receives the declared
- * variables with their defaults, and `hint` receives help for an error; both may be NULL. Fails with "invalid task
- * type: invalid" if neither the options nor the script determine the type. */
+ * variables with their defaults, and `hint` receives help for an error; both may be NULL. `vars` is set only on
+ * success, and the caller frees it with kap_tick_vars_done(). Fails with "invalid task type: invalid" if neither the
+ * options nor the script determine the type. */
 enum kap_status kap_tick_eval(struct kap_tick_script *s, const struct kap_tick_options *opt, struct kap_graph **ret,
                               struct kap_tick_vars *vars, struct kap_tick_hint *hint, struct kap_error *err);
 

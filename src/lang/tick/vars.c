@@ -1,5 +1,7 @@
 /* The variables of a TICKscript (vars.h): the names of their types, the sorted set of those that a script declares, and
- * the conversion of the values that a task supplies into values for the evaluator. */
+ * the conversion of the values that a task supplies into values for the evaluator. tick.h declares
+ * kap_tick_vars_find(), which looks a variable up in a sorted set, and kap_tick_vars_done(), which frees a set's
+ * contents. */
 #include "lang/tick/vars.h"
 
 #include "base/buf.h"
@@ -207,7 +209,8 @@ static enum kap_status make_regex_value(struct kap_str pattern, struct kap_graph
     return KAP_OK;
 }
 
-/* Parses the text of a lambda into a value. The tree is freed with the graph's draft arena. */
+/* Parses the text of a lambda into a value. The tree is freed with the graph's `draft` arena, which holds what a
+ * running task does not need. */
 static enum kap_status make_lambda_value(struct kap_str text, struct kap_graph *g, struct kap_arg *ret,
                                          struct kap_error *err)
 {

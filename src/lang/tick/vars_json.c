@@ -3,7 +3,10 @@
  *
  * Errors have two statuses, so that the API can respond like Kapacitor 1.5.7. KAP_EINVAL is for input that it rejects
  * while it decodes a request. KAP_ESTATE is for a value that it decodes at first, and only later finds not to fit its
- * type. */
+ * type.
+ *
+ * tick.h declares the exported functions. kap_tick_vars_from_json() and kap_tick_vars_parse() read a set of variables
+ * from a JSON value or text, and sort it by name. kap_tick_vars_json() writes a set. */
 #include "lang/tick/vars.h"
 
 #include "base/duration.h"

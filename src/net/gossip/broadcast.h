@@ -29,7 +29,8 @@ bool kap_packet_fits(const struct kap_packet *p, size_t n_bytes);
 /* Adds a part, even if it exceeds the size limit. The part is ignored if it is empty or has more than 65535 bytes, or
  * if the packet already has KAP_WIRE_COMPOUND_MAX parts. */
 void kap_packet_add(struct kap_packet *p, struct kap_str part);
-/* Appends the parts to `out` as a compound message (wire.h). A single part is written as it is. */
+/* Appends the parts to `out` as a compound message (wire.h). A single part is written as it is, and an empty packet
+ * appends nothing. */
 void kap_packet_finish(const struct kap_packet *p, struct kap_buf *out);
 void kap_packet_done(struct kap_packet *p);
 

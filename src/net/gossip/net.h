@@ -59,18 +59,23 @@ void kap_gossip_stop(struct kap_gossip_net *net, void (*stopped)(void *ctx), voi
 const struct kap_swim *kap_gossip_core(const struct kap_gossip_net *net);
 uint16_t kap_gossip_port(const struct kap_gossip_net *net); /* Returns the bound port. */
 
-/* Starts gossip in the given cluster, as soon as the address to advertise is known. */
+/* Starts gossip in the given cluster, as soon as the address to advertise is known. If gossip runs already, it starts
+ * anew and forgets the other members. */
 enum kap_status kap_gossip_enable(struct kap_gossip_net *net, const char *cluster_id, struct kap_error *err);
 /* Stops gossip and forgets all members, without notifying them. */
 void kap_gossip_disable(struct kap_gossip_net *net);
 /* Resolves `addr` and makes one attempt to join the process there. The result is the event KAP_SWIM_EV_JOINED or
- * KAP_SWIM_EV_JOIN_FAILED. Returns KAP_EINVAL if `addr` is not "host:port". */
+ * KAP_SWIM_EV_JOIN_FAILED, except during a leave or stop. Returns KAP_EINVAL if `addr` is not "host:port", and KAP_EIO
+ * if the look-up cannot be started. Attempts to join seeds cause the same events, and a failed look-up of our own name
+ * causes KAP_SWIM_EV_JOIN_FAILED too. */
 enum kap_status kap_gossip_join(struct kap_gossip_net *net, const char *addr, struct kap_error *err);
 /* Replaces the list of seeds. The strings are copied. */
 void kap_gossip_set_seeds(struct kap_gossip_net *net, const struct kap_gossip_seed *seeds, size_t n);
-/* Reports that another member has reached this machine at `ip`, which may change the advertised address. */
+/* Reports that another member has reached this machine at `ip`, which may change the advertised address. An invalid or
+ * loopback address is ignored. */
 void kap_gossip_report_own_ip(struct kap_gossip_net *net, const char *ip);
-/* Begins a graceful leave. This is final: kap_gossip_enable() has no effect afterwards. */
+/* Begins a graceful leave, which ends with KAP_SWIM_EV_LEAVE_DONE. There is no such event if gossip is not running.
+ * This is final: kap_gossip_enable() has no effect afterwards. */
 void kap_gossip_leave(struct kap_gossip_net *net);
 /* Replaces this member's tags and broadcasts them. Returns KAP_ELIMIT if they are too long. */
 enum kap_status kap_gossip_set_tags(struct kap_gossip_net *net, const struct kap_wire_tag *tags, size_t n,

@@ -92,7 +92,7 @@ void kap_seal_set_keys(struct kap_seal *s, const struct kap_seal_key *keys, size
         memcpy(s->keys, keys, s->n_keys * sizeof *keys);
 }
 
-/* ---- AES-GCM ---- */
+/* --- AES-GCM --- */
 
 static const EVP_CIPHER *get_cipher(const struct kap_seal_key *key)
 {

@@ -45,7 +45,7 @@ struct kap_seal {
     void (*nonce)(void *p, size_t n);
 };
 
-/* Wipes the keys from memory. */
+/* Wipes the whole struct, including the keys, from memory. */
 void kap_seal_done(struct kap_seal *s);
 
 /* Adds a key to the ring, unless it is there already. Returns KAP_EINVAL if it does not have 16, 24 or 32 bytes, and
@@ -56,7 +56,8 @@ enum kap_status kap_seal_use_key(struct kap_seal *s, struct kap_str key, struct 
 /* Removes a key, if it is in the ring. Returns KAP_ESTATE if it is the key that is used for sealing. */
 enum kap_status kap_seal_remove_key(struct kap_seal *s, struct kap_str key, struct kap_error *err);
 
-/* Replaces all keys. If `n` is 0, gossip becomes plain text. */
+/* Replaces all keys, without checking their lengths. Keys beyond KAP_SEAL_KEYS are ignored. If `n` is 0, gossip becomes
+ * plain text. */
 void kap_seal_set_keys(struct kap_seal *s, const struct kap_seal_key *keys, size_t n);
 
 /* Returns the maximum number of bytes that sealing adds to a datagram. */
@@ -65,7 +66,7 @@ size_t kap_seal_overhead(const struct kap_seal *s);
 /* Appends the sealed form of a datagram to `out`. */
 void kap_seal_datagram(const struct kap_seal *s, struct kap_str message, struct kap_buf *out);
 /* Opens a datagram. `*ret` borrows from `in` or from `scratch`. Returns KAP_EINVAL if the label is wrong or no key
- * decrypts the datagram. */
+ * decrypts the datagram. With `accept_plain`, a datagram that cannot be decrypted is instead returned as plain text. */
 enum kap_status kap_open_datagram(const struct kap_seal *s, struct kap_str in, struct kap_buf *scratch,
                                   struct kap_str *ret, struct kap_error *err);
 

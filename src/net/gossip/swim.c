@@ -1,7 +1,13 @@
 /* Life cycle, commands, timers and look-ups of the gossip core, the state machine that detects failed members with the
- * SWIM protocol. swim.h explains the protocol and the public functions, and swim_impl.h the swim_*() helpers and the
- * other files. A `node` is an entry of the member table, and the ring is the list of the entries that are probed in
- * turn. */
+ * SWIM protocol. The protocol is that of HashiCorp's memberlist library, and of Serf, a layer on top of it that adds
+ * graceful leaves.
+ *
+ * The kap_swim_*() functions, declared in swim.h, create and enable the core, change this member's tags and address,
+ * run the timers of all parts, and look up members. The swim_*() helpers, declared in swim_impl.h, emit events, and
+ * count and pick members for the core's other files.
+ *
+ * A `node` is an entry of the member table, and the ring is the list of the entries that are probed in turn. A
+ * push/pull is an exchange of whole member tables over TCP, and a stream is one TCP connection. */
 #include "net/gossip/swim_impl.h"
 #include <arpa/inet.h>
 #include <stdio.h>

@@ -200,27 +200,35 @@ struct kap_swim_config {
     } faults;
 };
 
-/* Fills in the LAN defaults of memberlist and Serf, and 1 s for our extension `heal_interval_ns`. */
+/* Fills in the LAN defaults of memberlist and Serf, and 1 s for our extension `heal_interval_ns`. The caller must still
+ * set `name` and `addr`. */
 void kap_swim_config_init(struct kap_swim_config *c);
 
 /* Creates a core, which is disabled at first. Copies what it needs from `c` and `io`. Returns KAP_EINVAL for a bad name
- * or address, and KAP_ELIMIT if the tags are too long. */
+ * or address, and KAP_ELIMIT if the tags are too many or too long. */
 enum kap_status kap_swim_new(const struct kap_swim_config *c, const struct kap_swim_io *io, struct kap_swim **ret,
                              struct kap_error *err);
 void kap_swim_free(struct kap_swim *s);
 
-/* Starts gossip, with only this member in the table. A server without a cluster stays disabled: it sends nothing, and
- * ignores received bytes, ticks, joins and leaves. With an empty `cluster_id` the core has no cluster tag, and refuses
- * processes that have one. */
+/* Starts gossip, with only this member in the table. A core that is already enabled starts anew, and forgets the other
+ * members. Returns KAP_ELIMIT if our tags are too long with the cluster tag.
+ *
+ * A server without a cluster stays disabled: it sends nothing, and ignores received bytes, ticks, joins and leaves.
+ * With an empty `cluster_id` the core has no cluster tag, and refuses processes that have one. */
 enum kap_status kap_swim_enable(struct kap_swim *s, const char *cluster_id, int64_t now_ns, struct kap_error *err);
-void kap_swim_disable(struct kap_swim *s); /* Stops gossip and forgets all members, without notifying them. */
+/* Stops gossip and forgets all members, without notifying them. A leave in progress ends with
+ * KAP_SWIM_EV_LEAVE_DONE. */
+void kap_swim_disable(struct kap_swim *s);
 bool kap_swim_is_enabled(const struct kap_swim *s);
 
-/* Exchanges member tables with the process at `addr`. The result is KAP_SWIM_EV_JOINED or KAP_SWIM_EV_JOIN_FAILED. */
+/* Exchanges member tables with the process at `addr`. The result is KAP_SWIM_EV_JOINED or KAP_SWIM_EV_JOIN_FAILED.
+ * While the core is disabled or leaving, it does nothing and emits no event. */
 void kap_swim_join(struct kap_swim *s, const struct kap_swim_addr *addr, int64_t now_ns);
-/* Announces a graceful leave. Keep driving the core until KAP_SWIM_EV_LEAVE_DONE, which takes a few seconds at most. */
+/* Announces a graceful leave. Keep driving the core until KAP_SWIM_EV_LEAVE_DONE, which takes at most about twice
+ * `leave_timeout_ns` plus `leave_linger_ns`. If no other member is alive, the event is emitted during this call. While
+ * the core is disabled, it does nothing and emits no event. */
 void kap_swim_leave(struct kap_swim *s, int64_t now_ns);
-/* Replaces our tags and broadcasts them. Returns KAP_ELIMIT and changes nothing if they are too long. */
+/* Replaces our tags and broadcasts them. Returns KAP_ELIMIT and changes nothing if they are too many or too long. */
 enum kap_status kap_swim_set_tags(struct kap_swim *s, const struct kap_wire_tag *tags, size_t n, int64_t now_ns,
                                   struct kap_error *err);
 /* Changes our advertised address and announces it. */

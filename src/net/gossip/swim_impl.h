@@ -64,7 +64,8 @@ struct swim_suspicion {
     int64_t start_ns, min_ns, max_ns, fire_ns;
 };
 
-/* An entry of the member table: a member or an observer. */
+/* An entry of the member table: a member, or an observer, which takes part in gossip but was not added to the
+ * cluster. */
 struct swim_node {
     /* The public part. It points to `name` and `tags`, which this struct owns. */
     struct kap_swim_member pub;
@@ -79,8 +80,8 @@ struct swim_node {
     enum kap_wire_state state;
     /* Time of the last change of `state`. */
     int64_t state_ns;
-    /* The member is in the ring. Failed and left members drop out of it soon, but the Serf layer keeps them much
-     * longer. */
+    /* The member is in the ring. Failed and left members drop out of it some time after `gossip_to_dead_ns`, but the
+     * Serf layer keeps them in the table much longer. */
     bool is_in_ring;
     /* Index in the ring. */
     size_t ring_index;
@@ -142,7 +143,8 @@ struct swim_intent {
     int64_t received_ns;
 };
 
-/* The Serf user events seen for one Lamport time, kept so that each is forwarded only once. */
+/* The user events (broadcasts of the command `serf event`) seen for one Lamport time, kept so that each is forwarded
+ * only once. */
 struct swim_event_slot {
     uint64_t ltime;
     struct kap_buf events; /* Concatenation of `n` encoded {Name, Payload} objects. */
@@ -189,8 +191,8 @@ struct kap_swim {
     /* Lifeguard's health score. 0 is healthy; more means that this member itself seems to be slow. */
     unsigned health;
     struct {
-        /* `rival` is another process that claims our name from a different address. `claims` counts its claims, at most
-         * one per second. */
+        /* Number of times that a rival, which is another process at a different address, has claimed our name. At most
+         * one claim per second is counted. */
         unsigned claims;
         /* Times of the first and the latest counted claim. */
         int64_t first_ns, last_ns;
@@ -199,7 +201,7 @@ struct kap_swim {
     /* The incarnation that our name had at another address, whose leave still has to be sent to observers, or 0. */
     uint32_t reclaimed_incarnation;
     struct {
-        /* Hash of a name that was recently refused. The entry expires at `deadline_ns`. */
+        /* Hash of a name that was recently refused. The entry expires at `until_ns`. */
         uint64_t name_hash;
         int64_t until_ns;
     } refused[SWIM_REFUSED];

@@ -1,9 +1,13 @@
-/* Sends and receives the UDP datagrams of the gossip core (swim.h; the swim_*() functions are documented in
- * swim_impl.h).
+/* Sends and receives the UDP datagrams of the gossip core, the state machine that detects failed members (swim.h).
  *
- * News such as "member X is suspected" is queued as a broadcast. Queued broadcasts are added to pings and acks that
- * have space left, and are also sent to a few random members in each gossip interval. An incoming datagram is
- * decrypted, unpacked, and dispatched to the handler of each message in it. */
+ * News such as "member X is suspected" is queued as a broadcast by swim_queue_broadcast(). The swim_send_*() functions
+ * send messages to one address, and swim_send_piggyback() fills the space left in the datagram with queued broadcasts.
+ * swim_gossip_tick() also sends them to a few random members in each gossip interval. swim_impl.h declares these
+ * functions.
+ *
+ * kap_swim_handle_datagram() of swim.h decrypts and unpacks an incoming datagram, and dispatches each message in it to
+ * its handler. Besides the messages of failure detection, there are those of Serf, HashiCorp's protocol layer on top of
+ * it. */
 #include "net/gossip/swim_impl.h"
 
 /* --- Sending --- */

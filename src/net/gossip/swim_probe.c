@@ -1,11 +1,13 @@
-/* The failure detector of the gossip core (swim.h; the swim_*() functions are documented in swim_impl.h).
+/* The failure detector of the gossip core, the state machine that finds out which members are alive (swim.h).
  *
  * In each probe interval this member pings the next member of the ring, a shuffled list of the members. If no ack
  * arrives in time, it asks a few other members (helpers) to ping the target, and also pings it over TCP. If that fails
  * too, the target is suspected. A helper that gets no ack sends a negative ack (nack). Missing nacks suggest that this
  * member is the slow one, so they raise its health score, which gives targets more time (the Lifeguard extension).
  *
- * This file also responds to pings, acts as a helper for others, and pings failed members to heal partitions. */
+ * swim_impl.h declares the exported functions. swim_probe_tick() advances the probes. The swim_handle_*() functions
+ * respond to pings, act as a helper for others, and process acks and nacks. swim_heal_tick() pings suspected and failed
+ * members to heal partitions, and swim_pings_tick() expires the pings that are not probes. */
 #include "net/gossip/swim_impl.h"
 
 void swim_adjust_health(struct kap_swim *s, int delta)

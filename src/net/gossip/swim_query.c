@@ -1,6 +1,7 @@
-/* Handles Serf queries in the gossip core (swim.h). A query is a request that a HashiCorp Serf agent broadcasts to all
- * members, which respond to it directly. We never send queries, but agents that gossip with us depend on our part: we
- * forward each query once, and acknowledge it if that is requested.
+/* Handles Serf queries in the gossip core, the state machine that detects failed members (swim.h). A query is a request
+ * that a HashiCorp Serf agent broadcasts to all members, which respond to it directly. We never send queries, but
+ * agents that gossip with us depend on our part: swim_handle_query() forwards each query once, and acknowledges it if
+ * that is requested. swim_handle_relay() passes on another member's response. swim_impl.h declares both.
  *
  * We also respond to two kinds of Serf's internal queries. Without responses to _serf_conflict, an agent exits after a
  * spurious name conflict. Commands that list or change encryption keys succeed only if every member responds. */

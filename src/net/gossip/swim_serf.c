@@ -1,10 +1,14 @@
-/* The Serf layer of the gossip core (swim.h; the swim_*() functions are documented in swim_impl.h). It follows
- * HashiCorp's Serf, and adds to plain failure detection:
+/* The Serf layer of the gossip core, the state machine that detects failed members (swim.h). It follows HashiCorp's
+ * Serf, and adds to the plain failure detection of the memberlist layer below it:
  * - Intents, which are broadcasts that a member has joined or is about to leave. They tell a graceful leave from a
  *   failure. They are ordered by Lamport time (`ltime`), a logical clock, and the latest one about a member wins.
- * - User events of Serf agents. We do not use them, but forward each one once.
+ * - User events, which Serf agents broadcast for applications. We do not use them, but forward each one once.
  * - Serf's part of a push/pull, the exchange of whole member tables, which repairs missed intents and events.
- * - This member's own graceful leave. */
+ * - This member's own graceful leave, which kap_swim_leave() of swim.h begins and swim_leave_tick() advances.
+ *
+ * swim_impl.h declares the swim_*() functions. swim_handle_serf_message() dispatches incoming messages. The
+ * swim_serf_*() functions update a member's status when it is found alive or dead, broadcast our intents, and encode
+ * and merge the state of a push/pull. */
 #include "net/gossip/swim_impl.h"
 
 /* Limit on the total size of remembered user events, and how long an intent about an unknown member is kept. */

@@ -1,9 +1,13 @@
-/* The TCP side of the gossip core (swim.h; the swim_*() functions are documented in swim_impl.h). A stream is one TCP
- * connection, which carries one request and its response. The core's driver does the socket I/O.
+/* The TCP side of the gossip core, the state machine that detects failed members (swim.h). A stream is one TCP
+ * connection, which carries one request and its response. The core's driver (net.c) does the socket I/O.
  *
  * Most streams are push/pulls, in which two members send each other their whole member tables and merge them. A member
  * joins with a push/pull, and regular ones repair what broadcasts have missed. The other streams are pings for members
- * that do not respond over UDP, and single messages from Serf agents. */
+ * that do not respond over UDP, and single messages from agents of HashiCorp's Serf, whose protocol this is.
+ *
+ * The swim_start_*() functions open streams, and the swim_*_tick() functions start regular push/pulls and expire
+ * streams; swim_impl.h declares them. The driver passes in received bytes and errors with the kap_swim_handle_*()
+ * functions of swim.h. */
 #include "net/gossip/swim_impl.h"
 #include <math.h>
 

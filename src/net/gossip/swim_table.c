@@ -1,14 +1,18 @@
-/* The member table of the gossip core, and the SWIM rules that change it (swim.h; the swim_*() functions are documented
- * in swim_impl.h). A `node` is an entry of the table, and the ring lists the entries in the order in which they are
- * probed.
+/* The member table of the gossip core, which detects failed members (swim.h), and the SWIM rules that change the table.
+ * A `node` is an entry of the table, and the ring lists the entries in the order in which they are probed.
  *
  * Three messages change the table: alive, suspect and dead. The last two are called accusations. Each message carries
  * the incarnation of the member concerned, a counter that only this member increases, and outdated messages are
  * ignored. A member refutes an accusation with an alive message of a higher incarnation. A suspicion that is not
  * refuted in time leads to a dead message. News is broadcast again, so that it spreads.
  *
- * The protocol is that of HashiCorp's Serf, whose agents may gossip with us as observers. Rules that Serf does not have
- * are marked as our extensions. */
+ * The protocol is that of HashiCorp's Serf and of memberlist, the layer below it. Serf agents may gossip with us as
+ * observers, which are in the table but are not members of the cluster. Rules that Serf does not have are marked as our
+ * extensions.
+ *
+ * swim_impl.h declares the swim_*() functions. The swim_handle_*() ones apply the three messages. The others find, add
+ * and delete entries, broadcast messages, and decide whether a process is admitted. kap_swim_report_unreachable() of
+ * swim.h suspects a member because a connection outside gossip has failed. */
 #include "net/gossip/swim_impl.h"
 #include <math.h>
 

@@ -49,7 +49,7 @@ enum {
     KAP_WIRE_STREAM_BYTES = 4 << 20,
 };
 
-/* A member's state in a push/pull. */
+/* A member's state in a push/pull, the exchange of whole member tables over TCP. */
 enum kap_wire_state { KAP_WIRE_STATE_ALIVE, KAP_WIRE_STATE_SUSPECT, KAP_WIRE_STATE_DEAD, KAP_WIRE_STATE_LEFT };
 
 /* Asks `node` for an ack with the sequence number `seq`, to be sent to the source address. */

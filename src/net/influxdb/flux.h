@@ -1,15 +1,18 @@
 /* A streaming parser for annotated CSV, the format in which InfluxDB 2 responds to Flux queries. query.c feeds it the
  * response as it arrives. See https://docs.influxdata.com/influxdb/v2/reference/syntax/annotated-csv/.
  *
- *      #datatype,string,long,dateTime:RFC3339,double,string,string,string
- *      #group,false,false,false,false,true,true,true
- *      #default,_result,,,,,,
- *      ,result,table,_time,_value,_field,_measurement,host
- *      ,,0,2020-01-01T00:00:00Z,15.4,v,cpu,a
+ *       #datatype,string,long,dateTime:RFC3339,double,string,string,string
+ *       #group,false,false,false,false,true,true,true
+ *       #default,_result,,,,,,
+ *       ,result,table,_time,_value,_field,_measurement,host
+ *       ,,0,2020-01-01T00:00:00Z,15.4,v,cpu,a
  *
- * Each table becomes a block of points (base/data/block.h). The column _measurement gives its name, and _time the time
- * of a point. The columns of the group key become tags, except for _start and _stop, and the other columns become
- * fields. An empty value takes that of #default, or is missing. An error table makes the parser fail with its text.
+ * Each table becomes a block of points (base/data/block.h). The column _measurement gives its name, and _time or time
+ * the time of a point. The columns result, table, _start and _stop are dropped. Of the others, those in the group key
+ * (#group is true) become tags, and the rest become fields.
+ *
+ * An empty value takes that of #default. Without a default the field is missing, or is "" in a string column. A row
+ * without any field is dropped. An error table makes the parser fail with its text.
  *
  * The parser keeps one table and one CSV record in memory. The caller owns it, and one thread at a time may use it. */
 #ifndef KAP_NET_INFLUXDB_FLUX_H

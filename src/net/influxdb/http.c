@@ -1,5 +1,9 @@
-/* The HTTP layer of the InfluxDB client, on top of libcurl: a pool of handles, authentication, and requests with
- * failover between the URLs of one InfluxDB. internal.h describes the functions. */
+/* The HTTP layer of the InfluxDB client, on top of libcurl. internal.h declares its functions.
+ *
+ * kap_influxdb_take_handle() and kap_influxdb_release_handle() keep a pool of handles with open connections, and
+ * kap_influxdb_set_up_handle() sets TLS and credentials. kap_influxdb_call() makes a blocking request, with failover
+ * between the URLs of one InfluxDB. A caller that runs the transfer itself calls kap_influxdb_begin_call() before it
+ * and kap_influxdb_end_call() after it. */
 #include "net/influxdb/internal.h"
 
 #include "base/clock.h"

@@ -1,6 +1,9 @@
 /* Implements the configuration, the lifecycle and the administrative statements of the InfluxDB client (influxdb.h).
  * Each configured InfluxDB ("cluster") has reference-counted settings, and a sender thread for its writes, which is in
- * sender.c. Statements and pings run on the caller's thread. */
+ * sender.c. Statements and pings run on the caller's thread.
+ *
+ * For the client's other files, kap_influxdb_find_settings() returns a reference to the settings of a cluster, and
+ * kap_influxdb_settings_unref() drops it. internal.h declares these two. */
 #include "net/influxdb/internal.h"
 
 #include "base/files.h"
@@ -128,7 +131,7 @@ static bool is_configured(const struct kap_influxdb_cluster *clusters, size_t n,
 }
 
 /* Returns true if the sender has no thread any more and can be freed. It joins the thread only if that needs no
- * waiting, because the control loop applies configurations and must not block. */
+ * waiting, because the server's main event loop applies configurations and must not block. */
 static bool can_free_sender(struct kap_influxdb_sender *s)
 {
     if (s->has_ended && s->has_started && pthread_tryjoin_np(s->thread, NULL) == 0) {
@@ -172,7 +175,8 @@ enum kap_status kap_influxdb_open_queue_dir(struct kap_influxdb *db, const char 
                                             struct kap_error *err)
 {
     if (kap_is_shadow())
-        /* In shadow mode the folder may be a copy from another server, which writes these points itself. */
+        /* In shadow mode the server runs beside a production server and must have no effects. The folder may be a copy
+         * from that server, which writes these points itself. */
         return KAP_OK;
     KAP_AUTO_FREE char *lock = kap_asprintf("%s/lock", dir);
     if (mkdir(dir, 0700) != 0 && errno != EEXIST)

@@ -25,10 +25,14 @@ struct kap_completion;
 
 #define KAP_INFLUXDB_QUEUE_BYTES (64 << 20) /* Limit on the queued lines that one cluster has in memory. */
 
-struct kap_influxdb_queue_options { /* Where the queued writes of one cluster are stored, and their limits. */
-    bool on_disk;       /* The queues use the folder of kap_influxdb_open_queue_dir(), and not only memory. */
-    uint64_t max_bytes; /* Limit on the disk space of all queues. With 0, only the disk limits them. */
-    int64_t max_age_ns; /* Points that have been queued for longer are dropped. 0 means no limit. */
+/* Where the queued writes of one cluster are stored, and their limits. */
+struct kap_influxdb_queue_options {
+    /* The queues use the folder of kap_influxdb_open_queue_dir(), and not only memory. */
+    bool on_disk;
+    /* Limit on the disk space of all queues. With 0, only the disk limits them. */
+    uint64_t max_bytes;
+    /* Points that have been queued for longer are dropped, if the queue is on disk. 0 means no limit. */
+    int64_t max_age_ns;
 };
 
 /* The configuration of one InfluxDB. */
@@ -56,27 +60,28 @@ struct kap_influxdb_cluster {
 struct kap_influxdb *kap_influxdb_new(const struct kap_influxdb_cluster *clusters, size_t n);
 /* Replaces the list of clusters while the client is in use. Requests in progress finish with their old settings. Queued
  * writes use the new ones, so a corrected URL or password saves them. A removed cluster tries once more to send its
- * queues. */
+ * queues, for at most 30 s. */
 void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n);
-/* Makes the client refuse queries that write or send data, as the process of a backtest needs. Call it before the first
- * query. */
+/* Makes the client refuse queries that write or send data. A backtest, which runs a task over past data without side
+ * effects, needs this. Call it before the first query. */
 void kap_influxdb_set_read_only(struct kap_influxdb *db);
-/* Sets how long a query may receive nothing before it fails, in place of the default in query.h. Call it before the
- * first query. */
+/* Sets how long a query may receive nothing before it fails, in place of the default in query.h. It has no effect on a
+ * cluster with a `timeout_ns`. Call it before the first query. */
 void kap_influxdb_limit_silence(struct kap_influxdb *db, int64_t ns);
-/* Makes all current and future statements and pings fail at once. It is for a shutdown that must not wait for the
- * network. */
+/* Makes all current and future statements and pings fail at once, and ends kap_influxdb_await_writes(). Writes and the
+ * queries of query.h are not affected. It is for a shutdown that must not wait for the network. */
 void kap_influxdb_cancel(struct kap_influxdb *db);
 /* Stores the write queues in the folder `dir` from now on, and starts to send what an earlier process left there.
  * `min_free_bytes` of the file system are left free. Call it once, before the first write. Returns KAP_ESTATE if
- * another process uses the folder. Does nothing in shadow mode. */
+ * another process uses the folder, and KAP_EIO if it cannot be created or opened. Does nothing in shadow mode, in which
+ * the server must change nothing outside itself (base/shadow.h). */
 enum kap_status kap_influxdb_open_queue_dir(struct kap_influxdb *db, const char *dir, uint64_t min_free_bytes,
                                             struct kap_error *err);
-/* Tries once more to send the queued writes, for at most two seconds, stores the rest on disk, and frees the client.
- * Accepts NULL. */
+/* Tries once more to send the queued writes, for at most two seconds, and frees the client. The rest is stored on disk,
+ * or is dropped if its queue is only in memory. Accepts NULL. */
 void kap_influxdb_free(struct kap_influxdb *db);
 /* Begins the shutdown of kap_influxdb_free(), but neither waits nor frees anything. Returns true once all senders have
- * finished, so that everything is sent or on disk. */
+ * finished, so that every write is sent, on disk or dropped. */
 bool kap_influxdb_stop(struct kap_influxdb *db);
 
 /* Points in line protocol, and where to write them. */
@@ -91,9 +96,11 @@ struct kap_influxdb_write {
     bool creates_database;
     /* The HTTP request is not complete yet: later writes with the same `completion` are appended to it. */
     bool has_more;
-    /* Other replicas have the same points, so the callback of kap_influxdb_on_write_end() has to report them. */
+    /* Other members of the Kapacitor cluster run the same task and have the same points. The callback of
+     * kap_influxdb_on_write_end() has to report the points, so that those members do not write them too. */
     bool is_shared;
-    /* Receives the result of the write. May be NULL. */
+    /* The callback that receives the result of the write (base/completion.h). The queue takes its own reference. May be
+     * NULL. */
     struct kap_completion *completion;
 };
 /* Queues a write and returns at once. Returns KAP_ENOTFOUND ("no such InfluxDB config NAME") for an unknown cluster. */
@@ -110,8 +117,8 @@ bool kap_influxdb_resolve_name(struct kap_influxdb *db, struct kap_str cluster, 
 /* Appends a text that identifies which data a cluster returns: its URLs, its user and a hash of its token. Appends
  * nothing for an unknown cluster. */
 void kap_influxdb_add_identity(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret);
-/* Waits until the writes that were queued in memory before this call are accepted or dropped, but no longer than
- * `timeout_ns`. */
+/* Waits until the writes that were queued in memory before this call are accepted, dropped or moved to disk, but no
+ * longer than `timeout_ns`. Also returns once the client is stopped or cancelled. */
 void kap_influxdb_await_writes(struct kap_influxdb *db, int64_t timeout_ns);
 /* Returns a counter that is not 0 while writers should pause, because more is queued than a working InfluxDB can accept
  * at once. */
@@ -120,14 +127,16 @@ const atomic_uint *kap_influxdb_backpressure(struct kap_influxdb *db);
  * call in progress. */
 void kap_influxdb_on_capacity(struct kap_influxdb *db, void (*on_capacity)(void *ctx), void *ctx);
 
-/* Runs CREATE DATABASE and waits for the response. Succeeds with InfluxDB 3 too, which creates databases by itself. */
+/* Runs CREATE DATABASE and waits for the response. Unless `rp` is empty, it names the default retention policy.
+ * Succeeds with InfluxDB 3 too, which creates databases by itself. */
 enum kap_status kap_influxdb_create_database(struct kap_influxdb *db, struct kap_str cluster, struct kap_str database,
                                              struct kap_str rp, struct kap_error *err);
-/* Runs one administrative InfluxQL statement, and appends the JSON response to `ret`, which may be NULL. An error
- * inside the response makes the call fail. */
+/* Runs one administrative InfluxQL statement, waits for the JSON response, and appends it to `ret`, which may be NULL.
+ * An error inside the response makes the call fail. */
 enum kap_status kap_influxdb_run_statement(struct kap_influxdb *db, struct kap_str cluster, struct kap_str statement,
                                            struct kap_buf *ret, struct kap_error *err);
-/* Checks that the cluster responds and accepts the credentials. */
+/* Checks that the cluster responds to /ping, and does not refuse the credentials with status 401 or 403. Blocks until
+ * then. */
 enum kap_status kap_influxdb_ping(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err);
 /* Checks, without any request, that the cluster is configured. Returns KAP_ENOTFOUND if it is not. */
 enum kap_status kap_influxdb_check_configured(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err);

@@ -163,7 +163,7 @@ struct kap_influxdb {
     int lock_fd;
     /* Space that the queues leave free on the file system of `dir`. */
     uint64_t min_free_bytes;
-    /* The steady clock, which measures the age of queued writes across restarts. */
+    /* Measures the age of queued writes. A steady clock counts from 1970, continues across restarts and never jumps. */
     struct kap_steady clock;
     /* Monotonic time at which `clock` was last saved in `dir`. */
     _Atomic int64_t clock_saved_ns;
@@ -174,7 +174,8 @@ struct kap_influxdb {
     /* Called when `backpressure` drops to 0. */
     void (*on_capacity)(void *ctx);
     void *on_capacity_ctx;
-    /* Reports finished shared writes. It is set before the first write, and needs no lock. */
+    /* Reports finished writes that have `is_shared`; see kap_influxdb_on_write_end(). It is set before the first write,
+     * and needs no lock. */
     void (*on_write_end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns);
     void *on_write_end_ctx;
 };
@@ -196,7 +197,8 @@ bool kap_influxdb_sender_run_job(struct kap_influxdb_sender *s, void (*fn)(struc
 /* Creates the targets for the queues that an earlier process left on disk. This and the next three functions
  * (sender_disk.c) run on the sender thread. */
 void kap_influxdb_load_queues(struct kap_influxdb_sender *s);
-/* Gives the queue of a new target its folder on disk, if the configuration asks for one. */
+/* Gives the queue of a new target its spool, a log in a folder on disk, if the configuration asks for one. The queue
+ * stays in memory if its folder cannot be read. */
 void kap_influxdb_attach_spool(struct kap_influxdb_sender *s, struct kap_write_target *p);
 /* Adds a target with an empty queue in memory. The sender owns it. */
 struct kap_write_target *kap_influxdb_add_target(struct kap_influxdb_sender *s, const struct kap_sym *db,
@@ -227,8 +229,8 @@ void kap_influxdb_begin_call(CURL *h, const struct kap_influxdb_settings *s, con
 void kap_influxdb_end_call(CURL *h, CURLcode code, struct kap_influxdb_response *a);
 /* Returns true if an HTTP status means a temporary failure: no response (0), 429 or 5xx. */
 bool kap_influxdb_is_retryable(long status);
-/* Sets the options that every request needs, such as TLS and credentials. Returns `headers` with further ones added,
- * which the caller frees after the request. */
+/* Sets the options that every request needs, such as TLS and credentials. Also sets `headers`, with any header for the
+ * credentials added, and returns that list, which the caller frees after the request. */
 struct curl_slist *kap_influxdb_set_up_handle(CURL *h, const struct kap_influxdb_settings *s,
                                               struct curl_slist *headers);
 /* Appends a JSON web token (RFC 7519) for InfluxDB 1.x, signed with HS512. `expires_s` is a Unix time. */

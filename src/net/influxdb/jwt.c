@@ -1,6 +1,7 @@
-/* Creates the JSON web token with which we log in to InfluxDB 1.x as a user, if both sides are configured with the same
- * secret (http-shared-secret). http.c sends it as a bearer token. The token is "HEADER.CLAIMS.SIGNATURE", each part in
- * base64url, and the signature is the HMAC-SHA512 of the first two parts. */
+/* kap_influxdb_add_jwt(), declared in internal.h, appends the JSON web token with which we log in to InfluxDB 1.x as a
+ * user, if both sides are configured with the same secret (http-shared-secret). http.c sends it as a bearer token. The
+ * token is "HEADER.CLAIMS.SIGNATURE", each part in base64url. The claims are the user name and the Unix time at which
+ * the token expires, and the signature is the HMAC-SHA512 of the first two parts. */
 #include "net/influxdb/internal.h"
 
 #include "base/base64.h"

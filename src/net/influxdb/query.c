@@ -1,6 +1,9 @@
 /* Implements InfluxQL and Flux queries (query.h). A query runs on the caller's thread, tries the URLs of its InfluxDB
- * in turn, and feeds the response to a parser while it arrives. "Silence" is a time in which the response makes no
- * progress. */
+ * ("cluster") in turn, and feeds the response to a parser while it arrives. "Silence" is a time in which the response
+ * makes no progress.
+ *
+ * Two setters of influxdb.h are here too: kap_influxdb_limit_silence() replaces the default limit on silence, and
+ * kap_influxdb_set_read_only() makes the client refuse queries that write. */
 #include "net/influxdb/query.h"
 
 #include "base/gotime.h"
@@ -201,8 +204,9 @@ void kap_influxdb_set_read_only(struct kap_influxdb *db)
     db->is_read_only = true;
 }
 
-/* In a backtest or in shadow mode, fails unless `check` finds that the query only reads. Every query passes here with
- * its final text, whoever composed it. */
+/* Fails if side effects are forbidden and `check` does not find that the query only reads. They are forbidden in a
+ * backtest, which runs a task over past data, and in shadow mode (base/shadow.h). Every query passes here with its
+ * final text, whoever composed it. */
 static enum kap_status check_read_only(const struct kap_influxdb *db, struct kap_str text,
                                        enum kap_status (*check)(struct kap_str text, struct kap_error *err),
                                        struct kap_error *err)

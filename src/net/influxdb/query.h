@@ -23,8 +23,8 @@
 /* Size limit of one chunk of a response. */
 #define KAP_RESULT_CHUNK_BYTES (256 << 20)
 
-/* Receives one series, and takes ownership of the block. A failure aborts the query, which then returns that
- * failure. */
+/* Receives one series as a block of points (base/data/block.h), and takes ownership of the block. A failure aborts the
+ * query, which then returns that failure. */
 typedef enum kap_status (*kap_result_fn)(void *ctx, struct kap_block *block, struct kap_error *err);
 
 struct kap_influxdb_query {
@@ -35,29 +35,31 @@ struct kap_influxdb_query {
     bool by_name;
     /* Integers stay integers. Otherwise all numbers are floats, as live batch tasks get them. */
     bool keep_types;
-    /* The caller corrects the types by a schema, so every number that JSON writes as an integer stays one. Needs
-     * `keep_types`. */
+    /* The caller knows the types of the fields and corrects them itself, so every number that JSON writes as an integer
+     * stays one. Needs `keep_types`. */
     bool has_schema;
     /* Aborts the query when it becomes true. May be NULL. */
     const _Atomic bool *cancel;
     /* Receives the raw text of the response. May be NULL, and is not for use with `keep_types`. */
     struct kap_buf *response_copy;
-    /* The interval of a scheduled query, or 0 for any other. Unless the cluster has a `timeout`, a query fails when it
-     * has received nothing for a minute, or for this interval if that is longer. A scheduled query also fails when it
-     * has taken five times that long in total. */
+    /* The interval of a query that a batch task repeats on a schedule, or 0 for any other. Unless the cluster has a
+     * `timeout_ns`, a query fails when it has received nothing for a minute, or for this interval if that is longer (at
+     * most a day). A scheduled query also fails when it has taken five times that long in total. */
     int64_t interval_ns;
     /* Is set to whether the connection, the server or the login failed, as opposed to the query itself. May be NULL. */
     bool *is_unavailable;
 };
 
 /* Runs an InfluxQL query, passes each series to `fn`, and returns when the response has ended. Series that were
- * complete before a failure have been passed on already. Returns KAP_ENOTFOUND ("no such InfluxDB config NAME") for an
- * unknown cluster. Errors of InfluxDB keep their own text. */
+ * complete before a failure have been passed on already. Errors of InfluxDB keep their own text. Among the results are:
+ * - KAP_ENOTFOUND: the cluster is unknown ("no such InfluxDB config NAME").
+ * - KAP_ETIMEOUT: the server cannot be reached, is silent for too long, or responds with status 429, 502, 503 or 504.
+ * - KAP_ESTATE: only reading is allowed, and the query may write (read_only.h). */
 enum kap_status kap_influxdb_query(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
                                    void *ctx, struct kap_error *err);
 
-/* Returns false once the cluster has refused MessagePack. Queries with `keep_types` then get JSON, where an integer may
- * stand for a float. */
+/* Returns false for an unknown cluster, and once the cluster has refused MessagePack. Queries with `keep_types` then
+ * get JSON, where an integer may stand for a float. */
 bool kap_influxdb_sends_types(struct kap_influxdb *db, struct kap_str cluster);
 
 /* --- Flux: POST /api/v2/query of InfluxDB 2 and 1.8, parsed by flux.h --- */

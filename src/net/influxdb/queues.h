@@ -4,8 +4,9 @@
  * There is one queue for each "cluster" (an [[influxdb]] section), database and retention policy. "Rejected points" are
  * those that InfluxDB refused and that the queue keeps on disk, so that an operator can export them or send them again.
  *
- * The functions are thread-safe, but they block until the sender thread of the cluster has done the work. Those that
- * take a cluster name and return a status return KAP_ENOTFOUND for an unknown one. */
+ * The functions are thread-safe, but they block until the thread that writes to the cluster has done the work. Without
+ * a queue folder that thread starts only with the first write, and until then the commands succeed without any effect.
+ * Those that take a cluster name and return a status return KAP_ENOTFOUND for an unknown one. */
 #ifndef KAP_NET_INFLUXDB_QUEUES_H
 #define KAP_NET_INFLUXDB_QUEUES_H
 
@@ -34,10 +35,12 @@ struct kap_influxdb_queue {
  * call. */
 void kap_influxdb_each_queue(struct kap_influxdb *db, void (*fn)(void *ctx, const struct kap_influxdb_queue *q),
                              void *ctx);
-/* Writes the queued points to disk before it returns. Skips queues that are only in memory, or whose disk is full. */
+/* Writes the queued points to disk before it returns, without syncing them. Skips queues that are only in memory, or
+ * whose disk is full. */
 void kap_influxdb_store_queues(struct kap_influxdb *db);
 
-/* Returns true if the InfluxDB responds to a ping within `timeout_ns`, with any status. */
+/* Returns true if the InfluxDB responds to a ping, with any status. The ping runs on the caller's thread, and
+ * `timeout_ns` applies to each URL that is tried. */
 bool kap_influxdb_is_reachable(struct kap_influxdb *db, struct kap_str cluster, int64_t timeout_ns);
 
 /* Selects queues of one cluster. */
@@ -50,10 +53,12 @@ struct kap_influxdb_queue_filter {
  * of those points. */
 enum kap_status kap_influxdb_retry(struct kap_influxdb *db, const struct kap_influxdb_queue_filter *c,
                                    int64_t *ret_points, struct kap_error *err);
-/* Pauses or resumes all writes to an InfluxDB. With a queue folder, a pause lasts over a restart. */
+/* Pauses or resumes all writes to an InfluxDB. With a queue folder, a pause lasts over a restart. Returns KAP_EIO if
+ * that cannot be recorded there; the change then applies only to this process. */
 enum kap_status kap_influxdb_pause(struct kap_influxdb *db, struct kap_str cluster, bool paused, struct kap_error *err);
-/* Drops the points that were queued before the wall-clock time `before_ns`, or all queued points if that is 0. With
- * `refused`, it drops all rejected points instead. Sets `*ret_points` to the number dropped. */
+/* Drops all queued points if `before_ns` is 0, and otherwise those on disk that were queued before that time (since
+ * 1970). Points that are being sent are not dropped. With `refused`, it drops all rejected points instead. Sets
+ * `*ret_points` to the number dropped. */
 enum kap_status kap_influxdb_drop(struct kap_influxdb *db, const struct kap_influxdb_queue_filter *c, bool refused,
                                   int64_t before_ns, int64_t *ret_points, struct kap_error *err);
 
@@ -61,7 +66,7 @@ enum kap_status kap_influxdb_drop(struct kap_influxdb *db, const struct kap_infl
  * policy, in the format of `influx -import`. */
 struct kap_influxdb_export;
 /* Stores the selected queues on disk, and creates a reader of their points, or with `refused` of their rejected points.
- * The caller frees `*ret`. */
+ * Queues that are only in memory are left out. The caller frees `*ret` with kap_influxdb_export_free(). */
 enum kap_status kap_influxdb_export_new(struct kap_influxdb *db, const struct kap_influxdb_queue_filter *c,
                                         bool refused, struct kap_influxdb_export **ret, struct kap_error *err);
 /* Copies the next at most `n` bytes to `to`, and returns their number. Returns 0 at the end. */

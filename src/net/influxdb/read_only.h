@@ -1,6 +1,7 @@
-/* Checks that an InfluxQL or Flux query neither writes data nor sends any to another system. Shadow mode and backtests
- * must have no side effects, so query.c executes only queries that pass. In doubt, a query fails the check. The
- * functions are thread-safe. */
+/* Checks that an InfluxQL or Flux query neither writes data nor sends any to another system. A backtest, which runs a
+ * task over past data, must have no side effects. Neither must a server in shadow mode, which runs beside a production
+ * server. In these two cases query.c executes only queries that pass. In doubt, a query fails the check. The functions
+ * are thread-safe. */
 #ifndef KAP_NET_INFLUXDB_READ_ONLY_H
 #define KAP_NET_INFLUXDB_READ_ONLY_H
 

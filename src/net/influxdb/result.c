@@ -1,6 +1,9 @@
-/* Implements struct kap_result, the streaming parser of InfluxQL responses (query.h), and the extraction of error
- * texts. A response is a sequence of documents, whose rows are collected in one block for each series. This file
- * detects the format and reads JSON; result_packed.c reads MessagePack. */
+/* Implements struct kap_result, the streaming parser of InfluxQL responses, and the extraction of error texts; query.h
+ * declares both. A response is a sequence of documents, whose rows are collected in one block of points for each
+ * series. This file detects the format and reads JSON; result_packed.c reads MessagePack.
+ *
+ * Both formats use the helpers here that name the columns, select the block of a series and add a row to it.
+ * result_impl.h declares those. */
 #include "net/influxdb/result_impl.h"
 
 #include "base/gotime.h"

@@ -29,7 +29,7 @@ struct kap_result {
     struct kap_buf unparsed;
     /* Size that `unparsed` must reach before the next attempt to parse it. */
     size_t parse_at_bytes;
-    /* The latest series, which may continue in the next chunk. NULL before the first one. */
+    /* The block of points of the latest series, which may continue in the next chunk. NULL before the first one. */
     struct kap_block *open_series;
     /* ID of the statement that produced `open_series`. */
     int64_t statement;

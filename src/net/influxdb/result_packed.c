@@ -1,6 +1,10 @@
-/* Parses InfluxQL responses in MessagePack, for struct kap_result (query.h, result_impl.h). They have the same
+/* Parses InfluxQL responses in MessagePack, for the streaming parser struct kap_result (query.h). They have the same
  * structure as in JSON, but preserve types: InfluxDB 1 and 2 write floats with 64 bits, and integers in their shortest
- * form. Input is buffered until a document is complete, and its rows are then added to one block for each series. */
+ * form.
+ *
+ * result_impl.h declares the exported functions. kap_result_feed_msgpack() buffers input until a document is complete,
+ * and then adds its rows to one block of points for each series. kap_result_end_msgpack() parses the rest, and fails if
+ * it is incomplete. kap_result_find_msgpack_error() returns the text of an error response. */
 #include "net/influxdb/result_impl.h"
 
 #include "base/mem.h"

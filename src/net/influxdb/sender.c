@@ -1,5 +1,4 @@
-/* The sender: the thread that writes to one InfluxDB ("cluster"), and the functions of influxdb.h that pass writes to
- * it.
+/* The sender: the thread that writes to one InfluxDB ("cluster").
  *
  * Writers append to the sender's inbox. The thread moves each write to its "target", which is the queue of one database
  * and retention policy (write_queue.h). With a curl multi handle it keeps one request in progress for each target that
@@ -7,8 +6,11 @@
  * grow while InfluxDB accepts data, the sender signals backpressure to the writers. Otherwise it drops the oldest
  * points.
  *
- * db->lock protects the fields that the thread shares with others. internal.h has the structs, and sender_disk.c the
- * handling of the disk. */
+ * The kap_influxdb_sender_*() functions create, start and free a sender, and run a job on it; internal.h declares them
+ * and the structs. The other exported functions are those of influxdb.h that queue a write, wait for earlier writes,
+ * and report backpressure and finished writes.
+ *
+ * db->lock protects the fields that the thread shares with others. sender_disk.c handles the disk. */
 #include "net/influxdb/internal.h"
 
 #include "base/clock.h"
@@ -313,9 +315,9 @@ static int64_t get_stop_time_limit(struct kap_influxdb_sender *s)
     return ns;
 }
 
-/* During shutdown, stops sending for the queues that are failing, lagging or paused, or with `all` for every queue.
- * Their points are stored on disk for the next process, and dropped if that is impossible. Without `all`, a request in
- * progress is aborted only if its queue is lagging and has a disk. */
+/* During shutdown, stops sending for the queues that are failing, lagging (not yet empty since a failure) or paused, or
+ * with `all` for every queue. Their points are stored on disk for the next process, and dropped if that is impossible.
+ * Without `all`, a request in progress is aborted only if its queue is lagging and is stored on disk. */
 static void shut_down_queues(struct kap_influxdb_sender *s, bool all)
 {
     for (size_t i = 0; i < s->ntargets; i++) {

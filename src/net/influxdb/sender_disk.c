@@ -1,6 +1,9 @@
-/* The disk of a sender, which is the thread that writes to one InfluxDB (sender.c). This file creates the sender's
- * "targets", one write queue for each database and retention policy, finds their folders, and enforces the limits on
- * size and age. All of it runs on the sender thread, and internal.h describes the exported functions.
+/* Manages the files of a sender, which is the thread that writes to one InfluxDB (sender.c). A sender has one "target",
+ * a write queue, for each database and retention policy. All of this file runs on the sender thread.
+ *
+ * internal.h declares the exported functions. kap_influxdb_add_target() creates a target, and
+ * kap_influxdb_attach_spool() gives it its folder. kap_influxdb_load_queues() creates the targets that an earlier
+ * process left on disk. kap_influxdb_tick_queues() stores waiting points, and enforces the limits on size and age.
  *
  * Each queue has the folder DIR/NAME-HASH, where NAME is the name of the InfluxDB and HASH that of the database and
  * retention policy. The folder contains a "spool", a log of segment files (spool.h). The file DIR/NAME.paused says that
@@ -18,7 +21,7 @@
 
 /* Interval at which the limits are checked. */
 #define CHECK_NS INT64_C(1000000000)
-/* Interval at which the steady clock is saved. */
+/* Interval at which the steady clock is saved. That clock measures the age of queued points across restarts. */
 #define SAVE_CLOCK_NS (60 * INT64_C(1000000000))
 #define SEGMENT_BYTES (16u << 20)
 #define SEGMENT_MIN_BYTES (64u << 10)

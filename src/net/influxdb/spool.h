@@ -38,7 +38,8 @@ struct kap_spool *kap_spool_new(const char *dir, const struct kap_spool_names *n
  * is KAP_EIO. */
 enum kap_status kap_spool_open(const char *dir, size_t segment_bytes, const struct kap_spool_names *names,
                                struct kap_spool **ret, struct kap_error *err);
-/* Opens a spool only for reading, while another process or thread may be using it. Fails like kap_spool_open(). */
+/* Opens a spool only for reading, while another process or thread may be using it. The point count of kap_spool_stats()
+ * is not valid for it. Fails like kap_spool_open(). */
 enum kap_status kap_spool_open_read_only(const char *dir, struct kap_spool **ret, struct kap_error *err);
 void kap_spool_close(struct kap_spool *s); /* Frees the spool and keeps its files. Accepts NULL. */
 /* Returns the names, which are valid until the spool is closed. */
@@ -47,25 +48,26 @@ struct kap_spool_names kap_spool_names(const struct kap_spool *s);
 /* Appends a record, and sets `*ret_at` to its position. */
 enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r,
                                  struct kap_seglog_position *ret_at, struct kap_error *err);
-/* Makes the appended records survive a power cut. Without this call they survive only the end of the process. */
+/* Makes the appended records survive a power cut. Without this call they survive only the end of the process. A failure
+ * is not reported to the caller. */
 void kap_spool_sync(struct kap_spool *s);
 
 /* Returns the position of the first record that is still needed. */
 struct kap_seglog_position kap_spool_head(const struct kap_spool *s);
 struct kap_seglog_position kap_spool_tail(const struct kap_spool *s); /* Returns the position after the last record. */
-/* Reads the record at `*at`, and advances `*at` past it. Returns false if there is none before `end`. The slices in
- * `ret` point into `text`. */
+/* Reads the next intact record from `*at` on, and advances `*at` past it. Returns false if there is none before `end`.
+ * The record replaces the content of `text`, into which the slices in `ret` point. */
 bool kap_spool_read(struct kap_spool *s, struct kap_seglog_position *at, struct kap_seglog_position end,
                     struct kap_buf *text, struct kap_spool_record *ret);
-/* Moves the head to `until`, and deletes the segments before it. Like an append, the new head survives the end of the
- * process. */
+/* Moves the head forward to `until`, and deletes the segments before it. Does nothing if the head is already there or
+ * beyond. Like an append, the new head survives the end of the process. */
 void kap_spool_release(struct kap_spool *s, struct kap_seglog_position until);
 /* Returns the position at which the second segment begins, or the tail if there is no second one. */
 struct kap_seglog_position kap_spool_second_segment(const struct kap_spool *s);
 
 struct kap_spool_stats {
-    /* Number of points from the head on, and the steady-clock time at which the oldest record of the first segment was
-     * queued (0 without points). */
+    /* Number of points from the head on, and the time at which the oldest record of the first segment was queued (0
+     * without points). The time is by the steady clock, which continues across restarts (base/steady_clock.h). */
     int64_t points, oldest_ns;
     /* Size of all segments. */
     uint64_t bytes;

@@ -20,7 +20,8 @@ struct buffered_write {
     struct kap_str task;
     /* The deadline, and the number of points that were found reported when the write left the buffer. */
     int64_t until_ns, reported_points;
-    /* The deadline while the points are doubted (computed in a partition), or 0 if they are trusted. */
+    /* The deadline while the points are doubted, which means that they were computed during a network partition and may
+     * be wrong. It is 0 if they are trusted. */
     int64_t doubted_until_ns;
 };
 
@@ -248,8 +249,8 @@ static int64_t remove_reported_lines(const struct kap_standby *s, struct buffere
     return reported;
 }
 
-/* Passes the number of reported points to the completion, writes the other points, and frees `p`. The caller must not
- * hold the lock. */
+/* Passes the number of reported points to the write's result callback (`completion`), writes the other points, and
+ * frees `p`. The caller must not hold the lock. */
 static void finish_write(const struct kap_standby *s, struct buffered_write *p)
 {
     if (p->reported_points && p->w.completion)

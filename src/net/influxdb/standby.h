@@ -1,15 +1,15 @@
-/* The standby buffer has the points that another member is expected to write to InfluxDB. All replicas of a task
- * produce the same points, but only one writes them and then reports them to the others. Those buffer their own copies
- * until a deadline, and then write only the points that were not reported, because the writer has failed, lags, or
- * never had them. Some points are thus written twice, which InfluxDB stores once. cluster/side_effects/standby.h
- * chooses the writer and carries the reports.
+/* The standby buffer has the points that another member of the cluster is expected to write to InfluxDB. All members
+ * that run a task produce the same points, but only one writes them and then reports them to the others. Those buffer
+ * their own copies until a deadline, and then write only the points that were not reported, because the writer has
+ * failed, lags, or never had them. Some points are thus written twice, which InfluxDB stores once.
+ * cluster/side_effects/standby.h chooses the writer and carries the reports.
  *
  * A "report" has 8 bytes for each point: a hash of its line, InfluxDB, database, retention policy and precision. Points
- * are "doubted" if they were computed during a partition, perhaps from a fraction of the data, and could overwrite
- * better ones.
+ * are "doubted" if they were computed during a network partition, perhaps from a fraction of the data, and could
+ * overwrite better ones.
  *
- * Arguments are copied. The completion of a write is referenced, and also receives the result for points that another
- * member wrote. The functions are thread-safe. */
+ * Arguments are copied. The buffer holds a reference to a write's `completion`, the callback for its result, which also
+ * counts the points that another member wrote. The functions are thread-safe. */
 #ifndef KAP_NET_INFLUXDB_STANDBY_H
 #define KAP_NET_INFLUXDB_STANDBY_H
 
@@ -21,12 +21,13 @@ struct kap_standby_options {
     /* Writes points that were not reported in time. It is called without any lock held. */
     void (*write)(void *ctx, const struct kap_influxdb_write *w);
     void *ctx;
-    /* Size limit of the buffer. Above it, the oldest points are written without waiting longer. */
+    /* Size limit of the buffer. Above it, the next tick writes the oldest points, even doubted ones, without waiting
+     * longer. */
     size_t max_bytes;
 };
 
 struct kap_standby *kap_standby_new(const struct kap_standby_options *opts);
-/* Writes the buffered points that were not reported, and frees the buffer. Accepts NULL. */
+/* Writes the buffered points that were not reported, including doubted ones, and frees the buffer. Accepts NULL. */
 void kap_standby_free(struct kap_standby *s);
 
 /* Buffers a write of `task`. Its unreported points are written at `until_ns`, by the clock of kap_standby_tick(). */

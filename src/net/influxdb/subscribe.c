@@ -14,7 +14,7 @@
 
 /* Start of the names of our subscriptions. */
 #define PREFIX "kapacitor-"
-/* The user name in a destination URL whose password is a token. */
+/* The user name in a destination URL whose password is a token, with which InfluxDB authenticates its writes. */
 #define USER "~subscriber"
 #define TOKEN_BYTES 64
 

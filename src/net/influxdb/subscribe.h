@@ -1,14 +1,14 @@
 /* Subscriptions make InfluxDB 1.x forward the writes of a database and retention policy to us. This module reads the
- * existing subscriptions, and plans which to keep, drop and create. Only the reading uses the network;
- * inputs/listeners/subscriptions.c carries out the plan.
+ * existing subscriptions, and computes a plan, which lists those to keep, drop and create. Only the reading uses the
+ * network; inputs/listeners/subscriptions.c carries out the plan.
  *
  * A "receiver" is a server that is to get the writes. Each has its own subscriptions, under its own name and with one
  * destination. InfluxDB serves all destinations of a subscription with the same writers, so one that does not respond
- * would delay the others.
+ * would delay the others. A "token" is the password in a destination URL, with which InfluxDB authenticates its writes.
  *
- * Subscriptions with other names are left alone, except for leftovers. A "leftover" is named as Kapacitor does it
- * (kapacitor-UUID, or "kapacitor" or UUID from old servers) and sends only to one of our receivers. It stems from an
- * earlier identity of that server, and is dropped.
+ * Subscriptions with other names are left alone, except for those that the caller lists as obsolete, and for leftovers.
+ * A "leftover" is named as Kapacitor does it (kapacitor-UUID, or "kapacitor" or UUID from old servers) and sends only
+ * to one of our receivers, other than "localhost". It stems from an earlier identity of that server, and is dropped.
  *
  * All strings are in the caller's arena, or are borrowed from the options. One thread at a time may use the same
  * data. */
@@ -72,7 +72,7 @@ struct kap_subscribe_action {
     const struct kap_subscribe_receiver *receiver;
 };
 /* Computes the actions that lead from the `existing` subscriptions to the wanted ones. They are sorted by database and
- * retention policy, and within those the drops come first. */
+ * retention policy, and within those the drops come first. `*ret` is in `arena`, and points into `existing` and `o`. */
 void kap_subscribe_plan(const struct kap_subscribed *existing, const struct kap_subscribe_options *o,
                         struct kap_arena *arena, struct kap_subscribe_action **ret, size_t *ret_n);
 

@@ -39,7 +39,7 @@ static int64_t count_refused_points(struct kap_str text)
  * response may quote lines that contain them. */
 static bool reports_bad_lines(struct kap_str text)
 {
-    /* InfluxDB 3.6 sends this with status 500. */
+    /* InfluxDB 3.6 sends the last of these phrases with status 500. */
     return find_phrase(text, "\"unable to parse '") || find_phrase(text, "\"line protocol parsing error\"") ||
            find_phrase(text, "\"parsing failed for write_lp endpoint\"") ||
            kap_str_has_prefix(text, KAP_STR("body content is not valid utf8"));

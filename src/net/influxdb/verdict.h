@@ -21,9 +21,10 @@ struct kap_write_verdict {
     } outcome;
     /* What InfluxDB reported as not found. */
     enum { KAP_WRITE_NOTHING_MISSING, KAP_WRITE_NO_DATABASE, KAP_WRITE_NO_POLICY } missing;
-    /* Number of points that a partial write left out. */
+    /* Number of points that a partial write left out, or 0 if the response does not say. */
     int64_t refused;
-    /* The delay that the server requests before a retry, or 0. */
+    /* The delay that the server requests before a retry, limited to 15 minutes, or 0. It is set only for
+     * KAP_WRITE_RETRY. */
     int64_t pause_ns;
     /* The status is 500, which may be caused by this write or may affect all writes. */
     bool is_server_error;

@@ -29,17 +29,18 @@ struct kap_write_entry {
     int64_t ready_ns;
     /* A missing database or retention policy is to be created. */
     bool creates_database;
-    /* Other replicas have the same lines, and get a report when InfluxDB has finally accepted or refused them. */
+    /* Other members that run the same task have the same lines, and get a report when InfluxDB has finally accepted or
+     * refused them. */
     bool is_shared;
     /* The request is incomplete: later writes with the same `completion` are appended to it. */
     bool has_more;
-    /* Receives the result, and is referenced by the entry. May be NULL. */
+    /* The callback that receives the result. The entry holds a reference to it. May be NULL. */
     struct kap_completion *completion;
     /* Sequence number that the sender assigns, so that a caller can wait for earlier writes. */
     uint64_t number;
 
-    /* The fields from here on relate to the spool. The entry was read from the spool. Its lines are in `gzipped`, and
-     * `lines` is empty until they are needed. */
+    /* The entry was read from the spool, so its lines are in `gzipped`, and `lines` is empty until they are needed.
+     * This field and the following ones relate to the spool. */
     bool is_loaded;
     /* The compressed lines of a loaded entry. */
     struct kap_buf gzipped;

@@ -1,9 +1,12 @@
 /* Implements the sending side of an InfluxDB write queue (write_queue.h): it chooses what to send next, and reacts to
- * the responses. write_spill.c implements the storage on disk, and write_queue_impl.h describes the fields.
+ * the responses. write_spill.c implements the storage on disk. write_queue_impl.h describes the fields, and declares
+ * kap_queue_log_loss(), with which both files log lost points.
  *
- * An "entry" is the lines of one write request. The "batch" is the entries that are being sent together, and a "part"
- * is the piece of the batch in one HTTP request, which is all of it unless InfluxDB found that too large. The queue is
- * "lagging" from a failure until it is empty again. Its "backlog" is the points that are only on disk.
+ * An "entry" is the lines of one write request, and its "completion" is the callback that gets its result. The "batch"
+ * is the entries that are being sent together, and a "part" is the piece of the batch in one HTTP request, which is all
+ * of it unless InfluxDB found that too large. The queue is "lagging" from a failure until it is empty again. Its
+ * "backlog" is the points that are only in the "spool", its log on disk. "Rejected points" are those that InfluxDB has
+ * refused; they are kept on disk for an operator.
  *
  * A batch that keeps getting status 500 becomes the "suspect", and the next batch is tried. If that succeeds, the
  * suspect's points are the cause and are rejected. Otherwise the server is at fault, and both are retried. */
@@ -80,7 +83,7 @@ void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e)
     struct kap_write_entry *begun = q->incomplete.first ? take_incomplete(q, e) : NULL;
     if (begun) {
         begun->has_more = e->has_more;
-        /* Unless these lines are reported, the other replicas write their own copies. */
+        /* Unless these lines are reported, the other members that run the task write their own copies. */
         begun->is_shared |= e->is_shared;
         begun->ready_ns = e->queued_mono_ns;
         kap_buf_add(&begun->lines, kap_buf_str(&e->lines));
@@ -249,7 +252,7 @@ void kap_write_queue_abort(struct kap_write_queue *q)
 
 /* --- Responses --- */
 
-/* Passes a finished entry to the `on_end` callback if other replicas have the same lines. */
+/* Passes a finished entry to the `on_end` callback if other members have the same lines. */
 static void report_end(const struct kap_write_queue *q, const struct kap_write_entry *e)
 {
     if (q->on_end && e->is_shared && e->lines.n)

@@ -20,11 +20,12 @@ struct kap_write_queue *kap_write_queue_new(struct kap_str cluster, const struct
 /* Frees the queue. Points that are only in memory are lost without a log message. */
 void kap_write_queue_free(struct kap_write_queue *q);
 struct kap_influxdb_write;
-/* Sets the callback for entries with `is_shared` that InfluxDB has finally accepted or refused.
- * kap_influxdb_on_write_end() describes it. `end` may be NULL. */
+/* Sets the callback that reports an entry with `is_shared`, whose points other members have too, when InfluxDB has
+ * finally accepted or refused it. kap_influxdb_on_write_end() describes the arguments. `end` may be NULL. */
 void kap_write_queue_on_end(struct kap_write_queue *q,
                             void (*end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns), void *ctx);
-/* Queues an entry, and takes ownership of it. */
+/* Queues an entry, which has the lines of one write request, and takes ownership of it. An entry with `has_more`
+ * normally waits for the rest of its request before it is sent. */
 void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e);
 
 /* The next request to make: a write, or the statement that creates what a write has found missing. It is valid until
@@ -50,7 +51,7 @@ int64_t kap_write_queue_due(const struct kap_write_queue *q);
 /* Makes a delayed retry due at once, and forgets the server's size limit. It is called when the settings change, and at
  * shutdown. */
 void kap_write_queue_skip_backoff(struct kap_write_queue *q);
-/* Pauses or resumes the queue. A paused queue begins no attempt. */
+/* Pauses or resumes the queue. A paused queue begins no attempt, and after resuming a delayed retry is due at once. */
 void kap_write_queue_pause(struct kap_write_queue *q, bool paused);
 
 /* Returns the sequence number of the first entry to be sent from memory, or UINT64_MAX if there is none. */
@@ -58,7 +59,8 @@ uint64_t kap_write_queue_oldest(const struct kap_write_queue *q);
 /* Returns true if the last write failed and has to be retried. */
 bool kap_write_queue_has_failed(const struct kap_write_queue *q);
 /* Drops entries in memory, oldest first, until at most `bytes` are left, and logs the loss with `reason`. An attempt in
- * progress is not dropped. */
+ * progress is not dropped. Entries that await more lines are dropped only if `bytes` is 0 and no attempt is in
+ * progress. */
 void kap_write_queue_drop(struct kap_write_queue *q, size_t bytes, const char *reason);
 
 struct kap_write_queue_stats {
@@ -70,7 +72,8 @@ struct kap_write_queue_stats {
     size_t memory_bytes;
     /* Size of the files, and bytes in them that could not be read. */
     uint64_t disk_bytes, damaged_bytes;
-    /* Steady-clock time at which the oldest queued point was queued, or 0 if there is none. */
+    /* Time at which the oldest queued point was queued, or 0 if there is none. It is by the steady clock, which
+     * continues across restarts and never jumps (base/steady_clock.h). */
     int64_t oldest_ns;
     /* Number of rejected points that are kept on disk. */
     int64_t rejected_on_disk;
@@ -88,6 +91,7 @@ size_t kap_write_queue_bytes(const struct kap_write_queue *q); /* Returns the si
 
 /* --- Storage on disk --- */
 
+/* The folder of a queue's spool, and the size of the files ("segments") into which the spool is divided. */
 struct kap_spool_folder {
     const char *dir;
     size_t segment_bytes;
@@ -99,11 +103,11 @@ void kap_write_queue_attach_spool(struct kap_write_queue *q, const struct kap_sp
 /* Stores the points that have waited long enough, if `has_disk_space` is set. Call it periodically. Returns true if it
  * should be called again soon. */
 bool kap_write_queue_tick(struct kap_write_queue *q, int64_t now_ns, bool has_disk_space);
-/* Moves all queued points from memory to disk, and syncs them. Returns false if that fails, or if the queue has points
- * and no spool. */
+/* Moves the queued points from memory to disk, and syncs them. Those of an attempt in progress are stored, but stay in
+ * memory too. Returns false if storing fails, or if the queue has points and no spool. */
 bool kap_write_queue_save(struct kap_write_queue *q);
-/* Stores all queued points on disk, but keeps them in memory too. Returns the folder, for callers that read it, or NULL
- * if the queue has no spool. */
+/* Stores all queued points on disk, but keeps them in memory too. It does not sync, and only logs a failure. Returns
+ * the folder, for callers that read it, or NULL if the queue has no spool. */
 const char *kap_write_queue_flush(struct kap_write_queue *q);
 /* Drops the queued points of the oldest segment on disk, and logs that with `reason`. Returns false if there are
  * none. */

@@ -57,13 +57,13 @@ struct kap_write_queue {
      * - `is_paused`: nothing may be sent. */
     bool is_sending, is_lagging, needs_operator, creates_database, is_paused;
     /* What the next attempt has to create before the write is repeated: KAP_WRITE_NO_DATABASE, KAP_WRITE_NO_POLICY or
-     * nothing. */
+     * KAP_WRITE_NOTHING_MISSING. */
     int missing;
     /* HTTP status of the last failure, whose text is in `error`. */
     long status;
     struct kap_buf error;
     struct kap_write_queue_stats stats;
-    /* Reports each finished entry that other replicas have too. May be NULL. */
+    /* Reports each finished entry whose points other members have too (`is_shared`). May be NULL. */
     void (*on_end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns);
     void *on_end_ctx;
 

@@ -1,15 +1,20 @@
-/* Implements the storage on disk of an InfluxDB write queue (write_queue.h). It runs on the sender thread, and
- * write_queue_impl.h describes the fields.
+/* Implements the storage on disk of an InfluxDB write queue. It runs on the sender, the thread that writes to that
+ * InfluxDB.
  *
  * The "spool" is the queue's log on disk. An entry (the lines of one write request) that has waited for a moment is
- * "stored" there and stays in memory, so a crash loses no more than that moment. After a failure, or when much is
- * queued, entries are "spilled": stored and freed. They form the "backlog", a range of the spool that is older than the
- * entries waiting in memory, and are loaded again when it is their turn.
+ * "stored" there and stays in memory, so a crash loses no more than that moment. While the queue is "lagging", from a
+ * failure until it is empty again, or when much is queued, entries are "spilled": stored and freed. They form the
+ * "backlog", a range of the spool that is older than the entries waiting in memory, and are loaded again when it is
+ * their turn.
  *
- * A writer gets the result of its points through a "completion". Completions cannot be stored, so those of spilled
- * entries stay in a list, in the order of the backlog.
+ * A writer gets the result of its points through a callback, its "completion". Completions cannot be stored, so those
+ * of spilled entries stay in a list, in the order of the backlog.
  *
- * Points that InfluxDB has refused are kept in a second spool, in the subfolder "aside". */
+ * Points that InfluxDB has refused ("rejected points") are kept in a second spool, in the subfolder "aside".
+ *
+ * The kap_write_queue_*() functions (write_queue.h) attach the spool, store points, and drop or requeue stored ones.
+ * With the kap_queue_*() functions, write_queue.c loads the backlog, reports its results, releases finished records and
+ * stores rejected points. write_queue_impl.h declares those, and describes the fields. */
 #include "net/influxdb/write_queue_impl.h"
 
 #include "base/log.h"
@@ -185,8 +190,9 @@ static bool store_first_entries(struct kap_write_queue *q, size_t *ret_n)
     return first->has_position;
 }
 
-/* Moves all waiting and incomplete entries to the backlog. The entries that are being sent or suspected are stored
- * first, to keep the order, but stay in memory. Returns false if the disk fails. */
+/* Moves all waiting and incomplete entries to the backlog. The entries that are being sent (`batch`) or were postponed
+ * after repeated status 500 (`suspect`) are stored first, to keep the order, but stay in memory. Returns false if the
+ * disk fails. */
 static bool spill_to_backlog(struct kap_write_queue *q)
 {
     size_t n;

@@ -23,8 +23,8 @@ struct kap_prometheus_query { /* An instant query or a range query. Times are tr
 
 /* Runs a query and waits for the whole response, whose text replaces the content of `body`. The caller frees `ret` with
  * kap_prometheus_result_done(). The errors are:
- * - KAP_EIO: all URLs have failed, and the same query may succeed later.
- * - KAP_EINVAL: the store refuses the query.
+ * - KAP_EIO: all URLs have failed or sent a partial response, or the query was cancelled. It may succeed later.
+ * - KAP_EINVAL: the store refuses the query, or the series in its response cannot be read.
  * - KAP_ELIMIT: the response is too large. */
 enum kap_status kap_prometheus_run_query(struct kap_prometheus *p, const struct kap_prometheus_query *q,
                                          struct kap_buf *body, struct kap_prometheus_result *ret,

@@ -1,10 +1,13 @@
-/* One TCP connection of the RPC service between cluster members (net.h): dialling, the TLS handshake, buffered reading
- * and writing, and closing. impl.h documents the structs and the kap_rpc_*() functions, and link.c interprets the
- * frames.
+/* One TCP connection of the RPC service between cluster members (net.h): dialling (connecting), the TLS handshake,
+ * buffered reading and writing, and closing. link.c interprets the frames that are read.
  *
  * Once TCP is open and TLS is established, a connection is ready: both sides send a hello frame, which identifies them.
  * It may then become the link of a peer, which is the one lasting connection to that member. Other connections serve a
- * single call, or belong to processes that are not members. */
+ * single call, or belong to processes that are not members.
+ *
+ * impl.h declares the structs and the exported functions. kap_rpc_dial() opens a connection, and the kap_rpc_conn_*()
+ * functions start one, send frames on it and close it. kap_rpc_call_end() passes the result of an outgoing call to its
+ * callback, and kap_rpc_net_unref() frees the service when its last handle is closed. */
 #include "net/rpc/impl.h"
 
 #include "base/address.h"

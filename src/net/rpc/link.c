@@ -1,10 +1,15 @@
 /* The protocol on the connections of the RPC service between cluster members: handles received frames, and keeps one
- * connection to each member. net.h documents the public functions, and impl.h the structs and the internal ones.
+ * connection to each member.
  *
  * A peer is a listed member, and its link is the one connection that carries its traffic. Each side first sends a hello
- * frame with its identity, by which the `hello` callback classifies it as a member or a stranger. A member's connection
- * becomes its link. If both members dial (connect) at once, they keep the same connection and close the other a little
- * later. */
+ * frame with its identity, by which the `hello` callback classifies it as a member or as a stranger, which is any other
+ * process. A member's connection becomes its link. If both members dial (connect) at once, they keep the same
+ * connection and close the other a little later.
+ *
+ * The kap_rpc_net_*() functions of net.h set the list of peers, influence how they are dialled, and return what is
+ * known about their links. impl.h declares the structs and the other functions: kap_rpc_read_frames() dispatches
+ * received frames, kap_rpc_conn_reject() closes a connection that violates the protocol, and kap_rpc_dial_peer() starts
+ * an attempt to get a link. */
 #include "net/rpc/impl.h"
 
 #include "base/version.h"

@@ -1,7 +1,9 @@
 /* The top level of the RPC service between cluster members, which net.h describes: the listener, the timer, and the
- * sending of messages, calls and responses. The timer expires calls, checks every connection, and dials the members
- * that have no link. A link is the one lasting connection to a member, and a stranger is a process that is not known to
- * be a member. impl.h documents the structs. */
+ * sending of messages, calls and responses. The timer expires calls, checks every connection, and dials (connects to)
+ * the members that have no link. A link is the one lasting connection to a member, and a stranger is a process that is
+ * not known to be a member. Each side of a connection first identifies itself with a hello frame.
+ *
+ * impl.h documents the structs, and kap_rpc_net_wake(), which makes the timer fire early. */
 #include "net/rpc/impl.h"
 
 #include "base/address.h"
@@ -178,7 +180,7 @@ static enum kap_status listen_at(struct kap_rpc_net *net, const char *address, s
     struct sockaddr_storage at = { 0 };
     KAP_TRY(resolve_bind_address(net, address, &at, err));
     int code = uv_tcp_bind(&net->listener, (struct sockaddr *)&at, 0);
-    /* The machine may have no IPv6, so try all IPv4 addresses. */
+    /* The address is not available, as on a machine without IPv6, so try all IPv4 addresses. */
     if (code == UV_EAFNOSUPPORT || code == UV_EADDRNOTAVAIL) {
         const int port = ntohs(((struct sockaddr_in6 *)&at)->sin6_port);
         uv_ip4_addr("0.0.0.0", port, (struct sockaddr_in *)&at);

@@ -64,10 +64,11 @@ struct kap_rpc_net_config {
 };
 
 /* Creates the service and starts to listen. Returns KAP_EINVAL if the address is malformed, and KAP_EIO if it is in use
- * or cannot be bound. */
+ * or cannot be resolved or bound. After a failure the loop must still run once more to close the handles. */
 enum kap_status kap_rpc_net_new(const struct kap_rpc_net_config *config, const struct kap_rpc_net_io *io,
                                 struct kap_rpc_net **ret, struct kap_error *err);
-/* Closes all connections and fails the open calls. The service is freed when the loop has closed its handles. */
+/* Closes all connections, and fails the open calls before it returns. The service is freed when the loop has closed its
+ * handles. */
 void kap_rpc_net_close(struct kap_rpc_net *net);
 int kap_rpc_net_port(const struct kap_rpc_net *net); /* Returns the port that the service listens on. */
 /* Sets the cluster ID in our hello, and sends the hello again on all open connections. */
@@ -111,11 +112,13 @@ void kap_rpc_net_redial(struct kap_rpc_net *net, struct kap_str member);
 bool kap_rpc_net_send(struct kap_rpc_net *net, struct kap_str member, enum kap_rpc_channel channel,
                       struct kap_str bytes);
 
-/* Receives the result of a call, exactly once. With KAP_OK, `bytes` is the response. Otherwise `err` has the reason,
- * and `status` is KAP_ETIMEOUT, KAP_EIO for a connection problem, or the error that the other side returned. */
+/* Receives the result of a call, exactly once. With KAP_OK, `bytes` is the response and `err` is NULL. Otherwise `err`
+ * has the reason, and `status` is KAP_ETIMEOUT, KAP_EIO for a connection problem, or the error that the other side
+ * returned. When the service is closed, it is KAP_EIO or KAP_ESTATE. */
 typedef void (*kap_rpc_response_fn)(void *ctx, enum kap_status status, struct kap_str bytes,
                                     const struct kap_error *err);
-/* Calls a member over its link. If there is no link or its queue is full, `fn` gets the error later from the loop. */
+/* Calls a member over its link. If there is no link, its queue is full or the request is too large, `fn` gets KAP_EIO
+ * later from the loop. The timeout is checked only four times a second. */
 void kap_rpc_net_call(struct kap_rpc_net *net, struct kap_str member, enum kap_rpc_channel channel,
                       struct kap_str bytes, int64_t timeout_ns, kap_rpc_response_fn fn, void *ctx);
 /* Like kap_rpc_response_fn, but also receives the public key of the process that responded. The key is empty with a CA
@@ -127,12 +130,15 @@ typedef void (*kap_rpc_address_fn)(void *ctx, enum kap_status status, struct kap
 void kap_rpc_net_call_address(struct kap_rpc_net *net, struct kap_str address, struct kap_str key,
                               enum kap_rpc_channel channel, struct kap_str bytes, int64_t timeout_ns,
                               kap_rpc_address_fn fn, void *ctx);
-/* Returns the IP address that a received request came from, or "" if it is not known. */
+/* Returns the IP address that a received request came from. Returns "" if it is not known, if we dialled the
+ * connection, or if the request has ended. */
 struct kap_str kap_rpc_net_caller_ip(const struct kap_rpc_net *net, uint64_t call);
-/* Returns the public key of the sender of a received request. It is empty with a CA or plain text. */
+/* Returns the public key of the sender of a received request. It is empty with a CA or plain text, or if the request
+ * has ended. */
 struct kap_str kap_rpc_net_caller_key(const struct kap_rpc_net *net, uint64_t call);
 /* Responds to a received request: with `bytes` if `status` is KAP_OK, otherwise with `status` and the message of `err`.
- * Does nothing if the connection has been closed meanwhile. */
+ * A response larger than KAP_RPC_FRAME_BYTES is replaced by the error KAP_ELIMIT. Does nothing if the connection has
+ * been closed meanwhile. */
 void kap_rpc_net_reply(struct kap_rpc_net *net, uint64_t call, enum kap_status status, struct kap_str bytes,
                        const struct kap_error *err);
 

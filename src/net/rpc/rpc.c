@@ -1,5 +1,6 @@
 /* Encodes and decodes the frames of RPC between cluster members, and the protobuf messages Hello, with which each side
- * of a connection identifies itself, and Failure. rpc.h describes the format and the functions. */
+ * of a connection identifies itself, and Failure. rpc.h describes the format and the functions, except for
+ * kap_rpc_pack() of wire.h, which appends the encoding of any protobuf message to a buffer. */
 #include "net/rpc/rpc.h"
 
 #include "base/mem.h"

@@ -75,7 +75,8 @@ enum kap_rpc_channel {
     /* All other calls between members, for example for the status and state of tasks (PeerCall). Channel 3 was used
      * only by protocol version 1. */
     KAP_RPC_DAEMON = 4,
-    /* Messages of the replicated log, in the format of protocol/replicated_log/replog.h. */
+    /* Messages of the replicated log, the sequence of writes and alert events that all members apply in the same order.
+     * protocol/replicated_log/replog.h has their format. */
     KAP_RPC_REPLOG,
     /* One more than the highest channel. */
     KAP_RPC_CHANNELS,
@@ -89,7 +90,8 @@ struct kap_rpc_frame {
     struct kap_str body;
 };
 
-/* Writes the header of a frame whose body has `body_bytes` bytes. */
+/* Writes the header of a frame whose body has `body_bytes` bytes. The caller must keep that within
+ * KAP_RPC_FRAME_BYTES. */
 void kap_rpc_header_put(char header[KAP_RPC_HEADER_BYTES], enum kap_rpc_type type, enum kap_rpc_channel channel,
                         uint64_t id, size_t body_bytes);
 /* Appends a whole frame to `out`. */

@@ -35,8 +35,8 @@ bool kap_key_has_fingerprint(struct kap_str key, struct kap_str fingerprint);
 struct kap_tls;
 
 /* Creates credentials from the key pair in the file `path`, which is generated if it does not exist. `name` becomes the
- * certificate's subject. Returns KAP_EIO if the file cannot be accessed, and KAP_EINVAL if it has no Ed25519 or P-256
- * key or other users have access to it. */
+ * certificate's subject. Returns KAP_EIO if the file cannot be accessed, and KAP_EINVAL if it has no Ed25519 or EC
+ * (such as P-256) key or other users have access to it. */
 enum kap_status kap_tls_new_self_signed(const char *path, const char *name, struct kap_tls **ret,
                                         struct kap_error *err);
 /* Appends the public key of the key pair in the file `path` to `ret`. Returns KAP_ENOTFOUND if the file does not exist,
@@ -51,7 +51,7 @@ void kap_tls_free(struct kap_tls *tls); /* Accepts NULL. */
  * ones. */
 void kap_tls_replace(struct kap_tls *tls, struct kap_tls *fresh);
 /* Returns true if `why`, the reason for which a connection ended, says that one side refused the other's certificate or
- * key. */
+ * key, or that only one side uses TLS. It searches the text for known phrases. */
 bool kap_tls_is_refusal(const char *why);
 /* Returns our public key as SubjectPublicKeyInfo, borrowed from `tls`. It is empty with a CA. */
 struct kap_str kap_tls_key(const struct kap_tls *tls);

@@ -1,7 +1,15 @@
 /* The core of the catalog, the replicated store of definitions: its entries, local and remote changes, the results of
  * stores, and the collection of tombstones. catalog.h explains the design and its terms, and catalog_sync.c exchanges
  * the messages. A change is visible at once, but enters the digests and is sent to other members only when it is
- * durable. Until then it can be undone. */
+ * durable. Until then it can be undone.
+ *
+ * Each version of an entry has a stamp (a timestamp), and the higher one wins. A tombstone marks a deleted entry. The
+ * watermark is the stamp up to which tombstones were removed ("collected"). The digests are hashes of the durable
+ * entries, and two members "agree" if theirs are equal. An entry is "foreign" if this member had it before it was added
+ * to its cluster, and "provisional" if a server can create it again from its configuration.
+ *
+ * catalog.h describes the kap_catalog_*() functions, which read and change entries. catalog_impl.h describes the
+ * catalog_*() functions, by which the other files apply received entries and move the watermark. */
 #include "protocol/catalog/catalog_impl.h"
 
 #include <stdlib.h>

@@ -6,10 +6,10 @@
  * tombstone. Each version has a stamp, which is a timestamp of a hybrid logical clock (hlc.h). The higher stamp wins;
  * on equal stamps, the larger member ID.
  *
- * Replication. A change is sent to every listed member as soon as it is durable here. To find lost changes, members
- * compare digests, which are hashes of their entries in 256 buckets. They do so when an RPC connection (a "link") is
- * established, while a change is not acknowledged, and at every full-sync interval. Digests and acknowledgements cover
- * only durable entries. Two members "agree" when their digests are equal.
+ * Replication. A change is sent to every listed member (one that is in the member list) as soon as it is durable here.
+ * To find lost changes, members compare digests, which are hashes of their entries in 256 buckets. They do so when an
+ * RPC connection (a "link") is established, while a change is not acknowledged, and at every full-sync interval.
+ * Digests and acknowledgements cover only durable entries. Two members "agree" when their digests are equal.
  *
  * Tombstones. A tombstone is removed ("collected") when every listed member has agreed since it was stored, never by
  * age. On a single server that takes seconds. Tombstones of members are permanent. The watermark is the stamp up to
@@ -176,7 +176,7 @@ bool kap_catalog_has_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind
 void kap_catalog_each(struct kap_catalog *c, enum kap_catalog_kind kind,
                       bool (*fn)(void *ctx, const struct kap_catalog_entry *e), void *ctx);
 
-/* Handles a message from the catalog of another member. */
+/* Handles a message from the catalog of another member. It is ignored if that member is not listed. */
 void kap_catalog_receive(struct kap_catalog *c, struct kap_str member, struct kap_str bytes);
 /* Reports the result of the `io.store` call with this token. */
 void kap_catalog_store_done(struct kap_catalog *c, uint64_t token, bool ok);
@@ -210,8 +210,9 @@ void kap_catalog_prefer_own(struct kap_catalog *c);
 /* Inserts an entry with so low a stamp that any later change replaces it. An existing entry is left alone. It is used
  * after kap_catalog_rebase(), for the entries that a member receives while it is being added. */
 void kap_catalog_seed(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id, struct kap_str blob);
-/* Adapts the catalog when this member was removed from the cluster with the ID `cluster`. Definitions stay, and are
- * marked as inherited. Tombstones, the gossip keys and all other members are removed. */
+/* Adapts the catalog when this member was removed from the cluster with the ID `cluster`. Definitions stay, and all but
+ * the foreign ones are marked as inherited (see `origin`). Tombstones, the gossip keys and all other members are
+ * removed. */
 void kap_catalog_detach(struct kap_catalog *c, struct kap_str cluster);
 
 /* Returns true if a member that is listed and linked has agreed with us at least once. */
@@ -219,7 +220,7 @@ bool kap_catalog_has_agreed_peer(const struct kap_catalog *c);
 
 /* Returns by how many nanoseconds the clock of a member is ahead of the median of all members' clocks; the result is
  * negative if it is behind. Of two clocks, the earlier one is the median. `member` may be our own ID. Returns 0 while
- * the member's clock is unknown. */
+ * the member's clock is unknown. Our own clock counts as the median if it is within 2 s of it. */
 int64_t kap_catalog_clock_ahead_ns(const struct kap_catalog *c, struct kap_str member);
 
 /* Catalog messages carry the wall time of their sender, so the catalog also knows the median of the members' clocks.

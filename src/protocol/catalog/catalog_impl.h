@@ -1,5 +1,8 @@
-/* Internal structs and functions of the catalog, the replicated store of definitions. catalog.h explains it and defines
- * the terms stamp, tombstone, watermark, digest and "agree". Only these files include this header:
+/* Internal structs and functions of the catalog, the replicated store of definitions. catalog.h explains it. A stamp is
+ * the time of a change by a hybrid logical clock. A tombstone marks a deleted entry, and the watermark is the stamp up
+ * to which tombstones were removed ("collected"). A digest is a hash of the durable entries, and two members "agree" if
+ * theirs are equal. "The store" is the database of the driver, the code that does the I/O. An entry is "foreign" if
+ * this member had it before it was added to its cluster. Only these files include this header:
  * - catalog.c: entries, local and remote changes, storing, and the collection of tombstones.
  * - catalog_sync.c: the messages by which members send changes and compare their content.
  * - catalog_return.c: a member that returns after it has missed deletions. */
@@ -120,7 +123,8 @@ struct kap_catalog {
     bool lacks_entries;
     /* The highest watermark of a peer that we could not adopt, because we have missed deletions below it. */
     uint64_t missed_watermark;
-    /* Our foreign entries win against provisional entries of the cluster. */
+    /* Our foreign entries win against the cluster's provisional ones, which a server can create again from its
+     * configuration. */
     bool prefers_own;
     struct peer **peers;
     /* `next_peer` is the position in the rotation of periodic comparisons. */
@@ -187,8 +191,8 @@ bool catalog_was_deleted(const struct kap_catalog *c, const struct entry *e, uin
 /* Adopts a watermark that we had missed, and ignores any other. The caller has discarded the entries that were deleted
  * below it. */
 void catalog_end_return(struct kap_catalog *c, uint64_t watermark);
-/* If all listed peers are partial, keeps the entries that wait to be checked for deletion, and adopts the missed
- * watermark. */
+/* If all listed peers are partial (catalog_is_partial()), keeps the entries that wait to be checked for deletion, and
+ * adopts the missed watermark. */
 void catalog_keep_if_all_partial(struct kap_catalog *c);
 /* Clears `is_foreign` on all entries once every listed member has them. */
 void catalog_clear_foreign(struct kap_catalog *c);

@@ -1,12 +1,18 @@
 /* Finds the catalog entries that were deleted while this member was away, when the other members have already removed
- * ("collected") their tombstones. Without this, the member would bring deleted definitions back. The watermark is the
- * stamp up to which tombstones were collected (catalog.h). A peer is "partial" if it may lack entries that were not
- * deleted, so only other peers can prove a deletion. There are two cases:
+ * ("collected") their tombstones. Without this, the member would bring deleted definitions back. A tombstone marks a
+ * deleted entry. The watermark is the stamp (the timestamp of a change) up to which tombstones were collected
+ * (catalog.h). A peer is "partial" if it may lack entries that were not deleted, so only peers that are not partial can
+ * prove a deletion. There are two cases:
  * - The member was restored from a snapshot or a backup. It receives a watermark whose tombstone it has never had, and
  *   does not adopt it, so the others ignore its old entries. It discards those that a peer with that watermark lacks,
  *   and then adopts the watermark.
  * - The member was removed and is added again. The entries that it has kept from the cluster get INHERITED_STAMP, and
- *   are discarded in the same way. */
+ *   are discarded in the same way.
+ *
+ * catalog_impl.h describes the exported functions. They decide whether this member has missed deletions and which
+ * entries to discard, and then adopt the watermark. catalog_clear_foreign() clears the mark of the entries that this
+ * member had before it was added, once all members have them. kap_catalog_note_loss() of catalog.h makes this member
+ * partial. */
 #include "protocol/catalog/catalog_impl.h"
 
 /* An iterator over all definitions. It starts as zeros. */

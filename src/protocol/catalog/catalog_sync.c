@@ -7,7 +7,15 @@
  * 2. If the digests differ, B sends the digests of its 256 buckets.
  * 3. A lists the versions in the buckets that differ, without their blobs.
  * 4. B sends the entries that A lacks, and requests those that it lacks itself.
- * 5. A sends the requested entries. */
+ * 5. A sends the requested entries.
+ *
+ * A peer is "listed" if it is in the member list, and "linked" if there is an RPC connection to it. It "agrees" with us
+ * if its digest equals ours. A tombstone marks a deleted entry, and the watermark is the stamp (timestamp) up to which
+ * tombstones were removed.
+ *
+ * catalog.h describes the kap_*() functions, which take in the member list, links and messages, and report on the
+ * clocks. catalog_impl.h describes the catalog_*() functions, which push changes, send acknowledgements and start the
+ * comparisons that are due. */
 #include "protocol/catalog/catalog_impl.h"
 
 #include "net/rpc/rpc.pb-c.h"

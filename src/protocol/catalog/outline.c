@@ -1,6 +1,7 @@
 /* Writes and compares outlines, the summaries by which servers find conflicting definitions before they join
  * (outline.h). An outline is a sequence of items, one for each definition. An item has two big-endian 64-bit hashes, of
- * the definition's name and of its contents. */
+ * the definition's name and of its contents. A provisional definition is one that a server can create again from its
+ * configuration (catalog.h). */
 #include "protocol/catalog/outline.h"
 
 #include "base/mem.h"

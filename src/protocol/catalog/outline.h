@@ -3,7 +3,8 @@
  *
  * A server that asks to join a cluster sends its outline (protocol/members/member_join.c). The receiver looks for
  * definitions that both have with different contents, and refuses the request if there are any, because one version
- * would be lost. The catalog's member list and gossip keys do not count as definitions.
+ * would be lost. The catalog's member list and gossip keys do not count as definitions. A provisional definition is one
+ * that a server can create again from its configuration.
  *
  * Threads: that of the catalog. */
 #ifndef KAP_PROTOCOL_CATALOG_OUTLINE_H

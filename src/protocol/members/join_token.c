@@ -1,6 +1,7 @@
-/* Implements join tokens and their proofs (join_token.h). Proofs use HMAC-SHA256, and the token of a shared secret is
- * derived with PBKDF2. The issued tokens, and the clusters that have proved one, are kept in two small rings, in which
- * a new item overwrites the oldest. */
+/* Implements join tokens and their proofs (join_token.h). A join token is an admin's permission to add this server to a
+ * cluster. The adding member sends a proof, which shows that it has the token without revealing it. Proofs use
+ * HMAC-SHA256, and the token of a shared secret is derived with PBKDF2. The issued tokens, and the clusters that have
+ * proved one, are kept in two small rings, in which a new item overwrites the oldest. */
 #include "protocol/members/join_token.h"
 
 #include "base/buf.h"
@@ -20,6 +21,8 @@ enum { RING_SLOTS = 8, TOKEN_BYTES = 16 };
  * member may fail in the middle of it. */
 #define PERMITTED_NS (INT64_C(600) * 1000000000)
 
+/* `tokens` has the issued tokens. `permitted` has the clusters that have proved one, and until when they may add this
+ * server. */
 struct kap_join_tokens {
     const struct kap_clock *clock;
     /* Guards all fields below. */
@@ -32,7 +35,6 @@ struct kap_join_tokens {
     struct {
         kap_uuid cluster_id;
         int64_t until_ns;
-        /* The clusters that have proved a token, and until when they may add this server. */
     } permitted[RING_SLOTS];
     /* Totals so far. Modulo RING_SLOTS, they give the next slot. */
     size_t ntokens, npermitted;

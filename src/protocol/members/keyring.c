@@ -1,6 +1,6 @@
-/* Reads, writes and rotates the cluster's gossip keys, which are a protobuf message in one entry of the catalog.
- * keyring.h explains the steps of a rotation. A new key is appended to the ring, then moved to the front, where it
- * encrypts, and finally is the only one left. */
+/* Reads, writes and rotates the cluster's gossip keys, which are a protobuf message in one entry of the catalog (the
+ * replicated store of a cluster). keyring.h explains the steps of a rotation. A new key is appended to the ring, then
+ * moved to the front, where it encrypts, and finally is the only one left. */
 #include "protocol/members/keyring.h"
 
 #include "base/mem.h"

@@ -1,6 +1,10 @@
-/* Keeps the member list (member.h) as a decoded copy of the catalog's member entries, and writes this member's own
- * entry. It also decides from the hello of a new RPC connection whether the peer is a member, a stranger, a removed
- * member or an impostor. */
+/* Keeps the member list (member.h) as a decoded copy of the member entries in the catalog (the cluster's replicated
+ * store), and writes this member's own entry. It also decides from the hello (the first message) of a new RPC
+ * connection whether the peer is a member, a stranger, a removed member or an impostor.
+ *
+ * member.h describes the kap_members_*() functions. member_impl.h describes the members_*() functions, by which the
+ * other files copy, encode, write and reload entries, and check keys. The call ADOPT makes a newly listed server take
+ * our cluster ID, and REMOVED informs a member of its removal. */
 #include "protocol/members/member_impl.h"
 
 #include "net/rpc/tls.h"

@@ -25,8 +25,8 @@
  * server that is alone queries these addresses, and asks the preferred server to add it, as an operator would.
  * member_join.c has the rules.
  *
- * Gossip keys. The first add creates the cluster's key ring (keyring.h), every add passes it on, and every removal
- * rotates it.
+ * Gossip keys. If the cluster generates its own keys, the first add creates its key ring (keyring.h), every add passes
+ * it on, and every removal rotates it.
  *
  * The inputs are the operator's commands (add, remove), the kap_members_handle_ functions and kap_members_tick(). The
  * outputs are calls of struct kap_members_io.
@@ -155,7 +155,8 @@ void kap_members_add(struct kap_members *m, struct kap_str rpc_address, struct k
  * may be empty. */
 void kap_members_add_with_token(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint,
                                 struct kap_str join_token, uint64_t token);
-/* Removes a member, which may be this one. `io.finished` reports the result with `token`. */
+/* Removes a member, which may be this one. `io.finished` reports the result with `token`. The last member cannot be
+ * removed. */
 void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token);
 /* Puts a new IP address of this machine into our entry, unless the operator has fixed the RPC address. */
 void kap_members_set_own_ip(struct kap_members *m, struct kap_str ip);
@@ -176,7 +177,8 @@ void kap_members_tick(struct kap_members *m, int64_t now_ns);
 int64_t kap_members_deadline(const struct kap_members *m);
 /* Stops querying and accepting servers, because this process is ending. */
 void kap_members_stop_joining(struct kap_members *m);
-/* Returns true if this server is alone, has just started, and will probably join other servers of [cluster] join. */
+/* Returns true if this server is alone, has started less than 10 s ago, and [cluster] join names other servers. It will
+ * then probably join them. */
 bool kap_members_is_joining(const struct kap_members *m, int64_t now_ns);
 /* Returns why this server must not work alone, for example because a cluster of [cluster] join refuses it or has
  * removed it. Returns NULL if it may work. */

@@ -1,7 +1,10 @@
 /* The addresses of members, for the state machine of member.h. This file checks the address that an operator gives to
  * `member add`, and explains why a call to it failed. It also searches for an address that reaches a member, because
- * the one that a member announces may be wrong for others ("localhost"). Such a search sends a WHO call to several
- * candidate addresses. */
+ * the one that a member announces may be wrong for others ("localhost"). Such a search sends a WHO call (who are you?)
+ * to several candidate addresses.
+ *
+ * member_impl.h describes the exported functions. The members_search_*() functions create a search, add its candidates,
+ * start it and take in the responses. members_use_address() then puts the result into the member's entry. */
 #include "protocol/members/member_impl.h"
 
 #include "base/address.h"

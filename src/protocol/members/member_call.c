@@ -9,7 +9,15 @@
  * 4. It sends ADOPT with the member list and the gossip keys. The server takes over the cluster ID.
  *
  * To remove a member, another one drops its entry and sends it REMOVED. A member that is to remove itself sends REMOVE
- * to another one. */
+ * to another one.
+ *
+ * The catalog is the replicated store that has the member list. A join token is an admin's permission to add a server
+ * (join_token.h), and a proof shows that the caller has the token or secret without revealing it. A hello is the first
+ * message on an RPC connection.
+ *
+ * member.h describes the kap_members_*() functions, which begin an add or remove, and take in calls and responses.
+ * member_impl.h describes the members_*() functions, by which the other files send calls and responses, and drop
+ * members. */
 #include "protocol/members/member_impl.h"
 
 #include "base/address.h"

@@ -7,7 +7,10 @@
  *   join.
  *
  * The calls are PREPARE (may I add you?), ADOPT (you are listed; take my cluster ID), REMOVED (you were removed),
- * REMOVE (remove this member for me), WHO (who are you?) and JOIN (add me). */
+ * REMOVE (remove this member for me), WHO (who are you?) and JOIN (add me).
+ *
+ * The catalog is the replicated store that has the list. A join token is an admin's permission to add a server
+ * (join_token.h), and a proof shows that a caller has it without revealing it. */
 #ifndef KAP_PROTOCOL_MEMBERS_MEMBER_IMPL_H
 #define KAP_PROTOCOL_MEMBERS_MEMBER_IMPL_H
 
@@ -167,7 +170,7 @@ void members_end_adopting(struct kap_members *m, const char *id);
 
 /* Responds to an incoming call with our own entry and a status. `err` is read unless the status is KAP_OK. */
 void members_reply(struct kap_members *m, uint64_t call, enum kap_status status, const struct kap_error *err);
-/* Removes a member from the list permanently, and rotates the gossip keys. */
+/* Removes a member from the list permanently, and rotates the gossip keys if the cluster generates its own. */
 void members_drop(struct kap_members *m, const char *id);
 
 /* --- Joining by configuration: member_join.c, member_seeds.c, member_joiners.c --- */

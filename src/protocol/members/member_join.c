@@ -26,7 +26,11 @@
  * identity.
  *
  * Trust. With a shared secret, both sides prove that they have it. With a CA, the certificates prove who belongs to the
- * cluster. With neither, a server adds only servers that it finds at its own seeds, and none if it has an admin. */
+ * cluster. With neither, a server adds only servers that it finds at its own seeds, and none if it has an admin.
+ *
+ * member.h describes the kap_members_*() functions, which run the timer of the rounds and report the exclusion.
+ * member_impl.h and member_join_impl.h describe the others, which create the state, act on the end of a round and on
+ * the response to JOIN, and record that this server was added or removed. */
 #include "protocol/members/member_join_impl.h"
 
 #include <openssl/crypto.h>
@@ -173,8 +177,8 @@ bool join_is_permitted(const struct kap_members *m)
            m->io.permits_add(m->io.ctx, &nobody, KAP_STR(""));
 }
 
-/* Sends a JOIN call to the server at a seed, with the outline of our definitions and the proof of the shared secret.
- * `why` is the reason for choosing it, for the server's log. */
+/* Sends a JOIN call to the server at a seed, with the outline (a summary of hashes) of our definitions and the proof of
+ * the shared secret. `why` is the reason for choosing it, for the server's log. */
 static void request_join(struct kap_members *m, struct join_seed *p, const char *why)
 {
     struct join *j = m->join;

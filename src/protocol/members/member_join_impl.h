@@ -4,8 +4,9 @@
  * - member_seeds.c: finding out which server responds at each address.
  * - member_joiners.c: the side of a server that adds others.
  *
- * A seed is an address in [cluster] join. In a round, this server sends a WHO call to the seeds and collects the
- * responses. A joiner is a server that has asked this one to add it, with a JOIN call. All times are monotonic. */
+ * A seed is an address in [cluster] join. In a round, this server sends a WHO call (who are you?) to the seeds and
+ * collects the responses. A joiner is a server that has asked this one to add it, with a JOIN call. All times are
+ * monotonic. */
 #ifndef KAP_PROTOCOL_MEMBERS_MEMBER_JOIN_IMPL_H
 #define KAP_PROTOCOL_MEMBERS_MEMBER_JOIN_IMPL_H
 

@@ -1,7 +1,11 @@
 /* The adding side of joining by configuration. A joiner is a server that has asked this one to add it, with a JOIN
  * call. This file checks the request, adds the joiner as an operator would (member_call.c), and then responds. If this
  * server is alone, it first queries the addresses in [cluster] join (the "seeds") once more, so that only one cluster
- * forms. member_join.c explains these rules. */
+ * forms. member_join.c explains these rules.
+ *
+ * member_impl.h describes members_join_on_request() and members_join_on_add_finished(), which take in a JOIN call and
+ * the result of its add. member_join_impl.h describes the join_*() functions, which begin the adds, and remove members
+ * whose address a new server has taken. A round is one query of all seeds. */
 #include "protocol/members/member_join_impl.h"
 
 #include "base/address.h"

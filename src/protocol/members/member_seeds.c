@@ -1,7 +1,12 @@
 /* Finds out which servers run at the seeds, the addresses in [cluster] join. In each round, this server sends them a
- * WHO call. A response gives the server's ID, its cluster, and whether it has definitions. member_join.c uses the
- * results to choose a server to join, and explains the rules. This file also ranks the servers, and describes for
- * operators why they are not one cluster. */
+ * WHO call (who are you?). A response gives the server's ID, its cluster, and whether it has definitions. member_join.c
+ * uses the results to choose a server to join, and explains the rules. This file also ranks the servers, and describes
+ * for operators why they are not one cluster.
+ *
+ * member_join_impl.h describes the join_*() functions, which begin a round, and classify and rank the seeds.
+ * member_impl.h describes the members_join_*() functions, which make and take in responses to WHO. member.h describes
+ * the kap_members_*() functions, which report the status and the problems. A "copy" is another process with this
+ * server's ID. */
 #include "protocol/members/member_join_impl.h"
 
 /* --- Describing and ranking servers --- */

@@ -1,5 +1,5 @@
-/* Selects the members that run a task or keep its checkpoint (placement.h). All results come from one ranking of the
- * members for the task's ID, by rendezvous hashing. */
+/* Selects the members that run a task or keep a copy of its checkpoint, which is its saved state (placement.h). All
+ * results come from one ranking of the members for the task's ID, by rendezvous hashing. */
 #include "protocol/members/placement.h"
 #include "base/mem.h"
 #include "protocol/members/rendezvous.h"

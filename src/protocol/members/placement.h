@@ -38,9 +38,9 @@ size_t kap_placement_count_replicas(const struct kap_placement *p);
 size_t kap_placement_rank(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX]);
 /* Returns true if `member` is to run a replica of the task. */
 bool kap_placement_is_replica(const struct kap_placement *p, struct kap_str task, struct kap_str member);
-/* The number of members that have the checkpoint of a task: its replicas, and the next members in its ranking. The
- * standby, which is the first member after the replicas, always has it. Each copy costs a transfer and a file in each
- * interval, so larger clusters make no more copies. */
+/* The number of members that have the checkpoint (the saved state) of a task: its replicas, and the next members in its
+ * ranking. The standby, which is the first member after the replicas, has it even if that exceeds this number. Each
+ * copy costs a transfer and a file in each interval, so larger clusters make no more copies. */
 enum { KAP_CHECKPOINT_MEMBERS = 5 };
 /* Writes the members that keep a copy of the task's checkpoint without running the task, as indices into `p->members`,
  * and returns their number. The first one is the standby. */

@@ -4,7 +4,11 @@
  * which is a process (one run of a member). The owner makes the call and reports the outcome. The leader then appends
  * the response, or releases the call for another member. Every member keeps owners and responses in the table of
  * responses.h, and *decides* each of its own waiting calls from it: the call either has a response, or has to be made
- * here. */
+ * here.
+ *
+ * The *driver* is the code that uses the log and makes the requests. A *view* is the list of members that share one
+ * leader and log. calls.h describes the kap_replog_*() functions, by which the driver begins and ends calls. impl.h
+ * describes the calls_*() functions, which handle log entries, parts of messages and timers. */
 #include "protocol/replicated_log/impl.h"
 
 /* Interval at which a member repeats its request for a call, as the leader keeps no request that it cannot grant. */
@@ -145,8 +149,8 @@ static void log_response(struct kap_replog *d, const struct response *r)
     log_append(d, LOG_RESPONSE, put_response(&b, r));
 }
 
-/* Returns whether this member leads and has a valid lease. Without one, another leader may have taken over, and may
- * assign the same call. */
+/* Returns whether this member leads and has a valid lease, which is the time before which no follower can take over.
+ * Without one, another leader may have taken over, and may assign the same call. */
 static bool is_sure_to_lead(const struct kap_replog *d)
 {
     return d->view.role == ROLE_LEADER && d->now >= d->passive_until && d->now < kap_replog_lease(d).until_ns;

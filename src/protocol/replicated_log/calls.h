@@ -3,9 +3,10 @@
  * members.
  *
  * Each replica reaches the same call, and its *driver* (src/cluster/side_effects/shared_calls.c) begins it here. The
- * leader assigns the call to the first member that asks, and to another one if that member fails, leaves the view or
- * takes too long. The response is a log entry too, so all replicas continue with the same one, and a new leader repeats
- * no call. These entries do not queue behind the points for the tasks, which may be blocked until the response arrives.
+ * leader assigns the call to the first member that asks, and to another one if that member fails, leaves the view (the
+ * members that reach each other) or takes too long. The response is a log entry too, so all replicas continue with the
+ * same one, and a new leader repeats no call. These entries do not queue behind the points for the tasks, which may be
+ * blocked until the response arrives.
  *
  * All functions run on the thread of the replicated log, and times are nanoseconds of its monotonic clock. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_CALLS_H
@@ -20,12 +21,13 @@ enum { KAP_RESPONSES_MAX = 1 << 18 };
 
 /* One call of one replica. The driver owns it, and keeps it alive until kap_replog_end_call(). */
 struct kap_replog_call {
-    /* Identifies the call, and is equal on all replicas. */
+    /* Identifies the call, and is equal on all replicas. kap_replog_begin_call() may change it. */
     uint64_t key;
     /* Identifies who calls. Equal calls of the same caller are each made, while another caller, such as the node after
      * a restart of its task, gets the earlier responses. With 0, equal calls are always the same call. */
     uint64_t caller;
-    /* If the assigned member takes longer than this, another one may make the call too. */
+    /* If the assigned member takes longer than this, another one may make the call too. It is limited to
+     * KAP_RESPONSE_NS. */
     int64_t timeout_ns;
     /* Is called when the call is decided. With `has_response`, the result is in `response`. Otherwise this member has
      * to make the call. */
@@ -65,7 +67,7 @@ void kap_replog_confirm_call(struct kap_replog *d, struct kap_replog_call *call)
  * lets the others go first for its next calls, until it makes one or another member fails too. */
 void kap_replog_release_call(struct kap_replog *d, struct kap_replog_call *call, int64_t took_ns);
 /* Ends a call, which may be undecided still. `was_made` means that this member has made it successfully, and the log
- * then takes ownership of the data in `call->response`. */
+ * then moves the data out of `call->response`, unless it already has a response. */
 void kap_replog_end_call(struct kap_replog *d, struct kap_replog_call *call, bool was_made);
 
 #endif

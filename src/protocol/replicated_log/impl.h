@@ -10,6 +10,10 @@
  * - A *view* is a numbered list of members that reach each other. The first one is the *leader*, which appends the log
  *   entries, and the *followers* apply them in order. There is no quorum: in a partition each side has its own view.
  *   Afterwards the members of the weaker view *join* the stronger one.
+ * - The stronger view is the *winner* of the partition. A member of the losing side *resubmits* the points that only it
+ *   has: it proposes them to the winner's leader. It also stops its tasks for the *merge* of its input with the
+ *   winner's, and *retracts* (withdraws) the events that the winner computes itself. In a join, the leader merges the
+ *   events and states of both sides.
  * - A *peer* is another member. It is *listed* while it belongs to the cluster, and *missing* if it is outside of our
  *   view but may be running.
  * - A *process* is a random number that identifies one run of a member, so it changes at each restart.
@@ -23,9 +27,10 @@
  * - An *alert queue* has the pending events of one topic and event ID. The *state* of that alert is the driver's row in
  *   the alert table, which the log copies and stores as opaque bytes.
  *
- * Terms for numbers: an *index* is the number of a log entry, and a *position* is the increasing time that orders the
- * entries with input. Fields that end in `_at`, `_since` or `_until` are nanoseconds of this member's monotonic clock.
- * The *cluster's clock* is a wall clock that the leader keeps and the followers copy from its entries.
+ * Terms for numbers: an *index* is the number of a log entry (a field that is described as a log entry holds its
+ * index), and a *position* is the increasing time that orders the entries with input. Fields that end in `_at`,
+ * `_since` or `_until` are nanoseconds of this member's monotonic clock. The *cluster's clock* is a wall clock that the
+ * leader keeps and the followers copy from its entries.
  *
  * The files:
  *   replog.c      the entry points, and the dispatch of messages and ticks
@@ -778,9 +783,9 @@ struct command_queue {
 struct commands {
     struct command_queue own;      /* Commands of this member that no leader has executed yet. */
     struct command_queue received; /* On the leader: commands of other members. */
-    const struct command *unsent;  /* First command in `counter` that was not sent to the leader, or NULL. */
+    const struct command *unsent;  /* First command in `own` that was not sent to the leader, or NULL. */
     uint64_t number;               /* Number of this member's latest command. */
-    uint64_t view; /* Number of the view in which `counter` was sent. The commands are sent again in each new view. */
+    uint64_t view; /* Number of the view in which `own` was sent. The commands are sent again in each new view. */
 };
 
 /* A shared call that has succeeded or failed on this member, and whose outcome the log lacks yet. */
@@ -963,7 +968,7 @@ enum log_kind {
 /* Passes a notice, such as a change of the leader, to the driver. */
 void replog_send_notice(struct kap_replog *d, enum kap_replog_notice_kind kind, struct kap_str member,
                         const char *text);
-/* Runs first whenever the driver calls in: updates `now`, and detects whether this process was suspended. */
+/* Runs first in most entry points: updates `now`, and detects whether this process was suspended. */
 void replog_enter(struct kap_replog *d);
 void replog_enter_with_work(struct kap_replog *d); /* Does the same as replog_enter(), and makes a tick due at once. */
 /* Returns the only copy of a handler's name, which lives as long as `d` and can be compared by address. */
@@ -986,7 +991,8 @@ void sources_note_recovery(struct kap_replog *d, const struct kap_replog_event *
 void sources_expire(struct kap_replog *d);
 /* Assigns the output ID to the next event of this member's replica, and returns the event's report. */
 struct event_report source_make_report(const struct kap_replog *d, struct source *s, const struct kap_replog_event *ev);
-/* Replaces the record of a source by one from another member or from the disk, as of the log entry `index`. */
+/* Replaces the record of a source by one from another member or from the disk, as of the log entry `index`. The
+ * replica's own output IDs count as uncertain afterwards. */
 void source_set_record(struct source *s, const struct source_record *record, uint64_t index);
 
 /* --- invariants.c --- */
@@ -1009,8 +1015,9 @@ void link_flush(struct kap_replog *d);
 void link_tick(struct kap_replog *d);
 /* Returns whether so few bytes are unacknowledged that bulk data may be added. */
 bool link_has_capacity(const struct peer *p);
-bool link_is_busy(const struct kap_replog *d); /* Returns whether a running peer has not acknowledged all parts yet. */
-/* Returns when this file next needs a tick, or INT64_MAX if it needs none. So do the other X_deadline() functions. */
+/* Returns whether a peer that has sent a message in the last second has not acknowledged all parts yet. */
+bool link_is_busy(const struct kap_replog *d);
+/* Returns when link.c next needs a tick, or INT64_MAX if it needs none. So do the other X_deadline() functions. */
 int64_t link_deadline(const struct kap_replog *d);
 /* Processes a message of a peer: its header, and then its parts. `direct` is false if it came through a relay. */
 void link_receive(struct kap_replog *d, struct peer *p, struct kap_str bytes, bool direct);
@@ -1038,7 +1045,7 @@ bool view_has(const struct kap_replog *d, uint64_t process);
 struct peer *view_leader(struct kap_replog *d);
 /* Returns whether the peer responds slowly while another member does not. Commits do not wait for such a peer. */
 bool view_is_peer_lagging(const struct kap_replog *d, const struct peer *p);
-/* Returns the end of the lease that this follower grants. Before that time it does not take the lead without our
+/* Returns the end of the lease that the follower `p` grants us. Before that time it does not take the lead without our
  * consent. */
 int64_t view_lease_until(const struct kap_replog *d, const struct peer *p);
 /* Returns whether this member leads and the peer is missing: outside of the view, but possibly running and
@@ -1116,8 +1123,8 @@ size_t get_terms(struct reader *r, struct term *ret);
  * member. */
 void log_append(struct kap_replog *d, enum log_kind kind, struct kap_str body);
 /* Does the same as log_append() in two steps. The caller adds the body to the returned buffer, and calls
- * log_end_entry(). Returns NULL if no other member reads the log. The entry has its index then, and the caller skips
- * both. */
+ * log_end_entry(). Returns NULL if no other member reads the log. The index is used up all the same, and the caller
+ * neither writes a body nor calls log_end_entry(). */
 struct kap_buf *log_begin_entry(struct kap_replog *d, enum log_kind kind);
 void log_end_entry(struct kap_replog *d);
 /* Queues for a peer all entries after `index` that are still in memory. */
@@ -1202,13 +1209,17 @@ void lead_accept_for(struct kap_replog *d, struct source *s, struct kap_replog_e
  * Takes ownership of the decoded event. `from` and `serial` identify a follower's offer, and are 0 for other events. */
 void lead_accept(struct kap_replog *d, struct source *s, struct kap_replog_event *ev, const struct event_report *report,
                  uint64_t from, uint64_t serial);
-/* Returns the key of an event: a hash of its source, data time, level and `nth`. */
+/* Returns the key of an event: a hash of its source, data time, level and `nth`, which distinguishes events that are
+ * equal in the other three. */
 struct kap_replog_key event_key(const struct kap_replog_event *ev);
 /* Takes over all pending events and proposals when this member begins to lead. */
 void lead_begin(struct kap_replog *d);
-void lead_pause(struct kap_replog *d); /* Withdraws from the driver all deliveries that it has not sent yet. */
-/* Is called when the leader continues without members that may be running and delivering too. Withdraws and reschedules
- * the deliveries that were not sent yet, and marks the others as sent before this view. */
+/* Withdraws from the driver all deliveries that it has not sent yet. Deliveries that are delegated to followers
+ * continue. */
+void lead_pause(struct kap_replog *d);
+/* Is called when the leader's view has changed and is cut off (view_is_cut_off()), so that the missing members may be
+ * delivering too. Withdraws and reschedules the deliveries that were not sent yet, and marks the others as sent before
+ * this view. */
 void lead_split(struct kap_replog *d);
 /* Stops all deliveries of this member when it gives up the lead or its view. */
 void lead_end(struct kap_replog *d);
@@ -1292,7 +1303,8 @@ void route_member_joined(struct kap_replog *d, const struct peer *p);
  * member leads, and otherwise kept as a proposal. */
 void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replog_event *ev,
                   const struct event_report *report);
-/* Checks the proposals of a source again, after its record has changed. */
+/* Is called after the record of a source has changed. Drops its proposals that have become old. Accepts the others if
+ * this member leads, and otherwise offers them if they are due. */
 void proposals_resolve(struct kap_replog *d, struct source *s);
 /* Offers all proposals again after a change of the leader, or accepts them if this member is the new one. */
 void proposals_offer_again(struct kap_replog *d);
@@ -1338,7 +1350,8 @@ void weight_tick(struct kap_replog *d);
 /* Notes that an event has reached its endpoint, or still may. If that was in a partition, its alert cannot be
  * retracted. */
 void retraction_note_sent(struct kap_replog *d, const struct pending_delivery *delivery);
-/* Is called for each new view. Forgets what was sent in a partition once the view has all members. */
+/* Is called for each new view that includes this member. Ends the retraction if this member leads, and otherwise sets
+ * `lacks_events` if a retraction is active. Forgets what was sent in a partition once the view has all members. */
 void retraction_note_view(struct kap_replog *d);
 /* Decides what this member retracts in its join. `evaluates_after_ns` is the position after which the leader's tasks
  * will evaluate our resubmitted points, or 0 if some of them do not run. */
@@ -1351,7 +1364,7 @@ bool retraction_covers_record(const struct kap_replog *d, const struct source_re
 bool retraction_covers_proposal(const struct kap_replog *d, const struct kap_replog_event *ev);
 /* Ends the retraction, when our tasks no longer raise events from the abandoned log. */
 void retraction_end(struct kap_replog *d);
-/* Clears `lacks_events` once the retracted events must be in the log again. */
+/* Clears `lacks_events` once all our tasks run again, as the retracted events are in the log by then. */
 void retraction_tick(struct kap_replog *d);
 
 /* --- input.c: writes of points --- */

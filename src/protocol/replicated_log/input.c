@@ -9,7 +9,11 @@
  * `deadman` nodes would raise false alerts if time passed for them without points. So an isolated leader delays the
  * writes until arriving points show that its network works. After a partition, the members of the losing side
  * *resubmit* the points that only they have, and these go ahead of newer writes. The fields are explained at struct
- * input in impl.h. */
+ * input in impl.h.
+ *
+ * A *view* is the list of members that reach each other and share one leader. The *driver* is the code that proposes
+ * the writes and reads the entries. input.h describes the kap_replog_*() functions that it calls. impl.h describes the
+ * input_*() functions, which handle messages, log entries, changes of the view and timers. */
 #include "protocol/replicated_log/impl.h"
 
 #include <stdlib.h>
@@ -152,7 +156,7 @@ static void append_write(struct kap_replog *d, uint64_t digest, int64_t arrived_
     const int64_t passed_ns = is_ahead ? KAP_MIN(clock_ns - d->input.clock_ns, CLOCK_JUMPS_NS) : 0;
     d->input.position_ns = KAP_MAX(d->input.position_ns + 1 + passed_ns - passed_ns / SLEW, clock_ns);
     /* Normally the time equals the position. So no two entries have the same time, and crash recovery can derive the
-     * times from the positions in the input log. */
+     * times from the positions in the input log, the file in which the engine keeps recent points. */
     d->input.clock_ns = d->input.position_ns - clock_ns <= KAP_POSITION_AHEAD_NS ? d->input.position_ns : clock_ns;
     if (points)
         count_data_second(d);
@@ -615,7 +619,8 @@ bool input_is_resubmitting(const struct kap_replog *d)
 void kap_replog_end_resubmission(struct kap_replog *d)
 {
     replog_enter_with_work(d);
-    /* If this member has lost its view meanwhile, the merge of the input has failed, and the flag stays set. */
+    /* If this member has lost its view meanwhile, the merge of its input with that of the joined view has failed, and
+     * the flag stays set. */
     d->input.is_merging &= d->view.role == ROLE_OUTSIDE;
     if (d->view.role != ROLE_OUTSIDE)
         retraction_end(d);
@@ -706,8 +711,9 @@ void input_begin_leading(struct kap_replog *d)
     d->input.wall_ahead_ns = read_wall_ahead(d);
     d->input.behind_since = 0;
     d->input.gathers_until = d->view.n > 1 ? d->now + GATHER_NS : 0;
-    /* A member that is left alone before it has merged its input, or before its retracted events were raised again, has
-     * a gap in its tasks or events. Marking the log as incomplete keeps them from replacing those of another view. */
+    /* A member that is left alone before it has merged its input, or before the events that it withdrew after a
+     * partition were raised again, has a gap in its tasks or events. Marking the log as incomplete keeps them from
+     * replacing those of another view. */
     if ((d->input.is_merging || d->retraction.lacks_events) && d->view.n == 1) {
         d->input.is_merging = false;
         log_set_incomplete(d, true);

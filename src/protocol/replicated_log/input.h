@@ -6,6 +6,9 @@
  * that entry. Each entry has a *position*, an always increasing time, and a time of the *cluster's clock*, which the
  * leader keeps.
  *
+ * In a partition each side has its own view. When they meet, the members of the weaker (*losing*) view join the
+ * *winning* one, and *resubmit* the points that only they have, by proposing them again.
+ *
  * The log does not interpret the bytes of a write. It may contain a write twice, so the reader has to drop points that
  * it has seen. All functions and callbacks run on the thread of the replicated log. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_INPUT_H

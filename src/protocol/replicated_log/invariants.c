@@ -1,5 +1,9 @@
 /* Checks after each tick that the state of the replicated log (impl.h) is consistent: the member's role, its log and
- * its undelivered events. Only builds with assertions do this. */
+ * its undelivered events. Only builds with assertions do this.
+ *
+ * impl.h declares replog_check_invariants(), which runs all these checks. A *view* is the list of members that reach
+ * each other, with the leader first. A *pending* event is in the log, and has not been delivered to all its handlers
+ * yet. */
 #include "protocol/replicated_log/impl.h"
 
 #include <assert.h>

@@ -7,8 +7,14 @@
  * of one topic and event ID) waits in a queue of scheduled checks, which lead_commit() works through.
  *
  * A *repetition* sends the current state of an alert to handlers again. A *late result* is the end of a delivery on a
- * member that does not lead, which it reports to the leader. impl.h has the other terms, and describes the lead_*()
- * functions. */
+ * member that does not lead, which it reports to the leader. A *view* is the list of members that share one leader and
+ * log, and a *missing* member is outside of it but may be running. A *source* is one series with one event ID, and its
+ * *record* describes its latest accepted event (output_id.h). A follower *offers* the leader those of its events that
+ * the log lacks.
+ *
+ * impl.h describes the lead_*() functions. They accept events, start and withdraw deliveries, handle their results, and
+ * take over or give up the pending events with the lead. replog.h describes the kap_replog_*() functions, by which the
+ * driver names the handlers of an event. */
 #include "protocol/replicated_log/impl.h"
 
 #define XXH_INLINE_ALL

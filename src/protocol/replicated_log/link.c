@@ -6,7 +6,14 @@
  * *echoes* the receiver's, which yields round-trip times and the leader's lease.
  *
  * A link connects two *processes*: random numbers that each identify one run of a member. When the peer restarts, the
- * link is reset and begins a new *stream* of packet numbers. */
+ * link is reset and begins a new *stream* of packet numbers.
+ *
+ * The *lease* is the time until which the leader may send events. A *view* is the list of members that share one
+ * leader, and its *weight* is a count of its points (weight.c). A *relay* is a third member that forwards messages
+ * (relay.c).
+ *
+ * impl.h describes the exported functions. link_add_part() queues a part, link_flush() sends, link_tick() resends and
+ * schedules heartbeats, and link_receive() processes a message. The peer_by_*() functions look up other members. */
 #include "protocol/replicated_log/impl.h"
 
 enum {

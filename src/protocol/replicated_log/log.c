@@ -1,10 +1,17 @@
-/* The entries of the replicated log. The leader writes them, and the other members of its view apply them in the same
- * order. An entry is its index, its type (enum log_kind in impl.h) and a body. It may change the source records
- * (output_id.h), the undelivered events, the states of alerts or the view, or carry input for the tasks.
+/* The entries of the replicated log. The leader writes them, and the other members of its *view* (the members that
+ * reach each other) apply them in the same order. An entry is its index, its type (enum log_kind in impl.h) and a body.
+ * It may change the source records (the latest accepted event of each series, see output_id.h), the undelivered events,
+ * the states of alerts or the view, or carry input for the tasks.
  *
  * Entries are kept only in memory, and only until all members have them, as the next leader may have to send them. What
  * remains is the list of *terms*: for each recent view, the index at which it began. By these a joining member and a
- * leader find where their logs diverge. The non-static functions are described in impl.h. */
+ * leader find where their logs diverge.
+ *
+ * impl.h describes the exported functions, except kap_replog_is_replicated() of replog.h. log_append() and
+ * log_begin_entry() write an entry on the leader, and log_on_entry() applies a received one. The other log_*()
+ * functions resend, trim and reset the log, and note what it lacks. The put_*() and get_*() functions encode and decode
+ * terms and events. A *pending* event is not yet delivered to all its handlers, and a *proposal* is an event of this
+ * member that the leader has not accepted yet. */
 #include "protocol/replicated_log/impl.h"
 
 /* --- Terms --- */
@@ -193,8 +200,8 @@ void log_append(struct kap_replog *d, enum log_kind kind, struct kap_str body)
 /* --- Encoding and applying entries --- */
 
 enum {
-    /* The flags of an encoded event, which mirror fields of struct kap_replog_event and struct event_report_problem.
-     * Kapacitor 0.3.0 also sets the value 64. */
+    /* The flags of an encoded event, which mirror fields of struct kap_replog_event and struct event_report. Kapacitor
+     * 0.3.0 also sets the value 64. */
     REPORTS_CHANGES = 1,
     IS_REPETITION = 2,
     IS_OF_BATCH = 4,

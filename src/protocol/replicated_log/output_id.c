@@ -1,5 +1,9 @@
 /* Implements output_id.h, which explains output IDs, sources and their records. The first half numbers the events of
- * this member's replica, and the second compares an event with the latest accepted one of its source. */
+ * this member's replica, and the second compares an event with the latest accepted one of its source.
+ *
+ * A *source* is one series with one event ID, in one run of an alert node. All replicas of a task give an event of a
+ * source the same *output ID*: the highest data time so far, and a count of the events since. The source's *record*
+ * describes the latest event that the replicated log has accepted, so an event with a higher ID is new. */
 #include "protocol/replicated_log/output_id.h"
 
 #include "base/duration.h"

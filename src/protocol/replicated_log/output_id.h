@@ -8,7 +8,10 @@
  *
  * The *source record* describes the latest event that the log has accepted. An event with a higher ID is new, from
  * whichever replica it comes. IDs are made of data times and not of log indexes. So they are also equal on both sides
- * of a partition, and for events that come from queries and UDFs. The functions use no state but their arguments. */
+ * of a partition, and for events that come from queries and UDFs. The functions use no state but their arguments.
+ *
+ * A *view* is a list of members that reach each other and share one log and leader. In a partition each side has its
+ * own view. An *index* is the number of a log entry. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_OUTPUT_ID_H
 #define KAP_PROTOCOL_REPLICATED_LOG_OUTPUT_ID_H
 
@@ -42,16 +45,18 @@ struct event_report {
 };
 
 /* The latest accepted event of a source. There may be hundreds of thousands, so it is kept small. Fields without a
- * comment are copied from the event's struct event_report_problem. */
+ * comment are copied from the event's struct event_report. */
 struct source_record {
     int64_t message_ns, raised_ns;
     /* Output ID of the event. */
     struct output_id newest_id;
-    /* Lower 32 bits of the log entry that last changed the record. record_index() returns the whole number. */
+    /* Lower 32 bits of the index of the log entry that last changed the record. record_index() returns the whole
+     * number. */
     uint32_t index;
     /* Number of accepted events of the source. */
     uint32_t total;
-    /* The sweep of sources_expire() in which the source was last used. */
+    /* Number of the sweep in which the source was last used. A sweep is a periodic search for unused sources
+     * (sources_expire()). */
     uint8_t used_sweep;
     int8_t level;
     /* An event has been accepted, so the record describes one. */
@@ -59,11 +64,13 @@ struct source_record {
     bool is_of_batch : 1;
     /* The event was loaded from disk, so an earlier process has accepted it. */
     bool is_loaded : 1;
-    /* An event of the source was sent to an external endpoint since the view last had all members. */
+    /* An event of the source was sent to an external endpoint since this member's view last had all members of the
+     * cluster. */
     bool was_sent_partitioned : 1;
 };
 
-/* Returns the log entry that last changed the record. It restores the upper bits from `last`, the log's last entry. */
+/* Returns the index of the log entry that last changed the record. It restores the upper bits from `last`, the index of
+ * the log's last entry. */
 static inline uint64_t record_index(const struct source_record *r, uint64_t last)
 {
     return last - ((uint32_t)last - r->index);
@@ -80,15 +87,20 @@ enum counter_state {
 
 /* Numbers the events that this member's replica raises for one source. */
 struct output_counter {
-    struct output_id last_id; /* ID of its latest event. `n` is 0 before the first one. */
-    uint16_t replica;         /* The `replica` of that event, which changes when the task restarts here. */
-    uint8_t state;            /* An enum counter_state. */
-    uint8_t reporter;         /* Whose replica supplied the latest accepted event: an enum reporter of proposals.c. */
+    /* ID of its latest event. `n` is 0 before the first one. */
+    struct output_id last_id;
+    /* That event's `replica` (struct kap_replog_event), a number that changes when the task restarts on this member. */
+    uint16_t replica;
+    /* An enum counter_state. */
+    uint8_t state;
+    /* Whose replica supplied the latest accepted event: an enum reporter of proposals.c. */
+    uint8_t reporter;
 };
 
 /* The circumstances by which record_resume_id() decides whether an event is new. */
 struct record_context {
-    /* The event's input is from a log that this member has abandoned after a partition, or was resubmitted from one. */
+    /* The event's input is from a log that this member has abandoned after a partition, or was taken from such a log
+     * into the current one. */
     bool is_of_former_log;
     /* No other replica raises the event. */
     bool is_single;
@@ -120,10 +132,12 @@ bool record_is_old(const struct source_record *r, const struct event_report *rep
 bool record_covers(const struct source_record *r, const struct event_report *report);
 /* Updates the record for an event that was accepted at the log entry `index`. */
 void record_accept(struct source_record *r, const struct event_report *report, uint64_t index);
-/* Returns whether `other`, the record of a member that has accepted events independently, is further than `r`. */
+/* Returns whether `other`, the record of a member that has accepted events independently, has a higher output ID than
+ * `r`, or the same ID and more accepted events. Also returns true if `r` has no event. */
 bool record_is_behind(const struct source_record *r, const struct source_record *other);
 /* Returns a number that distinguishes an event with the data time `time_ns` from earlier events of its source with that
- * time. */
+ * time. It becomes the event's `nth`. It is 0 for the first event of that time, and 2^20 + `r->total` if the data time
+ * has gone back. */
 uint32_t record_nth(const struct source_record *r, const struct event_report *report, int64_t time_ns);
 
 #endif

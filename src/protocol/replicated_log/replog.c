@@ -1,11 +1,19 @@
 /* The entry points of the replicated log, which replog.h explains. Most begin with replog_enter(), which reads the
  * clock, and pass the work on to another file of this folder. This file also keeps the list of peers (the other
  * members), dispatches the parts of received messages, runs the tick, computes the lease, and restores the state from
- * disk. impl.h defines the terms and the state. */
+ * disk. impl.h defines the terms and the state.
+ *
+ * A *view* is the list of members that reach each other, and its first member is the leader. The *lease* is the time
+ * until which a member may send events, as no other can have taken over. The *driver* is the code that calls these
+ * functions and does the I/O. A *source* is one series with one event ID. Its event is a *proposal* until the leader
+ * accepts it, and then *pending* until it is delivered. An *alert queue* has the pending events of one topic and event
+ * ID.
+ *
+ * impl.h describes the replog_*() functions and intern_handler(), which the other files call. */
 #include "protocol/replicated_log/impl.h"
 
-/* How long a member stays passive after a suspension or a network cut. Messages of another view arrive within this
- * time. */
+/* How long a member stays passive after a suspension or a network cut: it appends no input, and its driver does not act
+ * on alert states. Messages of another view arrive within this time. */
 #define PASSIVE_NS KAP_S
 
 void replog_send_notice(struct kap_replog *d, enum kap_replog_notice_kind kind, struct kap_str member, const char *text)

@@ -8,7 +8,8 @@
  *
  * Each replica of a task raises the same events. On a follower an event is a *proposal*: it is dropped when the log
  * gets it from another replica, and offered to the leader if that does not happen in time. There is no quorum. A member
- * that is cut off continues alone, and resubmits its points when it joins the others again.
+ * that is cut off continues alone, in a view of its own. When the two sides of such a partition meet, the stronger view
+ * is the *winner*. The members of the losing side join it, and *resubmit* the points that only they have.
  *
  * This is a state machine without I/O. Its *driver* (src/cluster/alerts, or a simulator in tests) passes in events,
  * messages and results, and calls kap_replog_tick() when kap_replog_deadline() is reached. Output leaves through the
@@ -183,8 +184,11 @@ struct kap_replog_merge {
 
 /* The start of a partition, as seen by a member that has lost it. */
 struct kap_replog_partition_start {
-    int64_t wall_ns;              /* When the winner's leader was last in this member's view, by the wall clock. */
-    int64_t resubmitted_after_ns; /* The winner gets this member's points after this position of the input. */
+    /* When the winner's leader was last in this member's view, by the wall clock. */
+    int64_t wall_ns;
+    /* The winner gets this member's points after this position, which is the increasing time that orders the input
+     * (input.h). */
+    int64_t resubmitted_after_ns;
 };
 
 /* The callbacks of the driver. Each gets `ctx` as its first argument. A callback that returns a decoded event passes
@@ -329,7 +333,7 @@ struct kap_replog_config {
     /* Number of members that must have an event before it is sent. The value 0 means all members of the view. */
     size_t redundancy;
     /* The longest time that a follower waits before it offers an event (the setting `delay-per-member`). The value 0
-     * means 10 s. */
+     * means 10 s. The built-in waits of 50 to 300 ms apply if they are shorter. */
     int64_t delay_ns;
     /* Sources that are OK and have had no event for this long are forgotten. The value 0 keeps them forever. */
     int64_t forget_ns;
@@ -352,7 +356,7 @@ void kap_replog_load_position(struct kap_replog *d, struct kap_str blob);
 void kap_replog_load_state(struct kap_replog *d, const struct kap_replog_event *latest, uint64_t index,
                            struct kap_str blob);
 /* Loads a pending event, and takes ownership of its decoded event. `ev->key` is the stored key. `meta` is empty for
- * events of an earlier format. */
+ * events of an earlier format. Handlers beyond the first 256 are ignored. */
 void kap_replog_load_event(struct kap_replog *d, const struct kap_replog_event *ev, struct kap_str meta,
                            const struct kap_str *handlers, size_t nhandlers);
 /* Ends the loading. Brings the states up to date with the pending events, which may have been stored without them. */
@@ -376,7 +380,7 @@ void kap_replog_state_changed(struct kap_replog *d, struct kap_str topic, struct
 
 /* Sends an opaque command to the driver of the leader, and to each later leader until one has executed it. So commands
  * must be idempotent. They keep their order. Returns the number that the callback `commands_executed` will report, or 0
- * if too many commands are waiting. */
+ * if too many commands are waiting. An empty command is confirmed, but never passed to the driver. */
 uint64_t kap_replog_send_command(struct kap_replog *d, struct kap_str command);
 /* On the leader: sets `ret` to the next command, which is borrowed until kap_replog_command_done(). Returns false if
  * there is none, or if the driver may not decide at the moment. */
@@ -385,7 +389,8 @@ bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret);
 void kap_replog_command_done(struct kap_replog *d);
 
 /* Returns whether the driver may act on the states of alerts. That requires that this member leads, is not in the
- * middle of receiving a joining member's changes, and is not about to transfer the lead or merge with another view. */
+ * middle of receiving a joining member's changes, is not about to transfer the lead or merge with another view, and is
+ * not waiting for messages after a suspension or a network cut. */
 bool kap_replog_may_decide(const struct kap_replog *d);
 /* Returns whether other members read the log, as followers or in a join. */
 bool kap_replog_is_replicated(const struct kap_replog *d);
@@ -400,8 +405,8 @@ void kap_replog_receive(struct kap_replog *d, struct kap_str member, struct kap_
  * after later ones. */
 bool kap_replog_report_outcome(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler,
                                enum kap_delivery_verdict verdict);
-/* Notes that an event of this alert was sent when the lease may have ended. If another view has delivered one
- * meanwhile, the newest event is sent again when the views merge. */
+/* Notes that an event of this alert was sent when the lease (kap_replog_lease()) may have ended. If another view has
+ * delivered one meanwhile, the newest event is sent again when the views merge. */
 void kap_replog_note_late(struct kap_replog *d, struct kap_str topic, struct kap_str id);
 /* Notes that the delivery of a grouped notification, whose ID `group_id` has no state, counts as a delivery of the
  * alert `id` too. Call it from the callback `delivery_ended`. */
@@ -423,7 +428,8 @@ void kap_replog_leave(struct kap_replog *d);
 void kap_replog_cancel_leave(struct kap_replog *d);
 /* Offers all proposals to the leader at once. The log has the events submitted so far when the callback
  * `commands_executed` has reached the returned number. Wait for that before a task's state is transferred: the receiver
- * does not raise these events, and its later ones would make them count as old. */
+ * does not raise these events, and its later ones would make them count as old. Returns 0 if there are no proposals to
+ * wait for, and UINT64_MAX, which is never reached, if too many commands are waiting. */
 uint64_t kap_replog_flush(struct kap_replog *d);
 /* Drops all pending events and proposals after this member was removed from its cluster. The others deliver them. */
 void kap_replog_detach(struct kap_replog *d);
@@ -438,7 +444,7 @@ int64_t kap_replog_deadline(const struct kap_replog *d);
 /* The conditions under which this member may send events. The driver checks them itself right before it sends one, as a
  * process that was suspended does not know yet that others have taken over. */
 struct kap_replog_lease {
-    /* No event may be sent after this time. */
+    /* No event may be sent after this time. It is 0 if this member may send none. */
     int64_t until_ns;
     /* If this is not 0, this member may be cut off, and the others may have delivered the event. Its endpoint must then
      * have been reachable for this long, which gives their messages time to arrive too. */
@@ -448,7 +454,8 @@ struct kap_replog_lease {
 };
 struct kap_replog_lease kap_replog_lease(const struct kap_replog *d);
 
-/* How the size of this member's side compares with the number of members that may be running in other views. */
+/* How the size of this member's side compares with the number of members that may be running in other views. A member
+ * that knows of a stronger view counts as a minority, and so does one that is in no view after a partition. */
 enum kap_replog_side {
     KAP_REPLOG_MAJORITY,
     KAP_REPLOG_HALF,

@@ -1,5 +1,6 @@
-/* Implements the table of recent shared calls that responses.h explains. Responses are in a hash table and in a list by
- * age. Their data expire sooner and have a limit of their own, so they are in a second such list. */
+/* Implements the table of recent shared calls that responses.h explains. A shared call is a request to an external
+ * system that one replica of a task makes for all. Responses are in a hash table and in a list by age. Their data
+ * expire sooner and have a limit of their own, so they are in a second such list. */
 #include "protocol/replicated_log/responses.h"
 
 #include "base/mem.h"

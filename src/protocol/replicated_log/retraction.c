@@ -1,13 +1,22 @@
-/* Decides which alerts a member withdraws when it has lost a partition and joins the winning side.
+/* Decides which alerts a member withdraws when it has lost a partition. In a network partition, each side continues
+ * with its own *view*: a list of members with one leader and log. When the sides meet, the stronger view is the
+ * *winner*, and the members of the other have *lost*, and join it.
  *
- * Its tasks may have seen only a fraction of the data, so their events may be false. The member resubmits its points,
- * and the winner's tasks evaluate them. So it *retracts* its changes of an alert (a topic and event ID): it does not
- * send the leader the pending events, the source records (output_id.h) or the state, and takes the leader's state
+ * The tasks of such a member may have seen only a fraction of the data, so their events may be false. The member
+ * *resubmits* its points (it proposes them to the winner's leader), and the winner's tasks evaluate them. So the member
+ * *retracts* its changes of an alert (a topic and event ID): it does not send the leader the undelivered events, the
+ * source records (the latest accepted event of each series, see output_id.h) or the state, and takes the leader's state
  * instead.
  *
- * An alert is merged as usual (join.c) if this side has sent one of its events, because the receiver must get the
- * recovery too. The same holds if the winner cannot raise the events, which the driver's callback `is_recomputed`
- * decides. impl.h describes struct retraction and the retraction_*() functions. */
+ * An alert is merged as usual (join.c) if this side has sent one of its events to an external endpoint, because that
+ * endpoint must get the recovery too. The same holds if the winner cannot raise the events, which the driver's callback
+ * `is_recomputed` decides.
+ *
+ * impl.h describes struct retraction and the retraction_*() functions. retraction_note_sent() marks what has been sent
+ * in a partition, and retraction_note_view() clears these marks when the view has all members again. retraction_begin()
+ * selects the alerts at a join, and the retraction_covers_*() functions return whether an item is retracted, until
+ * retraction_end(). replog.h describes kap_replog_get_side(), which compares the size of this member's side with that
+ * of the others. */
 #include "protocol/replicated_log/impl.h"
 
 void retraction_note_sent(struct kap_replog *d, const struct pending_delivery *delivery)
@@ -103,15 +112,15 @@ bool retraction_covers_event(const struct kap_replog *d, const struct pending_ev
 }
 
 /* The leader makes the record itself for each event that it accepts. So it only needs the records of events that were
- * sent. */
+ * sent to an external endpoint. */
 bool retraction_covers_record(const struct kap_replog *d, const struct source_record *r)
 {
     return d->retraction.is_active && !r->was_sent_partitioned &&
            record_index(r, d->log.last) > d->retraction.common_index;
 }
 
-/* Our tasks go on processing entries of the abandoned log until they stop for the merge. Their events are retracted
- * too. */
+/* Our tasks go on processing entries of the abandoned log until they stop to merge their input with the winner's. Their
+ * events are retracted too. */
 bool retraction_covers_proposal(const struct kap_replog *d, const struct kap_replog_event *ev)
 {
     return d->retraction.is_active && d->view.role == ROLE_FOLLOWER && ev->raised_ns &&
@@ -123,8 +132,9 @@ void retraction_end(struct kap_replog *d)
     d->retraction.is_active = false;
 }
 
-/* A member transfers the state of a task only when the task's events are in the log, including the retracted ones. So
- * nothing is lacking once all our tasks run again, which is what a result other than 0 from `evaluates_after` means. */
+/* Clears `lacks_events` once all our tasks run again, which is what a result other than 0 from `evaluates_after` means.
+ * No event is lacking then: a member transfers the state of a task only when its events are in the log, including the
+ * retracted ones. */
 void retraction_tick(struct kap_replog *d)
 {
     if (d->retraction.lacks_events && !d->retraction.is_active && d->view.role != ROLE_OUTSIDE &&

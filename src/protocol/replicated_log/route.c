@@ -3,8 +3,12 @@
  *
  * Normally the leader of the replicated log delivers each event itself. After several failures in a row, or one long
  * wait for a connection, it *delegates* the next attempt to each follower in turn, and stays with the one that
- * succeeds. A follower makes one attempt and reports the result, so the leader keeps control of order and retries.
- * impl.h describes the non-static functions. */
+ * succeeds. A follower makes one attempt and reports the result, so the leader keeps control of order and retries. A
+ * *view* is the list of the leader and its followers.
+ *
+ * impl.h describes the exported functions. route_delegate() and route_note_failure() pass a delivery to a follower, and
+ * the other route_note_*() functions record who has reached the endpoint. The route_on_*() functions handle the
+ * messages. The remaining ones return delegated deliveries to the leader. */
 #include "protocol/replicated_log/impl.h"
 
 /* Number of the leader's failed attempts in a row after which it asks the followers. */

@@ -1,7 +1,12 @@
 /* The table of the sources of alert events. A *source* is one series with one event ID, in one run of an alert node.
  * Each has a *record* of its latest accepted event, and a counter that gives the events of this member's replica their
  * *output IDs*. By these the replicated log accepts an event once, although all replicas raise it. output_id.h has the
- * rules, and this file applies them with what the member knows. impl.h describes the non-static functions. */
+ * rules, and this file applies them with what the member knows.
+ *
+ * impl.h describes the exported functions. source_get() finds or creates a source, source_make_report() numbers an
+ * event, and source_is_event_old() recognizes duplicates. source_set_record() and sources_note_recovery() correct a
+ * record, and sources_expire() deletes unused sources. The *driver* is the code that uses the log, and owns the states
+ * of alerts. */
 #include "protocol/replicated_log/impl.h"
 
 #include "base/small_alloc.h"
@@ -18,8 +23,9 @@ static struct source *source_find(const struct kap_replog *d, struct kap_replog_
     return s;
 }
 
-/* The condition may persist after the driver has ended the alert. A replica then reports a change to the level that the
- * source had before, which would be dropped as a duplicate if the record still had that level. */
+/* Resets the level in a source's record when the driver has raised a recovery on its behalf. The alert's condition may
+ * persist all the same. A replica then reports a change to the level that the source had before, which would be dropped
+ * as a duplicate if the record still had that level. */
 void sources_note_recovery(struct kap_replog *d, const struct kap_replog_event *ev, const struct event_report *report,
                            uint64_t index)
 {

@@ -1,12 +1,18 @@
-/* A *sync* sends a peer the changes that it lacks, during a join (join.c). First the joining member syncs to the
- * leader, and then the leader to that member. The changes are those after the last log entry that both have. They are
- * sent in portions as the link has capacity, so the other members continue meanwhile.
+/* A *sync* sends a peer the changes that it lacks, while a member joins a *view*, which is the list of members that
+ * share one leader and log (join.c). First the joining member syncs to the leader, and then the leader to that member.
+ * The changes are those after the last log entry that both have. They are sent in portions as the link has capacity, so
+ * the other members continue meanwhile.
  *
- * The steps are: pending (undelivered) events, source records (output_id.h), states of alerts, and responses of shared
- * calls. After the events the leader also sends the log entries written since the sync began, and from then on each new
- * one. Records, states and responses are sent as they are at that moment. So they are never older than the entries
- * before them, and the member has everything after the last part. impl.h describes struct sync and the sync_*()
- * functions. */
+ * The steps are: pending (undelivered) events, source records (the latest accepted event of each series, see
+ * output_id.h), states of alerts, and responses of shared calls (requests that one replica makes for all). After the
+ * events the leader also sends the log entries written since the sync began, and from then on each new one. Records,
+ * states and responses are sent as they are at that moment. So they are never older than the entries before them, and
+ * the member has everything after the last part. What a joining member *retracts*, because the leader's side computes
+ * it again (retraction.c), is left out.
+ *
+ * impl.h describes struct sync and the sync_*() functions. sync_begin() starts a sync, sync_tick() sends its next
+ * portion, and sync_cancel() ends it early. By the others, the rest of the log avoids freeing what a sync still
+ * needs. */
 #include "protocol/replicated_log/impl.h"
 
 enum { ITEMS_PER_TICK = 4096 }; /* Most items that one tick examines for one peer. */
@@ -40,8 +46,8 @@ static void send_record(struct peer *to, const struct source *s)
     link_add_part(to, PART_RECORD, kap_buf_str(&b));
 }
 
-/* Deliveries before the returned entry were made under the lease of a common leader. So they arrived before all later
- * deliveries of other members. */
+/* Returns the log entry at which our side of a partition began, or UINT64_MAX. Deliveries before that entry were made
+ * while both sides had one leader. So they arrived before all later deliveries of other members. */
 uint64_t sync_partition_index(const struct kap_replog *d, uint64_t common_index)
 {
     for (size_t i = 0; i < d->log.nterms; i++)

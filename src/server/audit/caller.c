@@ -9,10 +9,10 @@
 
 enum { NAME_BYTES = 256 };
 
+/* The actor of this thread's current request, and the storage for its strings. */
 static _Thread_local struct {
     struct kap_actor actor;
     char address[INET6_ADDRSTRLEN], name[NAME_BYTES];
-    /* The actor of this thread's current request, and the storage for its strings. */
 } caller;
 
 /* Returns the name of the caller, which is valid during the request. It has one of these forms:

@@ -1,6 +1,9 @@
 /* Detects that the previous process ended without a crash report, through SIGKILL (usually for lack of memory) or a
  * power cut, and prevents an endless loop of such kills.
  *
+ * At a start, each task loads its checkpoint, a file with its state. It then replays the points that arrived after that
+ * from the input log, which has the recent input on the local disk.
+ *
  * The file DATA_DIR/running.checkpoint exists while the server runs. It counts the consecutive starts that were killed
  * while they restored large task states. Each new start would repeat whatever exceeded the memory. So after two such
  * kills the server does not replay the input log, and after three it also discards the largest checkpoints.

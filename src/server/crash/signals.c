@@ -44,12 +44,12 @@ static struct sigaction former_actions[KAP_COUNT(fatal_signals)];
 static struct backtrace_state *symbols;
 static const char *program_version;
 
+/* The file for crash records and the names of this server, valid once `is_set` is true. */
 static struct {
     char path[PATH_MAX];
     kap_uuid server_id;
     char hostname[256];
     _Atomic bool is_set;
-    /* The file for crash records and the names of this server, valid once `is_set` is true. */
 } record_file;
 /* The function of kap_crash_set_record_hook(), or NULL. */
 static bool (*_Atomic record_hook)(void *ctx);

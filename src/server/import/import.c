@@ -39,9 +39,9 @@ struct kap_import {
     size_t ndefinitions;
     /* Gives imported definitions timestamps that are later than all in the catalog. */
     struct kap_hlc clock;
+    /* For each kind, the numbers of items that were imported, already existed, or failed. */
     struct {
         size_t taken, existing, failed;
-        /* For each kind, the numbers of items that were imported, already existed, or failed. */
     } counts[KINDS];
     /* Holds the strings of `recordings` and `replays`. */
     struct kap_arena *arena;

@@ -26,9 +26,9 @@ static const int64_t lifetimes_ns[KAP_CONTROL_ENTRY_KINDS] = {
 struct history {
     /* Monotonic time from which this server may publish the entry again. */
     int64_t repeat_at_ns;
+    /* A ring. */
     struct span {
         int64_t after_ns, until_ns;
-        /* A ring. */
     } spans[SPANS];
     /* Index of the newest span. */
     unsigned latest;

@@ -16,6 +16,9 @@
  * - An *input buffer* keeps the input after a position for a task that is not running yet (input_buffer.h).
  * - In a cluster, input arrives as *entries* of the replicated log, in the same order on all members. A *tick* is an
  *   entry without points, which only advances the time (ordered_input.h).
+ * - A *control entry* has no points either. It announces a condition of one server, such as refused writes, to all
+ *   members (control_entries.h).
+ * - A *silent* group is a group of a task that no longer gets data, such as that of a replaced host.
  *
  * Threads: a worker's index, routes and task instances belong to its thread. Other threads reach them only through
  * messages. The map of tasks is protected by `tasks_lock`, which is held only for short look-ups, never while nodes run
@@ -178,7 +181,7 @@ struct kap_task_budget {
  * lock is named. */
 struct kap_task {
     struct kap_str id;
-    /* The enable revision or the replay, which identifies the task's events. */
+    /* The ID of this run, which its events carry: the revision at which the task was enabled, or the ID of a replay. */
     struct kap_str run;
     /* Protected by `tasks_lock`. */
     enum kap_task_state state;
@@ -283,10 +286,10 @@ struct kap_by_task {
     uint32_t latest_limit;
     struct kap_rows_entry latest[KAP_ROWS_MAX];
     uint32_t nlatest;
+    /* `v` has all other queued points, in one linked list for each task. */
     struct kap_waiting_point {
         struct kap_rows_entry entry;
         uint32_t next;
-        /* All other queued points, in one linked list for each task. */
     } * v;
     /* Used length and capacity of `v`, and the first index of its free list. */
     uint32_t n, cap, free;
@@ -579,6 +582,7 @@ void kap_index_remove(struct kap_index *ix, struct kap_branch *b);
  * belongs to the index, and is valid until the next call. */
 size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, struct kap_branch ***ret);
 
+/* --- The clock (ordered_input.c) --- */
 /* Returns the current time: the cluster's while input comes from the replicated log, otherwise the wall clock's. */
 int64_t kap_engine_now(const struct kap_engine *e);
 

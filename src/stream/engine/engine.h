@@ -44,7 +44,7 @@ struct kap_engine_limits {
     /* Number of measurements with their own counters. Further ones share a counter with the name "". The same limit
      * applies to the number of databases and retention policies that writes create (100,000). */
     size_t max_measurements;
-    /* Memory of a task from which it refuses new groups. At twice as much the task is ended (no limit). */
+    /* Memory use at which a task refuses new groups. At twice as much the task is ended (no limit). */
     size_t task_bytes;
     /* Memory that the process may use. Tasks refuse new groups as it runs short (no limit). */
     size_t process_bytes;
@@ -83,8 +83,8 @@ enum { KAP_SILENT_GROUPS_HOURS = 48 };
 struct kap_buffered_input {
     /* The input that has arrived while the task was waiting to start. Borrowed; may be NULL. */
     struct kap_input_buffer *buffer;
-    /* Replicas on other members have processed the first buffered points before they were replaced too. So alert nodes
-     * skip the points for which their topic already has an event. */
+    /* An earlier run of the task on another member may have processed the first buffered points. So alert nodes skip
+     * the points for which their topic already has an event. */
     bool overlaps;
     /* From this position on, the cluster knows which alerts were raised and which requests were made. So the task
      * produces all outputs for these points that are still missing. */
@@ -116,7 +116,8 @@ struct kap_task_options {
     /* The databases and retention policies to read. Copied. */
     const struct kap_dbrp *dbrps;
     size_t ndbrps;
-    /* The enable revision or the replay, which identifies the task's events. Copied. */
+    /* The ID of this run, which its events carry: the revision at which the task was enabled, or the ID of a replay.
+     * Copied. */
     struct kap_str run;
     /* The state to start with, from kap_engine_task_save(). If it is empty, the task starts without state. So it does
      * if the snapshot cannot be used, which is logged. */
@@ -143,10 +144,10 @@ struct kap_task_options {
 enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_options *opts, struct kap_error *err);
 /* Makes kap_engine_free() not wait for tasks that are still being opened. For use when the process is about to exit. */
 void kap_engine_abandon_opening(struct kap_engine *e);
-/* Stops a task: processes the input that was accepted before, then closes its groups and nodes. Data that nodes keep
- * until more arrives (half a window, one side of a join) are dropped, because the data have not ended. With `settle`,
- * the call waits for the results of user defined functions (UDFs) for the points that they already have. Returns
- * KAP_ENOTFOUND if there is no such task. */
+/* Stops a task: waits until it has caught up with any earlier input, processes the input that was accepted before, then
+ * closes its groups and nodes. Data that nodes keep until more arrives (half a window, one side of a join) are dropped,
+ * because the data have not ended. With `settle`, the call waits for the results of user defined functions (UDFs) for
+ * the points that they already have. Returns KAP_ENOTFOUND if there is no such task. */
 enum kap_status kap_engine_stop(struct kap_engine *e, struct kap_str id, bool settle, struct kap_error *err);
 /* Stops a task like kap_engine_stop() without `settle`, and appends a snapshot of its final state to `out`. The state
  * is copied on the calling thread, so the worker continues with other tasks. Sets `*ret_position_ns`, unless that
@@ -164,7 +165,8 @@ size_t kap_engine_count(struct kap_engine *e); /* Returns the number of executin
 const struct kap_str *kap_engine_ids(struct kap_engine *e, struct kap_arena *arena, size_t *ret_n);
 /* Returns the error that ended the task, or "" if there is none. The caller frees the string. */
 char *kap_engine_task_error(struct kap_engine *e, struct kap_str id);
-/* Sets the function that is called on a worker when a node has ended its task. `fn` must not call the engine. */
+/* Sets the function that is called on a worker when a node has ended its task. `fn` must not call the engine. Call this
+ * before the first task starts. */
 void kap_engine_on_failure(struct kap_engine *e, void (*fn)(void *ctx, struct kap_str id, const char *error),
                            void *ctx);
 
@@ -183,7 +185,8 @@ struct kap_save_sink {
     int64_t *ret_position_ns;
     /* Set to false if the task had processed only a part of a query's response. May be NULL. */
     bool *ret_is_between_responses;
-    /* Receives the position of the worker's latest entry of the cluster, and the time of the state. May be NULL. */
+    /* Receives the position of the latest entry of the cluster's replicated log that the worker has processed, and the
+     * time of the state. May be NULL. */
     struct kap_entry_time *ret_at;
     /* Fail with KAP_ETIMEOUT if a UDF has not delivered its state after about a quarter of a second. The caller must
      * then try again soon, because the UDF gets no input until it is saved. */
@@ -257,8 +260,8 @@ void kap_input_free(struct kap_input *in); /* Accepts NULL. */
 /* Parses a write, and appends its valid points to `ret` as line protocol with times in nanoseconds. Tasks get
  * nothing. */
 void kap_engine_format_lines(struct kap_engine *e, const struct kap_write *w, struct kap_buf *ret);
-/* Begins to parse line protocol that is still being received; `w->body` is ignored. Continue with kap_input_add_piece()
- * and kap_input_end(). Returns NULL if there are too many databases. */
+/* Begins to parse line protocol that is still being received; `w->body` and `w->all_or_nothing` are ignored. Continue
+ * with kap_input_add_piece() and kap_input_end(). Returns NULL if there are too many databases. */
 struct kap_input *kap_engine_parse_pieces(struct kap_engine *e, const struct kap_write *w);
 /* Parses the next piece of the body, which may end in the middle of a line. */
 void kap_input_add_piece(struct kap_input *in, struct kap_str text);
@@ -288,7 +291,8 @@ enum kap_status kap_engine_write(struct kap_engine *e, const struct kap_write *w
 /* Feeds a copy of one point back into the input, without waiting. Nodes may call it. Returns KAP_ELIMIT if more than
  * `loop_bytes` of such points are queued. */
 enum kap_status kap_engine_loop_back(struct kap_engine *e, const struct kap_point *p, struct kap_error *err);
-/* Waits until all input that was accepted before the call has been processed. For tests and for a clean shutdown. */
+/* Waits until all input that was accepted before the call has been processed. For tests and for a clean shutdown. It
+ * gives up on points from kap_engine_loop_back() when the shutdown is overdue. */
 void kap_engine_drain(struct kap_engine *e);
 
 /* Registers `fn` to receive the points of some databases and retention policies, for stream recordings. It is called on
@@ -298,8 +302,9 @@ uint64_t kap_engine_tap(struct kap_engine *e, const struct kap_dbrp *dbrps, size
                         void (*fn)(void *ctx, const struct kap_point *p), void *ctx);
 void kap_engine_untap(struct kap_engine *e, uint64_t handle);
 
-/* Calls `fn` with the tags of each series that has had points in the last minutes, and then calls `end`. The tags stay
- * valid until `end` returns. New series may be added meanwhile. Must not be called on a worker. */
+/* Calls `fn` with the tags of each series that has had points in the last minutes, and then calls `end`. `fn` runs with
+ * the series cache locked. The tags stay valid until `end` returns. New series may be added meanwhile. Must not be
+ * called on a worker. */
 void kap_engine_each_series(struct kap_engine *e, void (*fn)(void *ctx, const struct kap_tags *tags),
                             void (*end)(void *ctx), void *ctx);
 

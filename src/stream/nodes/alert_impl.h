@@ -184,7 +184,7 @@ struct state {
     bool has_constant_id;
     /* The event ID may differ between the points of a group. */
     bool id_has_tags;
-    /* Number of levels in each `history_len` of struct alerted; at least 2. */
+    /* Number of levels in each `history` of struct alerted; at least 2. */
     size_t history_len;
     /* The alert table's counter of the alerts that it has ended itself, for example for a user. May be NULL. */
     const _Atomic uint32_t *table_ends;
@@ -207,7 +207,7 @@ struct alerted {
     uint64_t id;
     /* The event ID itself. It is set after the first event, and only if the group may have several IDs. Owned. */
     char *id_text;
-    /* Index of the newest level in `history_len`. */
+    /* Index of the newest level in `history`. */
     size_t newest;
     /* `has_event` says that there has been an event, so `first_ns` and `last_ns` are valid. While `is_flapping` is set,
      * events are suppressed. */

@@ -12,7 +12,8 @@
 /* The upper limit of the property history(). */
 #define MAX_HISTORY 100000
 
-/* Allocates `s->compiled`, and compiles the templates of the ID, the message and the details. */
+/* Allocates `s->compiled`, and compiles the templates of the ID, the message and the details. Also gives this
+ * compilation a new `replica` number, by which events show a restart of the task. */
 
 static enum kap_status open_texts(struct state *s, struct kap_error *err)
 {
@@ -47,7 +48,7 @@ static enum kap_status open_expressions(struct state *s, struct kap_error *err)
 }
 
 /* Opens the node's anonymous topic, "SCOPE:TASK:NODE", if it needs one. It does if it has inline handlers, or handlers
- * that the server's configuration adds to all alerts. */
+ * that the server's configuration adds to all alerts. SCOPE is "main" or the ID of a replay. */
 static enum kap_status open_topic(struct kap_node *n, struct state *s, struct kap_error *err)
 {
     const struct kap_graph_node *gn = kap_node_graph(n);
@@ -116,7 +117,9 @@ static enum kap_status open_parts(struct kap_node *n, struct state *s, struct ka
     return KAP_OK;
 }
 
-/* Begins to sample the node's input for GET /explain. */
+/* Begins to sample the node's input for GET /explain. alert_open() closes the samples again at once, with the compiled
+ * expressions that they refer to. It opens them only to set the recording of causes, the values in the nodes above that
+ * lead to a point. That setting applies from the next message, so it must be made before the first one arrives. */
 static void open_samples(struct kap_node *n, struct state *s)
 {
     if (!kap_node_services(n)->is_fast_forward) /* Replays of recordings need no samples. */
@@ -134,7 +137,7 @@ enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *er
     s->table_ends = kap_node_services(n)->alert_end_count;
     s->annotates_tags = c->level_tag.n || c->id_tag.n;
     s->annotates_fields = c->level_field.n || c->id_field.n || c->duration_field.n || c->message_field.n;
-    /* Starting from the clock makes the numbers increase across restarts as well. */
+    /* Starting from the clock makes the events' sequence numbers increase across restarts as well. */
     s->sequence = (uint64_t)kap_node_now(n);
     s->samples.from_ns = INT64_MAX;
     const enum kap_status status = open_parts(n, s, err);

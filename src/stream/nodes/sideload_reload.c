@@ -26,11 +26,11 @@ struct kap_sideload_user {
     struct kap_sideload_source *current;
     /* Values that were read but not applied yet, or NULL. */
     struct kap_sideload_source *unapplied;
+    /* The oldest and the newest applied version that the node has not switched to yet. */
     struct version {
         struct kap_sideload_source *source;
         /* The version is for input later than `after_ns`. `applied_ns` is the monotonic time at which it was queued. */
         int64_t after_ns, applied_ns;
-        /* The oldest and the newest applied version that the node has not switched to yet. */
     } queued[2];
     size_t nqueued;
     /* The error of a failed reload that the node has not reported yet, or NULL. */

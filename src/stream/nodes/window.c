@@ -4,8 +4,12 @@
  *
  * A window by time has an *end*, at which it is due. If `every` is positive, it covers [end - period, end), and is
  * emitted when a point at or after the end arrives, before that point is added. If `every` is 0, it covers (time -
- * period, time], and is emitted at each point, including that point. Points stay in the order of arrival, late ones
- * too, and expire only from the oldest side.
+ * period, time], and is emitted at each point, including that point. Late points are an exception to these ranges.
+ * Points stay in the order of arrival and expire only from the oldest side, so a window may also contain older points,
+ * and a late point does not trigger it.
+ *
+ * *Progress* is a message which says that the time of the data has advanced although no point has arrived. It may emit
+ * a window early.
  *
  * Two kinds of points are dropped as errors: those from long before the window (is_imported()), and those from a host
  * whose clock is ahead, which would close the window for other hosts (is_premature()). "Ahead" means by more than
@@ -345,7 +349,8 @@ static void report_ahead(struct kap_node *n, const struct kap_group *kg)
 static void set_window_back(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
 {
     const struct config *c = s->cfg;
-    /* Continuing the chunk numbers invalidates the partial results that nodes below have cached (sliding.h). */
+    /* Keep the ring's count of chunks, so that the nodes below see all chunks as new, and drop the partial results that
+     * they have cached (sliding.h). */
     struct kap_ring kept = { .chunks = g->ring.chunks };
     struct kap_point q = { .name = g->name, .group = p->group };
     for (struct kap_ring_iter it = kap_ring_begin(&g->ring); kap_ring_next(&g->ring, &it, &s->fields, &q);)
@@ -609,7 +614,8 @@ enum kap_type kap_window_find_number_type(const struct kap_node *below, const st
 
 /* --- The node type and snapshots --- */
 
-/* Returns the longest time between two batches of a group. */
+/* Returns the longest time between two batches of a group. That is 0 for a window by count, and for one with neither
+ * every() nor fillPeriod(). */
 static int64_t get_interval_ns(const struct kap_graph_node *node)
 {
     const struct config *c = node->config;

@@ -140,7 +140,8 @@ struct kap_node {
     struct kap_log_limit error_log_limit;
     /* An array of KAP_REASONS_ALL reasons. Is NULL until the first one is counted. */
     struct kap_node_reason *reasons;
-    /* The values that struct kap_node_stats reports. `cardinality` is the number of groups. */
+    /* The values that struct kap_node_stats reports. `cardinality` is the number of groups. `responses` counts the
+     * successful responses of a query node. */
     kap_counter errors, responses, cardinality, bytes, avg_exec_ns, cpu_ns;
     /* The node's own time and its number of calls for the message that is being timed (timing.h). */
     int64_t timed_ns, timed_calls;
@@ -256,7 +257,8 @@ struct kap_instance {
     void *engine_task;
     /* Number of groups at the first check for silent groups (silent_groups.h). */
     uint32_t initial_groups;
-    /* Number of groups that no longer get data, if the task's groups only grow. Otherwise it is 0. */
+    /* Number of groups that no longer get data, if they are many, are the majority, and the task has gained groups
+     * since `initial_groups` was set. Otherwise it is 0. */
     kap_counter silent_groups;
     /* The error of the first call of kap_node_fail(), or NULL. */
     struct kap_error *failure;
@@ -341,7 +343,8 @@ void kap_instance_attach(struct kap_instance *s, void (*request_wake)(void *ctx)
 /* Calls kap_node_run.wake of each node for which kap_node_wake() was called. */
 void kap_instance_wake(struct kap_instance *s);
 
-/* Fires the timers that are due at `now_ns`. Returns the time of the next timer, or 0 if there is none. */
+/* Fires the timers that are due at `now_ns`. A timer that is set during this call waits for the next call. Returns the
+ * time of the next timer, or 0 if there is none. */
 int64_t kap_instance_fire_timers(struct kap_instance *s, int64_t now_ns);
 /* Returns the time of the earliest timer, or 0 if there is none. */
 int64_t kap_instance_next_timer(const struct kap_instance *s);

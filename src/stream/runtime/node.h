@@ -8,7 +8,7 @@
  *
  * Other terms:
  * - Group: the points that have equal values for the tags of groupBy(). A node may have a state for each group.
- * - Snapshot: the serialized state of all nodes. A checkpoint is a snapshot on disk.
+ * - Snapshot: the serialized state of a node. A checkpoint is a file with the snapshots of all nodes of a task.
  * - Backfill: running past points through a task before it starts, to build its state without any output.
  * - Crash recovery: processing the points since the checkpoint again, from the input log on the local disk.
  * - Replica: a task on one member of a cluster. All replicas get the same input, as *entries* of the replicated log.
@@ -159,12 +159,14 @@ enum kap_recovery_phase {
     /* The outputs were stored, or are too old to repeat. Nodes follow their `on_past`, except that those with
      * `runs_in_recovery` run without output. */
     KAP_RECOVERY_OLD,
-    /* A task that was lagging has not processed the point. Alert nodes raise the events that the stored topics lack. */
+    /* The point is older than those of KAP_RECOVERY_RECENT, so its outputs are missing only if the task was lagging.
+     * Alert nodes raise the events that the stored topics lack. */
     KAP_RECOVERY_EARLIER,
     /* The outputs may have been lost in the crash. Nodes with `runs_in_recovery` or `is_idempotent` produce them
      * again. */
     KAP_RECOVERY_RECENT,
-    /* Like KAP_RECOVERY_RECENT, but in a cluster that has kept running. Nodes with `may_repeat` run too. */
+    /* The task has moved here from another member, or the cluster knows which outputs were made. Nodes with
+     * `runs_in_recovery` or `may_repeat` run. */
     KAP_RECOVERY_MOVED,
 };
 
@@ -242,7 +244,7 @@ struct kap_node_run {
     /* Is called when a timer of kap_node_set_timer() is due. */
     void (*timer)(struct kap_node *n, void *state, uint64_t id, int64_t now_ns);
     /* Counts points of a group that the watched node (kap_node_watch()) has emitted, alone or in a batch. `points` is 0
-     * at the beginning of a batch. */
+     * at the beginning of a batch. It is required in a node that calls kap_node_watch(). */
     void (*count_emitted)(struct kap_node *n, void *state, void *gs, int64_t points);
     /* Is called after one or more calls of kap_node_wake(). Returns true if the task's state may have changed. */
     bool (*wake)(struct kap_node *n, void *state);
@@ -268,7 +270,7 @@ struct kap_node_run {
      *
      * route() returns whether the node reads the points of `series`. If it can determine their group, it stores a new
      * reference in `*group`. The points then arrive with `p->group` set; otherwise that is NULL, and point() looks the
-     * group up. They arrive with `p->decided` set if the result was KAP_WANTED. */
+     * group up. They arrive with `p->is_selected` set if the result was KAP_WANTED. */
     void (*route_key)(struct kap_node *n, void *state, struct kap_route_key *ret);
     enum kap_wanted (*route)(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group);
 
@@ -306,9 +308,11 @@ struct kap_node_run {
     enum kap_on_past on_past;
     /* The node runs while its task recovers from its own checkpoint, and itself avoids repeating an output. */
     bool runs_in_recovery;
-    /* The node may repeat an output that another member has made, because it counts only once. */
+    /* The node may repeat an output that another member has made (KAP_RECOVERY_MOVED), because a repeated output has no
+     * further effect. */
     bool may_repeat;
-    /* The node may also repeat an output that this server has made before a crash. */
+    /* The node may also repeat an output that this server has made before a crash (KAP_RECOVERY_RECENT). Set
+     * `may_repeat` too. Neither flag applies if the replay has a gap, that is, lacks points. */
     bool is_idempotent;
     /* Returns the name of the field in which the node adds the response of another system to its messages, such as
      * codeField() of httpPost. There is no such field if the name is empty or the callback is NULL. */

@@ -206,7 +206,8 @@ static enum kap_status begin_response(struct feeder *f, struct kap_str line, str
     return KAP_OK;
 }
 
-/* Handles a line with a point. It is fed at once to a stream task, and collected into a batch within a response. */
+/* Handles a line with a point. Outside a response the point is fed at once, which is an error for a batch task. Within
+ * a response it is added to the current batch. */
 static enum kap_status feed_point_line(struct feeder *f, struct kap_str line, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };

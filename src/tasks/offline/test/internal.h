@@ -114,8 +114,9 @@ void kap_task_test_outputs_done(struct kap_task_test_outputs *o);
 /* --- Feeding the data of a case (data.c) --- */
 
 struct kap_runner;
-/* Sets *ret_ns to the time at which the clock starts: the case's `start`, else the first time in its data if that is
- * absolute, else the default. */
+/* Sets *ret_ns to the time at which the clock starts. That is the case's `start`, or else the start of its recording,
+ * or else the time in the first line of its data. Only that line is considered: if it has no absolute time, the default
+ * applies. */
 enum kap_status kap_task_test_find_start(const struct kap_task_test_case *c, int64_t *ret_ns, struct kap_error *err);
 /* Passes the data or the recording of a case to `runner`, which runs `graph`, and then advances the clock by
  * `advance_ns`. Relative times count from `start_ns`. */
