@@ -13,6 +13,8 @@
 #define RETAIN_NS (5 * KAP_MINUTE)
 /* The most nodes whose samples are retained. */
 enum { RETAINED_NODES_MAX = 64 };
+/* The column of a field that the retained rows lack. */
+#define NO_COLUMN SIZE_MAX
 
 /* The samples of one closed alert node. */
 struct retained_node {
@@ -77,15 +79,16 @@ void kap_eval_samples_retain(struct kap_eval_samples_store *r)
     kap_unlock(&lock);
 }
 
-/* Finds the column that each field of the new node `r` has in the retained rows, or `k->nnames` if it has none. Returns
+/* Finds the column that each field of the new node `r` has in the retained rows, or NO_COLUMN if it has none. Returns
  * false if the first field, which GET /explain draws as the curve, is missing. */
 static bool find_columns(const struct retained_node *k, const struct kap_eval_samples_store *r,
                          size_t ret[KAP_EVAL_SAMPLES_NAMES])
 {
     for (size_t i = 0; i < r->nnames; i++) {
-        ret[i] = 0;
-        while (ret[i] < k->nnames && k->names[ret[i]] != r->columns[i].field)
-            ret[i]++;
+        size_t column = 0;
+        while (column < k->nnames && k->names[column] != r->columns[i].field)
+            column++;
+        ret[i] = column < k->nnames ? column : NO_COLUMN;
     }
     return ret[0] < k->nnames;
 }
@@ -125,7 +128,7 @@ void kap_eval_samples_continue(const struct kap_eval_samples_store *r, struct ka
     for (; s->n < old->n; s->n++) {
         s->ring[s->n] = *kap_eval_sample(old, s->n);
         for (size_t i = 0; i < r->nnames; i++)
-            if (columns[i] < KAP_EVAL_SAMPLES_NAMES && columns[i] < old->width)
+            if (columns[i] != NO_COLUMN && columns[i] < old->width)
                 s->rows[(s->n + 1) * s->width + i] = kap_eval_samples_row(old, s->n)[columns[i]];
     }
     kap_eval_samples_series_free(old);

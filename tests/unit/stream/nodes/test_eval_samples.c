@@ -9,6 +9,8 @@
 #include "lang/tick/tick.h"
 #include "stream/runtime/plan.h"
 
+#include <math.h>
+
 struct node {
     struct kap_tick_lambda *parsed[KAP_EVAL_SAMPLES_LEVELS];
     struct kap_lambda *levels[KAP_EVAL_SAMPLES_LEVELS];
@@ -181,6 +183,42 @@ TEST(an_edit_keeps_the_samples)
         }
         close_node(&n);
     }
+}
+
+/* The old rows also have a column for the window above the alert, which must not be taken for the new field. */
+TEST(a_field_that_an_edit_adds_has_no_past_samples)
+{
+    static const struct kap_node_type any = { .name = "any" };
+    struct kap_plan plans[3] = { 0 };
+    struct kap_graph graph = { .plan = plans };
+    struct kap_graph_node mean = { .name = "mean3", .type = &any, .nparents = 1, .graph = &graph, .index = 2 },
+                          *below[] = { &mean };
+    struct kap_graph_node window = {
+        .name = "window2", .type = &any, .nparents = 1, .graph = &graph, .index = 1, .children = below, .nchildren = 1
+    };
+    struct node n;
+    const struct kap_field field = { kap_sym_c("a"), kap_value_f(80) };
+    const struct kap_point p = {
+        .time_ns = 100 * KAP_S, .tags = kap_tags_empty, .group = &n.group, .nfields = 1, .fields = &field
+    };
+    const struct kap_batch_begin batch = { .size_hint = 12 };
+    const struct kap_message_cause full = { NULL, &window, NULL, &batch, NULL },
+                                   last = { &full, &mean, &p, NULL, NULL };
+    open_node(&n, "\"a\" > 85.0", NULL);
+    kap_eval_samples_close(&n.judged);
+    kap_eval_samples_open(&n.judged, n.levels, KAP_STR("added"), &alerts[0]);
+    kap_eval_samples_add_point(&n.judged, &p, KAP_STR("x"), KAP_LEVEL_OK, &last);
+    assert_true(kap_eval_samples_row(n.judged.store->first, 0)[1] == 12);
+    close_node(&n);
+
+    open_node(&n, "\"a\" > 85.0 AND \"b\" > 2", NULL);
+    kap_eval_samples_close(&n.judged);
+    kap_eval_samples_open(&n.judged, n.levels, KAP_STR("added"), &alerts[0]);
+    judge(&n, 300, 81, 5, KAP_LEVEL_OK);
+    const float *past = kap_eval_samples_row(n.judged.store->first, 0);
+    assert_true(past[0] == 80);
+    assert_true(isnan(past[1]));
+    close_node(&n);
 }
 
 TEST(only_series_with_an_alert_grow_beyond_the_memory_limit)
