@@ -108,7 +108,7 @@ static bool compute_rate(const struct state *s, struct group *g, double value, i
     const bool is_older = s->cfg->non_negative && before.has_previous && time_ns < before.time_ns;
     if (is_older && !s->has_batch_input)
         return compute_late_rate(s, g, value, time_ns, ret);
-    *g = (struct group){ .has_previous = true, .value = value, .time_ns = time_ns };
+    *g = (struct group){ .has_previous = true, .value = value, .time_ns = time_ns, .before_ns = before.before_ns };
     if (!before.has_previous)
         return false;
     /* The rows of a query may be in descending order of time. */

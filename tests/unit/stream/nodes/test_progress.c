@@ -238,6 +238,18 @@ TEST(rows_across_batches_may_begin_with_the_newest)
     }
 }
 
+TEST(a_derivative_drops_the_overlap_of_batches_in_descending_order)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_runner *runner = script_rig(
+        "batch|query('SELECT v FROM d.r.m').period(1s).every(1s)|derivative('v').unit(1u).acrossBatches()|log()");
+    write_batch(runner, "query1", 10000, "m v=2 3000\nm v=1 1000\n");
+    kap_runner_collect(runner, "derivative2", &out);
+    write_batch(runner, "query1", 20000, "m v=6 5000\nm v=2 3000\nm v=1 1000\n");
+    kap_runner_free(runner);
+    assert_string_equal(out.p, "begin m nil 20000\n  point m nil {} {v=2} 5000\nend\n");
+}
+
 /* History that is written one measurement after the other is joined, however long it is. */
 TEST(an_inner_join_waits_for_the_other_side)
 {
