@@ -77,6 +77,8 @@ static enum kap_status open_from(struct kap_node *n, void *state, struct kap_err
 {
     struct state *s = state;
     s->cfg = kap_node_config(n);
+    if (s->cfg->lateness_ns < 0)
+        return kap_fail(err, KAP_EINVAL, "lateness must not be negative");
     if (s->cfg->where) {
         if (kap_lambda_borrow(s->cfg->where, NULL, &s->where, err) != KAP_OK)
             return kap_wrap(err, "Failed to compile from expression");
@@ -93,8 +95,6 @@ static enum kap_status open_from(struct kap_node *n, void *state, struct kap_err
     s->rp = intern_or_null(s->cfg->retention_policy);
     s->name = intern_or_null(s->cfg->measurement);
     kap_grouper_open(&s->grouper, &s->cfg->group_by);
-    if (s->cfg->lateness_ns < 0)
-        return kap_fail(err, KAP_EINVAL, "lateness must not be negative");
     kap_late_open(&s->late, s->cfg->lateness_ns);
     const int64_t age_ns = kap_from_max_age(gn);
     s->times = age_ns ? kap_series_times_new(age_ns) : NULL;

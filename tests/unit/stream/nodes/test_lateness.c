@@ -98,6 +98,13 @@ TEST(the_last_points_come_when_nothing_follows)
     kap_runner_free(rig);
 }
 
+/* The leak sanitizer checks that the failed start has freed the condition and the grouping. */
+TEST(a_negative_lateness_is_refused_without_a_leak)
+{
+    assert_refused("stream|from().where(lambda: count() > 1).groupBy('h').lateness(-1s)|log()",
+                   "lateness must not be negative");
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
