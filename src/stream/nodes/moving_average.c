@@ -108,7 +108,7 @@ static void save_acc(const void *acc, struct kap_snap *w)
     kap_snap_i64(w, a->time_ns);
     kap_snap_u64(w, a->pos);
     kap_snap_i64(w, a->sum_i);
-    /* The sum is saved, not recomputed, because its rounding depends on all earlier values. */
+    /* The sum of floats is saved, not recomputed, because its rounding depends on all earlier values. */
     kap_snap_f64(w, a->sum_f);
     kap_snap_u64(w, a->n);
     for (size_t i = 0; i < a->n; i++)
@@ -120,12 +120,18 @@ static void load_acc(void *acc, struct kap_snap *r)
     struct acc *a = acc;
     a->time_ns = kap_snap_get_i64(r);
     const uint64_t pos = kap_snap_get_u64(r);
-    a->sum_i = kap_snap_get_i64(r);
+    /* The sum of integers is computed from the ring, because earlier releases may have saved a wrong one. */
+    (void)kap_snap_get_i64(r);
+    a->sum_i = 0;
     a->sum_f = kap_snap_get_f64(r);
     for (size_t left = kap_snap_get_count(r); left && !r->bad; left--) {
         KAP_GROW(a->v, a->cap, a->n + 1);
-        a->v[a->n] = kap_snap_get_value(r);
-        a->ninfinite += !a->is_int && isinf(a->v[a->n++].f);
+        const struct kap_value v = kap_snap_get_value(r);
+        a->v[a->n++] = v;
+        if (a->is_int)
+            a->sum_i = kap_add_wrap(a->sum_i, v.i);
+        else
+            a->ninfinite += isinf(v.f) != 0;
     }
     r->bad |= pos > a->n;
     a->pos = r->bad ? 0 : (size_t)pos;

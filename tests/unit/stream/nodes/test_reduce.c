@@ -121,6 +121,28 @@ TEST(a_stream_is_reduced_by_equal_times)
                   "point m nil {} {difference=2} 2\npoint m nil {} {difference=1} 3\n");
 }
 
+TEST(a_moving_average_of_integers_continues_after_a_snapshot)
+{
+    static const char script[] = "stream|from()|movingAverage('v', 3)";
+    /* The snapshot is taken at the start of the ring, and in its middle. */
+    static const char *const before[] = { "m v=1i 1\nm v=2i 2\nm v=3i 3\n", "m v=2i 2\nm v=3i 3\n" };
+    for (size_t i = 0; i < KAP_COUNT(before); i++) {
+        KAP_AUTO_BUF struct kap_buf saved = { 0 }, out = { 0 };
+        struct kap_error err;
+        struct kap_runner *runner = script_rig(script);
+        script_write(runner, before[i]);
+        kap_runner_save(runner, &saved);
+        kap_runner_free(runner);
+        runner = script_rig(script);
+        kap_runner_collect(runner, "movingAverage2", &out);
+        OK(kap_runner_load(runner, kap_buf_str(&saved), &err), &err);
+        script_write(runner, "m v=4i 4\nm v=5i 5\nm v=6i 6\n");
+        kap_runner_free(runner);
+        STR_EQ(kap_buf_str(&out), "point m nil {} {movingAverage=3} 4\npoint m nil {} {movingAverage=4} 5\n"
+                                  "point m nil {} {movingAverage=5} 6\n");
+    }
+}
+
 /* A median is equal to that of sorted values, for any input. */
 TEST(medians_and_percentiles_agree_with_sorting)
 {
