@@ -258,8 +258,9 @@ static enum kap_status expand_stats_call(struct kap_graph_node *parent, const st
 
 static const struct kap_prop props[] = {
     KAP_PROP_AT(FLAG, struct config, align, "align", NULL,
-                "Emits at multiples of the interval, by the clock of the server, instead of counting from the start of "
-                "the task."),
+                "Has no effect: the node always emits at multiples of the interval, by the clock of the server, so "
+                "that all members of a cluster emit at the same times. Kapacitor 1.5.7 counts from the start of the "
+                "task unless this is set."),
     { 0 },
 };
 
