@@ -56,10 +56,13 @@ enum kap_status kap_json_read(struct kap_str text, json_t **ret, struct kap_erro
         tree = json_loadb(marked.p, marked.n, flags, &parse_error);
     }
     if (!tree) {
-        KAP_AUTO_BUF struct kap_buf hint = { 0 };
-        kap_text_explain_line(text, (size_t)KAP_MAX(parse_error.line, 1), &hint);
-        return kap_fail(err, KAP_EINVAL, "json: line %d column %d: %s%s", parse_error.line, parse_error.column,
-                        parse_error.text, kap_buf_str(&hint).p);
+        KAP_AUTO_BUF struct kap_buf reason = { 0 };
+        /* jansson quotes the input up to the wrong byte, which may be in the middle of a UTF-8 character. Callers put
+         * the message into JSON strings, which must be valid UTF-8. */
+        kap_text_add_valid(&reason, kap_str(parse_error.text));
+        kap_text_explain_line(text, (size_t)KAP_MAX(parse_error.line, 1), &reason);
+        return kap_fail(err, KAP_EINVAL, "json: line %d column %d: %s", parse_error.line, parse_error.column,
+                        kap_buf_str(&reason).p);
     }
     if (!is_within_depth(tree, KAP_JSON_READ_DEPTH)) {
         json_decref(tree);

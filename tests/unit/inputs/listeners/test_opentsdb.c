@@ -110,6 +110,21 @@ TEST(requests_hold_a_point_or_a_list)
                   "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n", 0);
 }
 
+/* The JSON parser's error text ends in the first byte of the character after the backslash. */
+TEST(an_error_text_that_is_not_utf8_is_repaired)
+{
+    const struct kap_str body = KAP_STR("{\"metric\":\"\\\xC3\xA9\"}");
+    KAP_AUTO_BUF struct kap_buf request = { 0 };
+    struct kap_parsed_input parsed = { 0 };
+    kap_buf_addf(&request, "POST /api/put HTTP/1.1\r\nContent-Length: %zu\r\n\r\n%s", body.n, body.p);
+    assert_int_equal(kap_opentsdb_parse(NULL, kap_buf_str(&request), 1, &parsed), request.n);
+    assert_int_equal(parsed.invalid, 1);
+    assert_non_null(strstr(parsed.response.p, "HTTP/1.1 400 Bad Request\r\n"));
+    assert_non_null(strstr(parsed.response.p, "invalid escape near '\\\"\\\\\xEF\xBF\xBD'"));
+    kap_buf_done(&parsed.lines);
+    kap_buf_done(&parsed.response);
+}
+
 TEST(bodies_may_come_in_pieces)
 {
 #define HEAD "POST /api/put HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
