@@ -60,6 +60,9 @@ struct kap_aws_credentials {
 enum kap_status kap_aws_credentials_find(const struct kap_aws *a, const _Atomic bool *cancel,
                                          struct kap_aws_credentials *ret, struct kap_error *err);
 void kap_aws_credentials_done(struct kap_aws_credentials *c);
+/* Returns whether the container's authorization token may be sent to the URL. Without TLS it may only go to this
+ * machine, or to the agent of ECS or EKS. */
+bool kap_aws_is_trusted_url(struct kap_str url);
 /* Gets temporary credentials for the web identity that the environment names. Returns KAP_ENOTFOUND, without setting
  * `err`, if it names none. */
 enum kap_status kap_aws_assume_web_identity(const struct kap_aws *a, const _Atomic bool *cancel,

@@ -3,12 +3,15 @@
  * gives the order. Nothing is cached. */
 #include "inputs/scraping/aws.h"
 
+#include "base/address.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "config/http_client.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 
 #define INSTANCE_METADATA_URL "http://169.254.169.254" /* The metadata service of an EC2 instance. */
@@ -143,18 +146,27 @@ static bool fetch_from_instance(const _Atomic bool *cancel, struct kap_aws_crede
 
 /* --- The role of the container, in ECS and EKS --- */
 
-/* Returns whether the container's authorization token may be sent to the URL. Without TLS it may only go to this
- * machine, or to the agent of ECS or EKS. */
-static bool is_trusted(struct kap_str url)
+/* Returns whether the host is an IPv4 address in 127.0.0.0/8, rather than a name that begins like one. */
+static bool is_ipv4_loopback(struct kap_str host)
 {
-    static const char *const prefixes[] = {
-        "https://",     "http://127.",           "http://localhost:",      "http://localhost/",
-        "http://[::1]", "http://169.254.170.2/", "http://169.254.170.23/", "http://[fd00:ec2::23]"
-    };
-    for (size_t i = 0; i < KAP_COUNT(prefixes); i++)
-        if (kap_str_has_prefix(url, kap_str(prefixes[i])))
+    KAP_AUTO_FREE char *text = kap_strndup(host.p, host.n);
+    struct in_addr address;
+    return strspn(text, "0123456789.") == host.n && inet_aton(text, &address) && ntohl(address.s_addr) >> 24 == 127;
+}
+
+bool kap_aws_is_trusted_url(struct kap_str url)
+{
+    static const char *const hosts[] = { "localhost", "[::1]", "169.254.170.2", "169.254.170.23", "[fd00:ec2::23]" };
+    const struct kap_url parts = kap_url_split(url);
+    if (kap_str_is(parts.scheme, "https"))
+        return true;
+    if (!kap_str_is(parts.scheme, "http") || parts.login.n)
+        return false;
+    const struct kap_str host = kap_address_split_optional(parts.address).host;
+    for (size_t i = 0; i < KAP_COUNT(hosts); i++)
+        if (kap_str_is(host, hosts[i]))
             return true;
-    return false;
+    return is_ipv4_loopback(host);
 }
 
 static enum kap_status read_container_token(struct kap_buf *ret, struct kap_error *err)
@@ -182,7 +194,7 @@ static enum kap_status fetch_from_container(const _Atomic bool *cancel, struct k
     struct kap_input_request r;
     struct kap_input_tls tls;
     json_t *keys = NULL;
-    if (!is_trusted(kap_str(url)))
+    if (!kap_aws_is_trusted_url(kap_str(url)))
         return kap_fail(err, KAP_EINVAL,
                         "AWS_CONTAINER_CREDENTIALS_FULL_URI must begin with https:// or lead to this machine");
     KAP_TRY(read_container_token(&token, err));

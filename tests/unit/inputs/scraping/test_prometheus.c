@@ -1,6 +1,7 @@
-/* The text format of Prometheus as points. */
+/* The text format of Prometheus as points, and the URLs that the discovery of targets trusts with a token of AWS. */
 #include "inputs/scraping/prometheus.h"
 
+#include "inputs/scraping/aws.h"
 #include "test.h"
 
 TEST(metrics_become_points)
@@ -71,6 +72,37 @@ TEST(openmetrics)
                                       "foo_created,__name__=foo_created value=1.520430000123e+09 1520879600000000000\n"
                                       "early,__name__=early value=1 -500000000\n");
     kap_buf_done(&taken.lines);
+}
+
+/* The function only examines the text, so no request is sent. */
+TEST(a_container_token_is_sent_without_tls_only_to_local_hosts)
+{
+    static const struct {
+        const char *url;
+        bool is_trusted;
+    } cases[] = {
+        { "https://example.com/", true },
+        { "http://127.0.0.1:8080/a@b", true },
+        { "http://127.1/", true },
+        { "http://localhost/", true },
+        { "http://localhost:8080/", true },
+        { "http://[::1]:8080/", true },
+        { "http://169.254.170.2/v2", true },
+        { "http://169.254.170.23/v1", true },
+        { "http://[fd00:ec2::23]/v1", true },
+        { "http://example.com/", false },
+        { "http://127.example.com/", false },
+        { "http://127.0.0.1.example.com/", false },
+        { "http://127.0.0.1.1/", false },
+        { "http://127.0.0.1@example.com/", false },
+        { "http://localhost:x@example.com/", false },
+        { "http://[::1]@example.com/", false },
+        { "http://[fd00:ec2::23]@example.com/", false },
+        { "ftp://localhost/", false },
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        if (kap_aws_is_trusted_url(kap_str(cases[i].url)) != cases[i].is_trusted)
+            fail_msg("%s is %s", cases[i].url, cases[i].is_trusted ? "refused" : "trusted");
 }
 
 int main(void)
