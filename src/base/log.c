@@ -19,8 +19,8 @@
 #include <stdio.h>
 
 #define SUBSCRIBERS_MAX 64
-/* A JSON line omits the fields that would make it longer than this. */
-#define JSON_LINE_BYTES 65536
+/* A line ends before the first field that would make it longer than this. */
+#define LINE_BYTES 65536
 
 static _Atomic int log_level = KAP_LOG_INFO;
 /* Protects `subscribers` and `keeper`, and is held while their callbacks run. */
@@ -128,6 +128,20 @@ static void add_json_kv(struct kap_buf *b, const struct kap_kv *kv)
     }
 }
 
+/* Appends fields with `add_field` as long as they fit into the line. No field is cut, so that the line can be parsed. */
+static void add_fields(struct kap_buf *b, const struct kap_kv *kvs,
+                       void (*add_field)(struct kap_buf *b, const struct kap_kv *kv))
+{
+    for (const struct kap_kv *kv = kvs; kv && kv->kind != KAP_KV_END; kv++) {
+        const size_t n = b->n;
+        add_field(b, kv);
+        if (b->n > LINE_BYTES) {
+            b->n = n;
+            break;
+        }
+    }
+}
+
 /* Appends a whole line in the form {"ts":"...","lvl":"info","msg":"...","service":"http",...}. */
 static void write_json_line(struct kap_buf *b, enum kap_log_level level, int64_t now, const char *service,
                             const char *msg, const struct kap_kv *kvs)
@@ -137,14 +151,7 @@ static void write_json_line(struct kap_buf *b, enum kap_log_level level, int64_t
     kap_buf_addf(b, "\",\"lvl\":\"%s\",\"msg\":", level_names[level]);
     kap_json_escape(b, kap_str(msg), false);
     kap_buf_addf(b, ",\"service\":\"%s\"", service);
-    for (const struct kap_kv *kv = kvs; kv && kv->kind != KAP_KV_END; kv++) {
-        const size_t n = b->n;
-        add_json_kv(b, kv);
-        if (b->n > JSON_LINE_BYTES) { /* Drop the whole field, so that the line remains valid JSON. */
-            b->n = n;
-            break;
-        }
-    }
+    add_fields(b, kvs, add_json_kv);
     kap_buf_adds(b, "}\n");
 }
 
@@ -189,14 +196,13 @@ static void notify_subscribers(enum kap_log_level level, int64_t now, const char
 static bool write_entry(enum kap_log_level level, const char *service, const char *msg, const struct kap_kv *kvs)
 {
     const int64_t now = kap_clock_wall(&kap_clock_system);
-    KAP_AUTO_BUF struct kap_buf line = { .max = 64 * 1024 };
+    KAP_AUTO_BUF struct kap_buf line = { 0 };
     kap_buf_adds(&line, "ts=");
     kap_time_format(&line, now, KAP_STR("2006-01-02T15:04:05.000Z07:00"));
     kap_buf_addf(&line, " lvl=%s msg=", level_names[level]);
     add_text(&line, kap_str(msg));
     kap_buf_addf(&line, " service=%s", service);
-    for (const struct kap_kv *kv = kvs; kv && kv->kind != KAP_KV_END; kv++)
-        add_kv(&line, kv);
+    add_fields(&line, kvs, add_kv);
     kap_buf_addc(&line, '\n');
     notify_keeper(level, now, service, msg, kvs);
     notify_subscribers(level, now, service, msg, kvs, kap_buf_str(&line));
@@ -204,7 +210,6 @@ static bool write_entry(enum kap_log_level level, const char *service, const cha
         return false;
     if (atomic_load_explicit(&as_json, memory_order_relaxed)) {
         kap_buf_reset(&line);
-        line.max = 0;
         write_json_line(&line, level, now, service, msg, kvs);
     }
     return kap_log_output_line(level, kap_buf_str(&line));

@@ -51,6 +51,20 @@ TEST(a_storm_is_a_few_lines)
     kap_log_unsubscribe(handle);
 }
 
+TEST(a_field_that_is_too_long_is_omitted_and_the_line_is_ended)
+{
+    static char value[70000];
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    memset(value, 'x', sizeof value);
+    const struct kap_kv fields[] = { kap_kv_i("i", 1),
+                                     { .key = "long", .kind = KAP_KV_STR, .s = kap_strn(value, sizeof value) },
+                                     { 0 } };
+    const int handle = kap_log_subscribe(take_line, &text);
+    kap_log_write(KAP_LOG_DEBUG, "test", "point", fields);
+    kap_log_unsubscribe(handle);
+    assert_string_equal(strstr(text.p, " msg="), " msg=point service=test i=1\n");
+}
+
 TEST(a_second_after_the_other)
 {
     struct kap_log_limit limit = { 0 };
