@@ -29,7 +29,8 @@ struct escaped_body {
     struct escaped_body *next;
 };
 
-/* The innermost {{range}} around the current node. */
+/* What a {{break}} or {{continue}} at the current node leaves: the innermost {{range}} of the same template, or else the
+ * called template itself. The latter is possible in a {{block}} that stands in a {{range}}. */
 struct loop {
     /* The merged context at the loop's {{break}} and {{continue}} actions. Its state is ST_DEAD if there were none. */
     struct kap_page exit_context;
@@ -288,7 +289,13 @@ static enum kap_status escape_body(struct escaper *e, struct kap_tnode *defined,
     };
     b->escaped = e->is_second_pass ? defined : copy_node(e->t->arena, defined);
     e->bodies = b;
+    struct loop *outer = e->loop;
+    e->loop = KAP_ARENA_NEW(e->t->arena, struct loop);
+    e->loop->exit_context.state = ST_DEAD;
     KAP_TRY(escape_node(e, &start, b->escaped));
+    if (e->loop->has_conflict || !kap_page_join(&start, e->loop->exit_context))
+        return fail(e, call->pos, "{{block}} is left in different contexts", "");
+    e->loop = outer;
     if (b->is_recursive && !kap_page_equals(start, b->start))
         return fail(e, call->pos, "a template that calls itself ends in another context than it starts in", "");
     e->depth--;

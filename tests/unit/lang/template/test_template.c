@@ -479,6 +479,16 @@ TEST(integers_and_floats_mix)
             "65.0 1.2e+03 7 007 -2 %!d(float64=1e+30) ff");
 }
 
+TEST(a_break_in_a_block_leaves_only_the_block)
+{
+    html("{{template \"x\" .}}{{range .Tags}}{{block \"x\" .}}a{{break}}b{{end}}{{end}}", "aaa");
+    html("{{template \"x\" .}}{{range .Tags}}{{block \"x\" .}}a{{continue}}b{{end}}{{end}}", "aaa");
+    /* The action after the block is executed, so it must be escaped. */
+    html("{{range .Tags}}{{block \"x\" .}}{{break}}{{end}}{{$.ID}}{{end}}", "&lt;a&amp;b&gt;&lt;a&amp;b&gt;");
+    html_fails("{{range .Tags}}{{block \"x\" .}}{{if .}}<a href=\"{{break}}{{end}}{{end}}{{end}}",
+               "html/template:details:1: {{block}} is left in different contexts");
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
