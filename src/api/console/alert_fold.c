@@ -10,6 +10,12 @@
 #include "base/mem.h"
 
 #define RUN_GAP_NS (60 * KAP_S) /* The longest time between two consecutive alerts of a run. */
+
+/* Returns whether two times are at most RUN_GAP_NS apart. They may be any times, even if their difference overflows. */
+static bool are_near(int64_t a_ns, int64_t b_ns)
+{
+    return (uint64_t)KAP_MAX(a_ns, b_ns) - (uint64_t)KAP_MIN(a_ns, b_ns) <= (uint64_t)RUN_GAP_NS;
+}
 /* The smallest number of alerts in a folded row. */
 enum { ROW_ALERTS_MIN = 3 };
 
@@ -120,7 +126,7 @@ static bool continues_run(const struct alert_item *a, const struct alert_item *n
 {
     return a->state == next->state && a->level == next->level && kap_str_eq(a->ack_by, next->ack_by) &&
            a->alert->task.n && kap_str_eq(a->alert->task, next->alert->task) &&
-           next->alert->level_ns - a->alert->level_ns <= RUN_GAP_NS;
+           are_near(next->alert->level_ns, a->alert->level_ns);
 }
 
 /* An item with the pair that it has chosen, or NULL. */
@@ -324,7 +330,9 @@ bool alert_fold_parse_key(struct kap_str key, struct kap_arena *arena, struct al
     *ret = (struct alert_fold_key){
         .task = parts[0], .level = parts[1], .tag = kap_sym_find(parts[2]), .value = parts[3]
     };
-    return kap_str_to_i64(parts[KEY_PARTS - 1], &ret->began_s);
+    /* The key comes from a client, and its second is later converted to nanoseconds. */
+    return kap_str_to_i64(parts[KEY_PARTS - 1], &ret->began_s) && ret->began_s >= INT64_MIN / KAP_S &&
+           ret->began_s <= INT64_MAX / KAP_S;
 }
 
 bool alert_fold_key_matches(const struct alert_fold_key *key, const struct kap_listed_alert *a)
@@ -368,9 +376,8 @@ enum kap_status alert_fold_keep_matching(struct kap_str key, struct alert_item *
     for (; from < nkept; from = to) { /* Find the run that has an alert which began near the key's time. */
         bool is_wanted_run = false;
         for (to = from;
-             to < nkept && (to == from || items[to].alert->level_ns - items[to - 1].alert->level_ns <= RUN_GAP_NS);
-             to++)
-            is_wanted_run |= llabs(items[to].alert->level_ns - parsed.began_s * KAP_S) <= RUN_GAP_NS;
+             to < nkept && (to == from || are_near(items[to].alert->level_ns, items[to - 1].alert->level_ns)); to++)
+            is_wanted_run |= are_near(items[to].alert->level_ns, parsed.began_s * KAP_S);
         if (is_wanted_run) {
             memmove(items, &items[from], (to - from) * sizeof *items);
             *n = to - from;
@@ -388,7 +395,7 @@ static bool row_matches_key(const struct alert_fold_key *key, const struct alert
     if (!row->pair || row->pair->tag != key->tag || !item_matches_key(key, &row->items[0]))
         return false;
     for (size_t i = 0; i < row->n && !is_near; i++)
-        is_near = llabs(row->items[i].alert->level_ns - key->began_s * KAP_S) <= RUN_GAP_NS;
+        is_near = are_near(row->items[i].alert->level_ns, key->began_s * KAP_S);
     return is_near;
 }
 

@@ -4,6 +4,7 @@
 #include "alerts/state/list.h"
 #include "alerts/state/topics.h"
 #include "api/console/alert_list.h"
+#include "base/base64.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
@@ -338,6 +339,34 @@ TEST(a_row_counts_what_its_alerts_are_named_by)
 }
 
 /* Not how long it takes: that the work grows with the number of alerts and not faster would show as a test that never ends. */
+/* Returns a query for the folded row of the task "far" that began in the given second. */
+static struct kap_alert_query query_fold_at(const char *second, struct kap_buf *key)
+{
+    KAP_AUTO_BUF struct kap_buf plain = { 0 };
+    kap_buf_add(&plain, KAP_STR("far\0CRITICAL\0dc\0north\0"));
+    kap_buf_adds(&plain, second);
+    kap_buf_reset(key);
+    kap_base64url(key, kap_buf_str(&plain));
+    return (struct kap_alert_query){ .fold = kap_buf_str(key) };
+}
+
+TEST(the_time_in_the_key_of_a_folded_row_cannot_overflow)
+{
+    static const char *const invalid[] = { "9000000000000000000", "-9223372036854775808" };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct kap_alert_list l;
+    struct kap_error err;
+    raise_alert("far", "far", KAP_LEVEL_CRITICAL, 100, "host=far,dc=north");
+    for (size_t i = 0; i < KAP_COUNT(invalid); i++) {
+        const struct kap_alert_query q = query_fold_at(invalid[i], &key);
+        FAILS(kap_alert_list(&api, &q, arena, &l, &err), &err, "fold: \"true\", \"false\" or the key of a folded row");
+    }
+    /* This second is valid, but its distance from the alert does not fit into 64 bits with a sign. */
+    assert_string_equal(list(query_fold_at("-9223372036", &key)), "");
+    assert_string_equal(list(query_fold_at("3599900", &key)), "free:CRITICAL:far");
+}
+
 TEST(ten_thousand_are_no_trouble)
 {
     for (int i = 0; i < 10000; i++) {
