@@ -132,6 +132,9 @@ static void write_hidden(struct kap_str text, const struct kap_map *positions, s
     struct kap_tick_token t;
     size_t from = 0, valid = 0;
     kap_lexer_init(&lexer, text, arena);
+    /* The offsets of tokens refer to the lexer's text, which begins after any byte order mark. */
+    kap_buf_addn(out, text.p, text.n - lexer.text.n);
+    text = lexer.text;
     while ((t = kap_lexer_next(&lexer)).type != KAP_TOKEN_EOF && t.type != KAP_TOKEN_ERROR) {
         valid = t.pos + t.text.n;
         if (t.type != KAP_TOKEN_STRING ||

@@ -1,5 +1,6 @@
 #include "base/buf.h"
 #include "base/mem.h"
+#include "lang/tick/secrets.h"
 #include "lang/tick/tick.h"
 #include "test.h"
 
@@ -139,6 +140,23 @@ TEST(comments_in_odd_places_stay)
             assert_non_null(strstr(once, comment));
             assert_non_null(strstr(twice, comment));
         }
+    }
+}
+
+TEST(secrets_are_hidden_after_a_byte_order_mark)
+{
+    static const struct kap_node_type *const no_nodes[] = { NULL };
+    static const char *const cases[][2] = {
+        { "\xEF\xBB\xBFvar token = 'hunter2'\nvar x = 'y'\n", "\xEF\xBB\xBFvar token = '***'\nvar x = 'y'\n" },
+        { "\xEF\xBB\xBFvar x = 'hunter2' )", "\xEF\xBB\xBFvar x = '***' )" }, /* This script cannot be parsed. */
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_BUF struct kap_buf out = { 0 };
+        struct kap_map *secret_vars = kap_map_new();
+        (void)kap_map_put(secret_vars, KAP_STR("token"), secret_vars);
+        kap_tick_hide_secrets(kap_str(cases[i][0]), &(struct kap_registry){ .nodes = no_nodes }, secret_vars, &out);
+        kap_map_free(secret_vars);
+        assert_string_equal(out.p, cases[i][1]);
     }
 }
 
