@@ -19,10 +19,10 @@ struct kap_str kap_on_call_get_text(const json_t *v)
 /* Rewrites the known keys of one object in their standard spelling, whatever their letter case. */
 static void normalize_object_keys(json_t *object)
 {
-    static const char *const keys[] = { "id",   "person",   "contacts",  "kind",   "options", "schedule",
-                                        "zone", "calendar", "rotations", "people", "change",  "every",
-                                        "from", "hours",    "steps",     "notify", "after",   "to",
-                                        "by",   "names",    "user-agent" };
+    static const char *const keys[] = { "id",   "person",   "contacts",   "kind",   "options", "schedule",
+                                        "zone", "calendar", "rotations",  "people", "change",  "every",
+                                        "from", "hours",    "steps",      "notify", "after",   "to",
+                                        "by",   "names",    "user-agent", "repeat" };
     if (json_is_object(object))
         kap_json_name_members(object, keys, KAP_COUNT(keys));
 }

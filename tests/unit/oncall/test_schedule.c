@@ -186,12 +186,13 @@ TEST(keys_are_not_case_sensitive)
     struct kap_error err;
     json_t *json;
     OK(kap_on_call_read_file(KAP_STR("Zone: Asia/Tokyo\nROTATIONS: [{People: 007, Hours: '09:00-17:00'}]\n"
-                                     "Steps: [{Notify: next, After: 1m}]\n"),
+                                     "Steps: [{Notify: next, After: 1m}]\nRepeat: 30m\n"),
                              KAP_STR("db"), &json, &err),
        &err);
     OK(kap_schedule_read(json, &s, &err), &err);
     assert_string_equal(who(s, "2027-01-06T00:00:00Z"), "007");
     assert_int_equal(s->steps[0].after_ns, KAP_MINUTE);
+    assert_int_equal(s->repeat_ns, 30 * KAP_MINUTE);
     kap_schedule_free(s);
     json_decref(json);
 }
