@@ -107,6 +107,8 @@ struct kap_srpl_reader {
     /* Offset of the next record in `lines` when they are parsed one by one. */
     size_t line_offset;
     bool parses_one_by_one;
+    /* The error that has ended the reading, or the status KAP_OK. It is returned after the records before it. */
+    struct kap_error read_error;
     struct kap_line_parser *parser;
     struct kap_series_cache *cache;
     /* Maps "DB\nRP" to the struct kap_source that the parser needs. */
@@ -308,18 +310,16 @@ static enum kap_status parse_more(struct kap_srpl_reader *r, bool *more, struct 
         return parse_one(r, err ? err : &local);
     }
     r->parses_one_by_one = false;
-    struct kap_error read_error;
-    const enum kap_status st = read_run(r, &read_error);
+    const enum kap_status st = r->read_error.status == KAP_OK ? read_run(r, &r->read_error) : r->read_error.status;
     if (st != KAP_OK && r->run_records == 0) {
         if (err)
-            *err = read_error;
+            *err = r->read_error;
         return st;
     }
     *more = r->run_records > 0;
     if (!*more || (st == KAP_OK && parse_lines(r, kap_buf_str(&r->lines), NULL) == KAP_OK))
         return KAP_OK;
-    /* Return the records before the damage first. A record that lacks its third line fails again when the next run is
-     * read. */
+    /* Return the records before the damage first. */
     r->parses_one_by_one = true;
     r->line_offset = 0;
     r->nreturned = 0;

@@ -114,12 +114,14 @@ TEST_WITH(a_damaged_record_is_named_after_what_is_before_it, make_path, drop_pat
 
 TEST_WITH(a_stream_that_is_cut_short_fails, make_path, drop_path)
 {
-    struct kap_buf out = { 0 };
-    struct kap_error err;
-    write_text("d\nr\nm v=1 1\nd\nr\n", false);
-    FAILS(read_stream(&out, &err), &err, "record 2: invalid replay file format, expected another line");
-    STR_EQ(kap_buf_str(&out), "d.r m v=1 1\n");
-    kap_buf_done(&out);
+    static const char *const texts[] = { "d\nr\nm v=1 1\nd\nr\n", "d\nr\nm v=1 1\nd\n", "d\nr\nm v=1 1\nd" };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++) {
+        KAP_AUTO_BUF struct kap_buf out = { 0 };
+        struct kap_error err;
+        write_text(texts[i], false);
+        FAILS(read_stream(&out, &err), &err, "record 2: invalid replay file format, expected another line");
+        STR_EQ(kap_buf_str(&out), "d.r m v=1 1\n");
+    }
 }
 
 /* --- batches --- */
