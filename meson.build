@@ -11,6 +11,12 @@ add_project_arguments(cc.get_supported_arguments([
 ]), language: 'c')
 add_project_arguments('-D_GNU_SOURCE', language: 'c')
 
+# The code assumes that char is signed, as on x86: a test such as `c < ' '` is also true for bytes outside of ASCII. On ARM it is
+# unsigned by default.
+if cc.get_define('__CHAR_UNSIGNED__') != ''
+    add_project_arguments('-fsigned-char', language: ['c', 'cpp'])
+endif
+
 # Intel's processors from Skylake to Cascade Lake do not cache decoded jumps that cross or end at a boundary of 32 bytes
 # (the JCC erratum). Link-time optimisation keeps the option only if all objects have it.
 if get_option('optimization') in ['2', '3']
