@@ -250,8 +250,6 @@ struct kap_handler_type {
     bool url_gets_secrets;
     /* The section may be repeated, as [[section]]. */
     bool config_many;
-    /* In Kapacitor 1.5.7 the key `global` of this section implies `state-changes-only`. */
-    bool global_is_changes_only;
     /* The service rejects a blank message, which is therefore replaced by "ID is LEVEL". */
     bool requires_message;
     /* send() transmits the event as JSON, unless it reports other content with kap_record_content(). */

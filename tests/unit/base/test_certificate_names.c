@@ -13,14 +13,10 @@
 #include "config/http_client.h"
 #include "net/influxdb/influxdb.h"
 #include "net/prometheus/client.h"
+#include "cluster/membership/http_client.h"
 #ifdef KAP_WITH_KAFKA
 #include "alerts/handlers/kafka.h"
 #endif
-
-/* Two headers define these names, each with its own value. This file uses neither. */
-#undef KAP_HTTP_RESPONSE_BYTES
-#undef KAP_HTTP_TIMEOUT_NS
-#include "cluster/membership/http_client.h"
 
 #include <signal.h>
 #include <sys/stat.h>
