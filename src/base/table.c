@@ -66,10 +66,14 @@ static void release_number(struct kap_table *t, uint32_t number)
 
 /* --- Slots --- */
 
-/* Returns the index of the slot that is `step` slots after the first one for this hash, wrapping around at the end. */
+/* Returns the index of the slot that is `step` slots after the first one for this hash, wrapping around at the end.
+ *
+ * The first slot also depends on the table's size in a way that changes the order of the items. Otherwise the first
+ * items of a large table would all collide in a smaller one, and copying a table in its order would take quadratic
+ * time. */
 static size_t slot_index(const struct kap_table *t, uint64_t hash, size_t step)
 {
-    const size_t home = (uint64_t)((uint32_t)hash * MIX) * t->nslots >> 32, index = home + step;
+    const size_t home = (uint64_t)(((uint32_t)hash ^ t->nslots * MIX) * MIX) * t->nslots >> 32, index = home + step;
     return index < t->nslots ? index : index - t->nslots;
 }
 

@@ -196,6 +196,29 @@ TEST(a_table_finds_what_is_in_it)
     kap_table_done(&t);
 }
 
+/* A member sends its alerts in the order of its table. Halfway through, the receiver has all of the first half of the hashes. */
+TEST(copying_a_table_in_its_order_needs_few_probes)
+{
+    enum { ITEMS = 20000 };
+    static uint64_t hashes[ITEMS];
+    struct kap_table from = { 0 }, to = { 0 };
+    for (size_t i = 0; i < ITEMS; i++) {
+        hashes[i] = kap_str_hash(kap_strn((const char *)&i, sizeof i));
+        kap_table_add(&from, hashes[i], &hashes[i]);
+    }
+    size_t probes = 0;
+    uint64_t *hash;
+    for (size_t i = 0; (hash = kap_table_next(&from, &i));) {
+        size_t steps = 0;
+        kap_table_add(&to, *hash, hash);
+        assert_non_null(kap_table_match(&to, *hash, &steps));
+        probes += steps;
+    }
+    assert_in_range(probes, ITEMS, 15 * ITEMS);
+    kap_table_done(&from);
+    kap_table_done(&to);
+}
+
 /* Each object is filled with its own byte: they do not overlap. */
 TEST(small_things_lie_close_together_and_give_their_pages_back)
 {
