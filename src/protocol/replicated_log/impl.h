@@ -1232,6 +1232,8 @@ int64_t lead_deadline(const struct kap_replog *d);
 void lead_on_offer(struct kap_replog *d, struct peer *from, struct reader *r);
 /* Handles a follower's report that it has finished a delivery. */
 void lead_on_delivered(struct kap_replog *d, const struct peer *from, struct reader *r);
+/* Sends the result of a delivery to the leader, where lead_on_delivered() reads it. */
+void lead_send_result(struct peer *leader, struct kap_replog_key key, const char *handler, bool gave_up);
 /* Implements kap_replog_report_outcome(), on leaders and followers. */
 bool lead_handle_outcome(struct kap_replog *d, struct kap_replog_key key, const char *handler,
                          enum kap_delivery_verdict verdict);

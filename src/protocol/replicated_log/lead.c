@@ -299,6 +299,15 @@ void lead_begin(struct kap_replog *d)
     d->lead.nlate = 0;
 }
 
+void lead_send_result(struct peer *leader, struct kap_replog_key key, const char *handler, bool gave_up)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    put_key(&b, key);
+    put_text(&b, kap_str(handler));
+    put_number(&b, gave_up);
+    link_add_part(leader, PART_DELIVERED, kap_buf_str(&b));
+}
+
 /* Reports a late result to the leader, which would otherwise repeat the delivery. Without a leader, it is kept for the
  * next. */
 static void report_late_result(struct kap_replog *d, struct kap_replog_key key, const char *handler, bool gave_up)
@@ -310,11 +319,7 @@ static void report_late_result(struct kap_replog *d, struct kap_replog_key key, 
         note_late(d, key, handler, gave_up);
         return;
     }
-    KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_key(&b, key);
-    put_text(&b, kap_str(handler));
-    put_number(&b, gave_up);
-    link_add_part(leader, PART_DELIVERED, kap_buf_str(&b));
+    lead_send_result(leader, key, handler, gave_up);
 }
 
 void lead_save_late(struct kap_replog *d)

@@ -128,7 +128,7 @@ void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r)
     }
     /* This member has already delivered the event, but the leader did not receive the result. */
     if (delivery && delivery->has_ended) {
-        send_delivery_id(from, PART_DELIVERED, delivery);
+        lead_send_result(from, key, delivery->handler, delivery->was_given_up);
         return;
     }
     KAP_AUTO_BUF struct kap_buf b = { 0 };

@@ -1,4 +1,5 @@
 /* Numbers and texts in messages; and a core that receives random bytes. */
+#include "protocol/replicated_log/impl.h"
 #include "protocol/replicated_log/wire.h"
 #include "test.h"
 
@@ -107,6 +108,45 @@ TEST(a_core_survives_rubbish)
     }
     for (int i = 0; i < 2; i++)
         kap_replog_free(cores[i]);
+}
+
+/* --- Parts and entries that name handlers --- */
+
+static const struct kap_replog_event sample = {
+    .key = { 1, 2 }, .topic = { "t", 1 }, .id = { "x", 1 }, .encoded = { "e", 1 }
+};
+
+/* Returns a member that follows the process of `leader`. */
+static struct kap_replog *new_follower(const struct peer *leader)
+{
+    static const struct kap_clock clock = { no_time, no_time, NULL };
+    const struct kap_replog_io io = { .accept = no_accept, .notice = no_notice, .store = no_store };
+    struct kap_replog *d = kap_replog_new(&(struct kap_replog_config){ .self = KAP_STR("b"), .clock = &clock }, &io);
+    d->view.role = ROLE_FOLLOWER;
+    d->view.leader = leader->contact.process;
+    return d;
+}
+
+TEST(a_follower_repeats_the_whole_result_of_an_ended_delivery)
+{
+    struct peer leader = { .contact.process = 7 };
+    struct kap_replog *d = new_follower(&leader);
+    kap_replog_load_event(d, &sample, KAP_STR(""), &KAP_STR("pager"), 1);
+    d->pending.oldest->deliveries[0].has_ended = d->pending.oldest->deliveries[0].was_given_up = true;
+    KAP_AUTO_BUF struct kap_buf request = { 0 };
+    put_key(&request, sample.key);
+    put_text(&request, KAP_STR("pager"));
+    replog_dispatch_part(d, &leader, PART_DELIVER, kap_buf_str(&request));
+
+    struct reader sent = { .in = kap_buf_str(&leader.link.out) };
+    assert_int_equal(get_number(&sent), PART_DELIVERED);
+    struct reader result = { .in = get_text(&sent) };
+    assert_int_equal(get_key(&result).lo, sample.key.lo);
+    STR_EQ(get_text(&result), "pager");
+    assert_int_equal(get_number(&result), true);
+    assert_false(result.bad);
+    kap_buf_done(&leader.link.out);
+    kap_replog_free(d);
 }
 
 int main(void)
