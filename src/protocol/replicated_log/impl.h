@@ -94,8 +94,6 @@ enum {
     LOG_SAMPLES = 64,
     /* Most pending events that stay decoded. The others are decoded when they are sent. */
     DECODED_MAX = 16384,
-    /* Most handlers of one event. */
-    HANDLERS_MAX = 256,
     /* First byte of the metadata of a stored event. Earlier releases stored a protobuf message there, which never
      * begins with this byte. */
     META_VERSION = 0xd1 - 256
@@ -1135,9 +1133,9 @@ void log_on_entry(struct kap_replog *d, const struct peer *from, struct kap_str 
 void log_on_leader_transfer(struct kap_replog *d, struct reader *r);
 /* Frees the blocks that have no entry after `upto`. */
 void log_trim(struct kap_replog *d, uint64_t upto);
-/* Decodes a list of handlers into `ret`, which must have space for HANDLERS_MAX interned names. Returns their
- * number. */
-size_t get_handlers(struct kap_replog *d, struct reader *r, const char **ret);
+/* Decodes a list of handlers into an array of interned names, and sets `*ret_n` to their number. The caller frees
+ * the array, which is never NULL. */
+const char **get_handlers(struct kap_replog *d, struct reader *r, size_t *ret_n);
 /* The next four functions encode and decode their structs. The strings of a decoded struct point into the reader's
  * input. */
 void put_latest(struct kap_buf *b, struct latest_event_state latest);

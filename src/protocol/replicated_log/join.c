@@ -194,8 +194,8 @@ static void receive_event(struct kap_replog *d, struct reader *r)
     struct event_report report;
     const uint64_t index = get_number(r);
     get_event(r, &ev, &report);
-    const char *handlers[HANDLERS_MAX];
-    const size_t n = get_handlers(d, r, handlers);
+    size_t n;
+    KAP_AUTO_FREE const char **handlers = get_handlers(d, r, &n);
     if (!r->bad)
         pending_new(d, NULL, &ev, &report, index, handlers, n);
 }
@@ -370,8 +370,8 @@ static void merge_event(struct kap_replog *d, struct peer *from, struct reader *
     struct event_report report;
     get_number(r); /* Skip the event's index in the other log. */
     get_event(r, &ev, &report);
-    const char *handlers[HANDLERS_MAX];
-    const size_t n = get_handlers(d, r, handlers);
+    size_t n;
+    KAP_AUTO_FREE const char **handlers = get_handlers(d, r, &n);
     struct pending_event *known = r->bad ? NULL : pending_find(d, ev.key);
     if (known) {
         note_undelivered(from, known->ev.key);

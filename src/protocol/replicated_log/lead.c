@@ -365,7 +365,7 @@ static bool is_one_of(const char *name, const char *const *v, size_t n)
 void lead_mark_delivered(struct kap_replog *d, struct pending_event *e, const char *const *but, size_t nbut)
 {
     const struct kap_replog_key key = e->ev.key;
-    const char *names[HANDLERS_MAX];
+    KAP_AUTO_FREE const char **names = KAP_ARRAY(const char *, e->ndeliveries);
     size_t n = 0;
     for (size_t i = 0; i < e->ndeliveries; i++) {
         struct pending_delivery *delivery = &e->deliveries[i];

@@ -271,15 +271,14 @@ void get_event(struct reader *r, struct kap_replog_event *ev, struct event_repor
     ev->encoded = get_text(r);
 }
 
-size_t get_handlers(struct kap_replog *d, struct reader *r, const char **ret)
+const char **get_handlers(struct kap_replog *d, struct reader *r, size_t *ret_n)
 {
-    size_t n = 0;
-    for (uint64_t left = get_number(r); left > 0 && !r->bad; left--) {
-        const struct kap_str name = get_text(r);
-        if (n < HANDLERS_MAX)
-            ret[n++] = intern_handler(d, name);
-    }
-    return n;
+    const uint64_t count = get_number(r);
+    r->bad |= count > r->in.n; /* Each name takes at least one byte. */
+    const char **names = KAP_ARRAY(const char *, r->bad ? 1 : count + 1);
+    for (*ret_n = 0; *ret_n < count && !r->bad; ++*ret_n)
+        names[*ret_n] = intern_handler(d, get_text(r));
+    return names;
 }
 
 /* Applies an accepted event on a follower: updates its source and the alert's state, makes it pending, and drops our
@@ -291,8 +290,8 @@ static void apply_event(struct kap_replog *d, struct reader *r, uint64_t index)
     get_event(r, &ev, &report);
     pending_prefetch(d, &ev);
     const uint64_t from = get_word(r), serial = get_number(r);
-    const char *handlers[HANDLERS_MAX];
-    const size_t n = get_handlers(d, r, handlers);
+    size_t n;
+    KAP_AUTO_FREE const char **handlers = get_handlers(d, r, &n);
     ev.note = get_text(r);
     if (r->bad)
         return;

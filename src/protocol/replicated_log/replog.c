@@ -581,11 +581,10 @@ void kap_replog_load_event(struct kap_replog *d, const struct kap_replog_event *
         report.ordinal = r.in.n ? (uint32_t)get_number(&r) : 0;
         report.output_id.time_ns = r.in.n ? get_signed(&r) : ev->time_ns;
     }
-    const char *names[HANDLERS_MAX];
-    const size_t n = KAP_MIN(nhandlers, KAP_COUNT(names));
-    for (size_t i = 0; i < n; i++)
+    KAP_AUTO_FREE const char **names = KAP_ARRAY(const char *, nhandlers);
+    for (size_t i = 0; i < nhandlers; i++)
         names[i] = intern_handler(d, handlers[i]);
-    struct pending_event *e = pending_new(d, NULL, ev, &report, index, names, n);
+    struct pending_event *e = pending_new(d, NULL, ev, &report, index, names, nhandlers);
     if (e)
         pending_mark_stored(d, e);
 }

@@ -149,6 +149,58 @@ TEST(a_follower_repeats_the_whole_result_of_an_ended_delivery)
     kap_replog_free(d);
 }
 
+enum { MANY_HANDLERS = 300 };
+
+static const char *name_handler(struct kap_replog *d, size_t number)
+{
+    KAP_AUTO_FREE char *name = kap_asprintf("handler%zu", number);
+    return intern_handler(d, kap_str(name));
+}
+
+TEST(a_follower_keeps_all_handlers_of_an_event)
+{
+    const struct peer leader = { .contact.process = 7 };
+    struct kap_replog *d = new_follower(&leader);
+    KAP_AUTO_BUF struct kap_buf entry = { 0 };
+    put_number(&entry, d->log.last + 1);
+    kap_buf_addc(&entry, LOG_EVENT);
+    put_event(&entry, &sample, &(struct event_report){ .output_id.n = 1 });
+    put_word(&entry, leader.contact.process);
+    put_number(&entry, 0); /* The serial number of the offer. */
+    put_number(&entry, MANY_HANDLERS);
+    for (size_t i = 0; i < MANY_HANDLERS; i++)
+        put_text(&entry, kap_str(name_handler(d, i)));
+    put_text(&entry, KAP_STR("")); /* The note. */
+    log_on_entry(d, &leader, kap_buf_str(&entry));
+    assert_non_null(d->pending.oldest);
+    assert_int_equal(d->pending.oldest->ndeliveries, MANY_HANDLERS);
+    kap_replog_free(d);
+}
+
+TEST(a_stored_event_keeps_all_its_handlers)
+{
+    struct kap_replog *d = new_follower(&(struct peer){ 0 });
+    struct kap_str handlers[MANY_HANDLERS];
+    for (size_t i = 0; i < MANY_HANDLERS; i++)
+        handlers[i] = kap_str(name_handler(d, i));
+    kap_replog_load_event(d, &sample, KAP_STR(""), handlers, MANY_HANDLERS);
+    assert_int_equal(d->pending.oldest->ndeliveries, MANY_HANDLERS);
+    kap_replog_free(d);
+}
+
+TEST(a_joining_member_may_have_delivered_to_many_handlers)
+{
+    struct kap_replog *d = new_follower(&(struct peer){ 0 });
+    const char *handlers[MANY_HANDLERS];
+    for (size_t i = 0; i < MANY_HANDLERS; i++)
+        handlers[i] = name_handler(d, i);
+    struct pending_event *e = pending_new(d, NULL, &sample, &(struct event_report){ 0 }, 0, handlers, MANY_HANDLERS);
+    lead_mark_delivered(d, e, handlers, 1);
+    assert_int_equal(e->nremaining, 1);
+    assert_int_equal(e->deliveries[0].state, DELIVERY_WAITING);
+    kap_replog_free(d);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
