@@ -269,7 +269,9 @@ void kap_catalog_load_watermark(struct kap_catalog *c, uint64_t watermark)
     c->watermark = watermark;
     c->is_new = watermark == 0; /* The member has not yet agreed with another one, or learned a watermark. */
     c->hlc.last = KAP_MAX(c->hlc.last, watermark); /* New changes must be later than all collected tombstones. */
-    for (int k = 0; k < KAP_CATALOG_MEMBER; k++) {
+    for (int k = 0; k < KAP_CATALOG_KINDS; k++) {
+        if (k == KAP_CATALOG_MEMBER)
+            continue; /* The tombstones of members are never collected. */
         size_t i = 0;
         void *p;
         while (kap_map_next(c->kinds[k], &i, NULL, &p)) {

@@ -519,6 +519,28 @@ TEST(without_repair_what_is_lost_stays_lost)
     rig_free(r);
 }
 
+/* The store has such tombstones after a crash between storing the watermark and removing them. */
+TEST(loading_the_watermark_drops_collected_tombstones_of_all_kinds)
+{
+    struct rig *r = rig_new(1, false);
+    struct kap_catalog *c = r->m[0].catalog;
+    for (enum kap_catalog_kind kind = 0; kind < KAP_CATALOG_KINDS; kind++) {
+        struct kap_catalog_entry tombstone = {
+            .kind = kind, .id = KAP_STR("old"), .deleted = true, .stamp = 1000, .origin = KAP_STR("a")
+        };
+        kap_catalog_load(c, &tombstone);
+        tombstone.id = KAP_STR("new");
+        tombstone.stamp++;
+        kap_catalog_load(c, &tombstone);
+    }
+    kap_catalog_load_watermark(c, 1000);
+    for (enum kap_catalog_kind kind = 0; kind < KAP_CATALOG_KINDS; kind++) {
+        assert_int_equal(kap_catalog_has_tombstone(c, kind, KAP_STR("old")), kind == KAP_CATALOG_MEMBER);
+        assert_true(kap_catalog_has_tombstone(c, kind, KAP_STR("new")));
+    }
+    rig_free(r);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
