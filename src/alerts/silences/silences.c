@@ -266,11 +266,12 @@ static void search_list(const struct search *q, const struct candidate *c)
 /* Number of an event's values that are not tags. */
 enum { BUILTIN_VALUES = 4 };
 
-/* Returns value number `i` of those by which the index is searched: the event's ID, topic, task and level, and then its
- * tag values. */
+/* Returns value number `i` of those by which the index is searched: the event's ID, topic, alert name and level, and
+ * then its tag values. They must include every value that a matcher can see (matcher.c). */
 static struct kap_str get_event_value(const struct kap_event *ev, size_t i)
 {
-    const struct kap_str builtin[BUILTIN_VALUES] = { ev->id, ev->topic, ev->task, kap_level_label(ev->level) };
+    const struct kap_str builtin[BUILTIN_VALUES] = { ev->id, ev->topic, *kap_event_get_alertname(ev),
+                                                     kap_level_label(ev->level) };
     return i < BUILTIN_VALUES ? builtin[i] : ev->tags->v[i - BUILTIN_VALUES].val;
 }
 

@@ -336,6 +336,21 @@ TEST(acknowledgements_end_when_the_alert_gets_worse)
     kap_silences_free(ss);
 }
 
+TEST(a_silence_by_alertname_finds_an_alert_from_labels)
+{
+    struct kap_silences *ss = kap_silences_new();
+    struct kap_silence s = silence(
+        "{\"duration\": \"1h\", \"matchers\": [{\"name\": \"alertname\", \"value\": \"DiskFull\"}]}");
+    kap_silences_put(ss, &s);
+    struct kap_event *ev = sample_event("rules", "DiskFull{host=a}", KAP_LEVEL_CRITICAL);
+    ev->name = KAP_STR("DiskFull");
+    assert_false(is_silenced(ss, ev, 1001 * KAP_S));
+    ev->from_labels = true;
+    assert_true(is_silenced(ss, ev, 1001 * KAP_S));
+    kap_event_unref(ev);
+    kap_silences_free(ss);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
