@@ -53,7 +53,8 @@ void kap_topics_pack_open_rows(struct kap_topics *ts,
         const struct kap_topic *t = topic;
         const struct kap_state *st;
         for (size_t k = 0; (st = kap_table_next(&t->states, &k));) {
-            if (st->level == KAP_LEVEL_OK)
+            /* The latest event may be the recovery of one source, while another source keeps the alert open. */
+            if (st->level == KAP_LEVEL_OK && (!st->active_alert || st->active_alert->level == KAP_LEVEL_OK))
                 continue;
             kap_buf_reset(&packed);
             pack_row(ts, t, st, &packed);

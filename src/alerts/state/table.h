@@ -200,7 +200,8 @@ struct kap_row_times {
 
 /* Reads the times of a packed row. Returns false if the row is damaged. */
 bool kap_packed_row_read_times(struct kap_str packed, struct kap_row_times *ret);
-/* Calls `fn` with each packed row whose latest event is not OK. The lock is held during the calls. */
+/* Calls `fn` with each packed row whose alert is open or whose latest event is not OK. The lock is held during the
+ * calls. */
 void kap_topics_pack_open_rows(struct kap_topics *ts,
                                void (*fn)(void *ctx, struct kap_row_name row, struct kap_str packed), void *ctx);
 /* Replaces the row by the packed one, or deletes it if `packed` is empty. `from_disk` is true while the server loads

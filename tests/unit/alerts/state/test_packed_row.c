@@ -330,6 +330,39 @@ WORLD_TEST(the_steps_of_another_occurrence_are_dropped)
     world_free(other);
 }
 
+/* --- Backups --- */
+
+static void submit_for_group(struct world *w, const char *group, enum kap_level level)
+{
+    struct kap_event *ev = event_now(w, "t", "x", level);
+    ev->group = kap_str(group);
+    submit(w, ev);
+    advance(w, KAP_S);
+}
+
+static void count_row(void *ctx, struct kap_row_name row, struct kap_str packed)
+{
+    ++*(int *)ctx;
+}
+
+static int count_open_rows(struct world *w)
+{
+    int n = 0;
+    kap_topics_pack_open_rows(leader(w), count_row, &n);
+    return n;
+}
+
+WORLD_TEST(a_row_is_packed_as_open_until_all_its_groups_have_recovered)
+{
+    submit_for_group(w, "host=a", KAP_LEVEL_CRITICAL);
+    submit_for_group(w, "host=b", KAP_LEVEL_CRITICAL);
+    submit_for_group(w, "host=b", KAP_LEVEL_OK);
+    assert_int_equal(listed(leader(w), X).level, KAP_LEVEL_CRITICAL);
+    assert_int_equal(count_open_rows(w), 1);
+    submit_for_group(w, "host=a", KAP_LEVEL_OK);
+    assert_int_equal(count_open_rows(w), 0);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
