@@ -187,7 +187,8 @@ static struct kap_state *compress_state(struct kap_topics *ts, struct kap_topic 
         if (!write_difference(q, t->patterns[number - 1], st))
             return NULL;
     }
-    if (q->difference.n > st->n - MIN_SAVED_BYTES)
+    /* write_difference() stops at this size, so such a difference may be incomplete. */
+    if (q->difference.n >= st->n - MIN_SAVED_BYTES)
         return NULL;
     struct kap_state *small = copy_with_bytes(st, kap_buf_str(&q->difference));
     small->pattern = (unsigned)number;

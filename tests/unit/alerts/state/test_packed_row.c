@@ -1,6 +1,8 @@
 /* Rows that come from elsewhere: those of version 2, and those of the other side of a partition. */
 #include "driver.h"
 
+#include "alerts/state/topics_internal.h"
+
 #define X row_of("t", "x")
 
 /* --- version 2 --- */
@@ -361,6 +363,30 @@ WORLD_TEST(a_row_is_packed_as_open_until_all_its_groups_have_recovered)
     assert_int_equal(count_open_rows(w), 1);
     submit_for_group(w, "host=a", KAP_LEVEL_OK);
     assert_int_equal(count_open_rows(w), 0);
+}
+
+/* --- Compaction --- */
+
+/* The topic cannot get another pattern. The event differs from the last one by a prefix, whose length makes the
+ * difference reach exactly its size limit before the end of the event. */
+WORLD_TEST(compaction_keeps_an_event_that_barely_resembles_the_pattern)
+{
+    const char *const shared = "abcdefghijklmnopqrs";
+    struct kap_topics *ts = leader(w);
+    struct kap_forgotten forgotten = { 0 };
+    kap_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_find_or_add(ts, KAP_STR("compacted"));
+    t->patterns = KAP_ARRAY(struct kap_state *, PATTERNS_MAX);
+    while (t->npatterns < PATTERNS_MAX)
+        t->patterns[t->npatterns++] = kap_state_new(KAP_STR("p"), kap_str(shared), 0);
+    KAP_AUTO_FREE char *event = kap_asprintf("%047d%s", 0, shared);
+    kap_state_put(t, kap_state_new(KAP_STR("x"), kap_str(event), 0));
+    kap_compaction_schedule(ts);
+    for (int round = 1; round <= 3; round++)
+        kap_compaction_tick(ts, w->now_ns + round * KAP_MINUTE, &forgotten);
+    const bool is_intact = kap_str_is(kap_state_get_event(ts, t, kap_state_find(t, KAP_STR("x"))), event);
+    kap_unlock(&ts->lock);
+    assert_true(is_intact);
 }
 
 int main(void)
