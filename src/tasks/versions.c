@@ -27,7 +27,7 @@ enum { NOTE_BYTES = 1000, NAME_BYTES = 200, ARRAY_BYTES = 4 << 20, COMPRESSED_BY
 /* --- The stored form --- */
 
 /* Decodes a stored history into a JSON array, which the caller owns. An empty string gives an empty array. Returns
- * false if it has a later format or is damaged. */
+ * false and sets `*ret` to NULL if it has a later format or is damaged. */
 static bool decode_versions(struct kap_str stored, json_t **ret)
 {
     KAP_AUTO_BUF struct kap_buf compressed = { 0 };
@@ -49,6 +49,7 @@ static bool decode_versions(struct kap_str stored, json_t **ret)
     if (json_is_array(*ret))
         return true;
     json_decref(*ret);
+    *ret = NULL;
     return false;
 }
 

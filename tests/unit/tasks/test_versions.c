@@ -1,11 +1,13 @@
 #include "test.h"
 
+#include "base/base64.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/internal.h"
 
 #include <stdio.h>
+#include <zlib.h>
 
 static const struct kap_handler_type *const no_handlers[] = { NULL };
 static struct kap_registry registry;
@@ -251,6 +253,27 @@ TEST_WITH(definitions_of_earlier_releases, setup, teardown)
     assert_true(kap_str_is(after->versions, "9 what a later release writes"));
     kap_definition_unref(after);
     kap_definition_unref(def);
+}
+
+TEST_WITH(a_history_that_is_no_array_counts_as_damaged, setup, teardown)
+{
+    struct server *s = *cmocka_state;
+    char compressed[64];
+    uLongf size = sizeof compressed;
+    assert_int_equal(compress((Bytef *)compressed, &size, (const Bytef *)"{}", 2), Z_OK);
+    KAP_AUTO_BUF struct kap_buf stored = { 0 };
+    kap_buf_adds(&stored, "1 2 ");
+    kap_base64(&stored, kap_strn(compressed, size));
+
+    changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
+    struct kap_definition *mine = definition(s), *theirs = definition(s);
+    mine->versions = kap_buf_str(&stored);
+    assert_false(kap_versions_merge(theirs, mine));
+    put(s, mine);
+    changes(s, "ann", json_pack("{s:s}", "script", SCRIPT("81.0")));
+    check(s, "1 : ");
+    kap_definition_unref(mine);
+    kap_definition_unref(theirs);
 }
 
 int main(void)
