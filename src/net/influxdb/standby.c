@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/completion.h"
 #include "base/lock.h"
+#include "net/influxdb/split_lines.h"
 
 /* For this long after a report, its `late_ns` extends the deadlines. */
 #define REPORT_VALID_NS (5 * INT64_C(1000000000))
@@ -103,17 +104,6 @@ static uint64_t hash_destination(const struct kap_influxdb_write *w)
     return kap_str_hash(kap_buf_str(&b));
 }
 
-static bool next_line(struct kap_str *left, struct kap_str *ret)
-{
-    if (left->n == 0)
-        return false;
-    const char *end = memchr(left->p, '\n', left->n);
-    const size_t n = end ? (size_t)(end - left->p) + 1 : left->n;
-    *ret = kap_strn(left->p, n);
-    *left = kap_strn(left->p + n, left->n - n);
-    return true;
-}
-
 /* Returns the hash by which a line is reported. It is never 0. */
 static uint64_t hash_line(uint64_t target, struct kap_str line)
 {
@@ -124,9 +114,8 @@ static uint64_t hash_line(uint64_t target, struct kap_str line)
 void kap_standby_hash_lines(const struct kap_influxdb_write *w, struct kap_buf *out)
 {
     const uint64_t target = hash_destination(w);
-    struct kap_str left = w->lines, line;
-    while (next_line(&left, &line)) {
-        const uint64_t hash = hash_line(target, line);
+    for (struct kap_str left = w->lines; left.n;) {
+        const uint64_t hash = hash_line(target, kap_take_line(&left));
         kap_buf_addn(out, &hash, sizeof hash);
     }
 }
@@ -231,11 +220,11 @@ int64_t kap_standby_drop_doubted(struct kap_standby *s, struct kap_str task)
 static int64_t remove_reported_lines(const struct kap_standby *s, struct buffered_write *p)
 {
     const uint64_t target = hash_destination(&p->w);
-    struct kap_str left = p->w.lines, line;
     char *to = p->text.p + (p->w.lines.p - p->text.p);
     size_t n = 0;
     int64_t reported = 0;
-    while (next_line(&left, &line)) {
+    for (struct kap_str left = p->w.lines; left.n;) {
+        const struct kap_str line = kap_take_line(&left);
         const uint64_t hash = hash_line(target, line);
         if (consume_hash(&s->old_reports, hash) || consume_hash(&s->reports, hash)) {
             reported++;

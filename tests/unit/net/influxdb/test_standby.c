@@ -173,6 +173,18 @@ TEST(doubted_points_wait_until_they_are_trusted_dropped_or_too_old)
     end(s);
 }
 
+TEST(a_newline_in_a_string_field_does_not_end_the_point)
+{
+    struct kap_standby *s = begin(1 << 20);
+    say(s, "one", "m s=\"a\nb\" 1\n", 0);
+    hold(s, "t", "one", "m s=\"a\nc\" 2\nm s=\"a\nb\" 1\n", 2, S);
+    (void)kap_standby_tick(s, S, NULL, NULL);
+    assert_string_equal(written.p, "one/d: m s=\"a\nc\" 2\n");
+    assert_int_equal(points, 1);
+    assert_int_equal(arrived, 1);
+    end(s);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
