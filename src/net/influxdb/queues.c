@@ -187,9 +187,17 @@ enum kap_status kap_influxdb_pause(struct kap_influxdb *db, struct kap_str clust
     return d.status;
 }
 
+/* Converts a wall-clock time to the steady clock, by which the queues date their points. */
+static int64_t convert_to_steady(const struct kap_steady *clock, int64_t wall_ns)
+{
+    int64_t steady_ns;
+    return __builtin_sub_overflow(wall_ns, kap_steady_wall(clock, 0), &steady_ns) ? wall_ns : steady_ns;
+}
+
 static void drop_on_thread(struct kap_influxdb_sender *s, void *ctx)
 {
     struct command *d = ctx;
+    const int64_t before_ns = d->before_ns ? convert_to_steady(&s->db->clock, d->before_ns) : INT64_MAX;
     for (size_t i = 0; i < s->ntargets; i++) {
         struct kap_write_queue *q = s->targets[i]->queue;
         struct kap_write_queue_stats before, after;
@@ -201,7 +209,7 @@ static void drop_on_thread(struct kap_influxdb_sender *s, void *ctx)
         }
         kap_write_queue_stats(q, &before);
         if (d->before_ns)
-            (void)kap_write_queue_expire(q, d->before_ns, "dropped by an operator");
+            (void)kap_write_queue_expire(q, before_ns, "dropped by an operator");
         while (!d->before_ns && kap_write_queue_drop_segment(q, "dropped by an operator"))
             continue;
         if (!d->before_ns)

@@ -1,5 +1,8 @@
 #include "net/influxdb/influxdb.h"
 #include "net/influxdb/query.h"
+#include "net/influxdb/queues.h"
+#include "base/duration.h"
+#include "base/steady_clock.h"
 #include "base/log.h"
 #include "base/uuid.h"
 #include "test.h"
@@ -355,6 +358,69 @@ TEST(flux_is_asked_as_the_api_wants_it)
     FAILS(kap_influxdb_query_flux(db, &q, count_points, &points, &err), &err, "unauthorized access");
     kap_influxdb_free(db);
     server_stop(&s);
+}
+
+/* --- Dropping the points that were queued before a time --- */
+
+static void copy_queue(void *ret, const struct kap_influxdb_queue *q)
+{
+    *(struct kap_influxdb_queue *)ret = *q;
+}
+
+/* Waits until the only queue has these numbers of queued and of rejected points. */
+static void await_queue(struct kap_influxdb *db, int64_t points, int64_t rejected)
+{
+    struct kap_influxdb_queue q = { .points = -1 };
+    for (int i = 0; i < 3000 && (q.points != points || q.rejected_on_disk != rejected); i++) {
+        usleep(10000);
+        kap_influxdb_each_queue(db, copy_queue, &q);
+    }
+    assert_int_equal(q.points, points);
+    assert_int_equal(q.rejected_on_disk, rejected);
+}
+
+/* Drops the points from before the wall-clock time `offset_ns` from now, and returns their number. */
+static int64_t drop_before(struct kap_influxdb *db, bool refused, int64_t offset_ns)
+{
+    struct kap_error err;
+    int64_t points;
+    const struct kap_influxdb_queue_filter all = { .cluster = KAP_STR("one") };
+    OK(kap_influxdb_drop(db, &all, refused, kap_clock_wall(&kap_clock_system) + offset_ns, &points, &err), &err);
+    return points;
+}
+
+static void remove_queue_dir(const char *dir)
+{
+    KAP_AUTO_FREE char *command = kap_asprintf("rm -rf '%s'", dir);
+    assert_int_equal(system(command), 0);
+}
+
+TEST(the_time_of_a_drop_is_that_of_the_wall_clock)
+{
+    struct server s;
+    struct kap_error err;
+    char dir[TEMP_PATH_BYTES];
+    assert_non_null(mkdtemp(TEMP_PATH(dir, "kap-queues-XXXXXX")));
+    struct kap_steady steady = kap_steady_open(NULL, &kap_clock_system);
+    steady.ahead_ns -= KAP_HOUR; /* The wall clock has been set forward by an hour. */
+    assert_true(kap_steady_save(&steady, dir));
+    server_start(&s, &(struct server_answer){ .status = 204 }, 1);
+    const struct kap_str url = kap_str(s.url);
+    struct kap_influxdb *db = OPEN(.urls = &url, .nurls = 1, .queue_options.on_disk = true);
+    OK(kap_influxdb_open_queue_dir(db, dir, 0, &err), &err);
+    write_lines(db, "m v=1 1\n");
+    (void)server_request(&s, 0);
+    await_queue(db, 0, 0);
+    OK(kap_influxdb_pause(db, KAP_STR("one"), true, &err), &err);
+    write_lines(db, "m v=2 2\n");
+    await_queue(db, 1, 0);
+    kap_influxdb_store_queues(db);
+    const int64_t early = drop_before(db, false, -10 * KAP_MINUTE), late = drop_before(db, false, KAP_MINUTE);
+    kap_influxdb_free(db);
+    server_stop(&s);
+    remove_queue_dir(dir);
+    assert_int_equal(early, 0);
+    assert_int_equal(late, 1);
 }
 
 int main(void)
