@@ -209,7 +209,7 @@ static void drop_on_thread(struct kap_influxdb_sender *s, void *ctx)
         }
         kap_write_queue_stats(q, &before);
         if (d->before_ns)
-            (void)kap_write_queue_expire(q, before_ns, "dropped by an operator");
+            kap_write_queue_drop_before(q, before_ns, "dropped by an operator");
         while (!d->before_ns && kap_write_queue_drop_segment(q, "dropped by an operator"))
             continue;
         if (!d->before_ns)

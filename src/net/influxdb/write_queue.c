@@ -497,17 +497,19 @@ bool kap_write_queue_has_failed(const struct kap_write_queue *q)
     return q->failures > 0;
 }
 
-void kap_write_queue_drop(struct kap_write_queue *q, size_t bytes, const char *reason)
+/* Drops the oldest entries in memory, as long as more than `bytes` are left and they were queued before `before_ns`.
+ * With a time limit, requests whose lines are still arriving stay. */
+static void drop_from_memory(struct kap_write_queue *q, size_t bytes, int64_t before_ns, const char *reason)
 {
     struct kap_write_range lost = { 0 };
     uint64_t n = 0;
     if (!q->is_sending) {
         kap_write_entries_prepend(&q->batch, &q->waiting);
         kap_write_entries_prepend(&q->suspect, &q->waiting);
-        if (bytes == 0)
+        if (bytes == 0 && before_ns == INT64_MAX)
             kap_write_entries_prepend(&q->incomplete, &q->waiting);
     }
-    for (; q->waiting.first && kap_write_queue_bytes(q) > bytes; n++) {
+    for (; q->waiting.first && q->waiting.first->queued_ns < before_ns && kap_write_queue_bytes(q) > bytes; n++) {
         struct kap_write_entry *e = kap_write_entries_take(&q->waiting);
         kap_write_range_add(&lost, &e->range);
         if (e->completion)
@@ -520,6 +522,17 @@ void kap_write_queue_drop(struct kap_write_queue *q, size_t bytes, const char *r
     q->stats.lost += n;
     kap_queue_log_loss(q, &lost, kap_str(reason));
     kap_queue_trim_spool(q);
+}
+
+void kap_write_queue_drop(struct kap_write_queue *q, size_t bytes, const char *reason)
+{
+    drop_from_memory(q, bytes, INT64_MAX, reason);
+}
+
+void kap_write_queue_drop_before(struct kap_write_queue *q, int64_t before_ns, const char *reason)
+{
+    (void)kap_write_queue_expire(q, before_ns, reason);
+    drop_from_memory(q, 0, before_ns, reason);
 }
 
 void kap_write_queue_stats(const struct kap_write_queue *q, struct kap_write_queue_stats *ret)

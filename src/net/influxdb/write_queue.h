@@ -62,6 +62,9 @@ bool kap_write_queue_has_failed(const struct kap_write_queue *q);
  * progress is not dropped. Entries that await more lines are dropped only if `bytes` is 0 and no attempt is in
  * progress. */
 void kap_write_queue_drop(struct kap_write_queue *q, size_t bytes, const char *reason);
+/* Drops the points on disk and in memory that were queued before the steady-clock time `before_ns`, and logs the loss
+ * with `reason`. An attempt in progress is not dropped. */
+void kap_write_queue_drop_before(struct kap_write_queue *q, int64_t before_ns, const char *reason);
 
 struct kap_write_queue_stats {
     /* Numbers of accepted requests, of failed attempts, and of requests dropped or wholly refused. */

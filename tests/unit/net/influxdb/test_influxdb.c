@@ -423,6 +423,26 @@ TEST(the_time_of_a_drop_is_that_of_the_wall_clock)
     assert_int_equal(late, 1);
 }
 
+TEST(a_drop_by_time_includes_points_in_memory)
+{
+    struct server s;
+    struct kap_error err;
+    server_start(&s, &(struct server_answer){ .status = 204 }, 1);
+    const struct kap_str url = kap_str(s.url);
+    struct kap_influxdb *db = OPEN(.urls = &url, .nurls = 1);
+    write_lines(db, "m v=1 1\n");
+    (void)server_request(&s, 0);
+    await_queue(db, 0, 0);
+    OK(kap_influxdb_pause(db, KAP_STR("one"), true, &err), &err);
+    write_lines(db, "m v=2 2\n");
+    await_queue(db, 1, 0);
+    const int64_t early = drop_before(db, false, -10 * KAP_MINUTE), late = drop_before(db, false, KAP_MINUTE);
+    kap_influxdb_free(db);
+    server_stop(&s);
+    assert_int_equal(early, 0);
+    assert_int_equal(late, 1);
+}
+
 int main(void)
 {
     kap_log_set_level(KAP_LOG_OFF);
