@@ -204,7 +204,7 @@ static void drop_on_thread(struct kap_influxdb_sender *s, void *ctx)
         if (!is_selected(d->filter, s->targets[i]))
             continue;
         if (d->refused) {
-            d->points += kap_write_queue_drop_rejected(q);
+            d->points += kap_write_queue_drop_rejected(q, before_ns);
             continue;
         }
         kap_write_queue_stats(q, &before);

@@ -56,9 +56,9 @@ enum kap_status kap_influxdb_retry(struct kap_influxdb *db, const struct kap_inf
 /* Pauses or resumes all writes to an InfluxDB. With a queue folder, a pause lasts over a restart. Returns KAP_EIO if
  * that cannot be recorded there; the change then applies only to this process. */
 enum kap_status kap_influxdb_pause(struct kap_influxdb *db, struct kap_str cluster, bool paused, struct kap_error *err);
-/* Drops all queued points if `before_ns` is 0, and otherwise those on disk that were queued before that time (since
- * 1970). Points that are being sent are not dropped. With `refused`, it drops all rejected points instead. Sets
- * `*ret_points` to the number dropped. */
+/* Drops the points that were queued before the wall-clock time `before_ns`, or all queued points if that is 0. Points
+ * that are being sent are not dropped. With `refused`, it drops such rejected points instead. Sets `*ret_points` to the
+ * number dropped. */
 enum kap_status kap_influxdb_drop(struct kap_influxdb *db, const struct kap_influxdb_queue_filter *c, bool refused,
                                   int64_t before_ns, int64_t *ret_points, struct kap_error *err);
 

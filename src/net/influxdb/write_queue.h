@@ -119,7 +119,8 @@ bool kap_write_queue_drop_segment(struct kap_write_queue *q, const char *reason)
 int64_t kap_write_queue_expire(struct kap_write_queue *q, int64_t before_ns, const char *reason);
 /* Queues the rejected points again, and makes a delayed retry due at once. Returns the number of those points. */
 int64_t kap_write_queue_retry_rejected(struct kap_write_queue *q);
-/* Deletes the rejected points, and returns their number. */
-int64_t kap_write_queue_drop_rejected(struct kap_write_queue *q);
+/* Deletes the rejected points up to the first that was queued at or after the steady-clock time `before_ns`, and
+ * returns their number. */
+int64_t kap_write_queue_drop_rejected(struct kap_write_queue *q, int64_t before_ns);
 
 #endif

@@ -466,14 +466,23 @@ bool kap_queue_store_rejected(struct kap_write_queue *q, struct kap_str lines, c
     return true;
 }
 
-int64_t kap_write_queue_drop_rejected(struct kap_write_queue *q)
+int64_t kap_write_queue_drop_rejected(struct kap_write_queue *q, int64_t before_ns)
 {
-    struct kap_spool_stats f = { 0 };
-    if (q->rejected_spool) {
-        kap_spool_stats(q->rejected_spool, &f);
-        kap_spool_release(q->rejected_spool, kap_spool_tail(q->rejected_spool));
+    struct kap_spool_record r;
+    int64_t points = 0;
+    if (!q->rejected_spool)
+        return 0;
+    const struct kap_seglog_position end = kap_spool_tail(q->rejected_spool);
+    struct kap_seglog_position at = kap_spool_head(q->rejected_spool), until = at;
+    for (; kap_spool_read(q->rejected_spool, &at, end, &q->scratch, &r); until = at) {
+        if (r.queued_ns >= before_ns) {
+            kap_spool_release(q->rejected_spool, until);
+            return points;
+        }
+        points += r.points;
     }
-    return f.points;
+    kap_spool_release(q->rejected_spool, end);
+    return points;
 }
 
 int64_t kap_write_queue_retry_rejected(struct kap_write_queue *q)

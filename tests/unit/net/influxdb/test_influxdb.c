@@ -443,6 +443,27 @@ TEST(a_drop_by_time_includes_points_in_memory)
     assert_int_equal(late, 1);
 }
 
+TEST(a_drop_by_time_keeps_later_rejected_points)
+{
+    struct server s;
+    struct kap_error err;
+    char dir[TEMP_PATH_BYTES];
+    assert_non_null(mkdtemp(TEMP_PATH(dir, "kap-queues-XXXXXX")));
+    server_start(&s, &(struct server_answer){ .status = 422, .body = "{\"error\":\"refused\"}" }, 1);
+    const struct kap_str url = kap_str(s.url);
+    struct kap_influxdb *db = OPEN(.urls = &url, .nurls = 1, .queue_options.on_disk = true);
+    OK(kap_influxdb_open_queue_dir(db, dir, 0, &err), &err);
+    write_lines(db, "m v=1 1\n");
+    await_queue(db, 0, 1);
+    const int64_t early = drop_before(db, true, -10 * KAP_MINUTE), late = drop_before(db, true, KAP_MINUTE);
+    await_queue(db, 0, 0);
+    kap_influxdb_free(db);
+    server_stop(&s);
+    remove_queue_dir(dir);
+    assert_int_equal(early, 0);
+    assert_int_equal(late, 1);
+}
+
 int main(void)
 {
     kap_log_set_level(KAP_LOG_OFF);
