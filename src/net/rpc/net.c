@@ -7,6 +7,7 @@
 #include "net/rpc/impl.h"
 
 #include "base/address.h"
+#include "base/log.h"
 #include "base/random.h"
 #include "base/timeouts.h"
 #include "base/version.h"
@@ -180,8 +181,14 @@ static enum kap_status listen_at(struct kap_rpc_net *net, const char *address, s
     struct sockaddr_storage at = { 0 };
     KAP_TRY(resolve_bind_address(net, address, &at, err));
     int code = uv_tcp_bind(&net->listener, (struct sockaddr *)&at, 0);
-    /* The address is not available, as on a machine without IPv6, so try all IPv4 addresses. */
+    /* Fall back to all IPv4 addresses. The machine may have no IPv6, or the setting may name an address that it lacks,
+     * such as its public address behind NAT. */
     if (code == UV_EAFNOSUPPORT || code == UV_EADDRNOTAVAIL) {
+        if (kap_address_split(kap_str(address)).name.n)
+            kap_log(KAP_LOG_WARN, "cluster",
+                    "this machine does not have the address in [rpc] bind-address, so the server listens on all IPv4 "
+                    "interfaces instead",
+                    kap_kv_s("address", address), kap_kv_s("err", uv_strerror(code)));
         const int port = ntohs(((struct sockaddr_in6 *)&at)->sin6_port);
         uv_ip4_addr("0.0.0.0", port, (struct sockaddr_in *)&at);
         code = uv_tcp_bind(&net->listener, (struct sockaddr *)&at, 0);

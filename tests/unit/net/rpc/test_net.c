@@ -1,6 +1,7 @@
 #include "net/rpc/net.h"
 
 #include "base/duration.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/random.h"
 #include "base/version.h"
@@ -886,6 +887,39 @@ TEST_WITH(test_keys_are_kept_and_guarded, set_up, tear_down)
     assert_int_equal(kap_tls_new_self_signed(path, "test", &again, &err), KAP_EINVAL);
     assert_non_null(strstr(err.msg, path));
     assert_int_equal(chmod(path, 0600), 0);
+}
+
+static void collect_warning(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
+                            const struct kap_kv *kvs, struct kap_str line)
+{
+    if (level == KAP_LOG_WARN)
+        kap_buf_add(ctx, line);
+}
+
+/* Listens on the address for a moment, and returns whether a warning has named it. */
+static bool warns_about_address(const char *address)
+{
+    static struct node a;
+    struct kap_error err;
+    KAP_AUTO_BUF struct kap_buf warnings = { 0 };
+    const struct kap_rpc_net_io io = { on_hello, on_message, on_request, on_link, on_notice, NULL, &a };
+    const struct kap_rpc_net_config config = {
+        .loop = &loop, .bind_address = kap_str(address), .self = kap_str(ids[0]), .tls = keys[0]
+    };
+    const int subscription = kap_log_subscribe(collect_warning, &warnings);
+    const enum kap_status status = kap_rpc_net_new(&config, &io, &a.net, &err);
+    kap_log_unsubscribe(subscription);
+    OK(status, &err);
+    assert_true(kap_rpc_net_port(a.net) > 0);
+    kap_rpc_net_close(a.net);
+    return warnings.n && strstr(warnings.p, address);
+}
+
+TEST_WITH(a_bind_address_that_the_machine_lacks_causes_a_warning, set_up, tear_down)
+{
+    assert_false(warns_about_address("127.0.0.1:0"));
+    assert_false(warns_about_address(":0"));
+    assert_true(warns_about_address("203.0.113.9:0")); /* This address is reserved for documentation. */
 }
 
 int main(void)
