@@ -376,6 +376,10 @@ static void io_send(void *ctx, const struct kap_swim_addr *to, struct kap_str by
 {
     struct kap_gossip_net *net = ctx;
     struct sockaddr_storage ss;
+    if (net->family == AF_INET && to->n != 4) { /* An IPv4 socket cannot reach an IPv6 address. */
+        net->stats.send_errors++;
+        return;
+    }
     kap_gossip_addr_to_sockaddr(to, net->family, &ss);
     KAP_AUTO_FREE char *copy = kap_strndup(bytes.p, bytes.n); /* uv_buf_t needs a non-const pointer. */
     const uv_buf_t buf = uv_buf_init(copy, (unsigned)bytes.n);

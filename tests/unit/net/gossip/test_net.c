@@ -14,7 +14,7 @@ struct host {
     char name[24], addr[32];
     unsigned events[16];
     char text[200];
-    bool stopped;
+    bool stopped, is_advertise_fixed;
 };
 
 struct world {
@@ -52,6 +52,7 @@ static enum kap_status start_at(struct world *w, int i, const char *bind, const 
     };
     kap_swim_config_init(&c.swim);
     snprintf(h->name, sizeof h->name, "host-%d", i);
+    c.is_advertise_fixed = h->is_advertise_fixed;
     c.swim.name = h->name;
     c.swim.seed = (uint64_t)i;
     return kap_gossip_start(&w->loop, &c, &h->net, err);
@@ -243,6 +244,32 @@ TEST(nonsense_on_both_ports_costs_a_counter)
     close(udp);
     close(tcp);
     world_done(&w);
+}
+
+static bool second_is_in(struct world *w)
+{
+    return kap_swim_is_enabled(kap_gossip_core(w->hosts[1].net));
+}
+
+static bool first_has_send_errors(struct world *w)
+{
+    return kap_gossip_stats(w->hosts[0].net).send_errors > 0;
+}
+
+TEST(an_ipv4_socket_sends_nothing_to_an_ipv6_member)
+{
+    struct world w;
+    struct kap_error err;
+    world_init(&w);
+    start(&w, 0);
+    w.hosts[1].is_advertise_fixed = true;
+    OK(start_at(&w, 1, ":0", "[::1]:0", &err), &err);
+    OK(kap_gossip_enable(w.hosts[1].net, "one", &err), &err);
+    assert_true(run_until(&w, first_is_in, 5 * KAP_S) && run_until(&w, second_is_in, 5 * KAP_S));
+    OK(kap_gossip_join(w.hosts[1].net, w.hosts[0].addr, &err), &err);
+    const bool has_errors = run_until(&w, first_has_send_errors, 10 * KAP_S);
+    world_done(&w);
+    assert_true(has_errors);
 }
 
 int main(void)
