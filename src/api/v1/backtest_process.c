@@ -252,6 +252,14 @@ static bool try_join_queue(void)
     return has_space;
 }
 
+/* Undoes try_join_queue() for a backtest that will never call take_turn(). */
+static void leave_queue(void)
+{
+    kap_lock(&turn.lock);
+    turn.nwaiting--;
+    kap_unlock(&turn.lock);
+}
+
 void kap_backtest_respond(struct kap_request *rq, struct kap_str input)
 {
     if (!try_join_queue()) {
@@ -272,6 +280,7 @@ void kap_backtest_respond(struct kap_request *rq, struct kap_str input)
     kap_reply_stream(rq, 200, &stream);
     if (kap_run_in_background("backtest", run_backtest_thread, r))
         return;
+    leave_queue();
     add_output(r, KAP_STR("{\"error\":\"the thread of the backtest cannot be started\"}\n"), true);
     unref(r);
 }

@@ -2,9 +2,12 @@
 
 #include "api/http/httpd.h"
 #include "api/http/origin.h"
+#include "api/v1/backtest_process.h"
 #include "base/log.h"
+#include "base/pool.h"
 #include "lang/pipeline/descriptor.h"
 
+#include <dlfcn.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <zlib.h>
@@ -434,6 +437,36 @@ TEST(a_port_in_use_is_named)
     FAILS(kap_httpd_start(other, &err), &err,
           "HTTP bind-address \"9092\" has no port, write \"host:port\" or \":port\"");
     kap_httpd_free(other);
+}
+
+static void queue_backtest(void *ctx, struct kap_request *rq)
+{
+    kap_backtest_respond(rq, KAP_STR("{}"));
+}
+
+/* Replaces the function of the shared library, and behaves as if no thread could be started for a backtest. */
+bool kap_run_in_background(const char *name, kap_job_fn fn, void *arg)
+{
+    bool (*original)(const char *name, kap_job_fn fn, void *arg);
+    *(void **)&original = dlsym(RTLD_NEXT, "kap_run_in_background");
+    return strcmp(name, "backtest") != 0 && original(name, fn, arg);
+}
+
+TEST(a_backtest_without_a_thread_leaves_the_queue)
+{
+    static const struct kap_route backtest_routes[] = { { "POST", "/backtest", queue_backtest, 0, 0 }, { 0 } };
+    struct kap_error err;
+    struct kap_httpd *alone = kap_httpd_new(&(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0") });
+    kap_httpd_add(alone, backtest_routes, NULL);
+    OK(kap_httpd_start(alone, &err), &err);
+    int refused = 0;
+    for (int i = 0; i < 20; i++) {
+        struct answer a = client_call(kap_httpd_port(alone), "POST", "/kapacitor/v1/backtest", NULL, "");
+        refused += a.status != 200;
+        answer_done(&a);
+    }
+    kap_httpd_free(alone);
+    assert_int_equal(refused, 0);
 }
 
 int main(void)
