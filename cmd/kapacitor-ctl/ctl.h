@@ -16,25 +16,24 @@ enum kap_status ctl_show(json_t *response, void (*format)(const json_t *answer, 
 /* Reports the success of a command that has no result: prints "{}" with the flag -json, and otherwise nothing. */
 enum kap_status ctl_print_success(struct kap_error *err);
 
-/* The commands "crash list" and "crash retry NAME", in crash.c. The first lists the crashes of all members, and the
- * "work", such as a task or a handler, that is no longer run because it caused them. The second lets one such piece of
- * work run again. */
+/* The command "crash list" (crash.c) lists the crashes of all members, and the "work", such as a task or a handler,
+ * that is quarantined: it is no longer run because it caused them. */
 enum kap_status ctl_crash_list(struct kap_client *c, const char *argument, struct kap_error *err);
+/* The command "crash retry NAME" (crash.c) lets the quarantined work with that name run again. */
 enum kap_status ctl_crash_retry(struct kap_client *c, const char *work, struct kap_error *err);
 
-/* The flags of "member add". The two functions below are in member.c. ctl_member_add() adds the server at an RPC
- * address to the cluster. ctl_member_token() prints a new join token, with which an admin permits another cluster to
- * add this server. */
+/* The flags of "member add". */
 extern struct ctl_member_flags {
     /* The fingerprint that the new member's key must have, and the file with its join token. NULL if not given. */
     const char *fingerprint, *token_file;
 } ctl_member_flags;
+/* Adds the server at the RPC address "host:port" to the cluster (member.c). */
 enum kap_status ctl_member_add(struct kap_client *c, const char *address, struct kap_error *err);
+/* Prints a new join token, with which an admin permits another cluster to add this server (member.c). */
 enum kap_status ctl_member_token(struct kap_client *c, const char *argument, struct kap_error *err);
 
 /* The flags of the "queue" commands, whose functions are below and in queue.c. They are about the points that are
- * queued for InfluxDB, and `name` is that of an [[influxdb]] section of the configuration. "retry" sends the points at
- * once, "drop" deletes them, and "export" prints those of this member as line protocol. */
+ * queued for InfluxDB, and `name` is that of an [[influxdb]] section of the configuration. */
 extern struct ctl_queue_flags {
     /* Restrict the command to a database or a retention policy, and "drop" to the points that arrived before a time.
      * Each is NULL if not given. */
@@ -42,12 +41,19 @@ extern struct ctl_queue_flags {
     /* Makes "drop" and "export" act on the points that InfluxDB has rejected, instead of the queued ones. */
     bool refused;
 } ctl_queue_flags;
+/* Prints an overview of the queues of all members. */
 enum kap_status ctl_queue_list(struct kap_client *c, const char *argument, struct kap_error *err);
+/* Prints the details of the section's queues. Returns KAP_ENOTFOUND if no queue matches. */
 enum kap_status ctl_queue_show(struct kap_client *c, const char *name, struct kap_error *err);
+/* Makes the section's queues send their queued and rejected points at once. */
 enum kap_status ctl_queue_retry(struct kap_client *c, const char *name, struct kap_error *err);
+/* Makes the section's queues stop sending until ctl_queue_resume(). */
 enum kap_status ctl_queue_pause(struct kap_client *c, const char *name, struct kap_error *err);
+/* Makes the section's paused queues continue sending. */
 enum kap_status ctl_queue_resume(struct kap_client *c, const char *name, struct kap_error *err);
+/* Deletes the section's queued points, or with -refused its rejected ones. */
 enum kap_status ctl_queue_drop(struct kap_client *c, const char *name, struct kap_error *err);
+/* Prints this member's queued points for the section, or with -refused its rejected ones, as line protocol. */
 enum kap_status ctl_queue_export(struct kap_client *c, const char *name, struct kap_error *err);
 
 #endif

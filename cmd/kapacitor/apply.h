@@ -36,7 +36,8 @@ struct apply_run {
  * end with a newline. */
 void apply_report(struct apply_run *r, enum apply_change change, const char *kind, const char *id,
                   const char *difference);
-/* Counts a failure, adds it to the JSON report, and prints it to standard error. `path` may be NULL. */
+/* Counts a failure of the definition with this kind and ID, adds it to the JSON report, and prints it to standard
+ * error. `path` is the definition's file, or NULL. */
 void apply_report_failure(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message);
 
 /* Adds and updates the configuration, users, people and schedules from these files, and records the results in `r`.

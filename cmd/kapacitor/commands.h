@@ -17,7 +17,8 @@ struct kap_command {
     const char *usage;
     /* The command's flags, ending with an empty entry, or NULL if it has none. */
     const struct kap_flag *flags;
-    /* Runs the command and returns the program's exit code. `args` are the `n` words after the command's name. */
+    /* Runs the command and returns the program's exit code. `c` is the client for the server, and `self` is this entry.
+     * `args` are the `n` words after the command's name. */
     int (*run)(struct kap_client *c, const struct kap_command *self, char **args, size_t n);
     /* The words that a shell offers after the command, separated by spaces, or NULL for none. "<files>" stands for file
      * names, and a kind such as "<tasks>" for the IDs that the server lists. */
@@ -43,8 +44,8 @@ int kap_command_usage_error(const struct kap_command *self, const char *what);
 /* Appends the command's synopsis, summary and flags to `out`. */
 void kap_command_help(const struct kap_command *self, struct kap_buf *out);
 /* Prints the line of a TICKscript that the error `message` refers to, with a caret and a suggestion, to standard error.
- * The script is evaluated again to get the suggestion, which is dropped if the local error is not the one in
- * `message`. */
+ * The script is evaluated again to get the suggestion, which is dropped if the local error is not the one in `message`.
+ * `is_template` says that the script is that of a template, not of a task. */
 void kap_command_show_script_error(struct kap_str script, const char *message, bool is_template);
 /* Prints the command's help and "Error: `what`" to standard error, and returns the exit code KAP_EXIT_FAILED. Commands
  * use it instead of kap_command_usage_error() where the client of Kapacitor 1.5.7 exits with that code. */
@@ -73,8 +74,8 @@ enum kap_status kap_command_list(struct kap_client *c, const char *path, const c
  * `path`/versions. */
 enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path, struct kap_error *err);
 
-/* Sets "vars" in `body` from the JSON or YAML file at `path`, and resolves references to secrets. The file is either
- * the vars themselves, or a task file that has them under "vars". */
+/* Sets "vars" in `body` from the JSON or YAML file at `path`, and replaces references to secrets (secrets.h) by their
+ * values. The file is either the vars themselves, or a task file that has them under "vars". */
 enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_error *err);
 
 #endif

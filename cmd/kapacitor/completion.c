@@ -2,11 +2,15 @@
  * IDs that the server lists. This file generates the script for bash, and completion_shells.c those for zsh and fish.
  *
  * The script has a fixed head and tail. Between them is a `case` branch for each command, generated from the command
- * tables (commands.h), so new commands and flags need no change here. */
+ * tables (commands.h), so new commands and their flags need no change here. Only the global flags (such as -url), and
+ * the flags whose values are completed (such as -task), are listed by hand. */
 #include "base/mem.h"
 #include "commands.h"
 
-/* The start of the bash script, up to the `case` over the command. */
+/* The start of the bash script, up to the `case` over the command. Its function _kapacitor_offer offers those lines of
+ * its input that begin with $word, the word being completed. The lines are untrusted, so they are quoted and never
+ * evaluated. The part up to the last colon of $word is left out, because readline replaces only what follows that
+ * colon. */
 static const char bash_head[] =
     "# Completion of kapacitor for bash: source it, or install it as bash-completion's completions/kapacitor.\n"
     "_kapacitor_ids()\n"
@@ -85,6 +89,7 @@ static const char bash_tail[] =
     "}\n"
     "complete -F _kapacitor kapacitor\n";
 
+/* Appends the names of the flags as "-a -b". `flags` may be NULL. */
 static void add_flag_names(struct kap_buf *out, const struct kap_flag *flags)
 {
     for (const struct kap_flag *f = flags; f && f->kind != KAP_FLAG_END; f++)

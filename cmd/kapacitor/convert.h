@@ -1,5 +1,6 @@
 /* The interface between the files of `kapacitor convert`, which translates the configuration of Prometheus Alertmanager
- * (alertmanager.yml) into handler, inhibition and configuration files for `kapacitor apply`.
+ * (alertmanager.yml) into handler, inhibition and configuration files for `kapacitor apply`. In Alertmanager, a tree of
+ * routes selects the receiver of each alert, and a receiver lists the services to notify.
  *
  * The YAML is read into a tree of nodes. To "take" a key is to read its node and mark it as used. All nodes that are
  * still unused at the end are reported, so no setting is lost silently. The report consists of remarks: a "loss" is a
@@ -74,18 +75,18 @@ void convert_read_file(struct conversion *cv);
 /* Records an error about the node `at`, unless there already is one. `at` may be NULL. */
 void convert_report_error(struct conversion *cv, const struct node *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* Adds a note about the node `at` to the report. */
+/* Adds a note about the node `at` to the report, unless `cv->is_dry_run` is set. `at` must not be NULL. */
 void convert_note(struct conversion *cv, const struct node *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* Adds a loss at the node `at` to the report. */
+/* Adds a loss at the node `at` to the report, unless `cv->is_dry_run` is set. `at` must not be NULL. */
 void convert_report_loss(struct conversion *cv, const struct node *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Returns an array with the paths of the files that match the path or glob in the node. A relative path starts at the
  * configuration's folder. If nothing matches, as with a path on another machine, ever shorter endings of the path are
- * tried in that folder. */
+ * tried in that folder, and a match adds a note to the report. */
 json_t *convert_find_files(struct conversion *cv, const struct node *path);
 /* Turns `name` into a valid ID that no output file in `folder` has yet. `folder` ends with its separator, as
- * "handlers/" and "config/slack@" do. */
+ * "handlers/" and "config/slack@" do. Returns the ID. */
 const char *convert_make_id(struct conversion *cv, const char *folder, const char *name);
 /* Adds the output file `folder` + `id` + ".yaml" to `cv->files`, and takes ownership of its content `tree`. Nothing is
  * written to disk yet. */
@@ -102,8 +103,10 @@ struct node *node_take(struct conversion *cv, struct node *map, const char *key,
 struct node *node_take_first(struct conversion *cv, struct node *map, const char *key, enum node_kind kind);
 /* Takes a scalar and returns its text, or "" if it is missing. */
 const char *node_take_text(struct conversion *cv, struct node *map, const char *key);
-/* These take a boolean or a duration, and return the last argument if it is missing or invalid. */
+/* Takes a boolean. Returns `otherwise` if the key is missing or, after recording an error, if its value is invalid. */
 bool node_take_bool(struct conversion *cv, struct node *map, const char *key, bool otherwise);
+/* Takes a duration and returns it in nanoseconds. Returns `otherwise_ns` if the key is missing or, after recording an
+ * error, if its value is invalid or negative. */
 int64_t node_take_duration(struct conversion *cv, struct node *map, const char *key, int64_t otherwise_ns);
 /* Takes the text of `key`, or reads the file that the key with the suffix "_file" names. Returns "" if neither is set.
  * Returns NULL, after reporting a loss, if the file is missing, unreadable or empty. */
@@ -116,7 +119,8 @@ void node_add_copy(struct conversion *cv, struct node *map, const char *key, con
 /* Returns a JSON string with the duration, such as "5m". */
 json_t *convert_duration_to_json(int64_t ns);
 
-/* Reports a loss for each key that was not taken (convert_unused.c). */
+/* Reports a loss for each key that was not taken (convert_unused.c). A key that Alertmanager knows is not reported if
+ * its value is empty, false or "0s", or if it is below a node with `is_unreached`. */
 void convert_report_unused(struct conversion *cv);
 
 /* Converts the route tree into handlers (convert_routes.c). */
@@ -149,12 +153,14 @@ void convert_global(struct conversion *cv);
 /* Reads the user's template files, which the key "templates" lists, into `cv->defines`. */
 void convert_read_templates(struct conversion *cv);
 /* Returns a JSON string with the template `text`, followed by the definitions of all templates that it calls. Returns
- * NULL, after reporting a loss at `at`, if the template is invalid. */
+ * NULL, after reporting a loss at `at`, if the template is invalid. With `is_html`, it is validated as an HTML
+ * template. */
 json_t *convert_text(struct conversion *cv, const struct node *at, const char *text, bool is_html);
 /* Works like convert_text() for a call of Alertmanager's default template `name`. Also returns NULL if the user's files
  * override no part of it, so that the handler uses its own default. */
 json_t *convert_default_text(struct conversion *cv, const struct node *at, const char *name, bool is_html);
-/* Works like convert_text() for the plain-text template in the node, and returns it as escaped HTML. */
+/* Works like convert_text() for the plain-text template in the node, but returns an HTML template: the text is wrapped
+ * in <pre>, and '<' and '&' outside of {{ }} actions are escaped. */
 json_t *convert_plain_to_html(struct conversion *cv, const struct node *plain);
 
 #endif

@@ -83,11 +83,12 @@ struct definitions {
 /* Adds the definitions in one file. References to secrets become placeholders (secrets.h). A broken file is added as a
  * definition with an error. Call definitions_sort() after the last file. */
 void definitions_add_file(struct definitions *all, enum definition_kind kind, const char *path);
+/* Sorts the set by kind and then by ID, as definitions_find() requires. */
 void definitions_sort(struct definitions *d);
 /* Fails if the directory has none of the folders that `apply` reads. */
 enum kap_status definitions_check_layout(const char *dir, struct kap_error *err);
 /* Calls `fn` for each folder and file that is not read, but looks as if it was meant to be, such as "task" instead of
- * "tasks". */
+ * "tasks". `fn` gets its path and a warning for the user. */
 void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char *path, const char *message),
                                void *ctx);
 /* Reads all definitions of a directory into `*ret`. A broken file, or a second file for the same ID, becomes a
@@ -106,7 +107,8 @@ enum kap_status definitions_add_on_call(struct kap_client *c, enum definition_ki
 enum kap_status definitions_add_silences(struct kap_client *c, struct definitions *all, struct kap_error *err);
 /* Returns a new object of the form {"tasks": {ID: body}, "templates": {ID: body}, ..}, which shares the bodies. */
 json_t *definitions_to_json(const struct definitions *d);
-/* Reads the templates, tasks and handlers from the result of definitions_to_json(). */
+/* Reads the templates, tasks and handlers from the result of definitions_to_json() into a new, sorted set in `*ret`,
+ * which shares the bodies with `json`. */
 void definitions_from_json(const json_t *json, struct definitions *ret);
 void definitions_done(struct definitions *d);
 /* Returns the definition of this kind and ID, or NULL. The set must be sorted. */

@@ -18,7 +18,8 @@ json_t *findings_make_proposal(const struct definitions *all, bool is_complete);
 json_t *findings_fetch(struct kap_client *c, const json_t *proposal);
 /* Returns the definition that the finding is about, or NULL if it is not in `all`, which must be sorted. */
 struct definition *findings_find_subject(const struct definitions *all, const json_t *finding);
-/* Returns true if the server would refuse the definition, and false for a warning. */
+/* Returns true if the finding is an error, for which the server would refuse the definition, and false for a
+ * warning. */
 bool finding_is_error(const json_t *finding);
 /* Prints the finding to standard error, as in "PATH: warning: line 3 char 6: MESSAGE". `severity` is the word after the
  * path, and `path` may be NULL. */

@@ -38,8 +38,8 @@ struct changes {
     bool has_topics, has_tasks;
 };
 
-/* Fetches the changes in a time range from the server's history, without the tasks. Returns KAP_ENOTFOUND if the server
- * keeps no history. */
+/* Fetches the changes between `from_ns` and `to_ns` from the server's history into `*ret`, without the tasks. Returns
+ * KAP_ENOTFOUND if the server keeps no history. */
 enum kap_status changes_fetch(struct kap_client *c, int64_t from_ns, int64_t to_ns, struct changes *ret,
                               struct kap_error *err);
 /* Reads the changes from a file. Events that do not change the level are dropped. */

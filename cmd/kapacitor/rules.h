@@ -12,8 +12,8 @@
 /* Adds the tasks and the warnings of a rule file to `all`. A broken file is added as one task with an error. Call
  * definitions_sort() after the last file. */
 void rules_add_file(struct definitions *all, const char *path);
-/* Returns true if the file looks like a rule file, even if its YAML is invalid. This is for single files, whose folder
- * does not tell. */
+/* Returns true if the file looks like a rule file, even if its YAML is invalid. `text` is the content of the file at
+ * `path`. This is for single files, whose folder does not show their kind. */
 bool rules_recognize_file(const char *path, struct kap_str text);
 /* Returns true if the definition is a task whose script was generated from a rule. */
 bool rules_is_generated_task(const struct definition *d);
@@ -32,10 +32,10 @@ void rules_refuse_file(const struct definitions *all, struct definition *rule, c
 /* Edits the findings about rules in place. Removes their line and character, which refer to the generated scripts, and
  * keeps only one copy of a warning that several rules share. */
 void rules_shorten_findings(const struct definitions *all, json_t *findings);
-/* Restores rule files from the generated tasks in `server`, and adds their texts to `files` under their paths below
- * `dir`. Only enabled tasks whose script the file reproduces exactly are included, and an existing file is never
- * replaced. `present` has the definitions that are already in `dir`. Sets `is_rule` in each task that a new or existing
- * rule file covers, so that it needs no other file. */
+/* Restores rule files from the generated tasks in `server`, and adds their texts to the JSON object `files` under their
+ * paths below `dir`. Only enabled tasks whose script the file reproduces exactly are included, and an existing file is
+ * never replaced. `present` has the definitions that are already in `dir`. Sets `is_rule` in each task that a new or
+ * existing rule file covers, so that it needs no other file. */
 void rules_collect_files(const char *dir, struct definitions *server, const struct definitions *present, json_t *files);
 
 #endif

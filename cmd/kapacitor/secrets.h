@@ -12,7 +12,7 @@
  * if there is none. The result is borrowed. */
 json_t *secrets_find_part(const struct definition *d);
 /* Replaces the references in a body that has just been read by placeholders, and keeps the original in
- * `unresolved_body`. */
+ * `unresolved_body`. A placeholder is a text that stands in for the secret until that is read. */
 enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_error *err);
 /* Reads the secrets of all references into the bodies. A definition whose secret cannot be read gets an error. */
 void secrets_resolve_all(struct definitions *all);

@@ -10,6 +10,7 @@
 
 struct kap_arena;
 
+/* Creates an empty arena, which the caller frees with kap_arena_free(). */
 struct kap_arena *kap_arena_new(void);
 /* Creates an arena that starts smaller than usual, for a few long-lived objects. */
 struct kap_arena *kap_arena_new_small(void);
@@ -19,7 +20,8 @@ void kap_arena_free(struct kap_arena *a);  /* Frees the arena and all its memory
 void kap_arena_reset(struct kap_arena *a); /* Invalidates all allocations, but keeps some memory for reuse. */
 void *kap_arena_alloc(struct kap_arena *a, size_t size); /* Returns zeroed memory, aligned to 16 bytes. */
 void *kap_arena_raw(struct kap_arena *a, size_t size);   /* Returns uninitialized memory, aligned to 16 bytes. */
-/* These three functions return a NUL-terminated text in the arena. Texts are not aligned. */
+/* These three functions return a NUL-terminated text in the arena: a copy of a C string, a copy of a slice, or
+ * formatted text. Texts are not aligned. */
 char *kap_arena_strdup(struct kap_arena *a, const char *s);
 struct kap_str kap_arena_str(struct kap_arena *a, struct kap_str s);
 char *kap_arena_printf(struct kap_arena *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -59,6 +59,7 @@ static inline void kap_buf_addc(struct kap_buf *b, char c)
     kap_buf_addn(b, &c, 1);
 }
 void kap_buf_addf(struct kap_buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Like kap_buf_addf(), but takes a va_list. */
 void kap_buf_vaddf(struct kap_buf *b, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
 void kap_buf_addq(struct kap_buf *b, struct kap_str s); /* Appends `s` in double quotes, escaped as by Go's %q. */
 /* Returns the contents as a slice, which is valid until the buffer changes. Its pointer is never NULL. */

@@ -46,7 +46,9 @@ static void load_folder(X509_STORE *store, const char *folder)
 }
 
 /* Adds the system's folder and the folders in $SSL_CERT_DIR to a store that already has `loaded_file`. The system's
- * folder has the same authorities as the system's file, so it is not loaded, but only searched on demand. */
+ * folder has the same authorities as the system's file, so it is not loaded, but only searched on demand. If
+ * $SSL_CERT_DIR names the system's folder, the system's file is loaded in its place, unless that file is
+ * `loaded_file`. */
 static void load_default_folders(X509_STORE *store, const char *loaded_file)
 {
     (void)X509_STORE_load_path(store, SYSTEM_FOLDER);
@@ -96,8 +98,8 @@ static bool is_same_version(const struct stat *a, const struct stat *b)
            a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
 }
 
-/* Loads the entry's store if it has none or its file has changed. Returns false if the file has no usable
- * authorities. */
+/* Loads the entry's store if it has none or its file has changed. Returns false if the entry has a `path` and that file
+ * has no usable authorities, or if OpenSSL cannot allocate a store. */
 static bool refresh_store(struct authorities *a)
 {
     const char *file = choose_file(a);
@@ -117,9 +119,9 @@ static bool refresh_store(struct authorities *a)
     return true;
 }
 
-/* Attaches the cached store to a new TLS context (CURLOPT_SSL_CTX_FUNCTION). libcurl fills the context's ordinary store
- * before or after this call, depending on its version, but does not touch the verify store and the chain store. The
- * chain store completes the chain of the client's certificate. */
+/* Refreshes the cached store of the entry `ctx`, and attaches it to a new TLS context (CURLOPT_SSL_CTX_FUNCTION).
+ * libcurl fills the context's ordinary store before or after this call, depending on its version, but does not touch
+ * the verify store and the chain store. The chain store completes the chain of the client's certificate. */
 static CURLcode attach_store(CURL *h, void *ssl_ctx, void *ctx)
 {
     struct authorities *a = ctx;

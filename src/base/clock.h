@@ -17,6 +17,7 @@ struct kap_clock {
 
 /* The real clocks, CLOCK_REALTIME and CLOCK_BOOTTIME. Any thread may read them. */
 extern const struct kap_clock kap_clock_system;
+/* These two functions return the current reading of the wall clock and of the monotonic clock, in nanoseconds. */
 static inline int64_t kap_clock_wall(const struct kap_clock *c)
 {
     return c->wall_ns(c->ctx);
@@ -27,8 +28,8 @@ static inline int64_t kap_clock_mono(const struct kap_clock *c)
 }
 
 /* Between these two calls, `kap_clock_system` stands still for the calling thread: each clock keeps returning its first
- * reading. This saves clock reads in a batch of many short operations, each of which needs the time more than once.
- * Never wait while the clocks are frozen. */
+ * reading. This saves clock reads in a batch of many short operations, each of which needs the time more than once. The
+ * calls do not nest. Never wait while the clocks are frozen. */
 void kap_clock_freeze(void);
 void kap_clock_unfreeze(void);
 

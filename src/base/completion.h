@@ -12,7 +12,8 @@
 struct kap_completion {
     /* Number of references. */
     atomic_uint refs;
-    /* Receives the result of one write: `done` is the number of points written, and `errors` the number of failures. */
+    /* Receives the result of a write or of a part of it, so it may be called several times for one write. `done` is the
+     * number of points written. `errors` is 1 if any point of that part was lost, and otherwise 0. */
     void (*on_result)(struct kap_completion *r, int64_t done, int64_t errors);
     /* Frees the completion. It is called when the last reference is released. */
     void (*free)(struct kap_completion *r);

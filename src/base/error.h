@@ -35,6 +35,7 @@ struct kap_error {
  * KAP_EINVAL, "...")`. */
 enum kap_status kap_fail(struct kap_error *err, enum kap_status status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4), cold));
+/* Like kap_fail(), but takes a va_list. */
 enum kap_status kap_vfail(struct kap_error *err, enum kap_status status, const char *fmt, va_list ap)
     __attribute__((format(printf, 3, 0), cold));
 

@@ -9,6 +9,7 @@
  * kap_packer_add() compresses the next part of the input. kap_packer_end() completes the output and frees the
  * packer. */
 struct kap_packer;
+/* Creates a compressor that appends to `out`, which must stay valid until kap_packer_end(). */
 struct kap_packer *kap_packer_new(struct kap_buf *out);
 void kap_packer_add(struct kap_packer *p, struct kap_str part);
 void kap_packer_end(struct kap_packer *p);
@@ -16,6 +17,7 @@ void kap_packer_end(struct kap_packer *p);
 /* A streaming decompressor. Its input may consist of several concatenated gzip streams, which RFC 1952 calls
  * members. */
 struct kap_unpacker;
+/* Creates a decompressor, which the caller frees with kap_unpacker_free(). */
 struct kap_unpacker *kap_unpacker_new(void);
 void kap_unpacker_free(struct kap_unpacker *u); /* Accepts NULL. */
 /* Decompresses bytes from the front of *from into `to`, and advances *from. Returns the number of bytes written. If

@@ -21,6 +21,7 @@ struct kap_heap {
 void kap_heap_init(struct kap_heap *h, kap_heap_cmp_fn cmp, kap_heap_moved_fn moved);
 /* Frees the array, but not the items. */
 void kap_heap_done(struct kap_heap *h);
+/* Inserts an item, and grows the array if necessary. */
 void kap_heap_push(struct kap_heap *h, void *item);
 void *kap_heap_peek(const struct kap_heap *h); /* Returns the smallest item, or NULL if the heap is empty. */
 /* Removes and returns the smallest item, or returns NULL if the heap is empty. */

@@ -73,12 +73,14 @@ struct kap_json_tree {
     /* The key for the next value, and text from kap_json_raw() that is not parsed yet. */
     struct kap_buf key, text;
 };
+/* Starts the writer `j` so that it builds a tree. `tree` must stay valid until kap_json_tree_done(). */
 void kap_json_tree_init(struct kap_json *j, struct kap_json_tree *tree);
 /* Ends the writer and returns the tree, which the caller releases. Returns NULL if nothing was written. */
 json_t *kap_json_tree_done(struct kap_json *j);
 /* Internal: json.c calls these functions of json_tree.c when a writer builds a tree. `sync` inserts any pending raw
  * text as a value. `add` and `open` insert a value or a container, and take over its reference. `close` ends the
- * container, and `key` sets the key for the next value. The last two functions return a new jansson value. */
+ * container, and `key` sets the key for the next value. `str` and `f64` return a new jansson value for a string and for
+ * a float. */
 void kap_json_tree_sync(struct kap_json *j);
 void kap_json_tree_add(struct kap_json *j, json_t *v);
 void kap_json_tree_open(struct kap_json *j, json_t *container);
@@ -90,6 +92,7 @@ json_t *kap_json_tree_f64(double f);
 /* Appends `s` as a quoted JSON string. Invalid UTF-8 becomes \ufffd. With `html`, the characters '<', '>' and '&' are
  * escaped too. */
 void kap_json_escape(struct kap_buf *out, struct kap_str s, bool html);
+/* The deepest nesting of objects and arrays that kap_json_read() accepts. */
 enum { KAP_JSON_READ_DEPTH = 32 };
 /* Parses any JSON value into *ret, which the caller releases. Integers beyond 64 bits become floats, and strings may
  * contain NUL characters. Returns KAP_EINVAL with the line and column of a syntax error, or KAP_ELIMIT for nesting

@@ -60,7 +60,7 @@ struct kap_member_life kap_life_evaluate(struct kap_str id, struct kap_life_sign
  * (`is_starting`) is over. */
 bool kap_life_is_gone(enum kap_life life, bool is_starting);
 /* Returns whether a member keeps the tasks that are placed on it. It keeps them while it is only presumed dead, because
- * moving tasks is expensive. */
+ * moving tasks is expensive. `is_starting` is as for kap_life_is_gone(). */
 bool kap_life_keeps_tasks(enum kap_life life, bool is_starting);
 
 /* --- Step 2: combined with heartbeats --- */
@@ -84,7 +84,7 @@ enum kap_liveness {
     KAP_FAILED, /* It was reported as gone after its last message. It may still be running. */
     KAP_DOWN,   /* Its address refuses connections, so it is not running. */
 };
-/* Returns the state of a member whose latest message arrived at `heard_ns`. */
+/* Returns the state at `now_ns` of a member whose report is `r`, and whose latest message arrived at `heard_ns`. */
 enum kap_liveness kap_liveness_of(const struct kap_failure_report *r, int64_t heard_ns, int64_t now_ns);
 /* Like kap_liveness_of(), but uses only the time of the latest message, so the result is at most KAP_SILENT. */
 enum kap_liveness kap_liveness_by_time(int64_t heard_ns, int64_t now_ns);

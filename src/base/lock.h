@@ -36,14 +36,17 @@ typedef struct {
 /* Initializes a mutex. `name` must be a string literal that is listed in base/lock_order.c. */
 void kap_mutex_init(kap_mutex *m, const char *name);
 void kap_mutex_destroy(kap_mutex *m);
+/* These two functions take and release a mutex. A thread must not take a mutex that it already holds. */
 void kap_lock(kap_mutex *m);
 void kap_unlock(kap_mutex *m);
 
-/* Initializes a read-write lock. A waiting writer has priority over new readers, so a thread that takes the read lock
- * twice can deadlock. */
+/* Initializes a read-write lock, with a `name` as for kap_mutex_init(). A waiting writer has priority over new readers,
+ * so a thread that takes the read lock twice can deadlock. */
 void kap_rwlock_init(kap_rwlock *l, const char *name);
 void kap_rwlock_destroy(kap_rwlock *l);
+/* Takes the lock for reading, shared with other readers. */
 void kap_lock_read(kap_rwlock *l);
+/* Takes the lock for writing, exclusively. */
 void kap_lock_write(kap_rwlock *l);
 /* Releases a read lock or a write lock. */
 void kap_unlock_rw(kap_rwlock *l);

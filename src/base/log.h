@@ -84,6 +84,7 @@ bool kap_log_limit_allows(struct kap_log_limit *limit, int64_t now_ns, int64_t *
 
 /* Returns whether a line of this level would go anywhere. That is true for all levels while there is a subscriber. */
 bool kap_log_enabled(enum kap_log_level level);
+/* These two functions set and return the lowest level that is written to the output. */
 void kap_log_set_level(enum kap_log_level level);
 enum kap_log_level kap_log_get_level(void);
 /* Parses "debug", "info", "warn", "error" or "off", in any case. Returns false for anything else. */
@@ -99,6 +100,7 @@ typedef void (*kap_log_subscriber_fn)(void *ctx, enum kap_log_level level, int64
                                       const char *msg, const struct kap_kv *kvs, struct kap_str line);
 /* Adds a subscriber. Returns a handle for kap_log_unsubscribe(), or -1 if there are too many subscribers. */
 int kap_log_subscribe(kap_log_subscriber_fn fn, void *ctx);
+/* Removes a subscriber, which is not called any more once this returns. A negative handle is ignored. */
 void kap_log_unsubscribe(int handle);
 
 /* The keeper is one more callback, with which the server's history stores log lines. It receives the lines from

@@ -13,8 +13,10 @@
 
 struct kap_loop;
 
+/* A function that runs on the loop's thread, with the `arg` that was passed along with it. */
 typedef void (*kap_loop_fn)(void *arg);
 
+/* Creates a loop that belongs to the calling thread. Aborts if libuv cannot set it up. */
 struct kap_loop *kap_loop_new(void);
 /* Drains the loop and frees it. All other libuv handles must have been closed. Accepts NULL. */
 void kap_loop_free(struct kap_loop *l);

@@ -16,6 +16,7 @@ void *kap_map_get(const struct kap_map *m, struct kap_str key);
 void *kap_map_put(struct kap_map *m, struct kap_str key, void *value);
 /* Removes a key. Returns its value, or NULL if it was absent. */
 void *kap_map_del(struct kap_map *m, struct kap_str key);
+/* Returns the number of keys. */
 size_t kap_map_len(const struct kap_map *m);
 /* Gets the next entry of an iteration, or returns false at the end. `key` and `value` may be NULL. Deleting the current
  * key during an iteration is allowed, but inserting is not.

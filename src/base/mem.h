@@ -21,6 +21,7 @@ void *kap_realloc(void *p, size_t size) __attribute__((returns_nonnull, alloc_si
 char *kap_strdup(const char *s) __attribute__((malloc, returns_nonnull));
 /* Copies exactly `n` bytes, even if they include a NUL, and appends a NUL. */
 char *kap_strndup(const char *s, size_t n) __attribute__((malloc, returns_nonnull));
+/* Returns the formatted text as a new string, which the caller frees. */
 char *kap_asprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2), malloc, returns_nonnull));
 #define kap_free free
 

@@ -12,6 +12,7 @@
 
 struct kap_pool;
 
+/* A job, which runs on a thread of the pool with the `arg` that was passed along with it. */
 typedef void (*kap_job_fn)(void *arg);
 
 /* Creates a pool of at most `max_threads` threads. `name` becomes their thread name, and must be a string literal of at

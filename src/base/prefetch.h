@@ -4,6 +4,7 @@
 #ifndef KAP_BASE_PREFETCH_H
 #define KAP_BASE_PREFETCH_H
 
+/* Prefetches the cache line at `p` for reading. */
 static inline void kap_prefetch(const void *p)
 {
     __builtin_prefetch(p);

@@ -11,6 +11,7 @@
 #include "base/activity.h"
 #include "base/error.h"
 
+/* The start of the error message for quarantined work. */
 #define KAP_QUARANTINED "quarantined after two crashes"
 
 /* Returns whether the work is quarantined. Takes no lock while no work of that kind is. */

@@ -13,6 +13,7 @@ struct kap_random {
 
 /* Initializes a generator. Equal seeds give equal sequences. */
 void kap_random_seed(struct kap_random *r, uint64_t seed);
+/* Returns the generator's next 64 random bits. */
 uint64_t kap_random_u64(struct kap_random *r);
 uint64_t kap_random_below(struct kap_random *r, uint64_t n); /* Returns a uniform number in [0, n), or 0 if `n` is 0. */
 double kap_random_f64(struct kap_random *r);                 /* Returns a uniform number in [0, 1). */

@@ -19,6 +19,7 @@
 /* Turns shadow mode on. Also sets KAPACITOR_SHADOW=true for the programs that the server starts, such as user-defined
  * functions. */
 void kap_shadow_begin(void);
+/* Returns whether the server runs in shadow mode. */
 bool kap_is_shadow(void);
 
 #endif

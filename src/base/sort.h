@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Sorts the `n` elements of `size` bytes at `v` in the ascending order that `cmp` defines. */
 static inline void kap_sort(void *v, size_t n, size_t size, int (*cmp)(const void *, const void *))
 {
     enum { INSERTION_MAX_COUNT = 16, INSERTION_MAX_SIZE = 64 };

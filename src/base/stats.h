@@ -44,6 +44,7 @@ enum kap_stat_type { KAP_STAT_COUNTER, KAP_STAT_GAUGE };
 void kap_stat(struct kap_stat_writer *w, enum kap_stat_type type, const char *name, int64_t v);
 /* Writes a floating-point value, which is a gauge. */
 void kap_stat_real(struct kap_stat_writer *w, const char *name, double v);
+/* Ends the statistic that kap_stat_begin() has begun. */
 void kap_stat_end(struct kap_stat_writer *w);
 
 /* The console's curve of points per second has this many samples at this interval, which covers one hour

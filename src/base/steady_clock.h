@@ -28,12 +28,13 @@ struct kap_steady {
     char boot[KAP_BOOT_ID];
 };
 
-/* Returns a steady clock that continues from the file in `folder`. If `folder` is NULL, the clock starts at the wall
- * clock's time. */
+/* Returns a steady clock that continues from the file in `folder`. `system` supplies the wall clock and the monotonic
+ * clock, and must outlive the result. If `folder` is NULL, the clock starts at the wall clock's time. */
 struct kap_steady kap_steady_open(const char *folder, const struct kap_clock *system);
 /* Saves the current readings to the file in `folder`. Returns false if the file cannot be written, in which case the
  * old one remains. */
 bool kap_steady_save(const struct kap_steady *s, const char *folder);
+/* Returns the current steady time, in nanoseconds since 1970. */
 int64_t kap_steady_now(const struct kap_steady *s);
 /* Converts the steady time `date_ns` to a time of the wall clock, as that is currently set. */
 int64_t kap_steady_wall(const struct kap_steady *s, int64_t date_ns);

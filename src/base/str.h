@@ -25,6 +25,7 @@ static inline struct kap_str kap_str(const char *s)
 {
     return (struct kap_str){ s, s ? strlen(s) : 0 };
 }
+/* Makes a slice of the `n` bytes at `p`, without copying them. */
 static inline struct kap_str kap_strn(const char *p, size_t n)
 {
     return (struct kap_str){ p, n };
@@ -66,7 +67,7 @@ bool kap_str_to_f64(struct kap_str s, double *ret);
 /* Decodes the UTF-8 character at `p` into *ret, and returns its length (1 to 4). Returns 0 if it is invalid or `n` is
  * 0. */
 size_t kap_utf8_decode(const char *p, size_t n, uint32_t *ret);
-/* Encodes a code point as UTF-8, and returns its length. An invalid code point becomes U+FFFD. */
+/* Encodes the code point `rune` as UTF-8 into `out`, and returns its length. An invalid code point becomes U+FFFD. */
 size_t kap_utf8_encode(uint32_t rune, char out[4]);
 /* Truncates `s` to at most `max` bytes without splitting a character. */
 struct kap_str kap_utf8_cut(struct kap_str s, size_t max);

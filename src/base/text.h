@@ -23,8 +23,9 @@ enum kap_status kap_text_read_file(const char *path, size_t max, struct kap_buf 
  * file. */
 enum kap_status kap_data_read_file(const char *path, size_t max, struct kap_buf *out, struct kap_error *err);
 
-/* Returns a description such as "a non-breaking space" if a character is invisible or looks like an ASCII one, and NULL
- * otherwise. Such characters get into scripts that are copied from word processors and web pages. */
+/* Returns a description such as "a non-breaking space" if the Unicode code point `rune` is invisible or looks like an
+ * ASCII one, and NULL otherwise. Such characters get into scripts that are copied from word processors and web
+ * pages. */
 const char *kap_text_look_alike(uint32_t rune);
 /* Appends a hint about the first such character in the line number `line` of `text`, counted from 1. Appends nothing if
  * there is none. An example is " (the line has “, U+201C, a typographic quotation mark)". */

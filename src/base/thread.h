@@ -23,8 +23,9 @@ void kap_thread_signal_stack(void);
 bool kap_on_loop(void);
 void kap_set_on_loop(bool on);
 
-/* Blocking waits, which the watchdog does not mistake for a hang (kap_wait_begin() in base/activity.h). They continue
- * after a signal, and abort if they are called on the control loop. */
+/* These functions wait for a thread to end, for a semaphore, or for `ns` nanoseconds. They are blocking waits, which
+ * the watchdog (the detector of hanging threads) does not mistake for a hang (kap_wait_begin() in base/activity.h).
+ * They continue after a signal, and abort if they are called on the control loop. */
 void kap_thread_join(pthread_t thread);
 void kap_sem_wait(sem_t *sem);
 void kap_sleep(int64_t ns);

@@ -19,7 +19,7 @@ typedef bool (*kap_yaml_is_text_fn)(const char *key);
 /* Reads the first document of a text into *ret. Valid JSON is read as JSON. Otherwise unquoted scalars are typed as in
  * YAML 1.1 (https://yaml.org/type/): null, booleans (also y, n, yes, no, on and off), and numbers (also 0x1f, 0b11, the
  * octal 0644, and 1_000). Keys are always strings, and a repeated key has its last value. Anchors, aliases and merges
- * (`<<`) are resolved. `is_text` may be NULL.
+ * (`<<`) are resolved. `is_text` selects the keys whose values stay strings, and may be NULL.
  *
  * Returns KAP_EINVAL with the line and column of a syntax error, KAP_ELIMIT if the text is too large, is too deeply
  * nested or exceeds KAP_YAML_ALIASED, and KAP_ENOTFOUND if it is empty or has only comments. */

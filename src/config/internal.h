@@ -104,6 +104,7 @@ enum kap_status kap_config_apply_environment(struct kap_config *c, struct kap_er
  * NAME=${UNSET}. May be called only while loading. */
 const char *kap_config_getenv(const struct kap_config *c, const char *name);
 size_t kap_config_count_props(const struct kap_section *def); /* Returns the number of properties of a section. */
+/* Returns the struct of the section's element `i`. The index is not checked. */
 void *kap_config_element_at(const struct kap_config_state *s, size_t i);
 /* Returns the field of element `i` that holds the NAME of a keyed section, such as [udf.functions.NAME]. */
 struct kap_str *kap_config_subtable_name(const struct kap_config_state *s, size_t i);

@@ -80,6 +80,7 @@ struct toml_key {
 
 /* Allocates a value whose line and column are the reader's current position. */
 struct kap_toml *toml_new(const struct toml_reader *r, enum kap_toml_kind kind);
+/* Appends `item` to `array`, whose list of items grows in `arena`. */
 void toml_add_item(struct kap_arena *arena, struct kap_toml *array, struct kap_toml *item);
 /* Appends an entry to a table, which must not have this key yet. */
 void toml_add_pair(struct kap_arena *arena, struct kap_toml *table, const struct toml_key *key, struct kap_toml *value);

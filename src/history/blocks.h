@@ -24,6 +24,7 @@ void kap_history_blocks_free(struct kap_history_blocks *h);
 /* Adds a change of an alert's level at the wall-clock time `at_ns`. `silenced` says that no notification was sent. */
 void kap_history_blocks_add_change(struct kap_history_blocks *h, const struct kap_listed_alert *a, bool silenced,
                                    int64_t at_ns);
+/* Adds a delivery with the result of its last attempt, at the time of that attempt. */
 void kap_history_blocks_add_delivery(struct kap_history_blocks *h, const struct kap_recorded_delivery *d);
 /* Adds the current block to the journal, unless it is empty. */
 void kap_history_blocks_end_block(struct kap_history_blocks *h);

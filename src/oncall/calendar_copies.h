@@ -20,6 +20,7 @@ bool kap_calendar_copy_read(const char *data_dir, struct kap_str schedule, struc
 /* Replaces the schedule's copy with `text`, unless it is unchanged. */
 enum kap_status kap_calendar_copy_write(const char *data_dir, struct kap_str schedule, struct kap_str address,
                                         struct kap_str text, struct kap_error *err);
+/* Deletes the schedule's copy, if there is one. Errors are ignored. */
 void kap_calendar_copy_remove(const char *data_dir, struct kap_str schedule);
 /* Cleans up the folder at startup. address_of() returns the address of a schedule's calendar, or an empty string if
  * there is none, and then the copy is removed. A copy that an earlier release wrote without a hash gets the hash of its

@@ -129,6 +129,7 @@ void oncall_each_person(const struct plan *p, void (*fn)(void *ctx, struct kap_s
 /* --- Calendars (calendar_refresh.c) --- */
 /* Loads the stored copies of the calendars, and then starts the thread that refreshes them. */
 enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *err);
+/* Stops that thread and waits for it to end. Does nothing if it is not running. The caller must not hold the lock. */
 void oncall_calendars_stop(struct kap_oncall *o);
 /* Provides a schedule's calendar for a range of time that goes beyond what a plan keeps (from a week ago to three
  * months ahead), by parsing the copy on disk. The caller frees `*ret`. It is NULL if the plan has no calendar or covers

@@ -1,14 +1,14 @@
 /* Parses, completes and orders overrides. An override puts a person on call in one schedule for a limited time; its
- * "duty" is that person with the range of time. Where two overlap, the one that was created later wins, so each records
- * its creation time.
+ * "duty" is that person with the range of time. Where two overrides overlap, the one that was created later wins, so
+ * the creation time is recorded.
  *
  * impl.h declares the exported functions. oncall_override_read() parses an override, oncall_override_complete()
  * validates a new one and adds what the user has omitted, and oncall_list_overrides() returns the duties of a
  * schedule's overrides, oldest first.
  *
  * Members of the cluster that run an earlier release reject an override with an unknown key. Therefore the creation
- * time is encoded in the ID, which is a UUID of version 7 (RFC 9562). The key "made" is added only if the user has
- * chosen the ID and the override overlaps another. */
+ * time is encoded in a generated ID, which is a UUID of version 7 (RFC 9562). If the user has chosen the ID, the time
+ * is stored under the key "made", but only if the override overlaps another. */
 #include "oncall/impl.h"
 
 #include "base/time_input.h"
@@ -96,7 +96,8 @@ enum kap_status oncall_override_read(const json_t *json, struct override **ret, 
 
 /* --- Ordering --- */
 
-/* Orders overrides by creation time. Those of earlier releases have none, and are ordered by their start, because most
+/* Orders overrides by creation time. Those of earlier releases have none, nor have those with an ID chosen by the user
+ * that overlapped no other when created. Overrides without one come first, and are ordered by their start, because most
  * of them began when they were created. */
 static int compare_by_creation(const void *left, const void *right)
 {

@@ -5,6 +5,10 @@
  *                    {"people": ["dan"], "hours": "mon-fri 09:00-17:00"}],
  *      "steps": [{"notify": "on-call"}, {"notify": ["eva"], "after": "5m"}, {"notify": "everybody", "after": "15m"}]}
  *
+ * Further keys are "repeat", the delay after the last step until the steps begin again, and "user-agent", for requests
+ * for the calendar. "notify" may also be "next", for those on call next, or {"schedule": ID}, for another schedule. The
+ * default steps notify "on-call" at once, "next" at 5 minutes, and "everybody" at 10 minutes.
+ *
  * An override, which puts a person on call for a limited time, has precedence. Then comes an entry of the calendar, and
  * then the last rotation that applies. A round is one pass through the steps for an alert.
  *
@@ -72,7 +76,8 @@ struct kap_schedule {
     int64_t repeat_ns;
 };
 
-/* One person who is on call for a range of time, because of an override or an entry of a calendar. */
+/* One person who is on call for a range of time, because of an override or an entry of a calendar. The range excludes
+ * `to_ns`. */
 struct kap_duty {
     struct kap_str person;
     int64_t from_ns, to_ns;
@@ -96,13 +101,14 @@ size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar,
 int64_t kap_schedule_next_change(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                                  int64_t time_ns);
 
-/* A range of time in which the same people are on call. */
+/* A range of time in which the same people are on call. It excludes `to_ns`. */
 struct kap_shift {
     int64_t from_ns, to_ns;
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     size_t n; /* Number of people, which is 0 if nobody is on call. */
 };
-/* Calls fn() with each shift between the two times, in order. A gap is passed as a shift without people. */
+/* Calls fn() with each shift between the two times, in order. The first and the last shift are cut to that range. A gap
+ * is passed as a shift without people. */
 void kap_schedule_each_shift(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                              int64_t from_ns, int64_t to_ns, void (*fn)(void *ctx, const struct kap_shift *shift),
                              void *ctx);

@@ -9,7 +9,8 @@
  * A "plan" is a schedule together with its loaded calendar (impl.h). Its "roster" lists the duties from that calendar,
  * where a "duty" is one person with a range of time. An "override" puts a person on call for a limited time.
  *
- * The exported functions take kap_oncall.lock. The static functions that use a plan or person run with it held. */
+ * The exported functions take kap_oncall.lock. A static function that is passed a plan or person runs with it held. One
+ * that looks them up takes the lock itself. */
 #include "oncall/impl.h"
 
 #include "oncall/feed.h"
@@ -42,6 +43,7 @@ struct problem_writer {
     struct kap_json *j;
     /* The unknown people who have been reported. */
     struct kap_map *seen;
+    /* Number of problems found, including those beyond MAX_PROBLEMS, which are not written. */
     size_t n;
 };
 

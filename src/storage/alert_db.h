@@ -65,9 +65,11 @@ void kap_alert_db_drop(struct kap_alert_db *db, struct kap_alert_key key, bool i
 /* Stores or replaces the state of an event ID. `stamp` is the caller's version number for it. */
 void kap_alert_db_put_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id, uint64_t stamp,
                             struct kap_str blob);
+/* Deletes the state of an event ID. */
 void kap_alert_db_drop_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id);
 /* Deletes all states of a topic. */
 void kap_alert_db_drop_topic(struct kap_alert_db *db, struct kap_str topic);
+/* These two store a dead letter, and delete the one with this `id`. */
 void kap_alert_db_put_dead(struct kap_alert_db *db, const struct kap_alert_dead *letter);
 void kap_alert_db_drop_dead(struct kap_alert_db *db, uint64_t id);
 /* Appends the encoded event of a dead letter to `ret`. It waits for queued changes first. Returns KAP_ENOTFOUND if

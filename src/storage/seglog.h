@@ -84,6 +84,7 @@ struct kap_seglog {
 void kap_seglog_init(struct kap_seglog *log, const char *folder, const struct kap_seglog_options *opts);
 /* Closes the last segment and frees the memory. Records that have not been written are lost. */
 void kap_seglog_done(struct kap_seglog *log);
+/* Creates the log's folder if it is missing, and restricts access to its owner. */
 enum kap_status kap_seglog_make_folder(const struct kap_seglog *log, struct kap_error *err);
 /* Returns the total size of all segments. */
 uint64_t kap_seglog_bytes(const struct kap_seglog *log);
@@ -135,6 +136,7 @@ struct kap_seglog_position {
     uint64_t segment, offset;
     int64_t items; /* The total of the `items` in this segment before the offset. */
 };
+/* Returns -1, 0 or 1 if `a` is before, at or after `b`. `items` is not compared. */
 int kap_seglog_position_cmp(struct kap_seglog_position a, struct kap_seglog_position b);
 /* Returns the position after the last written record. */
 struct kap_seglog_position kap_seglog_tail(const struct kap_seglog *log);

@@ -82,6 +82,7 @@ uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task);
 /* Sets *ret_ns to the checkpoint's position, or to 0 if that is unknown or damaged. Returns false if there is no
  * checkpoint. */
 bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_ns);
+/* Deletes the task's checkpoint, if there is one. Errors are ignored. */
 void kap_checkpoint_remove(const char *dir, struct kap_str task);
 /* Cleans up the directory: deletes the temporary files that a crash has left, and the checkpoints of tasks for which
  * wanted() returns false, and moves damaged ones away. If `wanted` is NULL, only temporary files are deleted. */

@@ -366,6 +366,7 @@ bool kap_tasks_has_background_start(struct kap_tasks *t, struct kap_str id);
  * error if the start has failed, and KAP_OK if it has succeeded or is still pending. The caller holds the change lock,
  * which is released during the wait. */
 enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, struct kap_error *err);
+/* Creates the pool of threads that run the starts of tasks. It has no threads yet. */
 struct kap_starter_pool *kap_starter_pool_new(void);
 /* Ends the threads and frees the pool. Returns false if a start is still busy after a short wait. Nothing that the
  * start may use can be freed then. */
@@ -434,6 +435,7 @@ extern const struct kap_definition_folder kap_task_folders[], kap_template_folde
 void kap_tasks_apply_placement(struct kap_tasks *t);
 /* Registers tasks and templates with the store of definitions, and loads the stored ones. */
 enum kap_status kap_tasks_register(struct kap_tasks *t, struct kap_error *err);
+/* Undoes that registration. The stored definitions remain. */
 void kap_tasks_unregister(struct kap_tasks *t);
 /* The callback of the apply timer. Applies all queued changes, and makes one restart that is due. Returns the
  * nanoseconds until the next call. */

@@ -30,14 +30,15 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* How long a caller waits before a start moves to the background. The time is halved for each start that is there
- * already, down to MIN_CALLER_WAIT_NS, so that many slow tasks do not add up to a long delay. */
+/* How long a caller waits before a start moves to the background. The time is halved for each start that is in the
+ * background already, down to MIN_CALLER_WAIT_NS, so that many slow tasks do not add up to a long delay. The full time
+ * also limits how long an API request waits for the started task to catch up with its input. */
 #define CALLER_WAIT_NS (600 * KAP_MS)
 #define MIN_CALLER_WAIT_NS (5 * KAP_MS)
 #define SHUTDOWN_WAIT_NS (300 * KAP_MS) /* How long a stopping server waits for starts in progress. */
 /* How long an API request waits for a background start, without the change lock. */
 #define REQUEST_WAIT_NS (10 * KAP_S)
-/* A batch task that moves here without a checkpoint repeats the queries of at most this time. */
+/* A batch task that moves to this member without a checkpoint repeats the queries of at most this time. */
 #define MAX_REQUERY_NS KAP_MINUTE
 
 /* The error that a task shows during a background start. */
@@ -312,7 +313,7 @@ static void run_start(struct kap_starter_pool *pool, struct start *s)
     s->status = evaluate_and_start(s);
     ensure_change_lock(s);
     pass_to_backfill(s);
-    /* Any other start belongs to its caller, who may free it as soon as `is_done` is set. */
+    /* A start that is not in the background belongs to its caller, who may free it as soon as `is_done` is set. */
     const bool is_in_background = s->holds_change_lock;
     if (is_in_background)
         report_background_result(s);

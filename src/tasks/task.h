@@ -121,6 +121,7 @@ struct kap_tasks_options {
     struct kap_task_backfill backfill;
 };
 
+/* Returns the registry from the options that `t` was created with. */
 const struct kap_registry *kap_tasks_registry(const struct kap_tasks *t);
 /* Creates the module and loads all definitions, but starts no task. The caller owns *ret. */
 enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct kap_tasks **ret, struct kap_error *err);
@@ -170,6 +171,7 @@ struct kap_task_replica {
     /* The task is still absent, but has its state and will run in a moment. */
     bool is_starting;
 };
+/* Returns the present status of this member's replica of the task `id`. */
 struct kap_task_replica kap_tasks_get_replica(struct kap_tasks *t, struct kap_str id);
 /* Returns the position of this member's checkpoint of the task. Returns 0 if there is none, or only one from before the
  * task was enabled. A checkpoint from before a reload counts, because a reload keeps the state. */
@@ -336,6 +338,7 @@ enum kap_status kap_task_show(struct kap_tasks *t, struct kap_str id, const stru
                               struct kap_buf *out, struct kap_error *err);
 enum kap_status kap_task_list(struct kap_tasks *t, const struct kap_task_view *view, struct kap_buf *out,
                               struct kap_error *err);
+/* Returns whether a task with this ID is defined, even if it is disabled or does not run on this member. */
 bool kap_task_exists(struct kap_tasks *t, struct kap_str id);
 
 /* The functions for templates work like those for tasks. An update also reloads the tasks that were made from the
@@ -351,7 +354,9 @@ static inline enum kap_status kap_template_update(struct kap_tasks *t, struct ka
         t, &(struct kap_task_author){ .access.right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING }, id, body, out,
         err);
 }
+/* Deletes a template. It is no error if the template does not exist. */
 enum kap_status kap_template_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err);
+/* These two write one template, or a list of templates, to `out` as JSON. */
 enum kap_status kap_template_show(struct kap_tasks *t, struct kap_str id, const struct kap_task_view *view,
                                   struct kap_buf *out, struct kap_error *err);
 enum kap_status kap_template_list(struct kap_tasks *t, const struct kap_task_view *view, struct kap_buf *out,
@@ -378,6 +383,7 @@ struct kap_task_counts {
     /* `streams` counts the enabled stream tasks, and `executing` the tasks that run here. */
     size_t tasks, enabled, streams, executing;
 };
+/* Returns how many tasks are defined, enabled and running. */
 struct kap_task_counts kap_tasks_count(struct kap_tasks *t);
 /* Calls fn() for each task that executes here, sorted by ID. */
 void kap_tasks_each_running(struct kap_tasks *t, void (*fn)(void *ctx, struct kap_str id), void *ctx);

@@ -32,6 +32,7 @@ enum kap_status kap_kafka_set_option(rd_kafka_conf_t *conf, const char *name, co
  * it only if this call succeeded. */
 enum kap_status kap_kafka_open_client(const void *section, rd_kafka_type_t type, rd_kafka_conf_t *conf,
                                       struct kap_kafka_client *ret, struct kap_error *err);
+/* Destroys the client, but does not free the struct. A consumer is destroyed without librdkafka's closing procedure. */
 void kap_kafka_close_client(struct kap_kafka_client *client);
 /* Runs the client's pending callbacks, and converts the result code of a request to KAP_OK or KAP_EIO. For an error of
  * the library itself (a negative code, such as a timeout), the message includes the client's `cause`. */

@@ -72,6 +72,7 @@ struct kap_json *kap_body_begin(struct kap_body *b);
  * always returns KAP_OK. */
 enum kap_status kap_body_make_request(struct kap_body *b, struct kap_arena *arena, struct kap_str url,
                                       struct kap_http_out *ret);
+/* Frees the text of the body. KAP_AUTO_BODY calls it at the end of the variable's scope. */
 void kap_cleanup_body(struct kap_body *b);
 /* Replaces the body of a request by the JSON `tree`. Handlers use it to correct a rejected request before it is sent
  * again. */

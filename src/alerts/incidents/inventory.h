@@ -13,6 +13,7 @@
 
 struct kap_inventory;
 
+/* Creates an empty inventory, whose only tag so far is "host". */
 struct kap_inventory *kap_inventory_new(void);
 void kap_inventory_free(struct kap_inventory *v); /* Accepts NULL. */
 

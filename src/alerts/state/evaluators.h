@@ -23,6 +23,7 @@ void kap_topics_visit_open_alerts(struct kap_topics *ts, struct kap_str task, st
 
 /* Returns whether the source is a known group of a task, and not a posted firing. */
 bool kap_alert_source_is_of_task(const struct kap_alert_source *s);
+/* Returns whether kap_alert_source_is_of_task() is true for any source of the row. */
 bool kap_row_has_task_source(const struct kap_active_alert *o);
 /* Drops the sources that no event of their own will remove. Call it before an event with labels is applied to the
  * sources. */

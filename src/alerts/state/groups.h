@@ -26,6 +26,7 @@ struct kap_group_member {
 };
 
 /* --- groups.c: members and timers --- */
+/* Creates the alert table's empty map of groups, and the heap of their timers. */
 void kap_groups_init(struct kap_topics *ts);
 /* Empties the leader's index of groups. Reconciling the rows fills it again. */
 void kap_groups_forget_all(struct kap_topics *ts);

@@ -71,6 +71,7 @@ struct kap_reconcile {
 /* --- rows.c: active alerts in the table, and their indexes --- */
 /* Returns the active alert of the row, or NULL if the row does not exist or has none. */
 struct kap_active_alert *kap_row_find(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
+/* Returns the row's topic and event ID, which are borrowed. */
 struct kap_row_name kap_row_get_name(const struct kap_active_alert *o);
 /* Makes `o` the active alert of the state and adds it to the indexes. The table takes ownership. */
 void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st, struct kap_active_alert *o);
@@ -150,11 +151,13 @@ bool kap_inhibitors_mute_event(const struct kap_topics *ts, const struct kap_eve
 /* Updates the row in the indexes of the inhibitions. Call it after each change of the row's level, labels or tasks.
  * `latest` is the row's latest event if the caller has it decoded, and NULL otherwise. */
 void kap_inhibitions_index_row(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *latest);
+/* Removes the row from the indexes of all inhibitions. */
 void kap_inhibitions_unindex_row(struct kap_topics *ts, const struct kap_active_alert *o);
 /* Returns a row that inhibits the event by its labels, or NULL. Stores the ID of the inhibition in `ret_id`, unless
  * that is NULL. */
 const struct kap_active_alert *kap_inhibitions_find_source(const struct kap_topics *ts, const struct kap_event *ev,
                                                            struct kap_str *ret_id);
+/* Frees the indexes of all inhibitions, and the table's map of them. */
 void kap_inhibitions_free_all(struct kap_topics *ts);
 
 /* --- due_notifications.c: what is due to a handler --- */
@@ -257,7 +260,9 @@ void kap_storm_index(struct kap_topics *ts, struct kap_active_alert *o, uint32_t
 /* Sets the row's timer to the wall-clock time `at_ns`, unless it fires earlier already. The time 0 means at once. It
  * does nothing on a follower. */
 void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns);
+/* Cancels the row's timer, if it is set. */
 void kap_row_cancel_timer(struct kap_topics *ts, struct kap_active_alert *o);
+/* Initializes the heap that orders the timers of the rows. */
 void kap_alert_table_timers_init(struct kap_topics *ts);
 /* These two return the row's latest event and its representative event. Both are valid until kap_reconcile_done(). */
 struct kap_event *kap_reconcile_get_latest(struct kap_reconcile *v);
@@ -315,6 +320,7 @@ bool kap_rule_is_stopped(const struct kap_topics *ts, const struct kap_sym *rule
 /* Ends the row's sources that nothing else can end: those of deleted tasks or removed alert nodes, and expired
  * firings. */
 void kap_tasks_reconcile(struct kap_reconcile *v);
+/* Frees what the table has recorded about each task and its alert nodes. The rows are unchanged. */
 void kap_tasks_forget_all(struct kap_topics *ts);
 /* Asks the driver for the task's status, and also for its alert nodes if `needs_nodes` is set. The caller must not hold
  * the lock. */

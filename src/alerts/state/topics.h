@@ -65,6 +65,7 @@ struct kap_topics_options {
     struct kap_alert_changes *changes;
 };
 
+/* Creates an empty set of topics. `opts` is copied, and without a clock in it the system's is used. */
 struct kap_topics *kap_topics_new(const struct kap_topics_options *opts);
 void kap_topics_free(struct kap_topics *ts); /* Accepts NULL. */
 
@@ -145,6 +146,7 @@ enum kap_status kap_topics_check_handler(struct kap_topics *ts, const struct kap
                                          struct kap_error *err);
 /* Returns whether the definition has `deliver: incident`, explicitly or as the default of its kind. */
 bool kap_topics_sends_incidents(const struct kap_topics *ts, const struct kap_handler_spec *spec);
+/* Returns whether the topic exists and has a handler, either from a task's script or from a definition. */
 bool kap_topics_has_handlers(struct kap_topics *ts, struct kap_str topic);
 /* Adds a defined handler, or replaces the one with the same topic and ID. */
 enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_handler_spec *spec,

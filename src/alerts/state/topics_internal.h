@@ -220,6 +220,7 @@ struct kap_state *kap_state_set(struct kap_topics *ts, struct kap_topic *t, cons
                                 enum kap_level sent, int64_t now_ns);
 
 /* --- rows.c: active alerts in the table --- */
+/* Creates the empty maps and timer heaps of `ts->table`. */
 void kap_alert_table_init(struct kap_topics *ts);
 /* Frees the table's indexes and caches. Call it after all states were freed. */
 void kap_alert_table_free(struct kap_topics *ts);

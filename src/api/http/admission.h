@@ -48,6 +48,7 @@ struct kap_admission_ticket {
 
 struct kap_admission *kap_admission_new(void);
 void kap_admission_free(struct kap_admission *a); /* All requests must have ended. */
+/* Begins a pass. Call it each time before the thread serves its ready connections. */
 void kap_admission_begin_pass(struct kap_admission *a);
 void kap_admission_count_connection(struct kap_admission *a); /* Counts a connection that was accepted in this pass. */
 /* Ends a pass, and resumes the queued writes that are now admitted or refused. Returns true if others are still queued,

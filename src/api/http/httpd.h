@@ -230,6 +230,7 @@ void *kap_request_intake(const struct kap_request *rq);
 /* Returns the first value of a query parameter, or an empty string if there is none. The route must list the name in
  * `query`. */
 struct kap_str kap_request_query(const struct kap_request *rq, const char *name);
+/* Returns whether the query parameter is present, even with an empty value. The route must list the name in `query`. */
 bool kap_request_has_query(const struct kap_request *rq, const char *name);
 /* Stores all values of a query parameter in `*ret`, in order, and returns their number. */
 size_t kap_request_query_all(const struct kap_request *rq, const char *name, const struct kap_str **ret);
@@ -239,6 +240,7 @@ bool kap_request_query_at(const struct kap_request *rq, size_t i, struct kap_str
 const char *kap_request_header(const struct kap_request *rq, const char *name);
 /* Returns whether the headers show that a web page or a proxy sent the request. */
 bool kap_request_is_relayed(const struct kap_request *rq);
+/* Returns the arena for allocations that last as long as the request. */
 struct kap_arena *kap_request_arena(struct kap_request *rq);
 struct kap_httpd *kap_request_server(struct kap_request *rq);
 
@@ -269,6 +271,8 @@ bool kap_request_is_admin(const struct kap_request *rq); /* Also returns true if
 enum kap_host_right kap_request_host_right(const struct kap_request *rq);
 /* Limits the request's writes to the database `db`. */
 void kap_request_restrict(struct kap_request *rq, struct kap_str db);
+/* Returns false if kap_request_restrict() has limited the request to another database than `db`. Checks nothing
+ * else. */
 bool kap_request_may_write(const struct kap_request *rq, struct kap_str db);
 /* For the access check: the first function names the user whose password the deferred check will verify. The second
  * records that the password was wrong, which delays the response (api/http/password_checks.h). */
@@ -325,6 +329,7 @@ void kap_request_resume(struct kap_request *rq);
 /* Makes the connection's thread call fn(ctx) several times a second until the request ends, even while another thread
  * works on the request. Call it on the connection's thread. */
 void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx);
+/* Returns the time since the request began to arrive, by the monotonic clock. */
 int64_t kap_request_age_ns(const struct kap_request *rq);
 /* Returns the part of the request's age that it has waited in the admission queue for writes (api/http/admission.h). */
 int64_t kap_request_get_queued_ns(const struct kap_request *rq);

@@ -146,6 +146,8 @@ bool kap_request_comes_from(const struct kap_request *rq, const struct kap_cidrs
 struct kap_str kap_request_find_database(const struct kap_request *rq);
 /* Ends a streamed response whose client is gone. Any thread may call it. */
 void kap_request_abandon(struct kap_request *rq);
+/* Creates a request that has begun to arrive on `conn`, with a new ID and a copy of `uri`. Its headers are not parsed
+ * yet. */
 struct kap_request *kap_request_new(struct kap_httpd *h, struct MHD_Connection *conn, const char *uri);
 void kap_request_free(struct kap_request *rq);
 /* Sets the method, protocol and path, but not the query parameters. */

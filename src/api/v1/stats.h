@@ -17,6 +17,7 @@ void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const str
  * /debug/vars, and "HeapInUse" in points. */
 void kap_api_each_memory(const struct kap_process_stats *p, const char *heap_in_use, kap_stat_value_fn value,
                          void *ctx);
+/* Returns the seconds since the server started, by the wall clock. */
 double kap_api_uptime_s(const struct kap_api *api);
 /* Appends the statistics in InfluxDB line protocol, one line for each, with the timestamp `time_ns`. Set
  * `are_only_counted` if no task reads the points: each line then has only its measurement and a dummy field, which is

@@ -56,6 +56,7 @@ void kap_write_report_overload(void *api, struct kap_str database);
  * kap_write_intake_begin() takes the same `w` that the route will pass to kap_api_write(), but ignores its body. It
  * returns the state for the other three, or NULL if the body has to be collected whole instead. */
 void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w);
+/* Parses the next piece of the body. */
 void kap_write_intake_piece(void *intake, struct kap_str text);
 /* Returns the number of bytes of memory that the parsed points take so far. */
 size_t kap_write_intake_bytes(void *intake);

@@ -111,6 +111,7 @@ void validation_require_handler(struct validation *v, struct kap_str topic);
 /* Checks the stored tasks against the proposed handlers and alert nodes, for dropped tags and equal event IDs. Call it
  * after all definitions are checked. */
 void validation_compare_stored_tasks(struct validation *v);
+/* Frees the topics and the task outlines (summaries of definitions) that the validation has collected. */
 void validation_free_topics(struct validation *v);
 
 /* Warns about mistakes in `text`, the match of the handler `h`. This and the next function are in match.c. */

@@ -163,6 +163,7 @@ static inline void kap_reader_fail(struct kap_reader *r, const char *what)
     r->in.n = 0;
 }
 
+/* This function and the following ones each read one item in the encoding that their name says, and advance `r`. */
 static inline uint8_t kap_get_byte(struct kap_reader *r, const char *what)
 {
     if (r->in.n == 0) {

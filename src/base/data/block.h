@@ -27,7 +27,8 @@ struct kap_block {
     struct kap_arena *arena;
 };
 
-/* Returns an empty block, which takes its own reference to `tags`. */
+/* Returns an empty block, which takes its own reference to `tags`. The arguments become the fields of the same names,
+ * and the caller frees the block. */
 struct kap_block *kap_block_new(const struct kap_sym *name, const struct kap_tags *tags, bool by_name);
 void kap_block_free(struct kap_block *b); /* Accepts NULL. */
 /* Appends a point. Fields and strings are copied, and fields with a missing value are left out. The point takes a

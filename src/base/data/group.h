@@ -45,12 +45,15 @@ static inline struct kap_str kap_group_id(const struct kap_group *g)
 
 struct kap_groups;
 
+/* Creates an empty table of groups, which the caller frees with kap_groups_free(). */
 struct kap_groups *kap_groups_new(void);
 /* Frees the table and all groups in it, even those that are still referenced. Accepts NULL. */
 void kap_groups_free(struct kap_groups *gs);
-/* Finds or creates the group of a point with this measurement and these tags. The caller gets one reference. */
+/* Finds or creates the group that a point with the measurement `name` and these tags has when it is grouped by `dims`.
+ * The caller gets one reference. */
 struct kap_group *kap_groups_get(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name,
                                  const struct kap_tags *tags);
+/* Adds a reference and returns `g`, which must not be NULL. */
 struct kap_group *kap_group_ref(struct kap_group *g);
 /* Releases a reference, and frees the group with the last one. `g` may be NULL. */
 void kap_group_unref(struct kap_groups *gs, struct kap_group *g);

@@ -31,6 +31,7 @@ enum kap_status kap_json_split_feed(struct kap_json_split *s, struct kap_str pie
 /* Ends the stream, and passes any remaining text to `fn` as a last document, such as a bare number. Returns KAP_EINVAL
  * if the stream ends inside an object, array or string. */
 enum kap_status kap_json_split_end(struct kap_json_split *s, kap_json_split_fn fn, void *ctx, struct kap_error *err);
+/* Frees the buffered text, without passing it to a callback. */
 void kap_json_split_done(struct kap_json_split *s);
 
 #endif

@@ -70,6 +70,7 @@ struct kap_line_batch {
 
 /* Removes all points and releases the pin, but keeps the memory for reuse. */
 void kap_line_batch_clear(struct kap_line_batch *b);
+/* Releases the pin and frees all memory of the batch, which is then empty and may be used again. */
 void kap_line_batch_done(struct kap_line_batch *b);
 /* Returns the bytes that the batch has allocated. */
 size_t kap_line_batch_bytes(const struct kap_line_batch *b);
@@ -106,6 +107,7 @@ struct kap_line_options {
 
 struct kap_line_parser;
 
+/* Creates a parser, which can be reused for many bodies. kap_line_parser_free() frees it, and accepts NULL. */
 struct kap_line_parser *kap_line_parser_new(void);
 void kap_line_parser_free(struct kap_line_parser *lp);
 /* Returns the length in nanoseconds of a unit such as "n", "us" or "Seconds", or 0 if the name is unknown. An empty
@@ -126,7 +128,9 @@ enum kap_status kap_line_parse(struct kap_line_parser *lp, struct kap_series_cac
  * the batch is cleared. */
 void kap_line_begin_chunks(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
                            const struct kap_line_options *opts, struct kap_line_batch *out);
+/* Parses the next chunk into the batch. Bad lines are reported by kap_line_end_chunks(). */
 void kap_line_add_chunk(struct kap_line_parser *lp, struct kap_str text);
+/* Parses any buffered last line and completes the batch. Returns the same result as kap_line_parse(). */
 enum kap_status kap_line_end_chunks(struct kap_line_parser *lp, struct kap_error *err);
 
 /* The parts of a line in which a name can stand. Each part has its own rules for escaping. */

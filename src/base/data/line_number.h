@@ -25,17 +25,19 @@
 static const double kap_exact_power[] = { 1e0,  1e1,  1e2,  1e3,  1e4,  1e5,  1e6,  1e7,  1e8,  1e9,  1e10, 1e11,
                                           1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22 };
 
-/* The next three functions check bounds. `end` is the end of the text. It is NULL if the caller knows that a newline
- * and enough further bytes follow, and the compiler then removes the check. */
+/* Returns whether `p` is at the end of the text. In this function and the next two, `end` is that end. It is NULL if
+ * the caller knows that a newline and enough further bytes follow, and the compiler then removes the check. */
 static inline __attribute__((always_inline)) bool kap_at_end(const char *p, const char *end)
 {
     return end && p == end;
 }
+/* Returns whether at least `n` bytes are readable at `p`. */
 static inline __attribute__((always_inline)) bool kap_has_bytes(const char *p, const char *end, ptrdiff_t n)
 {
     return !end || end - p >= n;
 }
 
+/* Returns whether a field value ends at `p`: at a comma, a space, a newline or the end of the text. */
 static inline bool kap_ends_value(const char *p, const char *end)
 {
     return kap_at_end(p, end) || *p == ',' || *p == ' ' || *p == '\n';

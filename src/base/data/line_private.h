@@ -118,7 +118,8 @@ struct kap_line_parser {
 void kap_line_begin(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
                     const struct kap_line_options *opts, struct kap_line_batch *out);
 enum kap_status kap_line_finish(struct kap_line_parser *lp);
-/* Records that a line or point was rejected. The error message quotes `text`. */
+/* Records that a line or point was rejected. The error message quotes `text`, and gives the message in `why` as the
+ * reason. */
 void kap_line_reject(struct kap_line_parser *lp, struct kap_str text, const struct kap_error *why);
 /* Parses the lines of `text` into the batch, and returns where it has stopped, which is normally the end of the text.
  * `more` means that the text ends with a newline and that more will follow. If this newline is within quotes, the last
@@ -152,6 +153,7 @@ static inline void kap_line_learn_series(struct kap_line_parser *lp, struct kap_
 }
 
 #ifdef __SSE2__
+/* Compares 16 bytes. Each byte of the result is 0xff where they are equal, and otherwise 0. */
 static inline __m128i kap_line_compare_sixteen(const void *a, const void *b)
 {
     return _mm_cmpeq_epi8(_mm_loadu_si128(a), _mm_loadu_si128(b));

@@ -59,7 +59,7 @@ struct kap_logged_blocks {
     struct kap_str spans, points; /* The two parts of the block of points, to be stored in this order. */
 };
 
-/* Encodes the points of a batch. */
+/* Encodes the points of a batch, and returns them together with the names that this writer has not written before. */
 struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const struct kap_line_batch *b);
 
 /* --- Reading --- */
@@ -103,12 +103,14 @@ struct kap_logged_names {
 
 /* Adds a block of names to the dictionary. Returns false if the block is damaged. */
 bool kap_logged_read_names(struct kap_logged_names *names, struct kap_str block);
+/* Frees the dictionary and releases its pin. It is then empty, keeps its `cache`, and may be used again. */
 void kap_logged_names_done(struct kap_logged_names *names);
 /* Returns the cached series for a number of the dictionary, and adds it to the cache if necessary. Its family must have
  * a `source`. Returns NULL if the cache rejects the series. */
 struct kap_series *kap_logged_get_series(struct kap_logged_names *names, size_t number);
-/* Replaces the points in `out` with those of the block. The batch has no pin of its own, so its series are valid only
- * as long as `names`. Returns false and leaves the batch empty if the block is damaged. */
+/* Replaces the points in `out` with those of the block. The batch has no pin (base/data/series.h) of its own to keep
+ * its series from being freed, so its series are valid only as long as `names`. Returns false and leaves the batch
+ * empty if the block is damaged. */
 bool kap_logged_read_points(struct kap_logged_names *names, struct kap_str block, struct kap_line_batch *out);
 
 #endif

@@ -25,6 +25,7 @@ struct kap_msgpack_reader {
     enum kap_msgpack_state state;
 };
 
+/* Returns a reader at the start of `in`, whose bytes it borrows. */
 static inline struct kap_msgpack_reader kap_msgpack_reader(struct kap_str in)
 {
     return (struct kap_msgpack_reader){ .p = (const uint8_t *)(in.n ? in.p : ""), .n = in.n };
@@ -36,9 +37,11 @@ uint32_t kap_msgpack_map(struct kap_msgpack_reader *r);   /* Reads a map's heade
 uint32_t kap_msgpack_array(struct kap_msgpack_reader *r); /* Reads an array's header, and returns its length. */
 /* Reads text or bytes. */
 struct kap_str kap_msgpack_raw(struct kap_msgpack_reader *r);
-/* Fails if the number is negative or above `max`. */
+/* Reads an unsigned integer. Fails if the number is negative or above `max`. */
 uint64_t kap_msgpack_uint(struct kap_msgpack_reader *r, uint64_t max);
+/* Reads a signed integer. Fails if the number is above INT64_MAX. */
 int64_t kap_msgpack_int(struct kap_msgpack_reader *r);
+/* Reads a boolean, for which the integers 0 and 1 are accepted too. */
 bool kap_msgpack_bool(struct kap_msgpack_reader *r);
 struct kap_str kap_msgpack_skip(struct kap_msgpack_reader *r); /* Skips any object, and returns its encoded bytes. */
 /* Reads a number, text, boolean or nil, which becomes KAP_MISSING. Any other object is an error. Integers above
@@ -47,7 +50,7 @@ struct kap_value kap_msgpack_value(struct kap_msgpack_reader *r);
 bool kap_msgpack_is_nil(const struct kap_msgpack_reader *r); /* Peeks at the next object without consuming it. */
 
 /* These functions each append one object. For a map or an array they append only the header, and the caller appends the
- * content. */
+ * content. `raw` writes text or bytes from a slice, and `cstr` from a C string. */
 void kap_msgpack_put_map(struct kap_buf *b, size_t pairs);
 void kap_msgpack_put_array(struct kap_buf *b, size_t n);
 void kap_msgpack_put_raw(struct kap_buf *b, struct kap_str s);
@@ -96,10 +99,10 @@ struct kap_msgpack_struct {
     size_t n;
 };
 
-/* Zeroes `size` bytes at `out`, and then decodes one map or array into that struct. With a `size` of 0, the caller must
- * have zeroed it. */
+/* Zeroes `size` bytes at `out`, and then decodes one map or array into that struct, which `desc` describes. With a
+ * `size` of 0, the caller must have zeroed it. */
 void kap_msgpack_get(struct kap_msgpack_reader *r, const struct kap_msgpack_struct *desc, void *out, size_t size);
-/* Appends the struct at `in` as a map. */
+/* Appends the struct at `in`, which `desc` describes, as a map. */
 void kap_msgpack_put(struct kap_buf *b, const struct kap_msgpack_struct *desc, const void *in);
 
 #endif

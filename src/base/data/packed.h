@@ -38,7 +38,8 @@ struct kap_packed_body {
     int64_t time_ns;
 };
 
-/* Appends one more batch to a body that is built from several batches. */
+/* Appends one more batch to a body that is built from several batches. `out` has the bytes of the body, and `body` the
+ * state that the earlier calls have left. */
 void kap_packed_append(struct kap_packed_body *body, const struct kap_line_batch *b, struct kap_buf *out);
 
 #endif

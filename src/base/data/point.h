@@ -54,7 +54,8 @@ const struct kap_value *kap_point_field(const struct kap_point *p, const struct 
  * caller frees the copy with kap_point_free(). */
 struct kap_point *kap_point_copy(const struct kap_point *p);
 /* Replaces the copy `old`, which may be NULL, with a copy of `p` and returns that. The memory is reused if the size is
- * the same. *bytes must be the kap_point_bytes() of `old`, and is set to that of the new copy. */
+ * the same. *bytes must be the kap_point_bytes() of `old`, and is set to that of the new copy. `gs` is the table that
+ * the groups of both points belong to. */
 struct kap_point *kap_point_replace(struct kap_groups *gs, struct kap_point *old, size_t *bytes,
                                     const struct kap_point *p);
 /* Frees a copy and releases its references. `gs` is the table that its group belongs to. `p` may be NULL. */
@@ -69,7 +70,8 @@ struct kap_batch {
     size_t n, cap;
 };
 void kap_batch_add(struct kap_batch *b, const struct kap_point *p); /* Appends a copy of the point. */
-/* Frees all points of the batch and their array, and leaves `begin` unchanged. */
+/* Frees all points of the batch and their array, and leaves `begin` unchanged. `gs` is the table that their groups
+ * belong to. */
 void kap_batch_clear(struct kap_groups *gs, struct kap_batch *b);
 
 #endif

@@ -28,6 +28,7 @@ struct kap_pb_field {
     struct kap_pb_message bytes;
 };
 
+/* The `key` of a field with this field number and wire type. */
 #define KAP_PB_FIELD(number, type) ((number) << 3 | (type))
 
 /* Reads a varint. Returns false if it is truncated or too long. */

@@ -35,15 +35,16 @@ struct kap_row {
 struct kap_row *kap_row_from_point(const struct kap_point *p);
 /* Returns a row with the points of a batch and the tags of its group. The caller frees it with kap_row_free(). */
 struct kap_row *kap_row_from_batch(const struct kap_batch *b);
-/* These two variants allocate the row in the caller's arena. kap_row_free() must still be called, before the arena is
- * freed. */
+/* These variants of kap_row_from_point() and kap_row_from_batch() allocate the row in the caller's arena.
+ * kap_row_free() must still be called, before the arena is freed. */
 struct kap_row *kap_row_from_point_in(struct kap_arena *arena, const struct kap_point *p);
 struct kap_row *kap_row_from_batch_in(struct kap_arena *arena, const struct kap_batch *b);
 void kap_row_free(struct kap_row *r);
 /* Writes the row as the next value of a JSON writer. Returns false if it contains a NaN or an infinity, which JSON
  * cannot express. Such a value is written as null, and the text should not be used. */
 bool kap_row_json(const struct kap_row *r, struct kap_json *j);
-/* Does the same directly into a buffer. Alerts use it, because they encode rows very often. */
+/* Like kap_row_json(), but appends the JSON text directly to `out`. Alerts use it, because they encode rows very
+ * often. */
 bool kap_row_write(const struct kap_row *r, struct kap_buf *out);
 
 #endif

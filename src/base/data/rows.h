@@ -78,6 +78,7 @@ static inline union kap_cell *kap_rows_column(const struct kap_rows *r)
 
 /* Returns the index of the last field with this key, or -1 if there is none. */
 int kap_rows_find(const struct kap_rows *r, const struct kap_sym *key);
+/* Returns whether the points, which all have the same tag keys, have a tag with this key. */
 bool kap_rows_has_tag(const struct kap_rows *r, const struct kap_sym *key);
 /* Returns the column of the field with this index, and loads it from the points if necessary. Returns NULL if the block
  * of memory is exhausted, or if the column has not been computed yet. */

@@ -94,7 +94,9 @@ struct kap_series_hooks {
 /* Creates a cache for up to `max` series, but at least 16. `hooks` may be NULL. */
 struct kap_series_cache *kap_series_cache_new(size_t max, const struct kap_series_hooks *hooks);
 void kap_series_cache_free(struct kap_series_cache *c); /* All pins must have been released. */
+/* Returns the number of cached series. Takes the read lock itself. */
 size_t kap_series_cache_len(struct kap_series_cache *c);
+/* Returns the bytes of memory that the series and their tables use. Takes the read lock itself. */
 size_t kap_series_cache_bytes(struct kap_series_cache *c);
 /* Frees a series that was passed to the `retired` hook, and makes its ID available again. */
 void kap_series_free(struct kap_series_cache *c, struct kap_series *s);
@@ -102,14 +104,15 @@ void kap_series_free(struct kap_series_cache *c, struct kap_series *s);
 /* Returns a pin. No series that is in the cache now or later is freed until the pin is released. Pinning and unpinning
  * take the lock themselves. */
 struct kap_series_pin *kap_series_pin(struct kap_series_cache *c);
+/* Releases a pin. Evicted series that no other pin protects are then freed or passed to the `retired` hook. */
 void kap_series_unpin(struct kap_series_cache *c, struct kap_series_pin *pin);
 
 void kap_series_lock(struct kap_series_cache *c); /* Takes the read lock, which lookups need. */
 void kap_series_unlock(struct kap_series_cache *c);
 /* Returns the hash that kap_series_find() and kap_series_add() expect. */
 uint64_t kap_series_hash(const struct kap_source *source, struct kap_str key);
-/* Returns the series and marks it as used, or returns NULL if it is not in the cache. The caller holds the read
- * lock. */
+/* Returns the series and marks it as used, or returns NULL if it is not in the cache. `hash` is from kap_series_hash().
+ * The caller holds the read lock. */
 struct kap_series *kap_series_find(struct kap_series_cache *c, const struct kap_source *source, struct kap_str key,
                                    uint64_t hash);
 /* All cached series by ID, with NULL for unused IDs. Read it only under the read lock. The address of this struct never
@@ -118,6 +121,7 @@ struct kap_series_ids {
     struct kap_series **v;
     uint32_t n;
 };
+/* Returns the cache's array of series by ID, which the cache owns. */
 const struct kap_series_ids *kap_series_ids(const struct kap_series_cache *c);
 /* Marks a series as used, which protects it from eviction. Call it for a series that was found by its ID. */
 static inline void kap_series_mark_used(struct kap_series *s)

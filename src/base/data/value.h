@@ -32,6 +32,7 @@ struct kap_value {
     };
 };
 
+/* These functions make a float (f), an integer (i), a boolean (b), a string (s), a time or a duration (dur). */
 static inline struct kap_value kap_value_f(double f)
 {
     return (struct kap_value){ .type = KAP_FLOAT, .f = f };

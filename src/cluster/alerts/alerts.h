@@ -35,6 +35,7 @@ struct kap_alerts_options {
     struct kap_history *history; /* Receives all changes of alerts. */
 };
 
+/* Creates the service. Call kap_alerts_open() and then kap_alerts_start() before it can deliver. */
 struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts);
 /* Opens the outbox, and loads its events. Nothing is delivered before kap_alerts_start(). */
 enum kap_status kap_alerts_open(struct kap_alerts *a, struct kap_error *err);
@@ -80,10 +81,13 @@ void kap_alerts_set_tasks(struct kap_alerts *a, struct kap_tasks *tasks);
 /* Sets the tasks from whose scripts notifications quote thresholds. Set NULL before the tasks are freed. */
 void kap_alerts_set_scripts(struct kap_alerts *a, struct kap_tasks *tasks);
 
+/* Returns the topics with their handlers and the alert table, which the service owns. */
 struct kap_topics *kap_alerts_topics(struct kap_alerts *a);
 struct kap_str kap_alerts_console_url(const struct kap_alerts *a); /* Returns the base URL of links in notifications. */
-/* Returns true if the outbox cannot be written at present. It is cheap, and may be called on any thread. */
+/* Returns true if the outbox cannot be written at present. `alerts` is a struct kap_alerts. It is cheap, and may be
+ * called on any thread. */
 bool kap_alerts_is_store_failing(void *alerts);
+/* Returns the silences that the service applies to events, borrowed. */
 struct kap_silences *kap_alerts_silences(struct kap_alerts *a);
 struct kap_stored_silences; /* Defined in config/definitions/silences.h. */
 /* Sets the store of silences. There the leader removes silences that end with their alerts, and acknowledges alerts
@@ -99,11 +103,12 @@ void kap_alerts_set_link_store(struct kap_alerts *a, struct kap_users *users);
 /* Queues an event of an alert node, and takes its own reference. Blocks while too many events are pending. Any worker
  * thread. */
 void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev);
-/* Passes a command of an alert node (alerts/state/table.h) to the leader, after the events that this thread has
- * collected. Does not block. */
+/* Passes a command of an alert node, which is an encoded request to change the alert table (alerts/state/table.h), to
+ * the leader, after the events that this thread has collected. Does not block. */
 void kap_alerts_send_node_command(struct kap_alerts *a, struct kap_str command);
-/* Opens or closes a bundle for the calling thread. While it is open, the thread's events may be passed on in batches.
- * Closing it passes on the rest, and may block like kap_alerts_collect(). */
+/* Turns the batching of the calling thread's events on or off. While `open` is true, kap_alerts_collect() may keep them
+ * back to pass several to the control loop at once. Turning it off passes on the rest, and may block like
+ * kap_alerts_collect(). */
 void kap_alerts_set_bundling(struct kap_alerts *a, bool open);
 
 /* Returns when the events that were collected so far are submitted to the replicated log. Any thread. */

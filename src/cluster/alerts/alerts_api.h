@@ -1,8 +1,8 @@
-/* The part of the alert service (alerts.h) that API requests and tasks use: sending commands to the leader's alert
- * table, and inspecting this member's pending deliveries and dead letters. The table has one row for each topic and
- * event ID, and a command is a request to change it, such as to end an alert. A dead letter is a delivery that was
- * given up. A run of a task lasts from its enabling or a change to the next change, and a replica is that task on one
- * member.
+/* The part of the alert service (alerts.h) that API requests and tasks use: sending commands to the alert table of the
+ * leader (the member that decides on and delivers alerts), and inspecting this member's pending deliveries and dead
+ * letters. The table has one row for each topic and event ID, and a command is a request to change it, such as to end
+ * an alert. A dead letter is a delivery that was given up. A run of a task lasts from its enabling or a change to the
+ * next change, and a replica is that task on one member.
  *
  * Threads: any but the control loop. */
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_API_H
@@ -52,11 +52,13 @@ size_t kap_alerts_each_pending(struct kap_alerts *a, size_t most,
 
 /* Writes the dead letters as a JSON array, the oldest first. */
 void kap_alerts_write_dead_letters(struct kap_alerts *a, struct kap_json *j);
+/* Returns the number of dead letters, or 0 if the server is stopping. */
 size_t kap_alerts_count_dead_letters(struct kap_alerts *a);
-/* These two begin one more attempt to deliver a dead letter, without waiting for its outcome, or delete the letter.
- * They return KAP_ENOTFOUND if there is no such letter, and KAP_ESTATE if the server is stopping. A letter that is
- * being replayed cannot be deleted, which also returns KAP_ESTATE. */
+/* Begins one more attempt to deliver a dead letter, without waiting for its outcome. Returns KAP_ENOTFOUND if there is
+ * no such letter, and KAP_ESTATE if the server is stopping. */
 enum kap_status kap_alerts_replay_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err);
+/* Deletes a dead letter. Returns KAP_ENOTFOUND if there is no such letter, and KAP_ESTATE if it is being replayed or
+ * the server is stopping. */
 enum kap_status kap_alerts_drop_dead_letter(struct kap_alerts *a, uint64_t id, struct kap_error *err);
 
 #endif

@@ -9,7 +9,8 @@
  * what they still lack. A drain passes this member's deliveries to the others before it stops or is removed. A view is
  * the set of members that reach each other and share one replicated log.
  *
- * Everything belongs to the control loop unless a comment names a lock or another thread.
+ * Everything belongs to the control loop unless a comment names a lock or another thread. A `void *` parameter named
+ * `ctx` or `alerts` is the struct kap_alerts.
  *
  * Files:
  *   alerts.c                  start and stop, and the timer of the control loop
@@ -223,8 +224,10 @@ int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns);
 /* --- alerts_changes.c --- */
 /* Creates the queue to the history thread. */
 void alerts_changes_new(struct kap_alerts *a);
+/* Frees the queue to the history thread, and discards the acknowledgements that are still queued. */
 void alerts_changes_free(struct kap_alerts *a);
-/* Queues the acknowledgement of an alert that has joined an acknowledged incident. */
+/* Queues the acknowledgement of the alert `row`, which has joined an acknowledged incident (a group of related alerts).
+ * `by`, `note` and `expires_ns` are its author, comment and time of expiry. */
 void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
                                int64_t expires_ns);
 /* Records a delivery attempt in the history. Runs on a thread of the dispatcher. */
@@ -233,9 +236,11 @@ void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t);
  * on a thread of the dispatcher. */
 bool alerts_describe_incidents(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
 /* --- alerts_links.c --- */
+/* Initializes the fields `links` and `scripts`, with the console URLs from the configuration. */
 void alerts_links_new(struct kap_alerts *a);
 /* Looks up what a notification says about the rule in the script of the event's task. May be called on any thread. */
 void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret);
+/* Releases what alerts_links_new() has set up. */
 void alerts_links_free(struct kap_alerts *a);
 /* Updates which consoles are down, after members have failed or returned. */
 void alerts_links_update_members(struct kap_alerts *a);

@@ -39,8 +39,8 @@ enum kap_status kap_dead_letters_replay(struct kap_dead_letters *d, uint64_t id,
 void kap_dead_letters_release(struct kap_dead_letters *d);
 /* Deletes a letter. Returns KAP_ENOTFOUND if there is none, and KAP_ESTATE while it is being replayed. */
 enum kap_status kap_dead_letters_delete(struct kap_dead_letters *d, uint64_t id, struct kap_error *err);
-/* Handles the outcome of a replay: success deletes the letter, and a failure updates its error. Returns false if the
- * attempt was not a replay. */
+/* Handles the outcome of a delivery attempt if it was a replay: success (`verdict` is KAP_SENT) deletes the letter, and
+ * a failure updates its error. Returns false if the attempt was not a replay. */
 bool kap_dead_letters_outcome(struct kap_dead_letters *d, const struct kap_event *ev, struct kap_str handler,
                               enum kap_verdict verdict, const char *error);
 /* Writes an array with one object for each letter, the oldest first. The keys are id, time, event-time, topic, event,

@@ -1,11 +1,13 @@
 /* The cluster input gives the tasks of all members the same points in the same order, so that all replicas of a task
- * compute the same results.
+ * (its copies on several members) compute the same results.
  *
- * Each write (writes.h) becomes an entry of the replicated log (protocol/replicated_log/input.h). On every member a
- * thread reads the entries, leaves out copies of points that the cluster has already had (dedup_window.h), and passes
- * the other points to the engine. The points of a server without other members bypass all this.
+ * Each write (writes.h) becomes an entry of the replicated log (protocol/replicated_log/input.h), which a leader orders
+ * for all members. On every member a thread reads the entries, leaves out copies of points that the cluster has already
+ * had (dedup_window.h), and passes the other points to the engine. The points of a server without other members bypass
+ * all this.
  *
- * Ownership: the daemon owns the object, which borrows its options. Threads: as each function says. */
+ * Ownership: the daemon owns the object, which borrows its options. Threads: as each function says. The control loop is
+ * the event loop of the main thread. */
 #ifndef KAP_CLUSTER_INPUT_CLUSTER_INPUT_H
 #define KAP_CLUSTER_INPUT_CLUSTER_INPUT_H
 
@@ -21,19 +23,20 @@ struct kap_cluster_input_options {
     const char *self;
     struct kap_loop *loop;
     struct kap_peers *peers;
-    /* Owns the replicated log. */
+    /* The alert service. It owns the replicated log, which carries both alert events and writes. */
     struct kap_alerts *alerts;
     struct kap_engine *engine;
-    /* Is kept informed whether this member is on the majority side of a partition. */
+    /* The service that decides which member writes to InfluxDB. The cluster input reports to it whether this member is
+     * on the majority side of a network partition. */
     struct kap_standby_service *standby;
-    /* The services of nodes, which are needed to read sideload sources. */
+    /* The services that the nodes of tasks use. They are needed to reload the sources of sideload nodes. */
     const struct kap_services *services;
     const char *data_dir;
     /* The input log, which keeps recent points on disk, or NULL if there is none. */
     struct kap_input_log *log;
-    /* The responses to the requests that tasks make, such as those of httpPost, are stored in the input log, so that
-     * tasks make all missing outputs after a crash. This requires stored alerts, which would otherwise be sent
-     * again. */
+    /* Whether to store the responses to the requests of tasks, such as those of httpPost, in the input log. After a
+     * crash, tasks can then tell which requests they still have to make. Set it only with [alert] persist-topics, as
+     * alerts would otherwise be sent again. */
     bool stores_responses;
     /* Number of replicas of each task, or 0 if tasks run on all members. */
     int64_t task_redundancy;
@@ -50,7 +53,7 @@ enum kap_status kap_cluster_input_new(const struct kap_cluster_input_options *op
 enum kap_status kap_cluster_input_start(struct kap_cluster_input *o, struct kap_transfer *state_transfer,
                                         struct kap_error *err);
 /* Waits up to a second for the commit of the writes so far, and then ends the thread. No entry reaches the engine
- * afterwards. Must not be called on the control loop while that runs. */
+ * afterwards. It blocks, so call it on another thread than the control loop's, unless that loop is not running. */
 void kap_cluster_input_stop(struct kap_cluster_input *o);
 /* Refuses all further writes, and those that are waiting. Call it on the control loop's thread. */
 void kap_cluster_input_refuse_writes(struct kap_cluster_input *o);
@@ -60,7 +63,8 @@ void kap_cluster_input_close(struct kap_cluster_input *o);
  * NULL. */
 void kap_cluster_input_free(struct kap_cluster_input *o);
 
-/* Sets the list of members. Call it on the control loop's thread, before the replicated log gets the same list. */
+/* Sets the list of all members with their liveness. Call it on the control loop's thread, before the replicated log
+ * gets the same list. */
 void kap_cluster_input_set_members(struct kap_cluster_input *o, const struct kap_member_life *members, size_t n);
 
 /* --- Functions for any thread --- */
@@ -69,6 +73,7 @@ struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *o)
 /* Returns true if this member has others, and since its start has never had all the input that they have. The reason is
  * then appended to `why`. */
 bool kap_cluster_input_is_not_ready(struct kap_cluster_input *o, struct kap_buf *why);
+/* Writes the counters of writes, copies and missed input, under the name "kapacitor_forwarding". */
 void kap_cluster_input_write_stats(struct kap_cluster_input *o, struct kap_stat_writer *w);
 
 #endif

@@ -390,7 +390,8 @@ void cluster_input_put_source(struct kap_buf *out, const struct kap_source *sour
 bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret);
 /* Returns true if the entry has the flag CLUSTER_INPUT_RESUBMITTED. */
 bool cluster_input_is_resubmitted(struct kap_str bytes);
-/* Returns the description by which crash reports and the quarantine (base/quarantine.h) identify an entry. */
+/* Returns the description by which crash reports and the quarantine (base/quarantine.h) identify an entry. `digest`,
+ * the replicated log's hash of the write, is used only if the entry has no trailer. */
 struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t digest);
 /* Proposes points that only this member has, during a merge. Takes ownership of `markers`. `done` gets `o` as its
  * context. */
@@ -404,7 +405,8 @@ bool cluster_input_await_looped(void *cluster_input);
 void cluster_input_propose_tick(void *cluster_input);
 /* Proposes a control entry. */
 void cluster_input_propose_control_entry(void *cluster_input, struct kap_control_entry control);
-/* Passes a control entry to the engine, on the apply thread. Returns false if `bytes` is another kind of entry. */
+/* Passes a control entry with the time `clock_ns` to the engine, on the apply thread. Returns false if `bytes` is
+ * another kind of entry. */
 bool cluster_input_apply_control_entry(struct kap_cluster_input *o, struct kap_str bytes, int64_t clock_ns);
 /* Proposes the entry at which the replicas of a task change to the run `run_ns`. */
 void cluster_input_propose_change(void *cluster_input, int64_t run_ns);
@@ -421,13 +423,14 @@ void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *o, struct cl
 void cluster_input_propose_all(void *cluster_input);
 
 /* --- apply.c: the apply thread --- */
-/* Allocates an item with a copy of `bytes`. */
+/* Allocates an item with a copy of `bytes`. `kind` is one of the ITEM_ constants. */
 struct cluster_input_item *cluster_input_item_new(int kind, struct kap_str bytes);
 /* Passes an item to the apply thread, and takes ownership of it. Runs on the control loop. */
 void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_item *item);
 /* The main function of the apply thread. */
 void *cluster_input_run_apply_thread(void *cluster_input);
-/* Removes the copies from an entry, and passes it to the engine. Blocks while the engine has no space. */
+/* Removes the copies from an entry, and passes it to the engine. `digest` is the hash of its write, and `at` its
+ * position and time. Blocks while the engine has no space. */
 void cluster_input_apply_entry(struct kap_cluster_input *o, struct kap_str bytes, uint64_t digest,
                                const struct kap_entry_time *at);
 /* Sleeps for `ns`. Returns false if the apply thread is to end. */
@@ -459,6 +462,7 @@ bool cluster_input_needs_merge(const struct cluster_input_merge *m, int64_t next
 void cluster_input_continue_merge(struct kap_cluster_input *o);
 /* Declares this member in sync for the epoch of the merge, and notifies the state transfer. */
 void cluster_input_end_merge(struct kap_cluster_input *o);
+/* Frees the windows in `former_windows`, and empties that array. */
 void cluster_input_free_former_windows(struct cluster_input_merge *m);
 
 /* --- merge_requests.c: fetching missed input (any thread but the control loop) --- */
@@ -473,6 +477,7 @@ bool cluster_input_request_input(struct kap_cluster_input *o, int64_t position_n
  * `until_ns`. */
 bool cluster_input_next_entry(struct cluster_input_response *r, int64_t until_ns, int64_t *ret_position_ns,
                               struct kap_str *ret);
+/* Frees the bytes of a response. */
 void cluster_input_response_done(struct cluster_input_response *r);
 
 /* --- sideloads.c: reloading the sources of sideload nodes --- */
@@ -520,11 +525,11 @@ void cluster_input_flag_resent(struct kap_cluster_input *o);
 void cluster_input_note_entry(struct kap_cluster_input *o, const struct kap_replog_entry *e);
 
 /* --- copy_stats.c: statistics and warnings about copies --- */
-/* Adds points of an entry to the counts of copies, unless they were resubmitted or made by the server. May be called on
- * any thread. */
+/* Adds `points`, the number of points that were left out of `entry`, to the counts of copies, unless they were
+ * resubmitted or made by the server. May be called on any thread. */
 void cluster_input_count_copies(struct kap_cluster_input *o, struct kap_str entry, size_t points);
-/* Reports a problem if equal lines without a time arrive at several members, as each of them counts. Runs on the apply
- * thread. */
+/* Reports a problem if equal lines without a time arrive at several members, as each of them counts. `sender` is the
+ * `process_id` of the member that received the batch. Runs on the apply thread. */
 void cluster_input_check_dated_lines(struct kap_cluster_input *o, const struct kap_line_batch *b,
                                      const struct kap_dedup_window_entry *e, uint64_t sender);
 

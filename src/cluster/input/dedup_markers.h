@@ -17,11 +17,9 @@ enum kap_dedup_marker_kind {
     KAP_DEDUP_MARKER_UNIQUE,
     /* The point always counts, as the server has assigned its time. */
     KAP_DEDUP_MARKER_DATED,
-    /* Like WRITTEN, but the point is compared without the time that the server has
-                              * assigned. */
+    /* Like WRITTEN, but the point is compared without the time that the server has assigned. */
     KAP_DEDUP_MARKER_TIMELESS,
-    /* Like WRITTEN, but the point is compared only with those of the same kapacitorLoopback
-                              * node. */
+    /* Like WRITTEN, but the point is compared only with those of the same kapacitorLoopback node. */
     KAP_DEDUP_MARKER_LOOPED,
     KAP_DEDUP_MARKER_KINDS,
 };

@@ -21,7 +21,8 @@ enum { KAP_DEDUP_WINDOW_POINTS = 4 << 20 };
 
 struct kap_dedup_window;
 
-/* Creates an empty window. The caller will add all points after the position `since_ns`. */
+/* Creates an empty window for about `max_points` records. The caller will add all points after the position
+ * `since_ns`. */
 struct kap_dedup_window *kap_dedup_window_new(size_t max_points, int64_t since_ns);
 void kap_dedup_window_free(struct kap_dedup_window *k); /* Accepts NULL. */
 

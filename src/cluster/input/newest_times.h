@@ -1,6 +1,7 @@
 /* A table of the newest point time for each series and set of field names, below just called a series. It is the fast
- * path of the dedup window (dedup_window.h): a point that is later than all others of its series cannot be a copy, so
- * most points need no search. Any other point is called late.
+ * path of the dedup window (dedup_window.h): that window finds copies of recent points by their hashes. A point whose
+ * time is after all others of its series cannot be a copy, so most points need no search. Any other point is called
+ * late. The window numbers its points consecutively as it receives them; these are the record numbers.
  *
  * Series with the same hash share an element. Some of their new points then look late, which only costs a search.
  *
@@ -13,9 +14,9 @@
 struct kap_newest_time {
     /* The `series_hash` of the points. */
     uint32_t hash;
-    /* Lower half of the consecutive number that the dedup window gave to the series' latest point (its record
-     * number). */
+    /* The low 32 bits of the record number of the series' last received point, even if that point was late. */
     uint32_t number;
+    /* The highest time of any point of the series. */
     int64_t newest_ns;
 };
 
@@ -23,22 +24,25 @@ struct kap_newest_times {
     /* The series in the order of their first points. Clients usually repeat that order. */
     struct kap_newest_time *v;
     size_t n, cap;
-    /* Index after that of the latest point's series, which is tried first for the next point. */
+    /* The index in `v` that is tried first for the next point: the one after the series of the last received point. */
     size_t next;
     /* A hash table of 2 * `cap` slots with linear probing. A slot has 1 + an index of `v`, or 0 if it is free. */
     uint32_t *slots;
 };
 
+/* Frees the table's memory, and leaves it empty. */
 void kap_newest_times_done(struct kap_newest_times *t);
 /* Returns the memory use of the table. */
 size_t kap_newest_times_bytes(const struct kap_newest_times *t);
 /* Replaces the content with a copy of `n` elements, and sets the capacity to `cap`, which must be at least `n`. */
 void kap_newest_times_set(struct kap_newest_times *t, const struct kap_newest_time *v, size_t n, size_t cap);
 
-/* Makes space for `more` series. It may drop series whose latest point has a record number below `oldest`. */
+/* Makes space for `more` series. It may drop series whose `number` is before `oldest`, which is the low 32 bits of a
+ * record number. The two are compared with wraparound. */
 void kap_newest_times_reserve(struct kap_newest_times *t, size_t more, uint32_t oldest);
-/* Records the times of points whose record numbers begin with `number`. Call kap_newest_times_reserve() first. It stops
- * at the first late point, and returns the index of that point, or `n` if none is late. */
+/* Records the times of `n` points, where points[i] has the record number `number` + i. It stops at the first late
+ * point, which updates the `number` of its series but not `newest_ns`. Returns the index of that point, or `n` if none
+ * is late. First reserve space for `n` series with kap_newest_times_reserve(). */
 size_t kap_newest_times_advance(struct kap_newest_times *t, const struct kap_dedup_key *points, size_t n,
                                 uint64_t number);
 /* Returns the element of a series, or NULL if there is none. */

@@ -35,8 +35,8 @@ bool kap_cluster_input_has_members(struct kap_cluster_input *o);
 /* Returns why the clients of that database have to use another member, as a string constant, or NULL if this member
  * accepts them. */
 const char *kap_cluster_input_get_refusal(struct kap_cluster_input *o, struct kap_str database);
-/* Proposes the points of a client, and reports the result to `done`. Takes ownership of `in`, which must have at least
- * one point, and must have been parsed with kap_write.is_ordered.
+/* Proposes the points of a client, and reports the result to `done`. Both callbacks get `done_ctx`. Takes ownership of
+ * `in`, which must have at least one point, and must have been parsed with kap_write.is_ordered.
  *
  * An InfluxDB subscription (`is_subscription`) never repeats a write. So its write has no time limit, and is usually
  * acknowledged before the commit. */
@@ -47,7 +47,8 @@ void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input 
 struct kap_cluster_input_messages {
     /* How far the messages have been read (inputs/log/bookmarks.h). */
     struct kap_str bookmark;
-    /* Identifies the messages for the quarantine, as the bytes of their write differ when they are read again. */
+    /* Identifies the messages for the quarantine, which refuses work that has crashed the server (base/quarantine.h).
+     * It is needed as the bytes of their write differ when they are read again. */
     uint64_t identity;
 };
 /* Like kap_cluster_input_send_input(), for points from Kafka. Points that another member has read too count once. */

@@ -1,9 +1,13 @@
 /* This server's membership in a cluster. struct kap_cluster owns the RPC and gossip sockets, the catalog's database and
- * a timer. With them it drives the state machines of the catalog (the replicated definitions, protocol/catalog) and of
- * the member list (protocol/members). From gossip and the RPC connections it derives which members are alive, and from
- * that the placement, which says where each task runs. Every server has one; a single server is a cluster of one.
+ * a timer. With them it drives the state machines of the catalog (protocol/catalog) and of the member list
+ * (protocol/members). The catalog is replicated to all members, and holds the definitions: tasks, handlers, silences,
+ * users and so on. From gossip and the RPC connections the cluster derives which members are alive, and from that the
+ * placement, which says on which members each task runs. Every server has one; a single server is a cluster of one.
  *
- * The daemon (server/daemon.c) creates and owns it, and receives its events through struct kap_cluster_io.
+ * The RPC connections also carry the messages of the replicated log (protocol/replicated_log). That log is separate
+ * from the catalog: its leader, one of the members, puts writes and alert events in one order for all members.
+ *
+ * The daemon (server/daemon.c) creates and owns the cluster, and receives its events through struct kap_cluster_io.
  * cluster_api.h has the functions for the HTTP API.
  *
  * Threads: functions and callbacks run on the control loop, unless their comment says otherwise. Ownership: what the
@@ -48,7 +52,7 @@ struct kap_cluster_io {
     bool (*has_admin)(void *ctx);
     /* The readiness has become KAP_CLUSTER_WORKS. */
     void (*began_work)(void *ctx);
-    /* An older process at `addr` has the identity of this one, which must exit at once. */
+    /* An older process at `addr` has the same identity as this process. This process must exit at once. */
     void (*replaced)(void *ctx, const char *addr);
     /* The server must stop and start again. */
     void (*restart)(void *ctx);
@@ -66,12 +70,13 @@ struct kap_cluster_options {
     bool has_lost_identity;
 };
 
-/* Repairs catalog.db if it is damaged, and reports it if it is missing. `ret_has_lost_rows` is set if definitions may
- * be lost. Call it before anything else opens that file. */
+/* Repairs catalog.db if it is damaged. A missing file is not an error, but is reported as damage, except at the first
+ * start or after a change of identity. `ret_has_lost_rows` is set if definitions may be lost. Call it before anything
+ * else opens that file. */
 enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_lost_rows, struct kap_error *err);
 /* Prepares the data folder so that a member can return after it has lost its catalog, key or ID (cluster_recovery.c).
- * This may change the identity, so call it before that is used. Returns KAP_ESTATE if a single server has lost
- * definitions. */
+ * `has_lost_rows` is the result of kap_cluster_repair_catalog(). This may change `opts->identity`, so call it before
+ * the identity is used. Returns KAP_ESTATE if a single server has lost definitions. */
 enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_lost_rows, struct kap_error *err);
 /* Lets a single server start again after kap_cluster_recover() has refused it. Its lost definitions then count as
  * deleted. Implements `kapacitord accept-loss`. */
@@ -82,7 +87,10 @@ enum kap_cluster_readiness {
     KAP_CLUSTER_WORKS,      /* The server works, as a member or alone. */
     KAP_CLUSTER_JOINS,      /* The server has [cluster] join, and waits for the others or for their definitions. */
     KAP_CLUSTER_INCOMPLETE, /* The server has lost definitions, and waits for them from the other members. */
-    KAP_CLUSTER_EXCLUDED,   /* The server's cluster refuses it or has removed it, so it runs no tasks. */
+    /* The server must not work alone, and runs no tasks: the cluster of [cluster] join refuses it or has removed it, or
+     * it has lost its key or ID, or its ID is a copy of another server's. Without [cluster] join, a removed member
+     * works alone instead. */
+    KAP_CLUSTER_EXCLUDED,
 };
 /* Returns the readiness. Unless that is KAP_CLUSTER_WORKS, it appends the reason to `why`, which may be NULL. Any
  * thread; does not wait for the loop. */
@@ -92,6 +100,7 @@ enum kap_cluster_readiness kap_cluster_readiness(struct kap_cluster *c, struct k
  * on failure, and the caller must close and free it. */
 enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const struct kap_cluster_io *io,
                                 struct kap_cluster **ret, struct kap_error *err);
+/* Begins to contact the other members, and to report changes through the callbacks. */
 void kap_cluster_start(struct kap_cluster *c);
 /* Reads the files of [rpc] tls-ca, tls-cert and tls-key again, for new connections. A failure changes nothing. Does
  * nothing if tls-ca is not set. */
@@ -100,9 +109,10 @@ enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_
  * run again. Any thread. */
 void kap_cluster_note_tasks_disabled(struct kap_cluster *c);
 /* Returns true if this member was removed, and its tasks are not disabled yet. They still process their backlog, but
- * the former cluster makes the outputs for those points. Any thread. */
+ * the former cluster sends the alerts and writes that result from those points. Any thread. */
 bool kap_cluster_is_disabling_tasks(const struct kap_cluster *c);
-/* Announces by gossip that this member leaves. Calls `done` when the others know, or after a bounded time. */
+/* Announces by gossip that this member is shutting down; it stays in the member list. Calls `done` when the others
+ * know, or after a bounded time. */
 void kap_cluster_leave(struct kap_cluster *c, void (*done)(void *ctx), void *ctx);
 /* Closes the sockets and the timer. The loop must then run until their handles are closed. */
 void kap_cluster_close(struct kap_cluster *c);
@@ -120,22 +130,25 @@ uint64_t kap_cluster_next_token(struct kap_cluster *c);
 /* Sets the one function that receives the result of each change with a token, once the change is durable or refused. */
 void kap_cluster_on_durable(struct kap_cluster *c, void (*fn)(void *ctx, uint64_t token, enum kap_status status),
                             void *ctx);
-/* Publishes the members that have all alert events, for the API. The first one is the leader, which delivers them. */
+/* Stores which members have all alert events, for the API's threads to read. The first one is the leader of the
+ * replicated log, which delivers the events. */
 void kap_cluster_set_alert_members(struct kap_cluster *c, const struct kap_str *ids, size_t n);
 /* Sends a message of the replicated log to a member. Returns false if it could not be sent. Even a message that was
  * sent may be lost. */
 bool kap_cluster_send(struct kap_cluster *c, struct kap_str member, struct kap_str bytes);
 
-/* Marks a member as leaving, so that placement gives it no tasks, or revokes that. An empty `member` means this one. */
+/* Marks a member as leaving, so that placement gives it no tasks unless all running members are leaving, or revokes
+ * that mark. An empty `member` means this one. */
 void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool is_leaving);
-/* Returns true if this member is to run a replica of the task, according to [cluster] task-redundancy and the running
- * members. Any thread. */
+/* Returns true if this member is one of those that are to run the task, according to [cluster] task-redundancy and the
+ * running members. Any thread. */
 bool kap_cluster_is_placed_here(struct kap_cluster *c, struct kap_str task);
 bool kap_cluster_has_join(const struct kap_cluster *c); /* Returns true if [cluster] join lists any address. */
+/* Returns true if `member` is the ID of this server. */
 bool kap_cluster_is_self(const struct kap_cluster *c, struct kap_str member);
 /* Returns a clock whose wall time is the median of the clocks of this member and the connected ones; of two, the
- * earlier. It is not slewed, and goes back a little when a message is delayed. Call this function at the start; any
- * thread may then read the clock. */
+ * earlier. It is not slewed, and goes back a little when a message is delayed. The first call initializes the clock, so
+ * make it before other threads use the cluster. Any thread may then read the clock. */
 const struct kap_clock *kap_cluster_get_median_clock(struct kap_cluster *c);
 /* Returns a copy of the current placement, which says where each task runs. Any thread. */
 struct kap_placement kap_cluster_get_placement(struct kap_cluster *c);

@@ -35,6 +35,7 @@ void kap_cluster_each_member(struct kap_cluster *c, void (*fn)(void *ctx, const 
                              void *ctx);
 /* Returns true if the cluster has more than one member. */
 bool kap_cluster_is_initialized(struct kap_cluster *c);
+/* Writes the ID of the cluster to `cluster_id`, and that of this server to `server_id`. Any thread. */
 void kap_cluster_get_ids(struct kap_cluster *c, kap_uuid cluster_id, kap_uuid server_id);
 /* Adds the server at `rpc_address`, waits for the result, and writes the server's member ID to `ret_id`. Its key must
  * have `fingerprint`, unless that is empty. `join_token` comes from kap_cluster_make_join_token() on that server. It is
@@ -75,7 +76,8 @@ void kap_cluster_write_gossip_keys(struct kap_cluster *c, struct kap_json *j);
 enum kap_status kap_cluster_rotate_gossip_key(struct kap_cluster *c, struct kap_error *err);
 /* Returns true if this member ID was removed from the cluster. */
 bool kap_cluster_has_removed(struct kap_cluster *c, struct kap_str member_id);
-/* Creates a join token, with which another cluster may add this server. */
+/* Creates a join token, and writes it to `ret`. The token is an admin's permission for another cluster to add this
+ * server. */
 void kap_cluster_make_join_token(struct kap_cluster *c, char ret[KAP_JOIN_TOKEN_SIZE]);
 
 #endif

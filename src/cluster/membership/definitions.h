@@ -14,6 +14,7 @@ struct kap_catalog_definitions;
 
 /* Creates the store and its registry. `loop` is the control loop. */
 struct kap_catalog_definitions *kap_catalog_definitions_new(struct kap_loop *loop);
+/* Frees the store and its registry. Accepts NULL. */
 void kap_catalog_definitions_free(struct kap_catalog_definitions *d);
 /* Sets the cluster whose catalog is used; it is borrowed. Call this before the registry is used. */
 void kap_catalog_definitions_connect(struct kap_catalog_definitions *d, struct kap_cluster *cluster);

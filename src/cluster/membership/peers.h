@@ -37,11 +37,13 @@ struct kap_peers *kap_peers_new(struct kap_loop *loop, struct kap_cluster *clust
 void kap_peers_stop(struct kap_peers *p);
 void kap_peers_free(struct kap_peers *p); /* Accepts NULL. */
 
-/* These two register the function for one kind of call (Kap__Rpc__PeerCall__Kind). Call them before the cluster
- * starts. */
+/* Registers the function that serves one kind of call (Kap__Rpc__PeerCall__Kind) in the thread pool. Call it before the
+ * cluster starts. */
 void kap_peers_serve(struct kap_peers *p, int kind, kap_peer_fn fn, void *ctx);
+/* Like kap_peers_serve(), for a function that runs on the control loop. */
 void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_loop_fn fn, void *ctx);
-/* Dispatches an incoming call to its function. Control loop only. */
+/* Dispatches the encoded call `bytes` of the member `from` to its function. `number` identifies the call in the
+ * response. Control loop only. */
 void kap_peers_handle_call(struct kap_peers *p, struct kap_str from, uint64_t number, struct kap_str bytes);
 /* Responds to the call with this number, with an empty message or an error. Control loop only. */
 void kap_peers_reply(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err);

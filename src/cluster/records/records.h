@@ -24,14 +24,16 @@ struct kap_records_options {
     struct kap_record_set sets[KAP_RECORD_KINDS];
 };
 
+/* Creates the service. It sends nothing before kap_records_start(). */
 struct kap_records *kap_records_new(const struct kap_records_options *options);
-/* Starts the timer. */
+/* Starts the timer, whose rounds exchange records with the members that `peers` lists. */
 void kap_records_start(struct kap_records *r, struct kap_peers *peers);
 /* Handles a message of another member: appends the response, and returns its HTTP status. */
 int kap_records_handle_message(struct kap_records *r, struct kap_str message, struct kap_buf *out);
 /* Stops the timer, and sends the remaining records to the members that respond. This function and the following ones
  * accept NULL. */
 void kap_records_stop(struct kap_records *r);
+/* Calls kap_records_stop(), stores the queued records of other members, and frees the service. */
 void kap_records_free(struct kap_records *r);
 
 /* Begins a round at once, because the members have changed or a record is urgent. Otherwise records are sent within a

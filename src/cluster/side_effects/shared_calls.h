@@ -1,7 +1,7 @@
 /* Shared calls let the replicas of a task (its copies on several members) do some work once for all of them, such as
- * the request of an httpPost node or the query of a batch task. The leader assigns a call to one member, and all
- * replicas continue with that member's result. This service connects the threads that have such work to the replicated
- * log on the control loop (protocol/replicated_log/calls.h).
+ * the request of an httpPost node or the query of a batch task. The leader of the replicated log assigns a call to one
+ * member, and all replicas continue with that member's result. This service connects the threads that have such work to
+ * the replicated log on the control loop (protocol/replicated_log/calls.h).
  *
  * Ownership: the daemon owns the service, which borrows its options. Threads: as each function says. */
 #ifndef KAP_CLUSTER_SIDE_EFFECTS_SHARED_CALLS_H
@@ -21,6 +21,7 @@ struct kap_shared_calls_options {
     struct kap_alerts *alerts; /* Owns the replicated log. */
 };
 
+/* Creates the service, which has no thread of its own. */
 struct kap_shared_calls *kap_shared_calls_new(const struct kap_shared_calls_options *opts);
 /* Frees the service at once. Call it only after the control loop has run all that the service has posted. Accepts
  * NULL. */

@@ -6,8 +6,8 @@
  * the other members are asked whether they run it.
  * - If a member of the view does, that member is the donor. It sends its state, and the position of the last entry in
  *   that state. The task starts with the state and the buffered entries after that position.
- * - Otherwise the task starts with the newest local checkpoint, the points that the checkpoint lacks from the input log
- *   on disk (stream/engine/recovery.h), and all buffered points.
+ * - Otherwise the task starts with the newest local checkpoint (a file with its saved state), the points that the
+ *   checkpoint lacks from the input log on disk (stream/engine/recovery.h), and all buffered points.
  *
  * A task is placed on the members that are selected to run it, each of which has a replica. A task that is no longer
  * placed on this member continues here until its new members have it.
@@ -75,8 +75,8 @@ struct kap_transfer_options {
     struct kap_input_log *log;
     int64_t checkpoint_interval_ns;
     struct kap_transfer_feed feed;
-    /* With `leaves`, waits until this member's alert deliveries have ended or were passed to other members, and begins
-     * no new ones. Without it, lets this member deliver again. */
+    /* If `leaves` is true, waits until this member's alert deliveries have ended or were passed to other members, and
+     * begins no new ones. Otherwise it lets this member deliver again. */
     void (*drain)(void *ctx, bool leaves);
     /* Waits until the replicated log has the alert events that local tasks have raised so far. Returns false on a
      * timeout. */
@@ -143,8 +143,8 @@ void kap_transfer_on_in_sync(struct kap_transfer *h);
 void kap_transfer_members_changed(struct kap_transfer *h);
 /* Makes this member accept no more tasks, and returns when each of its tasks runs on another member, or after the
  * timeout. Tasks that are still starting get up to 6 s before the timeout begins. It gives up if no other member is
- * reachable. If this member is still there 30 s after the timeout, it accepts tasks again. Any thread but the control
- * loop. */
+ * reachable. If this member is still in the cluster 30 s after the timeout, it accepts tasks again. Any thread but the
+ * control loop. */
 void kap_transfer_leave(struct kap_transfer *h, int64_t timeout_ns);
 /* Reports that this member was removed from its cluster, so that it refuses the clients that can use another member.
  * Any thread. */
@@ -153,8 +153,8 @@ void kap_transfer_on_removed(struct kap_transfer *h);
  * it is not returned. Any thread but the control loop. */
 void kap_transfer_request_leave(struct kap_transfer *h, struct kap_str member);
 
-/* Finds another member that runs this run of the task. Returns false if there is none. Any thread but the control
- * loop. */
+/* Finds another member that runs this run of the task, and writes its ID to `ret_member`. Returns false if there is
+ * none. Any thread but the control loop. */
 bool kap_transfer_find_replica(struct kap_transfer *h, struct kap_str task, int64_t run_ns, kap_uuid ret_member);
 /* Returns true if this member has all input of its view. */
 bool kap_transfer_has_all_input(struct kap_transfer *h);
@@ -164,17 +164,19 @@ bool kap_transfer_is_in_sync(struct kap_transfer *h);
  * that the caller can stop the task, until kap_transfer_end_change() is called or a second has passed. It gives up
  * after about three seconds, and returns at once unless kap_transfer_is_in_sync() is true. */
 void kap_transfer_await_change(struct kap_transfer *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns);
+/* Lets the input continue after kap_transfer_await_change(). */
 void kap_transfer_end_change(struct kap_transfer *h);
 /* Applies the entry for a change to the run `run_ns`: returns when the local replica that waits for it has stopped, or
  * after a second. It is called on the thread that passes entries to the engine. */
 void kap_transfer_apply_change_entry(struct kap_transfer *h, int64_t run_ns);
 /* Waits up to a second until no other member runs this run of the task, and then briefly for their last alert events.
- * Returns false at once if no other member is reachable. */
+ * Returns false at once if no other member is reachable, and otherwise true, even after a timeout. */
 bool kap_transfer_await_run_end(struct kap_transfer *h, struct kap_str task, int64_t run_ns);
 /* Lists the IDs of the enabled tasks that run on other members but not here, in byte order, and returns their number.
  * The array is allocated in `arena`. Any thread but the control loop. */
 size_t kap_transfer_list_remote_tasks(struct kap_transfer *h, struct kap_arena *arena, struct kap_str **ret);
 
+/* Writes the statistics, under the name "kapacitor_handover". Any thread. */
 void kap_transfer_write_stats(struct kap_transfer *h, struct kap_stat_writer *w);
 
 #endif

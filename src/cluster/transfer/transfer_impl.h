@@ -13,6 +13,9 @@
  * - Position: the place of an entry in that log, expressed as a time. The input log on disk stores points with their
  *   positions.
  * - Run: one version of an enabled task, identified by the time `run_ns` at which it was enabled or changed.
+ * - Replica: a task on one member.
+ * - Checkpoint: a file with the saved state of a task.
+ * - Change entry: the entry of the replicated log at which all replicas of a task switch to its next run.
  * - Placed: a task is placed on the members that are selected to run it.
  * - Backfill: a task without any state reads past points before it starts.
  *
@@ -99,7 +102,7 @@ struct waiting_task {
     int64_t outputs_known_ns;
     /* The buffered input. It is NULL if the definition does not evaluate, so that the task cannot start anyway. */
     struct kap_input_buffer *buffer;
-    /* The logged points to replay after a restart. It is NULL unless `is_restart` is set, or if there is no input
+    /* The logged points to replay after a restart. It is NULL if `is_restart` is not set, and also if there is no input
      * log. */
     struct kap_recovery *recovery;
     /* The logged points to replay if the task is taken over from a member that is gone, or NULL. */
@@ -118,7 +121,8 @@ struct waiting_task {
     bool is_deferring;
     /* Since this time `is_deferring` has been set, with this member in sync and without a donor. It is 0 otherwise. */
     int64_t deferring_since_ns;
-    /* Another member backfills the task, or has precedence in starting it. */
+    /* Another member that awaits this task is to start it first: it backfills the task, has a newer state, or wins the
+     * tie. Despite the name, this is also set if that start involves no backfill. */
     bool awaits_backfill;
     /* The last time at which `awaits_backfill` was set, or 0. */
     int64_t awaited_backfill_ns;
@@ -166,8 +170,7 @@ struct kap_transfer_stats {
     uint64_t received, sent, from_checkpoint, checkpoints_sent, checkpoints_stored, failed;
 };
 
-/* A member remembers this many entries for task changes, as they may arrive while it is still busy with an earlier
- * change. */
+/* A member remembers this many change entries, as they may arrive while it is still busy with an earlier change. */
 enum { TRANSFER_CHANGES = 64 };
 
 struct kap_transfer {
@@ -181,9 +184,9 @@ struct kap_transfer {
     bool others_continued;
     /* By this much the input log counts as older when members that start together are ranked, because it has a gap. */
     int64_t gap_penalty_ns;
-    /* The position up to which the previous process had input. After a restart, the member with the highest one starts
-     * the tasks. It is INT64_MAX until it is known, and 0 if there was no input or once the tasks of the restart have
-     * started. */
+    /* The input position (not a clock time) up to which the previous process had input. After a restart, the member
+     * with the highest one starts the tasks. It is INT64_MAX until it is known, and 0 if there was no input or once the
+     * tasks of the restart have started. */
     _Atomic int64_t state_ns;
     pthread_t thread;
     /* The thread was started, and has not been joined. */
@@ -198,14 +201,14 @@ struct kap_transfer {
      * - `is_stopping`: the thread is to end.
      * - `is_leaving`: this member is transferring its tasks to others, because it stops or is removed. */
     bool has_work, is_stopping, is_leaving;
-    /* If the member is still there at this time, its removal has failed, and it accepts tasks again. */
+    /* If this member is still in the cluster at this time, its removal has failed, and it accepts tasks again. */
     int64_t leaving_until_ns;
     /* When the members last changed, or 0 if the checkpoints were sent again since then. */
     int64_t members_changed_ns;
     /* Not 0 while clients are refused, as this member is being removed. The refusal ends at this time if the removal
      * has not happened. */
     int64_t refuses_until_ns;
-    /* A ring with the runs of the latest entries for task changes. `nchanges` counts all such entries. */
+    /* A ring with the runs of the latest change entries. `nchanges` counts all such entries. */
     int64_t applied_runs_ns[TRANSFER_CHANGES];
     size_t nchanges;
     /* The next run of the task that waits for the entry of its change, or 0 if no task does. */
@@ -236,7 +239,7 @@ struct replica_report {
     /* Position of that member's checkpoint, or 0 if it has none. It is set only if the replica is absent or awaits its
      * state. */
     int64_t saved_ns;
-    /* That member's `state_ns` in struct kap_transfer: how far its input went before a restart. */
+    /* That member's `state_ns` in struct kap_transfer: the position up to which it had input before a restart. */
     int64_t state_ns;
     /* That member has all input of a view that contains this one. */
     bool is_in_sync;
@@ -244,8 +247,10 @@ struct replica_report {
     int64_t running_since_ns;
 };
 
-/* Returns the status to report to a member that asks for this run and this graph fingerprint of a task. The value 0
- * matches any. */
+/* Returns what to report about the local replica `here` to a member that asks for the run `run_ns` and the fingerprint
+ * `graph` (a hash of the task's script, variables and graph). For both, 0 matches any value. A replica that awaits its
+ * state is reported for any run. Any other replica that does not match is reported as absent, with `is_starting` set if
+ * it has the state of another run. */
 struct replica_report transfer_report_replica(struct kap_task_replica here, int64_t run_ns, uint64_t graph);
 
 /* A member that might start a task that no member runs. */
@@ -292,9 +297,9 @@ void transfer_adopt_new_tasks(struct kap_transfer *h); /* Moves the tasks from `
 struct waiting_task **transfer_prepare_waiting_tasks(struct kap_transfer *h, size_t *ret_n);
 /* Releases one reference, and frees the task with the last one. */
 void transfer_waiting_task_free(struct waiting_task *s);
-/* Fetches the next piece of a state or of missed input, and appends it to `bytes`. The piece may be empty. The session
- * number, the total size and the description of the state are stored in `request`, which is reused for the next piece.
- * The transfer is complete when `bytes` has that size. */
+/* Fetches from `member` the next piece of a state or of missed input, as `kind` selects, and appends it to `bytes`. The
+ * piece may be empty. The session number, the total size and the description of the state are stored in `request`,
+ * which is reused for the next piece. The transfer is complete when `bytes` has that size. */
 enum kap_status transfer_fetch_piece(struct kap_transfer *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
                                      Kap__Rpc__TaskPiece *request, struct kap_buf *bytes, struct kap_error *err);
 /* Waits up to a second until the entry at that position was passed to the engine. Returns false if it was not. */
@@ -317,6 +322,7 @@ void transfer_register_handlers(struct kap_transfer *h);
 /* Frees the sessions that have expired, or with `all` every session. One that is still growing is only marked as
  * abandoned. Takes the lock. */
 void transfer_expire_sessions(struct kap_transfer *h, bool all);
+/* Frees a session that is on no list, with its remaining data. Accepts NULL. */
 void transfer_session_free(struct transfer_session *t);
 /* The next three functions need the lock. This one adds a new session to the list, and returns NULL if the list is
  * full. The caller must set `until_ns`, or the session counts as abandoned. */

@@ -68,6 +68,7 @@ struct kap_definition_type {
  * all their changes. A kind has only one type, which is borrowed. */
 enum kap_status kap_definitions_register(struct kap_definitions *d, enum kap_definition_kind kind,
                                          const struct kap_definition_type *type, void *ctx, struct kap_error *err);
+/* Removes the type of a kind, so that later changes are not applied to it. The stored definitions remain. */
 void kap_definitions_unregister(struct kap_definitions *d, enum kap_definition_kind kind);
 /* Returns the `folders` of a kind's type, and sets *ret_ctx to its `ctx`. Returns NULL if the kind has none or is not
  * registered. */
@@ -118,6 +119,7 @@ struct kap_definition_store {
 /* Creates a registry. The struct `store` is copied. */
 struct kap_definitions *kap_definitions_new(const struct kap_definition_store *store);
 void kap_definitions_free(struct kap_definitions *d); /* Accepts NULL. */
+/* Returns the registry's copy of the store that it was created with. */
 struct kap_definition_store *kap_definitions_store(struct kap_definitions *d);
 
 /* The origin of a change that a store reports. */

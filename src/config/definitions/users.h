@@ -103,6 +103,7 @@ bool kap_users_check_password(struct kap_users *u, struct kap_str name, struct k
 /* Stores a subscription token that may write to the database `db`. */
 enum kap_status kap_users_grant_subscription(struct kap_users *u, struct kap_str token, struct kap_str db,
                                              struct kap_error *err);
+/* Deletes a token that kap_users_grant_subscription() has stored. */
 enum kap_status kap_users_revoke_subscription(struct kap_users *u, struct kap_str token, struct kap_error *err);
 /* Sets *ret_db to the database that a subscription token may write to. Returns false if the token is unknown. */
 bool kap_users_find_subscription(struct kap_users *u, struct kap_str token, struct kap_arena *arena,

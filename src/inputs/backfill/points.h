@@ -29,6 +29,7 @@ void kap_past_points_add_logged(struct kap_past_points *p, const struct kap_poin
                                 bool is_sorted);
 /* Moves all series of `from` into `p`, and leaves `from` empty. */
 void kap_past_points_move(struct kap_past_points *p, struct kap_past_points *from);
+/* Returns the number of points in all series. */
 size_t kap_past_points_count(const struct kap_past_points *p);
 
 /* Appends the set in binary form for a file, without databases and policies. */

@@ -157,6 +157,7 @@ void batch_make_query(struct batch_query *q);
 
 /* --- schedule.c (the lock must be held, unless noted) --- */
 
+/* Initializes the two heaps `schedule` and `by_tick`. */
 void batch_init_schedule(struct kap_batches *b);
 /* Starts the thread pool and the watcher, unless they are running. */
 enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err);

@@ -13,6 +13,7 @@
 
 struct kap_prometheus_pages;
 
+/* Creates the object with a client of its own for the Prometheus server `store`. */
 struct kap_prometheus_pages *kap_prometheus_pages_new(const struct kap_prometheus_store *store);
 void kap_prometheus_pages_free(struct kap_prometheus_pages *p); /* Accepts NULL. */
 /* Stores in `*ret` what an instant query at `q->time_ns` would return; the caller owns it. Fetches a new page if

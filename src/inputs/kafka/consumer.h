@@ -26,6 +26,7 @@ struct kap_consumer_options {
     void *ctx;
 };
 
+/* Creates a consumer for this cell's partitions. It fetches no messages until kap_consumer_start() is called. */
 enum kap_status kap_consumer_new(const struct kap_consumer_options *opts, struct kap_consumer **ret,
                                  struct kap_error *err);
 /* Closes and frees the consumer. If closing takes more than 2 s, it continues in the background. Accepts NULL. */

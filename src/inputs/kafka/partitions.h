@@ -50,6 +50,7 @@ void kap_partition_set_head(struct kap_partition *p, int64_t message_ns, int64_t
 /* Records the latest probe and updates `complete_ns`. Call it also with an unchanged probe, whenever the tasks have
  * received the messages before `next`. */
 void kap_partition_note_probe(struct kap_partition *p, struct kap_probe probe);
+/* Returns whether the latest successful probe was less than KAP_PARTITION_SILENT_NS before `now_ns`. */
 bool kap_partition_is_reachable(const struct kap_partition *p, int64_t now_ns);
 /* Returns whether the partition is reachable and lags by less than KAP_PARTITION_LAG_NS. */
 bool kap_partition_is_current(const struct kap_partition *p, int64_t now_ns);

@@ -69,6 +69,8 @@ struct kap_subscriptions_options {
     const struct kap_subscription_tokens *tokens;
 };
 
+/* Creates the object with a copy of `options`, and starts the timer that syncs the subscriptions. Always returns
+ * KAP_OK. */
 enum kap_status kap_subscriptions_new(const struct kap_subscriptions_options *options, struct kap_subscriptions **ret,
                                       struct kap_error *err);
 /* Stops syncing and cancels a sync in progress. The subscriptions remain, so that InfluxDB resumes sending as soon as

@@ -68,6 +68,7 @@ struct kap_log_cursor *kap_log_cursor_open(const char *folder, const struct kap_
  * cases. */
 bool kap_log_cursor_read(struct kap_log_cursor *c, int64_t until_ns, struct kap_line_batch *points,
                          struct kap_log_entry_info *ret);
+/* Closes the cursor's file, and frees the cursor. */
 void kap_log_cursor_close(struct kap_log_cursor *c);
 
 /* The logged results of requests that tasks have made, such as those of httpPost nodes. Each has the key of its request

@@ -1,10 +1,10 @@
 /* The lexer of InfluxQL, which follows InfluxDB's scanner. The lexer never advances by itself: it returns the token at
- * its position, and the parser consumes it. Each lex function gets a token `t` whose start offset is set, and returns
- * it completed.
+ * its position, and the parser consumes it. Each static lex_*() function gets a token `t` whose start offset is set,
+ * and returns it completed.
  *
- * ast.h declares the tokens and the exported functions. ql_lex() returns the next token, and ql_lex_regex() does so
- * where a '/' starts a regular expression. ql_find_keyword() returns a reserved word in upper case or NULL, and
- * ql_op_text() the spelling of an operator. */
+ * ast.h declares the tokens and the exported functions. ql_lex() returns the next token. ql_lex_regex() is for places
+ * where a '/' starts a regular expression; it returns that, or QL_EOF if no '/' comes next. ql_find_keyword() returns a
+ * reserved word in upper case or NULL, and ql_op_text() the spelling of an operator. */
 #include "base/mem.h"
 #include "lang/influxql/ast.h"
 

@@ -21,6 +21,7 @@ struct ql_parser {
 
 /* --- Tokens and errors (parser.c) --- */
 
+/* Prepares to parse `text`, which is borrowed. Results are allocated in `arena`, and errors are written to `err`. */
 void ql_parser_init(struct ql_parser *p, struct kap_str text, struct kap_arena *arena, struct kap_error *err);
 /* ql_peek() returns the next token, and ql_next() also consumes it. The accept functions consume it only if it matches,
  * and return whether it did. */
@@ -30,6 +31,7 @@ bool ql_accept(struct ql_parser *p, enum ql_token type);
 bool ql_accept_keyword(struct ql_parser *p, const char *keyword);
 /* Consumes the next token, and fails if it is not this keyword. Keywords are passed in upper case. */
 bool ql_expect_keyword(struct ql_parser *p, const char *keyword);
+/* Returns whether the token is this keyword, which is passed in upper case. */
 bool ql_is_keyword(const struct ql_lexeme *t, const char *keyword);
 
 /* Records a formatted error. This function and the next two always return NULL, which converts to false, so that any

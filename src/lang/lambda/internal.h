@@ -186,7 +186,9 @@ void kap_lnode_format(struct kap_buf *b, const struct kap_lnode *n);
 const struct kap_operator_rule *kap_operator_rule_find(enum kap_op op, int left, int right);
 /* Returns the table of all rules, and its length in `n`. */
 const struct kap_operator_rule *kap_operator_rules(size_t *n);
+/* Returns whether the operator is arithmetic: one from KAP_OP_ADD to KAP_OP_MOD. */
 bool kap_op_is_math(enum kap_op op);
+/* Returns whether the operator is AND or OR. It is false for the negation. */
 bool kap_op_is_logical(enum kap_op op);
 /* Appends the error message for an operator that has no rule for these types. */
 void kap_op_explain_mismatch(struct kap_buf *b, enum kap_op op, int left, int right);

@@ -59,6 +59,7 @@ enum kap_status kap_lambda_new(const struct kap_expr *e, const struct kap_lambda
 enum kap_status kap_lambda_borrow(const struct kap_expr *e, const struct kap_lambda_extra *extra,
                                   struct kap_lambda **ret, struct kap_error *err);
 void kap_lambda_free(struct kap_lambda *l);
+/* Returns the lambda's expression tree, borrowed. */
 const struct kap_expr *kap_lambda_expr(const struct kap_lambda *l);
 
 /* Returns true if the expression calls a stateful function. */
@@ -66,6 +67,7 @@ bool kap_lambda_stateful(const struct kap_lambda *l);
 /* Returns a new state, or NULL if `l` is not stateful. All functions here accept that NULL as the state. */
 struct kap_lambda_state *kap_lambda_state_new(const struct kap_lambda *l);
 void kap_lambda_state_free(struct kap_lambda_state *s);
+/* Makes the state as it was when new. Its sequence of random numbers also begins again. */
 void kap_lambda_state_reset(struct kap_lambda_state *s);
 /* Appends a snapshot of the state, with a format version and a hash of the expression. Appends nothing if `s` is
  * NULL. */

@@ -20,6 +20,7 @@ struct kap_linear *kap_linear_new(const char *pattern, size_t n);
 /* Returns Go's error text if the pattern is invalid, and NULL otherwise. `*part` is set to the invalid part of the
  * pattern, or to NULL if the error concerns all of it. */
 const char *kap_linear_get_error(const struct kap_linear *l, const char **part);
+/* Returns the number of capture groups, not counting the whole match. */
 size_t kap_linear_count_groups(const struct kap_linear *l);
 /* Returns the name of a capture group, counted from 1, or NULL if it has none. */
 const char *kap_linear_get_group_name(const struct kap_linear *l, size_t group);

@@ -1,7 +1,8 @@
 /* The top level of the recursive-descent parser for Go's text/template language: literal text, {{if}}, {{with}},
  * {{range}}, {{template}}, {{block}} and {{define}}. It follows Go's package text/template/parse, including the error
  * messages. pipeline.c parses the expressions inside actions ("{{ .. }}"), and parser.h has the parser's state. A
- * parameter `context` names the current construct for error messages.
+ * parameter `context` names the current construct for error messages. parse_control() also compares it with the keyword
+ * after "else".
  *
  * The entry point is kap_template_parse() (internal.h), which parses a template's `text` into its `root` and its list
  * of named templates. */
@@ -43,8 +44,8 @@ static enum kap_status parse_control(struct template_parser *ps, enum kap_tnode_
     KAP_TRY(parse_list(ps, &n->body, &stop));
     ps->loops -= kind == KAP_N_RANGE;
     if (stop->kind == KAP_N_ELSE && stop->pipe == NULL && kap_str_is(stop->text, context)) {
-        /* {{else if}} or {{else with}} becomes a nested action in the else branch, which consumes the common
-         * {{end}}. */
+        /* {{else if}} in an {{if}}, or {{else with}} in a {{with}}, becomes a nested action in the else branch, which
+         * consumes the common {{end}}. */
         struct kap_tnode *inner = NULL;
         n->otherwise = tp_new_node(ps, KAP_N_LIST, stop->pos);
         KAP_TRY(parse_control(ps, kind, context, stop->pos, &inner));

@@ -65,6 +65,7 @@ struct kap_lexer {
     struct kap_arena *arena;
 };
 
+/* Prepares to read tokens from `text`, which is borrowed. Skips a UTF-8 byte order mark at its start. */
 void kap_lexer_init(struct kap_lexer *l, struct kap_str text, struct kap_arena *arena);
 /* Returns the next token. Once `done` is set, it returns only KAP_TOKEN_ERROR. */
 struct kap_tick_token kap_lexer_next(struct kap_lexer *l);

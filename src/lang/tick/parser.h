@@ -30,6 +30,8 @@ struct tick_parser {
 
 /* --- Tokens, errors and tree nodes (parser.c) --- */
 
+/* Prepares to parse `text`, which is borrowed. The tree is allocated in `arena`, its compiled regular expressions are
+ * added to `regexes`, and errors are written to `err`. */
 void tick_parser_init(struct tick_parser *p, struct kap_str text, struct kap_arena *arena,
                       struct kap_tick_regexes *regexes, struct kap_error *err);
 /* Returns the next token without consuming it. */

@@ -34,6 +34,7 @@ struct kap_swim_addr {
     uint16_t port;
 };
 
+/* Returns whether both the IP addresses and the ports are equal. */
 bool kap_swim_addr_eq(const struct kap_swim_addr *a, const struct kap_swim_addr *b);
 /* Buffer size for an address as text. */
 enum { KAP_SWIM_ADDR_TEXT = 64 };

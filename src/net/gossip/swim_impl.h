@@ -264,6 +264,7 @@ size_t swim_pick_random(struct kap_swim *s, size_t n, struct swim_node **out,
                         const void *arg);
 /* Returns the number of table entries that satisfy `want`. */
 size_t swim_count(const struct kap_swim *s, bool (*want)(const struct swim_node *node));
+/* Returns whether the member's status in the Serf layer is SERF_FAILED. */
 bool swim_has_failed(const struct swim_node *node);
 /* Builds an address from raw IP bytes. Returns false unless there are 4 or 16 of them. */
 bool swim_make_addr(struct kap_str ip, uint16_t port, struct kap_swim_addr *ret);
@@ -338,6 +339,7 @@ void swim_adjust_health(struct kap_swim *s, int delta);
 void swim_gossip_tick(struct kap_swim *s);
 /* Queues a copy of `message` for broadcast. It replaces a queued message with the same non-empty `key`. */
 void swim_queue_broadcast(struct kap_swim *s, enum swim_queue queue, struct kap_str key, struct kap_str message);
+/* Returns whether any of the broadcast queues has a message. */
 bool swim_has_broadcasts(const struct kap_swim *s);
 /* Sends `message` in a datagram that is filled up with queued broadcasts. */
 void swim_send_piggyback(struct kap_swim *s, const struct kap_swim_addr *to, struct kap_str message);

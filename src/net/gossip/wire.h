@@ -252,7 +252,7 @@ extern const struct kap_msgpack_struct kap_serf_leave_desc, kap_serf_join_desc, 
  * match `desc` or is truncated. */
 bool kap_wire_get(struct kap_str in, const struct kap_msgpack_struct *desc, void *out, size_t size);
 #define KAP_WIRE_GET(in, desc, out) kap_wire_get((in), &(desc), (out), sizeof *(out))
-/* Appends the type byte and the encoded `msg`. */
+/* Appends the type byte and the encoded `msg`. For a Serf message, the caller appends KAP_WIRE_USER first. */
 void kap_wire_put(struct kap_buf *b, uint8_t type, const struct kap_msgpack_struct *desc, const void *msg);
 
 /* One tag of a member. The encoded tags are called its meta: the byte 0xff and a msgpack map of strings. A meta in any
@@ -278,7 +278,7 @@ void kap_wire_crc_put(struct kap_buf *b, struct kap_str message);
  * there is no CRC. Returns false if the CRC is wrong. */
 bool kap_wire_crc_get(struct kap_str in, struct kap_str *ret);
 
-/* Appends a KAP_WIRE_COMPRESS message that contains `message`, including its type byte. */
+/* Appends a KAP_WIRE_COMPRESS message that contains `message`, which must begin with its own type byte. */
 void kap_wire_compress_put(struct kap_buf *b, struct kap_str message);
 /* Appends the message inside a KAP_WIRE_COMPRESS message to `out`. Returns KAP_EINVAL if it is damaged, and KAP_ELIMIT
  * if it is longer than `limit_bytes`. */
@@ -295,7 +295,8 @@ struct kap_wire_scan {
 #define KAP_WIRE_SCAN_START ((struct kap_wire_scan){ .nodes_left = -1 })
 /* Continues the scan. `in` is everything received so far, decrypted and beginning with the type byte. Returns
  * KAP_MSGPACK_OK if the message is complete, and `scan->at` is then its length. Returns KAP_MSGPACK_MORE if bytes are
- * missing, and KAP_MSGPACK_BAD if the message is invalid or too large. */
+ * missing, and KAP_MSGPACK_BAD if the message is invalid or too large. Only the types push/pull, user, compress, ping,
+ * ack and error are valid on a stream. */
 enum kap_msgpack_state kap_wire_scan(struct kap_wire_scan *scan, struct kap_str in);
 
 #endif

@@ -49,7 +49,8 @@ struct kap_subscribe_options {
     struct kap_str protocol;
     /* The path of the destination URLs. */
     struct kap_str path;
-    /* The host name of this server, without a port. */
+    /* The host name of this server, without a port. With UDP, a subscription is kept if its only destination is this
+     * host, at any port. */
     struct kap_str host;
     /* The name of the InfluxDB, with which tokens begin. If `token_prefix.p` is NULL, the URLs have no token. */
     struct kap_str token_prefix;
@@ -86,8 +87,8 @@ void kap_subscribe_add_url(const struct kap_subscribe_options *o, struct kap_str
 int kap_subscribe_udp_port(struct kap_str url);
 /* Returns the token in a destination URL, or "" if it has none. */
 struct kap_str kap_subscribe_find_token(struct kap_str url);
-/* These append the statements CREATE SUBSCRIPTION "NAME" ON "DB"."RP" DESTINATIONS ANY 'URL', 'URL' and DROP
- * SUBSCRIPTION. */
+/* These append the statements CREATE SUBSCRIPTION "NAME" ON "DB"."RP" DESTINATIONS MODE 'URL', 'URL' and DROP
+ * SUBSCRIPTION. MODE is the subscription's `mode`. */
 void kap_subscribe_add_create(const struct kap_subscription *s, struct kap_buf *out);
 void kap_subscribe_add_drop(const struct kap_subscription *s, struct kap_buf *out);
 

@@ -66,6 +66,7 @@ struct kap_write_entries {
     size_t n, bytes;
     int64_t points;
 };
+/* Appends `e` to the list, which takes ownership of it. */
 void kap_write_entries_add(struct kap_write_entries *l, struct kap_write_entry *e);
 /* Removes and returns the first entry. The list must not be empty. */
 struct kap_write_entry *kap_write_entries_take(struct kap_write_entries *l);

@@ -6,7 +6,8 @@
  * is the entries that are being sent together, and a "part" is the piece of the batch in one HTTP request, which is all
  * of it unless InfluxDB found that too large. The queue is "lagging" from a failure until it is empty again. Its
  * "backlog" is the points that are only in the "spool", its log on disk. "Rejected points" are those that InfluxDB has
- * refused; they are kept on disk for an operator.
+ * refused; they are kept on disk for an operator if possible. Points that it refuses within a write that it otherwise
+ * accepts are only counted and logged.
  *
  * A batch that keeps getting status 500 becomes the "suspect", and the next batch is tried. If that succeeds, the
  * suspect's points are the cause and are rejected. Otherwise the server is at fault, and both are retried. */
@@ -83,7 +84,8 @@ void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e)
     struct kap_write_entry *begun = q->incomplete.first ? take_incomplete(q, e) : NULL;
     if (begun) {
         begun->has_more = e->has_more;
-        /* Unless these lines are reported, the other members that run the task write their own copies. */
+        /* If any of its lines are shared with other members that run the task, `on_end` must report the whole entry.
+         * Otherwise those members write their own copies. */
         begun->is_shared |= e->is_shared;
         begun->ready_ns = e->queued_mono_ns;
         kap_buf_add(&begun->lines, kap_buf_str(&e->lines));
@@ -92,7 +94,8 @@ void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e)
         kap_write_range_add(&begun->unstored, &e->range);
         kap_write_entry_free(e);
         e = begun;
-    } else if (e->lines.n == 0) { /* An empty write only ends a request, whose earlier lines have moved on already. */
+    } else if (e->lines.n == 0) {
+        /* An empty write only ends a request, and the earlier lines of this one are no longer in `incomplete`. */
         kap_write_entry_free(e);
         return;
     }
@@ -321,9 +324,9 @@ static void reject_lines(struct kap_write_queue *q, struct kap_str lines, struct
         kap_queue_log_loss(q, &as_sent.range, why);
 }
 
-/* Handles a part that InfluxDB refused because of its data. In a batch of several entries only one may be the cause, so
- * they are queued again to be sent one by one. For a single entry, the lines that the response names are rejected and
- * the others are sent again. If it names none, the whole part is rejected. */
+/* Handles a part that InfluxDB refused because of its data. In a batch of several entries it is not known which is the
+ * cause, so they are queued again to be sent one by one. For a single entry, the lines that the response names are
+ * rejected and the others are sent again. If it names none, the whole part is rejected. */
 static void handle_refused_part(struct kap_write_queue *q, struct kap_str why)
 {
     if (q->batch.n > 1) {

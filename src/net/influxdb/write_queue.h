@@ -16,6 +16,8 @@
 
 struct kap_write_queue;
 
+/* Creates an empty queue for the database `db` and the retention policy `rp`. `cluster` is the name of the InfluxDB,
+ * and is copied. */
 struct kap_write_queue *kap_write_queue_new(struct kap_str cluster, const struct kap_sym *db, const struct kap_sym *rp);
 /* Frees the queue. Points that are only in memory are lost without a log message. */
 void kap_write_queue_free(struct kap_write_queue *q);

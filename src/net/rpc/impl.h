@@ -192,6 +192,8 @@ void kap_rpc_conn_shutdown(struct conn *c, const char *why);
 /* Sends a frame, or queues it until the connection is ready. May close the connection. */
 void kap_rpc_conn_send(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
                        struct kap_str body);
+/* Sends the hello frame, which identifies this member and has the peer's IP address as seen from here. May close the
+ * connection. */
 void kap_rpc_conn_send_hello(struct conn *c);
 /* Sends an error or goodbye frame, whose body is a Failure message. */
 void kap_rpc_conn_send_failure(struct conn *c, enum kap_rpc_type type, uint64_t id, enum kap_status status,

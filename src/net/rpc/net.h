@@ -84,6 +84,7 @@ struct kap_rpc_peer {
 };
 /* Replaces the list of members to keep links to. An entry for this member itself is ignored. */
 void kap_rpc_net_set_peers(struct kap_rpc_net *net, const struct kap_rpc_peer *peers, size_t n);
+/* Returns whether a link to the member is established at the moment. */
 bool kap_rpc_net_is_linked(const struct kap_rpc_net *net, struct kap_str member);
 /* What a member said about its software in its latest hello. */
 struct kap_rpc_version {

@@ -117,6 +117,7 @@ struct kap_catalog_io {
     /* Reports the result of the local change with this token: KAP_OK if it is durable, or KAP_EIO if the store refused
      * it and it was undone. A silence that the store refuses stays in effect in memory, and gets KAP_OK. */
     void (*done)(void *ctx, uint64_t token, enum kap_status status);
+    /* Reports one of the conditions of enum kap_catalog_notice_kind. */
     void (*notice)(void *ctx, const struct kap_catalog_notice *n);
     void *ctx;
 };
@@ -134,7 +135,9 @@ struct kap_catalog_config {
     /* Returns true while changes of this kind result from the removal of this member, such as the disabling of its
      * tasks. An inherited entry keeps its `origin` through such a change. May be NULL. */
     bool (*is_removing)(void *ctx, enum kap_catalog_kind kind);
-    /* Tests disable these rules, to show that they detect the resulting errors. */
+    /* Tests disable these rules, to show that they detect the resulting errors. With `no_tombstones`, a drop leaves no
+     * tombstone. With `no_durable_gate`, a change counts as durable before it is stored. With `no_repair`, a digest
+     * that differs starts no exchange of entries. */
     struct kap_catalog_faults {
         bool no_tombstones, no_durable_gate, no_repair;
     } faults;
@@ -142,10 +145,13 @@ struct kap_catalog_config {
 
 /* Creates an empty catalog. Both structs are copied; the clock must outlive the catalog. */
 struct kap_catalog *kap_catalog_new(const struct kap_catalog_config *config, const struct kap_catalog_io *io);
+/* Frees the catalog, without calling `io.done` for unfinished changes. Accepts NULL. */
 void kap_catalog_free(struct kap_catalog *c);
 
-/* These two load a stored entry and the stored watermark at the start, before any input. They invoke no callbacks. */
+/* Loads a stored entry or tombstone at the start, before any input. It invokes no callbacks. */
 void kap_catalog_load(struct kap_catalog *c, const struct kap_catalog_entry *e);
+/* Loads the value that `io.set_watermark` has stored, or 0 if there is none, and drops the loaded tombstones that it
+ * covers. Call it after loading the entries. It invokes no callbacks. */
 void kap_catalog_load_watermark(struct kap_catalog *c, uint64_t watermark);
 /* Records that the store has lost entries, so that other members do not take their absence for a deletion. */
 void kap_catalog_note_loss(struct kap_catalog *c);
@@ -161,6 +167,7 @@ enum kap_status kap_catalog_put(struct kap_catalog *c, enum kap_catalog_kind kin
  * is deleted when the server is added, as the cluster may have deleted that user before. */
 enum kap_status kap_catalog_put_provisional(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,
                                             struct kap_str blob, uint64_t token, struct kap_error *err);
+/* Returns true if this version of an entry was written by kap_catalog_put_provisional(). */
 bool kap_catalog_is_provisional(const struct kap_catalog_entry *e);
 /* Replaces an entry by a tombstone; `token` works as in kap_catalog_put(). If the entry does not exist, it succeeds and
  * calls `io.done` at once. */
@@ -199,8 +206,8 @@ void kap_catalog_tick(struct kap_catalog *c);
 int64_t kap_catalog_deadline(const struct kap_catalog *c);
 
 /* Prepares the catalog when this member is added to the cluster with the ID `cluster`. Its tombstones, member list and
- * gossip keys are removed. Its definitions become foreign and older than all of the cluster's, and are stored again. So
- * the cluster's versions win unless `config.should_keep_own` objects, and each loser is reported as
+ * gossip keys are removed. Its definitions become foreign (`is_foreign`) and older than all of the cluster's, and are
+ * stored again. So the cluster's versions win unless `config.should_keep_own` objects, and each loser is reported as
  * KAP_CATALOG_CONFLICT. A definition that it has inherited from that same cluster, and has not changed, stays only if
  * the cluster still has it. */
 void kap_catalog_rebase(struct kap_catalog *c, struct kap_str cluster);
@@ -248,6 +255,7 @@ struct kap_catalog_stats {
     /* Hash of all durable entries. Members with equal digests have equal content. */
     uint64_t digest;
 };
+/* Returns the current sizes, the totals since the start, and the digest. */
 struct kap_catalog_stats kap_catalog_stats(const struct kap_catalog *c);
 
 #endif

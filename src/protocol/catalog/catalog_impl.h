@@ -137,6 +137,7 @@ struct kap_catalog {
     struct kap_catalog_stats stats;
 };
 
+/* Returns the monotonic time in nanoseconds. */
 static inline int64_t catalog_now(const struct kap_catalog *c)
 {
     return kap_clock_mono(c->config.clock);
@@ -147,8 +148,8 @@ static inline bool catalog_is_durable(const struct kap_catalog *c)
 {
     return (c->nstores == 0 && c->failed_stores == 0) || c->config.faults.no_durable_gate;
 }
-/* Returns true if this member may lack entries that were not deleted. Peers must then not take the absence of an entry
- * for a deletion. */
+/* Returns true if this member is "partial": it may lack entries that were not deleted. Peers must then not take the
+ * absence of an entry for a deletion. */
 static inline bool catalog_is_partial(const struct kap_catalog *c)
 {
     return c->is_new || c->lacks_entries || c->missed_watermark > c->watermark;
@@ -156,7 +157,7 @@ static inline bool catalog_is_partial(const struct kap_catalog *c)
 /* Returns the wall time for new stamps, which is the median of the members' clocks. So changes on different members get
  * the right order despite a wrong clock, also while the members do not reach each other. */
 int64_t catalog_median_wall(const struct kap_catalog *c);
-/* Reports a notice without entries to the driver. */
+/* Reports a notice without entries to the driver. `member` is the ID of the member concerned. */
 void catalog_report(struct kap_catalog *c, enum kap_catalog_notice_kind kind, struct kap_str member, const char *text);
 /* Applies an entry that `member` has sent, if it is newer than ours. `watermark` is that of the sender when it sent the
  * entry. */
@@ -168,28 +169,29 @@ bool catalog_adopt_watermark(struct kap_catalog *c, uint64_t watermark);
 void catalog_note_agreement(struct kap_catalog *c);
 /* Returns the entry, which may be a tombstone, or NULL. */
 struct entry *catalog_find(const struct kap_catalog *c, unsigned kind, struct kap_str id);
-/* Returns true if version a wins against version b. */
+/* Returns true if version a wins against version b: it has the higher stamp, or the same stamp and the larger origin
+ * (the ID of the member that wrote it). */
 bool catalog_is_newer(uint64_t stamp_a, struct kap_str origin_a, uint64_t stamp_b, struct kap_str origin_b);
 
 /* Sets and stores the watermark if it is higher than the current one, and removes the tombstones up to it. */
 void catalog_raise_watermark(struct kap_catalog *c, uint64_t watermark);
 /* Gives an entry another stamp and origin, and stores it. Its blob stays. */
 void catalog_store_version(struct kap_catalog *c, struct entry *e, uint64_t stamp, struct kap_str origin);
-/* Removes an entry that was deleted while this member was away, as `member` has shown. It reports the deletion, and
- * leaves no tombstone. */
+/* Removes an entry that was deleted while this member was away, as `member` has shown. It reports the deletion with
+ * that member's `watermark` as its stamp, and leaves no tombstone. */
 void catalog_discard(struct kap_catalog *c, struct kap_str member, struct entry *e, uint64_t watermark);
 
 /* --- catalog_return.c --- */
 /* Returns true if a peer with this watermark may have collected tombstones that we have never had. */
 bool catalog_has_missed_deletions(const struct kap_catalog *c, uint64_t watermark);
-/* Returns true if we need the list of versions of a peer with this watermark, to find our entries that were deleted
+/* Returns true if we need to know which entries a peer with this watermark has, to find our entries that were deleted
  * meanwhile. */
 bool catalog_needs_versions(const struct kap_catalog *c, uint64_t watermark);
 /* Returns true if we must conclude that `e` was deleted, given that a peer with this watermark lacks it and is not
  * partial. */
 bool catalog_was_deleted(const struct kap_catalog *c, const struct entry *e, uint64_t watermark);
-/* Adopts a watermark that we had missed, and ignores any other. The caller has discarded the entries that were deleted
- * below it. */
+/* Adopts a peer's watermark that catalog_adopt_watermark() has refused because we had missed deletions, and ignores any
+ * other. The caller has discarded the entries that were deleted below it. */
 void catalog_end_return(struct kap_catalog *c, uint64_t watermark);
 /* If all listed peers are partial (catalog_is_partial()), keeps the entries that wait to be checked for deletion, and
  * adopts the missed watermark. */

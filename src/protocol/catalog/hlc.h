@@ -20,7 +20,8 @@ struct kap_hlc {
     uint64_t last;
 };
 
-uint64_t kap_hlc_now(struct kap_hlc *c, int64_t wall_ns); /* Returns a new stamp for a local change. */
+/* Returns a new stamp for a local change, and advances the clock to it. `wall_ns` is the current time since 1970. */
+uint64_t kap_hlc_now(struct kap_hlc *c, int64_t wall_ns);
 /* Advances the clock to a stamp of another member. Returns false and changes nothing if the stamp is more than
  * KAP_HLC_AHEAD_MS ahead of `wall_ns`, as no real clock is that wrong. */
 bool kap_hlc_observe(struct kap_hlc *c, uint64_t stamp, int64_t wall_ns);

@@ -32,7 +32,8 @@ struct kap_join_tokens;
 /* Creates the set of tokens that this server has issued. It exists only in memory. The clock is borrowed. */
 struct kap_join_tokens *kap_join_tokens_new(const struct kap_clock *clock);
 void kap_join_tokens_free(struct kap_join_tokens *c); /* Accepts NULL. */
-/* Issues a token of 128 random bits, in the form "3f0a-..". Only the latest eight tokens stay valid. */
+/* Issues a token of 128 random bits, and writes it to `ret` in the form "3f0a-..". Only the latest eight tokens stay
+ * valid. */
 void kap_join_tokens_create(struct kap_join_tokens *c, char ret[KAP_JOIN_TOKEN_LEN + 1]);
 /* Returns true if the cluster in `join` may add this server. That is so if `proof` matches a valid token, which is then
  * used up, or if that cluster has proved a token in the last ten minutes. */

@@ -40,7 +40,8 @@ bool kap_keyring_get(struct kap_catalog *c, struct kap_keyring *ret);
  * replaces the old ones at once. If `random` is NULL, the system's generator is used. */
 void kap_keyring_rotate(struct kap_catalog *c, bool alone, struct kap_random *random);
 /* Takes the next step of a rotation, if this member is responsible for it and the `n` other members in `linked` have
- * the current step. `linked` has the IDs of the connected members. Returns true if a step was taken. */
+ * the current step. `self` is our own ID, and `linked` has the IDs of the connected members. Returns true if a step was
+ * taken. */
 bool kap_keyring_advance(struct kap_catalog *c, struct kap_str self, const struct kap_str *linked, size_t n);
 
 #endif

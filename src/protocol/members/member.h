@@ -72,7 +72,8 @@ struct kap_members_io {
     /* Sends an RPC call on the channel KAP_RPC_MEMBER to an address. The driver passes the result and `token` to
      * kap_members_handle_response(). Unless `key` is empty, only the owner of that public key may receive the call. */
     void (*call)(void *ctx, struct kap_str address, struct kap_str key, struct kap_str bytes, uint64_t token);
-    /* Sends the response to a call that was passed to kap_members_handle_call(), during that function or later. */
+    /* Sends the response to the call that was passed to kap_members_handle_call() with the number `call`, during that
+     * function or later. */
     void (*reply)(void *ctx, uint64_t call, struct kap_str bytes);
     /* Returns the IP address from which a call came, or "" if it is unknown. May be NULL. */
     struct kap_str (*get_caller_ip)(void *ctx, uint64_t call);
@@ -126,6 +127,7 @@ struct kap_members_config {
 
 /* Creates the state machine, and reads the member list from the catalog. */
 struct kap_members *kap_members_new(const struct kap_members_config *config, const struct kap_members_io *io);
+/* Frees the state machine, without reporting unfinished adds and removes. The catalog is not freed. Accepts NULL. */
 void kap_members_free(struct kap_members *m);
 /* Writes our own entry if it is missing or outdated, and calls `io.list_changed`. Call it at the start, and whenever
  * another process may have overwritten the entry. */
@@ -134,13 +136,15 @@ void kap_members_start(struct kap_members *m);
  * change of the list. */
 void kap_members_claim_own_entry(struct kap_members *m);
 
+/* Returns the ID of this member's cluster. A server that is alone has one of its own. */
 const char *kap_members_cluster_id(const struct kap_members *m);
 /* Returns the ID of this member. */
 const char *kap_members_self(const struct kap_members *m);
 bool kap_members_is_initialized(const struct kap_members *m); /* Returns true if more than one member is listed. */
-/* These two give access to the list. Index 0 is this member, and the others follow in the order in which they were
- * added. An index past the end yields NULL. */
+/* Returns the number of listed members, including this one. */
 size_t kap_members_count(const struct kap_members *m);
+/* Returns the member at index `i` of the list, or NULL past its end. Index 0 is this member, and the others follow in
+ * the order in which they were added. */
 const struct kap_member_info *kap_members_at(const struct kap_members *m, size_t i);
 /* Returns the member with this ID, or NULL if it is not listed. */
 const struct kap_member_info *kap_members_find(const struct kap_members *m, struct kap_str id);
@@ -148,8 +152,9 @@ const struct kap_member_info *kap_members_find(const struct kap_members *m, stru
  * on all members. */
 void kap_members_get_order(const struct kap_members *m, size_t ret[KAP_MEMBERS_MAX]);
 
-/* Begins to add the server at `rpc_address`. `io.finished` reports the result with `token`, also for errors that are
- * found at once. The server's key must have `fingerprint`; if that is empty, the first key that responds is trusted. */
+/* Begins to add the server at `rpc_address`. `token` is a number of the caller's choice with a clear highest bit.
+ * Unless it is 0, `io.finished` reports the result with it, also for errors that are found at once. The server's key
+ * must have `fingerprint`; if that is empty, the first key that responds is trusted. */
 void kap_members_add(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint, uint64_t token);
 /* Like kap_members_add(), for a server that has an admin. `join_token` was created on that server (join_token.h), and
  * may be empty. */
@@ -158,11 +163,13 @@ void kap_members_add_with_token(struct kap_members *m, struct kap_str rpc_addres
 /* Removes a member, which may be this one. `io.finished` reports the result with `token`. The last member cannot be
  * removed. */
 void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token);
-/* Puts a new IP address of this machine into our entry, unless the operator has fixed the RPC address. */
+/* Puts a new IP address of this machine into our entry, unless the operator has set the RPC address with
+ * `advertise-address`. */
 void kap_members_set_own_ip(struct kap_members *m, struct kap_str ip);
 
-/* Handles a call on the channel KAP_RPC_MEMBER, which gets its response through `io.reply`. `from` is the member ID
- * that the caller claimed in its hello, and `key` is its public key as the connection proved it. */
+/* Handles a call on the channel KAP_RPC_MEMBER, which gets its response through `io.reply`. `call` is the driver's
+ * number for it. `from` is the member ID that the caller claimed in its hello, and `key` is its public key as the
+ * connection proved it. */
 void kap_members_handle_call(struct kap_members *m, struct kap_str from, struct kap_str key, uint64_t call,
                              struct kap_str bytes);
 /* Handles the result of the `io.call` with this token. With KAP_OK, `bytes` is the response and `key` is the
@@ -191,7 +198,7 @@ void kap_members_each_join_problem(const struct kap_members *m, int64_t now_ns,
 /* Reloads the list. Call it when the catalog reports a change of the kind KAP_CATALOG_MEMBER. */
 void kap_members_handle_change(struct kap_members *m, const struct kap_catalog_entry *e);
 
-/* Decides how to treat a new connection, from the identity in the peer's hello and the public key that the connection
+/* Returns how to treat a new connection, from the identity in the peer's hello and the public key that the connection
  * has proved. If the peer has missed its ADOPT call or its removal, that call is repeated. */
 enum kap_rpc_welcome kap_members_handle_hello(struct kap_members *m, struct kap_str id, struct kap_str cluster_id,
                                               struct kap_str rpc_address, struct kap_str key);

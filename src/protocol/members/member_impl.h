@@ -32,7 +32,8 @@ struct pending_call {
     struct pending_call *next;
     /* Identifies the call in `io.call` and in its response. */
     uint64_t token;
-    /* Token of the add or remove that the call belongs to, or 0. */
+    /* The number by which `io.finished` reports the add or remove that the call belongs to, or 0 if nobody waits for
+     * the result. It is not a join token. With MEMBERS_JOINER_FLAG, the result goes to a joining server instead. */
     uint64_t operator_token;
     enum {
         CALL_PREPARE,
@@ -114,8 +115,9 @@ static inline bool members_is_copy(const struct kap_members *m, struct kap_str i
     return kap_str_is(id, m->self.id) && process && process != m->process;
 }
 
-/* Makes this server restart with a new identity, because the process at `address` has its ID. It does nothing if the
- * server is in a cluster, was removed from one, or is stopping. This function and the next are in member_join.c. */
+/* Makes this server restart with a new identity, because the process at `address` has its ID. If the new identity
+ * cannot be stored, the server is only barred from working alone. The function does nothing if the server is in a
+ * cluster, was removed from one, or is stopping. This function and the next are in member_join.c. */
 void members_yield_identity(struct kap_members *m, struct kap_str address);
 /* Returns true if this server is alone and has not yet queried all seeds, so it does not know whether another process
  * has its ID. */
@@ -123,11 +125,14 @@ bool members_may_be_copy(const struct kap_members *m);
 
 /* --- member.c --- */
 
-/* Copies an entry with its strings, which members_info_done() frees. */
+/* Copies an entry with its strings. The previous content of `to` is not freed. */
 void members_info_copy(struct kap_member_info *to, const struct kap_member_info *from);
+/* Frees the strings of an entry that members_info_copy() has filled. */
 void members_info_done(struct kap_member_info *i);
+/* Returns true if all fields of two entries are equal. */
 bool members_info_equal(const struct kap_member_info *a, const struct kap_member_info *b);
-/* Returns the protobuf form of an entry, which borrows its strings. */
+/* Returns the protobuf form of an entry, which borrows its strings. `added` is the member's sequence number, which
+ * orders the list. */
 Kap__Rpc__MemberInfo members_info_encode(const struct kap_member_info *i, uint64_t added);
 /* Converts a protobuf message to an entry, which borrows its strings. Returns false if the message is NULL, or its ID
  * or key is invalid. */
@@ -139,8 +144,8 @@ void members_load(struct kap_members *m); /* Rebuilds the list from the catalog.
 uint64_t members_next_added_seq(const struct kap_members *m);
 /* Returns a member's sequence number, or 0 if it is not listed. */
 uint64_t members_get_added_seq(const struct kap_members *m, struct kap_str id);
-/* Returns true if `key` is the one in the member's entry. It is always true with a CA or plain text, where keys are not
- * checked. */
+/* Returns true if the public key `key` is the one in the member's entry. It is always true with a CA or plain text,
+ * where keys are not checked. */
 bool members_key_matches(const struct kap_members *m, const struct kap_member_info *info, struct kap_str key);
 /* Returns true if the member has written its own entry, which it does once it has adopted the cluster ID. */
 bool members_has_joined(const struct kap_members *m, struct kap_str id);
@@ -157,11 +162,14 @@ struct call_target {
     struct kap_str fingerprint; /* The fingerprint that the responder's key must have. Empty accepts any. */
     struct kap_str proof;       /* Proof of a join token for PREPARE, or of the shared secret for JOIN. */
     struct kap_str outline;     /* For JOIN, the outline of our definitions (protocol/catalog/outline.h). */
-    uint64_t operator_token;    /* Token of the add or remove, or 0 if nobody waits for the result. */
+    uint64_t operator_token;    /* The number by which `io.finished` reports the add or remove, or 0. */
 };
-/* Sends a call, and returns its record, which `m` owns. `about` is the ID of the member concerned, or "". */
+/* Sends a call, and returns its record, which `m` owns. `about` is the ID of the member concerned, or "". The record's
+ * `purpose` follows from `kind`. A WHO call gets CALL_SEARCH, which the caller may change. PREPARE and ADOPT without
+ * `to->proof` get the proof of the shared secret, if there is one. */
 struct pending_call *members_send_call(struct kap_members *m, const struct call_target *to,
                                        Kap__Rpc__MemberCall__Kind kind, const char *about);
+/* Frees the record of a call, which must no longer be in `m->calls`. */
 void members_pending_call_free(struct pending_call *a);
 /* Returns true if we have listed this member, and do not know yet that it has adopted our cluster ID. */
 bool members_is_adopting(const struct kap_members *m, const char *id);
@@ -175,18 +183,21 @@ void members_drop(struct kap_members *m, const char *id);
 
 /* --- Joining by configuration: member_join.c, member_seeds.c, member_joiners.c --- */
 
-/* Set in the token of an add that a joining server has requested, instead of an operator. */
+/* Set in the `operator_token` of an add that a joining server has requested, instead of an operator. */
 #define MEMBERS_JOINER_FLAG (UINT64_C(1) << 63)
 
+/* Creates the state of joining by configuration. Copies the seeds, and derives the token of the shared secret. */
 struct join *members_join_new(const struct kap_members_join *config);
+/* Frees that state. Servers that still wait to be added get no response. */
 void members_join_free(struct join *j);
 /* Returns the join token that is derived from the shared secret, or an empty string if there is no secret. */
 struct kap_str members_join_secret(const struct kap_members *m);
 /* Returns true if `from` may add this server without a join token. With a shared secret, it must prove that secret.
- * Otherwise there must be a CA, and we must have asked `from` recently. */
+ * Otherwise there must be a CA, and our latest JOIN call must have gone to `from` within the last minute. */
 bool members_join_permits_add(const struct kap_members *m, struct kap_str from, const struct kap_join_parties *join,
                               struct kap_str proof);
-/* Describes this server's cluster for the response to a WHO call. `ret` borrows from `m`. */
+/* Describes this server's cluster for the response to a WHO call, including whether it has removed the server with the
+ * ID `caller`. `ret` borrows from `m`. */
 void members_join_describe_self(const struct kap_members *m, struct kap_str caller, Kap__Rpc__Standing *ret);
 /* Returns the address of the seed at which the server with this ID has responded, or an empty string. */
 struct kap_str members_join_find_address(const struct kap_members *m, struct kap_str id);
@@ -197,13 +208,16 @@ void members_join_note_removed(struct kap_members *m);
 void members_join_note_added(struct kap_members *m);
 /* Returns true while our JOIN call waits for its response. */
 bool members_join_is_requesting(const struct kap_members *m);
-/* Handles the result of a WHO call to a seed. `ans` is NULL if no valid response arrived, and `err` then says why. */
+/* Handles the result of the WHO call `a` to a seed. `key` is the responder's public key. `ans` is NULL if no valid
+ * response arrived, and `err` then says why. */
 void members_join_on_seed_response(struct kap_members *m, const struct pending_call *a,
                                    const Kap__Rpc__MemberAnswer *ans, struct kap_str key, const struct kap_error *err);
-/* Handles the result of our JOIN call. */
+/* Handles the result of our JOIN call `a`. On failure it records `err` as the reason, and repeated refusals by a
+ * cluster, or one during the start, bar this server from working alone. */
 void members_join_on_response(struct kap_members *m, const struct pending_call *a, enum kap_status status,
                               const struct kap_error *err);
-/* Handles the JOIN call of another server. The response is sent when the add has ended or is refused. */
+/* Handles the JOIN call of the server with the ID `from` and the public key `key`. `call_id` identifies the call for
+ * `io.reply`. The response is sent when the add has ended or is refused. */
 void members_join_on_request(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
                              struct kap_str key, uint64_t call_id);
 /* Handles the result of an add whose token has MEMBERS_JOINER_FLAG, and responds to the server that requested it. */
@@ -220,20 +234,23 @@ enum kap_status members_check_address(const struct kap_members *m, struct kap_st
 enum kap_status members_explain_no_response(const struct kap_members *m, const char *address, enum kap_status status,
                                             struct kap_error *err);
 
-/* Creates a search for the member `whom`, which `m` owns. Add its candidates, and then start it. */
+/* Creates a search for an address of the member `whom`. `m` owns the search. Add its candidates, and then start it.
+ * `done` receives the first address that reaches the member, or NULL. */
 struct address_search *members_search_new(struct kap_members *m, const struct kap_member_info *whom,
                                           void (*done)(struct kap_members *m, struct address_search *r,
                                                        const char *address));
 /* Adds a candidate, unless it is empty, a duplicate or one too many. If `port` is empty, `host` is a whole address. */
 void members_search_add(struct address_search *r, struct kap_str host, struct kap_str port);
-/* Calls all candidates. Without any, the search ends at once. */
+/* Sends a WHO call to all candidates. Without any, the search ends and is freed at once. */
 void members_search_start(struct kap_members *m, struct address_search *r);
-/* Handles the result of the call to one candidate. `info` is the member that responded, or NULL. */
+/* Handles the result of the call to one candidate. `info` is the member that responded, with the public key `key`. It
+ * is NULL if none did, and `err` may then say why. */
 void members_search_on_response(struct kap_members *m, const struct pending_call *a, const struct kap_member_info *info,
                                 struct kap_str key, const struct kap_error *err);
+/* Frees a search and its `prepare_call`, without calling `done`. It does not remove the search from `m->searches`. */
 void members_search_free(struct address_search *r);
 /* Sets a member's RPC address to one that is known to reach it. Its gossip and API addresses get the same host, if they
- * are probably wrong and the operator has not fixed them. `info` must own its strings. */
+ * are probably wrong and the operator has not set them with `advertise-address`. `info` must own its strings. */
 void members_use_address(struct kap_member_info *info, struct kap_str rpc_address);
 
 #endif

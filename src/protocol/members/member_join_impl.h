@@ -88,16 +88,18 @@ struct join {
 
 /* Returns how definitions are hashed for comparison with those of another server. */
 struct kap_outline_hasher join_get_hasher(const struct kap_members *m);
-/* Returns true if a seed is not known to be this server itself. */
+/* Returns true if at least one seed is not known to be this server itself. */
 bool join_has_other_seeds(const struct kap_members *m);
 /* Returns true if a seed has our RPC address, or this very process has responded there. */
 bool join_is_self(const struct kap_members *m, const struct join_seed *p);
-/* Returns true if the server at a seed is not in our cluster, was not removed from it, and is no copy of this
- * server. */
+/* Returns true if a server has responded at the seed, and it is not in our cluster, was not removed from it, and is no
+ * copy of this server. */
 bool join_is_outsider(const struct kap_members *m, const struct join_seed *p);
 /* Returns true if a listed member is known not to run. */
 bool join_is_gone(const struct kap_members *m, const struct kap_member_info *info);
-/* Returns true if servers must join `a` rather than `b`. All servers come to the same result. */
+/* Returns true if servers must join `a` rather than `b`. The criteria are, in this order: the larger cluster, the lower
+ * cluster ID among clusters of several members, having definitions, and the lower member ID. All servers come to the
+ * same result. */
 bool join_is_preferred(const struct join_seed *a, const struct join_seed *b);
 /* Describes this server as a seed, for join_is_preferred(). */
 struct join_seed join_make_own_seed(const struct kap_members *m);
@@ -122,6 +124,7 @@ void join_report_event(const struct kap_members *m, const char *member, const ch
 
 /* --- member_joiners.c --- */
 
+/* Frees a joiner, without responding to its call or removing it from `joiners`. */
 void join_joiner_free(struct joiner *w);
 /* Begins to add all waiting joiners, or refuses them if no cluster may be formed. If this server is alone, a whole
  * round must have passed since they asked. */

@@ -28,13 +28,13 @@ struct kap_placement_member {
 };
 
 /* Initializes a placement with the members that are alive and not leaving, or with all that are alive if there are no
- * such members. */
+ * such members. `redundancy` is the number of replicas of each task, where 0 means one on every member. */
 void kap_placement_set(struct kap_placement *p, const struct kap_placement_member *members, size_t n,
                        size_t redundancy);
 /* Returns the number of replicas that each task has with the current members. */
 size_t kap_placement_count_replicas(const struct kap_placement *p);
-/* Ranks all members for a task, as indices into `p->members`, and returns the number of members. The first
- * kap_placement_count_replicas() of them run the task. */
+/* Writes the ranking of all members for the task with this ID to `ret`, as indices into `p->members`, and returns the
+ * number of members. The first kap_placement_count_replicas() of them run the task. */
 size_t kap_placement_rank(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX]);
 /* Returns true if `member` is to run a replica of the task. */
 bool kap_placement_is_replica(const struct kap_placement *p, struct kap_str task, struct kap_str member);

@@ -54,13 +54,15 @@ struct kap_replog_call {
     bool is_assigned, is_decided, is_made;
 };
 
-/* Restores, after a start, a response without data that the callback `on_response` (input.h) got before the restart. */
+/* Restores, after a start, a response without data that the callback `on_response` (input.h) got before the restart.
+ * `key` and `code` are the arguments of that callback. */
 void kap_replog_load_response(struct kap_replog *d, uint64_t key, int64_t code);
 
 /* Begins a call. Its `on_decision` is called later, or already before this function returns. */
 void kap_replog_begin_call(struct kap_replog *d, struct kap_replog_call *call);
-/* Reports a response without data to a call that this member has made. `on_decision` is called once more, with the code
- * that the log has. That may be another member's code if the call was reassigned meanwhile. */
+/* Reports that this member has made the call, and has got a response without data, whose code is in `call->response`.
+ * `on_decision` is called once more, with the code that the log has. That may be another member's code if the call was
+ * reassigned meanwhile. */
 void kap_replog_confirm_call(struct kap_replog *d, struct kap_replog_call *call);
 /* Releases a call with which this member has not reached the external system, after trying for `took_ns`. `on_decision`
  * is called once more: with another member's response, or without one if no member has taken the call. This member also

@@ -65,6 +65,7 @@ uint64_t kap_replog_send_command(struct kap_replog *d, struct kap_str command)
 void commands_tick(struct kap_replog *d)
 {
     struct peer *leader = view_leader(d);
+    /* A member that no longer leads drops the received commands, as their senders repeat them to the next leader. */
     if (d->view.role != ROLE_LEADER)
         drop_all(&d->commands.received);
     if (!leader)

@@ -55,8 +55,13 @@
  *   invariants.c  consistency checks for builds with assertions
  *
  * A field of struct kap_replog or struct peer that is named like a file is written only by that file, and `contact`
- * only by link.c. The other fields of struct kap_replog, except `stats` and `named`, are assigned only by replog.c.
- * scripts/check-layers enforces this. */
+ * only by link.c. Any file may assign to `stats` and `named`, draw from `random`, and fill the maps and scratch
+ * buffers. Only replog.c assigns to the other fields. scripts/check-layers checks the assignments.
+ *
+ * A function X_on_Y() handles the message part or log entry Y, which it decodes from its struct reader (wire.h). `from`
+ * is the peer that has sent it. X_init() sets up the state of the file X.c, and X_done() frees it. X_tick() does that
+ * file's work in kap_replog_tick(), and X_deadline() returns the monotonic time at which it is next due, or INT64_MAX
+ * if it is not. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_IMPL_H
 #define KAP_PROTOCOL_REPLICATED_LOG_IMPL_H
 
@@ -85,14 +90,15 @@
 #define SAVE_EVERY_NS (50 * KAP_MS)
 
 enum {
-    /* Number of recent terms (struct term) that a log remembers. */
+    /* Number of recent terms that a log remembers. A term (struct term) is the part of the log that one view wrote. */
     TERMS_MAX = 64,
-    /* A number of seconds that is significant when views are compared, as the length of a partition or as a lead in
-     * `data_seconds`. Two sides that both get data differ by less after a failover. */
+    /* A number of seconds that is significant when views are compared, as the length of a partition or as a lead in the
+     * number of seconds with points (`data_seconds`). Two sides that both get data differ by less after a failover. */
     SIGNIFICANT_SECONDS = 10,
     /* Size of the ring `samples` of struct log, which gets one sample a second. */
     LOG_SAMPLES = 64,
-    /* Most pending events that stay decoded. The others are decoded when they are sent. */
+    /* Most pending events that stay decoded, which means that the driver's object is kept besides the bytes. The others
+     * are decoded when they are sent. */
     DECODED_MAX = 16384,
     /* First byte of the metadata of a stored event. Earlier releases stored a protobuf message there, which never
      * begins with this byte. */
@@ -116,7 +122,8 @@ enum role {
 /* A packet is closed when its parts reach this size. */
 enum { PACKET_BYTES = 64 << 10 };
 
-/* A numbered batch of parts (enum part) for one peer. It is kept until the peer acknowledges it. */
+/* A numbered batch of *parts*, which are the single requests and responses of the protocol (enum part), for one peer.
+ * It is kept until the peer acknowledges it. */
 struct packet {
     struct packet *next;
     uint64_t number;
@@ -197,12 +204,13 @@ struct contact {
         enum role role;
         /* The number of its view, the process of its leader, and its last log entry. */
         uint64_t view_number, leader, last_index;
-        /* Number of members of its view that respond to the leader, including the leader. */
+        /* Number of members of its view that respond to their leader, including that leader. */
         size_t view_size;
         /* Number of seconds in which its log got points. */
         uint64_t data_seconds;
         /* Position of its latest points while it is in no view, and otherwise 0. */
         int64_t latest_points_ns;
+        /* How much data its view has received. */
         struct weight weight;
         /* `is_ready_to_leave`: the peer is leaving, and has passed on what the others need. `is_incomplete`: its log
          * may lack events or points. */
@@ -251,8 +259,8 @@ struct peer_join {
     uint64_t agreed_index;
     /* The entry that added the peer to the view. It is reset to 0 when the peer has that entry. */
     uint64_t admission_index;
-    /* Our deliveries that ended after this entry arrived later than all of the peer's, as the peer was down by then.
-     * UINT64_MAX means that this is known of none. */
+    /* The peer was down from this log entry on. So if a delivery of ours has ended after this entry, it has reached its
+     * endpoint later than all deliveries of the peer. The value is UINT64_MAX if no such entry is known. */
     uint64_t overlap_index;
     /* Position of the peer's latest input. */
     int64_t position_ns;
@@ -369,12 +377,14 @@ struct pending_delivery {
     const char *handler;
     /* Start of the wait for missing members, which may deliver the event first. */
     int64_t waiting_since;
-    /* The other process involved in a delegated delivery that is in progress: on the leader the follower that makes it,
-     * and on that follower the leader. It is 0 if the delivery is not delegated. */
+    /* The leader may *delegate* a delivery to a follower that reaches the endpoint. During that attempt this is the
+     * other side's process: on the leader that of the follower, and on the follower that of the leader. It is 0 if the
+     * delivery is not delegated. */
     uint64_t peer_process;
     /* Number of failed attempts on this member. */
     uint32_t failures;
-    /* Earlier events that the endpoint did not accept were dropped in favour of this one. */
+    /* Earlier events that the endpoint (the external system of the handler) did not accept were dropped in favour of
+     * this one. */
     bool replaces_earlier;
     /* With `replaces_earlier`: the endpoint had been sent the open alert before those events. */
     bool was_alert_sent;
@@ -464,8 +474,9 @@ static inline struct latest_event_state alert_queue_latest(const struct alert_qu
     return (struct latest_event_state){ aq->time_ns, aq->output_id };
 }
 
-/* Returns the latest event after a change that has only a data time and no output ID, such as a repetition or a
- * command. The alert keeps its output ID if the time is unchanged. */
+/* Returns the latest event after a change that has only a data time and no output ID, such as a *repetition* (sending
+ * the current state to handlers again) or a command of the driver. The alert keeps its output ID if the time is
+ * unchanged. */
 static inline struct latest_event_state alert_queue_latest_at(const struct alert_queue *aq, int64_t time_ns)
 {
     return time_ns == aq->time_ns ? alert_queue_latest(aq) : (struct latest_event_state){ time_ns, { time_ns, 1 } };
@@ -511,7 +522,8 @@ struct log_block {
     struct kap_buf entries;
 };
 
-/* A note for the leader to check whether deliveries of an alert can start, once the entry `index` is committed. */
+/* A note for the leader to check whether deliveries of an alert can start, once the entry `index` is *committed*, which
+ * means that enough members have it. */
 struct scheduled_check {
     uint64_t index;
     struct alert_queue *alert_queue;
@@ -642,7 +654,8 @@ struct weight_count {
     int64_t recent[4];
     /* Newest second in the ring, by the monotonic clock. */
     int64_t second;
-    /* When the view last had all members. */
+    /* When the count last restarted. It does so while the view has all members, when a member is added to the cluster,
+     * and while this member is in no view. */
     int64_t complete_at;
 };
 
@@ -659,6 +672,7 @@ struct retraction {
     int64_t until_ns;
     /* Our tasks are already past the retracted events, and the winner may not have raised these again yet. */
     bool lacks_events;
+    /* When the partition began, for the driver's callback `is_recomputed`. */
     struct kap_replog_partition_start partition_start;
 };
 
@@ -856,7 +870,7 @@ struct kap_replog {
     struct calls calls;
     struct responses responses;
 
-    /* All files may write the remaining fields. */
+    /* All files may change the remaining fields, but they assign directly only to `stats` and `named`. */
     struct kap_replog_stats stats;
     struct kap_random random;
     /* The handlers that the driver has named for the event that is being accepted. */
@@ -962,8 +976,9 @@ enum log_kind {
     LOG_RESPONSE,
 };
 
-/* --- replog.c: entry points. In all files, a function X_on_Y() handles the message part or log entry Y --- */
-/* Passes a notice, such as a change of the leader, to the driver. */
+/* --- replog.c: entry points --- */
+/* Passes a notice, such as a change of the leader, to the driver. `member` is the ID of the member concerned, and
+ * `text` has the details. Both may be empty. */
 void replog_send_notice(struct kap_replog *d, enum kap_replog_notice_kind kind, struct kap_str member,
                         const char *text);
 /* Runs first in most entry points: updates `now`, and detects whether this process was suspended. */
@@ -973,7 +988,9 @@ void replog_enter_with_work(struct kap_replog *d); /* Does the same as replog_en
 const char *intern_handler(struct kap_replog *d, struct kap_str name);
 
 /* --- sources.c: the table of sources --- */
+/* Schedules the first search for unused sources. */
 void sources_init(struct kap_replog *d);
+/* Frees all sources and their table. */
 void sources_done(struct kap_replog *d);
 /* Returns whether an event is a duplicate or out of date, by its output ID or because the source already has its level.
  * Use it only for the oldest event of a replica that is not accepted yet. */
@@ -981,11 +998,12 @@ bool source_is_event_old(const struct kap_replog *d, const struct source *s, con
                          const struct event_report *report);
 /* Returns the source with this key, which is created if necessary, and marks it as used. */
 struct source *source_get(struct kap_replog *d, struct kap_replog_key key);
-/* Is called for each accepted event. If that is a recovery which the driver has raised on behalf of a source, resets
- * the level in the record of that source. */
+/* Is called for each accepted event, whose log entry is `index`. If the event is a recovery (an OK event) which the
+ * driver has raised on behalf of a source, resets the level in the record of that source. */
 void sources_note_recovery(struct kap_replog *d, const struct kap_replog_event *ev, const struct event_report *report,
                            uint64_t index);
-/* Periodically deletes the sources that are OK and have had no event for the configured time. */
+/* Periodically deletes the sources that are OK and have had no event for the configured time. Also frees the idle alert
+ * queues of grouped notifications, which are messages that combine several alerts. */
 void sources_expire(struct kap_replog *d);
 /* Assigns the output ID to the next event of this member's replica, and returns the event's report. */
 struct event_report source_make_report(const struct kap_replog *d, struct source *s, const struct kap_replog_event *ev);
@@ -1004,6 +1022,7 @@ struct peer *peer_by_process(struct kap_replog *d, uint64_t process);
 /* Queues a copy of `bytes` as a part for the peer. It is sent by link_flush(). */
 void link_add_part(struct peer *p, enum part part, struct kap_str bytes);
 void link_reset(struct link *l); /* Drops all queued packets, and begins a new stream. It also initializes a link. */
+/* Frees the packets and the buffer of a link, but not the struct itself. */
 void link_free(struct link *l);
 /* Makes the next tick send the peer a message with our status, even if no part is queued. */
 void link_schedule_header(struct peer *p);
@@ -1015,7 +1034,7 @@ void link_tick(struct kap_replog *d);
 bool link_has_capacity(const struct peer *p);
 /* Returns whether a peer that has sent a message in the last second has not acknowledged all parts yet. */
 bool link_is_busy(const struct kap_replog *d);
-/* Returns when link.c next needs a tick, or INT64_MAX if it needs none. So do the other X_deadline() functions. */
+/* Returns when a message, a heartbeat or a resend through a relay is next due. */
 int64_t link_deadline(const struct kap_replog *d);
 /* Processes a message of a peer: its header, and then its parts. `direct` is false if it came through a relay. */
 void link_receive(struct kap_replog *d, struct peer *p, struct kap_str bytes, bool direct);
@@ -1055,7 +1074,7 @@ bool view_has_missing_peers(const struct kap_replog *d);
 bool view_is_cut_off(const struct kap_replog *d);
 /* Updates `rival_since`, which shows whether this leader receives messages from another view. */
 void view_check_rivals(struct kap_replog *d);
-/* Returns whether another view was discovered a moment ago, so that one of the two is about to end. */
+/* Returns whether another view was discovered less than five seconds ago, so that one of the two is about to end. */
 bool view_awaits_rival(const struct kap_replog *d);
 /* Returns whether this member is leaving and no longer needed, because the others have all that it knows. */
 bool view_is_ready_to_leave(const struct kap_replog *d);
@@ -1066,6 +1085,8 @@ int64_t view_delivery_delay_ns(const struct kap_replog *d);
 size_t view_size(const struct kap_replog *d);
 /* Detects failed members and stronger views, and advances claims, joins and leadership transfers. */
 void view_tick(struct kap_replog *d);
+/* Returns when view_tick() is next due, which is at most 100 ms after the latest tick. Returns INT64_MAX on a single
+ * server that leads. */
 int64_t view_deadline(const struct kap_replog *d);
 /* Copies the members of the view except `id` to `ret`, and returns their number. */
 size_t view_list_without(const struct kap_replog *d, const char *id, struct view_member *ret);
@@ -1077,27 +1098,32 @@ void view_abandon(struct kap_replog *d, const char *why);
 void view_append(struct kap_replog *d, const struct view_member *members, size_t n);
 /* Applies the view that begins at the log entry `index`, and takes the role that this member has in it. */
 void view_set(struct kap_replog *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index);
-/* The next two functions handle a candidate's claim, and a member's acceptance of our claim. */
+/* Handles PART_CLAIM: this member follows the candidate once its own leader is gone, unless the claim is outdated. */
 void view_on_claim(struct kap_replog *d, struct peer *from, struct reader *r);
+/* Handles PART_CLAIM_ACCEPTED: notes that the peer follows this candidate, and where its log ends. */
 void view_on_claim_accepted(struct kap_replog *d, struct peer *from, struct reader *r);
+/* Starts the timeouts of a new member, which is in no view yet. */
 void view_init(struct kap_replog *d);
 /* Sets the number of the latest view before the restart, as it was read from disk. */
 void view_restore(struct kap_replog *d, uint64_t number);
-/* The next two functions implement kap_replog_leave() and kap_replog_cancel_leave(). */
+/* Marks this member as leaving, for kap_replog_leave(). A leader withdraws the deliveries that were not sent yet. */
 void view_begin_leaving(struct kap_replog *d);
+/* Undoes view_begin_leaving(). A leader schedules its pending deliveries again. */
 void view_cancel_leaving(struct kap_replog *d);
 /* Notes that a message has just shown the peer to be in our view. */
 void view_confirm(struct kap_replog *d, struct peer *p);
 void view_forget(struct peer *p); /* Forgets the claims and confirmations of a peer that has restarted. */
 
 /* --- log.c: log entries --- */
+/* Frees the entries in memory and the list of deleted topics. */
 void log_done(struct kap_replog *d);
 /* Uses up one index without writing an entry, when no other member reads the log. */
 void log_skip(struct kap_replog *d);
 /* Discards all entries and terms. The next entry follows the index `last`. */
 void log_restart_at(struct kap_replog *d, uint64_t last);
-/* Replaces the terms by those from the disk or from the leader, and sets `is_incomplete`. */
+/* Replaces the terms by those from the disk or from the leader, and sets the log's `is_incomplete` to `incomplete`. */
 void log_set_terms(struct kap_replog *d, const struct term *terms, size_t n, bool incomplete);
+/* Sets whether our log may lack events or points (`is_incomplete` of struct log). */
 void log_set_incomplete(struct kap_replog *d, bool incomplete);
 /* Adds the term of a view that has just begun. */
 void log_begin_term(struct kap_replog *d, struct term term);
@@ -1125,9 +1151,10 @@ void log_append(struct kap_replog *d, enum log_kind kind, struct kap_str body);
  * neither writes a body nor calls log_end_entry(). */
 struct kap_buf *log_begin_entry(struct kap_replog *d, enum log_kind kind);
 void log_end_entry(struct kap_replog *d);
-/* Queues for a peer all entries after `index` that are still in memory. */
+/* Queues for a peer all entries after `index` that are still in memory, each as a part of the type `part`. */
 void log_send_after(struct kap_replog *d, struct peer *to, enum part part, uint64_t index);
-/* Applies a received entry if its sender is entitled to send entries to this member. */
+/* Applies a received entry if it comes from our leader, from the leader that is admitting this member, or, on a
+ * candidate, from a member of its view. If earlier entries are missing, this member abandons its view. */
 void log_on_entry(struct kap_replog *d, const struct peer *from, struct kap_str log_entry);
 /* Applies the entry of a leadership transfer that another follower has forwarded. */
 void log_on_leader_transfer(struct kap_replog *d, struct reader *r);
@@ -1136,17 +1163,22 @@ void log_trim(struct kap_replog *d, uint64_t upto);
 /* Decodes a list of handlers into an array of interned names, and sets `*ret_n` to their number. The caller frees
  * the array, which is never NULL. */
 const char **get_handlers(struct kap_replog *d, struct reader *r, size_t *ret_n);
-/* The next four functions encode and decode their structs. The strings of a decoded struct point into the reader's
- * input. */
+/* Appends the data time and the output ID of an alert's latest event to a message. */
 void put_latest(struct kap_buf *b, struct latest_event_state latest);
+/* Decodes what put_latest() has written. */
 struct latest_event_state get_latest(struct reader *r);
+/* Appends an event and its report to a message. `ev->encoded` must be set. */
 void put_event(struct kap_buf *b, const struct kap_replog_event *ev, const struct event_report *report);
+/* Decodes what put_event() has written into `ev` and `report`. The strings point into the reader's input, and
+ * `ev->decoded` is NULL. */
 void get_event(struct reader *r, struct kap_replog_event *ev, struct event_report *report);
 /* Applies the deletion of a topic at the log entry `index`. `is_ours` means that our driver has deleted it already. */
 void log_drop_topic(struct kap_replog *d, struct kap_str topic, uint64_t index, bool is_ours);
 
 /* --- pending.c: pending events, alert queues and the disk --- */
+/* Notes that no write to disk is due yet. */
 void pending_init(struct kap_replog *d);
+/* Frees all pending events and alert queues. The disk is not changed. */
 void pending_done(struct kap_replog *d);
 /* Makes sure that the event is decoded. Returns false if it cannot be read. */
 bool pending_decode(struct kap_replog *d, struct pending_event *e);
@@ -1154,9 +1186,9 @@ bool pending_decode(struct kap_replog *d, struct pending_event *e);
 void delivery_start(struct kap_replog *d, struct pending_delivery *delivery, uint64_t peer_process);
 /* Marks a delivery that was in progress as waiting again. */
 void delivery_stop(struct kap_replog *d, struct pending_delivery *delivery);
-/* Makes an event pending, with a delivery for each of the interned `handlers`. `aq` is its alert queue, or NULL to look
- * it up. Always takes ownership of the decoded event. Returns NULL if there are no handlers or the event is pending
- * already. */
+/* Makes the event of the log entry `index` pending, with a delivery for each of the `handlers`, which are names from
+ * intern_handler(). `aq` is its alert queue, or NULL to look it up. Always takes ownership of the decoded event.
+ * Returns NULL if there are no handlers or the event is pending already. */
 struct pending_event *pending_new(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
                                   const struct event_report *report, uint64_t index, const char *const *handlers,
                                   size_t nhandlers);
@@ -1164,15 +1196,18 @@ struct pending_event *pending_new(struct kap_replog *d, struct alert_queue *aq, 
 struct pending_event *pending_add(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
                                   const struct event_report *report, uint64_t index, const char *const *handlers,
                                   size_t nhandlers);
-/* Applies the end of a delivery at the log entry `index`. Frees the event if that was its last delivery. */
+/* Applies the end of a delivery at the log entry `index`, and reports it to the driver. `wall_ns` is the leader's wall
+ * clock at that end. Frees the event if that was its last delivery. */
 void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const char *handler, uint64_t index,
                           enum kap_delivery_verdict verdict, int64_t wall_ns);
 /* Removes an event from memory, but not from the disk. */
 void pending_free(struct kap_replog *d, struct pending_event *e);
 /* Notes that the event is on disk. */
 void pending_mark_stored(struct kap_replog *d, struct pending_event *e);
-/* The next two functions return NULL if the event is not pending. `handler` must be interned. */
+/* Returns the delivery of the event with this key to `handler`, which must be interned. The delivery may have ended.
+ * Returns NULL if the event is not pending, or is not for that handler. */
 struct pending_delivery *delivery_find(const struct kap_replog *d, struct kap_replog_key key, const char *handler);
+/* Returns the pending event with this key, or NULL if there is none. */
 struct pending_event *pending_find(const struct kap_replog *d, struct kap_replog_key key);
 void pending_drop(struct kap_replog *d, struct pending_event *e); /* Removes an event from memory and from the disk. */
 /* Prefetches the table slots of the event's source, key and alert queue, so that their cache misses overlap. */
@@ -1181,10 +1216,12 @@ void pending_prefetch(const struct kap_replog *d, const struct kap_replog_event 
 struct alert_queue *alert_queue_find(const struct kap_replog *d, struct kap_str topic, struct kap_str id);
 /* Returns the alert queue of a topic and event ID, which is created if necessary. */
 struct alert_queue *alert_queue_get(struct kap_replog *d, struct kap_str topic, struct kap_str id);
+/* Removes an alert queue from the table, and frees it. It must have no pending events, must not be dirty, and no
+ * scheduled check or sync may refer to it. */
 void alert_queue_free(struct kap_replog *d, struct alert_queue *aq);
 void alert_queues_shrink(struct kap_replog *d); /* Shrinks the table after alert queues were freed. */
-/* Notes that the entry `index` has changed the alert's state. Clears `is_muted`, and schedules the state for
- * storing. */
+/* Notes that the entry `index` has changed the alert's state, whose latest event is `latest`. Clears `is_muted`, and
+ * schedules the state for storing. */
 void alert_queue_note_change(struct kap_replog *d, struct alert_queue *aq, uint64_t index,
                              struct latest_event_state latest);
 /* Schedules the alert's state for the next write to disk. */
@@ -1196,15 +1233,19 @@ void store_progress(struct kap_replog *d);
 void store_soon(struct kap_replog *d); /* Makes the next tick store the changed states and the progress of the log. */
 /* Stores the events and states whose time has come. */
 void store_tick(struct kap_replog *d);
+/* Returns when store_tick() next has to store something. */
 int64_t store_deadline(const struct kap_replog *d);
 
 /* --- lead.c: accepting and delivering events --- */
+/* Frees the queues of checks and the results that no leader has received. */
 void lead_done(struct kap_replog *d);
-/* Accepts an event of a joining member, for no other handlers than the given ones. */
+/* Does the same as lead_accept() for an event of a joining member. Of the handlers that the driver chooses, only those
+ * among the `n` interned `handlers` get it. */
 void lead_accept_for(struct kap_replog *d, struct source *s, struct kap_replog_event *ev,
                      const struct event_report *report, const char *const *handlers, size_t n);
 /* On the leader: has the driver choose the handlers of an event, appends it to the log, and schedules its deliveries.
- * Takes ownership of the decoded event. `from` and `serial` identify a follower's offer, and are 0 for other events. */
+ * Takes ownership of the decoded event. If a follower has offered the event, `from` is its process and `serial` the
+ * number of the offer. Both are 0 for other events. */
 void lead_accept(struct kap_replog *d, struct source *s, struct kap_replog_event *ev, const struct event_report *report,
                  uint64_t from, uint64_t serial);
 /* Returns the key of an event: a hash of its source, data time, level and `nth`, which distinguishes events that are
@@ -1219,20 +1260,24 @@ void lead_pause(struct kap_replog *d);
  * delivering too. Withdraws and reschedules the deliveries that were not sent yet, and marks the others as sent before
  * this view. */
 void lead_split(struct kap_replog *d);
-/* Stops all deliveries of this member when it gives up the lead or its view. */
+/* Stops all deliveries of this member when it gives up the lead or its view. An attempt that has been sent already may
+ * still succeed, and its result is then reported to the next leader. */
 void lead_end(struct kap_replog *d);
 /* On the leader: computes how far the log is committed, trims it, and starts the deliveries that this allows. */
 void lead_commit(struct kap_replog *d);
 /* Returns whether checks of alert queues are scheduled. No alert queue may be freed meanwhile. */
 bool lead_has_checks(const struct kap_replog *d);
+/* Returns when lead_commit() can check the next alerts of `backlog` (struct lead). */
 int64_t lead_deadline(const struct kap_replog *d);
 /* Accepts an event that a follower offers, or rejects it as old. */
 void lead_on_offer(struct kap_replog *d, struct peer *from, struct reader *r);
 /* Handles a follower's report that it has finished a delivery. */
 void lead_on_delivered(struct kap_replog *d, const struct peer *from, struct reader *r);
-/* Sends the result of a delivery to the leader, where lead_on_delivered() reads it. */
+/* Sends the result of a delivery to the leader, where lead_on_delivered() reads it. `gave_up` is true if the delivery
+ * has failed for good, and false if the event was sent. */
 void lead_send_result(struct peer *leader, struct kap_replog_key key, const char *handler, bool gave_up);
-/* Implements kap_replog_report_outcome(), on leaders and followers. */
+/* Handles the result of an attempt, for kap_replog_report_outcome(). The leader logs a final result, and another member
+ * reports it to the leader. `handler` must be interned. Returns false if the delivery is no longer in progress here. */
 bool lead_handle_outcome(struct kap_replog *d, struct kap_replog_key key, const char *handler,
                          enum kap_delivery_verdict verdict);
 /* Passes a delivery to this member's driver. Returns false if the event cannot be decoded. It then stays pending, for a
@@ -1245,12 +1290,14 @@ bool lead_withdraw(struct kap_replog *d, struct pending_delivery *delivery);
 void lead_take_back(struct kap_replog *d, struct pending_delivery *delivery);
 /* Delivers the latest event of an alert once more, so that it is the last one to arrive. */
 void lead_repeat(struct kap_replog *d, struct alert_queue *aq);
-/* Implements kap_replog_notify(). */
+/* On the leader: logs the event `given` as a repetition, and schedules its deliveries to the `n` handlers, for
+ * kap_replog_notify(). Takes ownership of the decoded event. */
 void lead_notify(struct kap_replog *d, const struct kap_replog_event *given, const struct kap_str *handlers, size_t n);
-/* Appends the driver's current state of an alert to the log. */
+/* Appends the driver's current state of an alert to the log. `latest` identifies the event that has set the state. */
 void lead_log_state(struct kap_replog *d, struct alert_queue *aq, struct latest_event_state latest);
-/* Ends the deliveries of an event that the other side of a partition has made, which are all but those to the handlers
- * in `but`. An attempt that has been sent already is not retried. */
+/* On the leader: ends the deliveries of an event as dropped, because a joining member has made them or they are out of
+ * date. Those to the `n` interned handlers in `but` stay. An attempt that has been sent already is left to finish, and
+ * is not retried. The event may be freed. */
 void lead_mark_delivered(struct kap_replog *d, struct pending_event *e, const char *const *but, size_t n);
 /* Reports to a new leader the deliveries that have ended here, and whose results the log lacks. */
 void lead_report_late(struct kap_replog *d);
@@ -1258,10 +1305,14 @@ void lead_report_late(struct kap_replog *d);
 void lead_save_late(struct kap_replog *d);
 
 /* --- commands.c: requests to the driver of the leader --- */
-/* Sends this member's commands to the leader, and sends them again in each new view. */
+/* Sends this member's commands to the leader, and sends them again in each new view. If this member no longer leads, it
+ * drops the commands that it has received. */
 void commands_tick(struct kap_replog *d);
+/* On the leader: queues a PART_COMMAND, which the driver then fetches with kap_replog_next_command(). */
 void commands_on_command(struct kap_replog *d, const struct peer *from, struct reader *r);
+/* Handles PART_EXECUTED: drops this member's commands up to the confirmed one, and notifies the driver. */
 void commands_on_executed(struct kap_replog *d, struct reader *r);
+/* Frees both queues of commands, without executing or confirming them. */
 void commands_done(struct kap_replog *d);
 
 /* --- calls.c: shared calls --- */
@@ -1275,7 +1326,9 @@ void calls_send_response(struct peer *to, const struct response *r);
 void calls_on_part(struct kap_replog *d, struct peer *from, enum part part, struct reader *in);
 /* Expires old responses, reports finished calls to the leader, and advances the waiting ones. */
 void calls_tick(struct kap_replog *d);
+/* Returns when a waiting call may next be able to advance. */
 int64_t calls_deadline(const struct kap_replog *d);
+/* Frees the table of responses and the unreported outcomes. The calls themselves belong to the driver. */
 void calls_done(struct kap_replog *d);
 
 /* --- route.c: delegating deliveries to followers --- */
@@ -1290,8 +1343,10 @@ void route_note_reached(struct kap_replog *d, const struct pending_delivery *del
 void route_note_peer_reached(struct kap_replog *d, const struct peer *from, const struct pending_delivery *delivery);
 /* On a follower: returns a delegated delivery to the leader after a failed attempt. */
 void route_return_to_leader(struct kap_replog *d, struct pending_delivery *delivery);
-/* The next two functions handle PART_DELIVER on a follower, and PART_DELIVERY_FAILED on the leader. */
+/* On a follower: handles PART_DELIVER by starting the delivery. Otherwise it responds that the delivery has ended here
+ * already, or that it cannot be made. */
 void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r);
+/* On the leader: handles PART_DELIVERY_FAILED by taking the delivery back, and scheduling it again. */
 void route_on_failed(struct kap_replog *d, const struct peer *from, struct reader *r);
 /* Takes back the deliveries of followers that are no longer in the view. */
 void route_members_changed(struct kap_replog *d);
@@ -1299,8 +1354,8 @@ void route_members_changed(struct kap_replog *d);
 void route_member_joined(struct kap_replog *d, const struct peer *p);
 
 /* --- proposals.c: events that are not accepted yet --- */
-/* Takes an event of this member's replica, with its decoded event. The event is dropped if it is old, accepted if this
- * member leads, and otherwise kept as a proposal. */
+/* Takes an event of this member's replica, with its decoded event. The event is dropped if it is retracted or *old*
+ * (the log has it or a later one), accepted if this member leads, and otherwise kept as a proposal. */
 void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replog_event *ev,
                   const struct event_report *report);
 /* Is called after the record of a source has changed. Drops its proposals that have become old. Accepts the others if
@@ -1312,9 +1367,11 @@ void proposals_offer_again(struct kap_replog *d);
 void proposals_tick(struct kap_replog *d);
 /* Offers all proposals that were not offered yet, without the usual wait. */
 void proposals_flush(struct kap_replog *d);
+/* Returns when the proposals are next checked. */
 int64_t proposals_deadline(const struct kap_replog *d);
 /* Removes the proposal whose offer `serial` the leader has accepted or rejected. */
 void proposals_remove_offered(struct kap_replog *d, const struct source *s, uint64_t serial);
+/* Removes a proposal from its lists, and frees it together with its decoded event. */
 void proposal_free(struct kap_replog *d, struct proposal *p);
 /* Removes the proposal that equals an event in the log, and returns its decoded event, which the caller owns. Returns
  * NULL if there is no such proposal. `from` is the process that has offered the event, or 0 for the leader's own
@@ -1326,7 +1383,9 @@ void *proposals_take(struct kap_replog *d, struct source *s, const struct event_
 void sync_begin(struct kap_replog *d, struct peer *to, uint64_t common_index);
 /* Sends the next portion of each running sync. */
 void sync_tick(struct kap_replog *d);
+/* Stops the sync to this peer, if one is running. The peer is not notified. */
 void sync_cancel(struct peer *p);
+/* Returns the current time if a running sync can send more, and otherwise INT64_MAX. */
 int64_t sync_deadline(const struct kap_replog *d);
 /* Returns the first entry of the first view that began here after `common_index`, which is where our side of a
  * partition began. Returns UINT64_MAX if there is no such view. */
@@ -1335,13 +1394,15 @@ uint64_t sync_partition_index(const struct kap_replog *d, uint64_t common_index)
 bool sync_is_running(const struct kap_replog *d);
 /* Returns whether a joining peer is far enough to get new log entries, as the members of the view do. */
 bool sync_receives_log(const struct peer *p);
-/* Lowers the index up to which the log may be trimmed, so that the entries stay which a sync has still to send. */
+/* Returns the entry up to which the log may be trimmed. That is `index`, or an earlier entry if a sync has still to
+ * send the ones after it. */
 uint64_t sync_limit_trim(const struct kap_replog *d, uint64_t index);
 /* Moves the syncs past an event that is about to be freed. */
 void sync_skip(struct kap_replog *d, const struct pending_event *e);
 
 /* --- weight.c: how much data a view has received --- */
-/* On the leader: counts points of the log, which have arrived at the given time. */
+/* On the leader: adds points of the log to the weight of our view. `arrived_at` is when they arrived, by the monotonic
+ * clock. */
 void weight_add(struct kap_replog *d, uint32_t points, int64_t arrived_at);
 /* Resets the weight while the view has all members. Otherwise updates it, or copies it from the leader. */
 void weight_tick(struct kap_replog *d);
@@ -1353,14 +1414,20 @@ void retraction_note_sent(struct kap_replog *d, const struct pending_delivery *d
 /* Is called for each new view that includes this member. Ends the retraction if this member leads, and otherwise sets
  * `lacks_events` if a retraction is active. Forgets what was sent in a partition once the view has all members. */
 void retraction_note_view(struct kap_replog *d);
-/* Decides what this member retracts in its join. `evaluates_after_ns` is the position after which the leader's tasks
- * will evaluate our resubmitted points, or 0 if some of them do not run. */
+/* Decides what this member retracts when it joins `leader`. `common_index` is the last entry that both logs have.
+ * `evaluates_after_ns` is the position after which the leader's tasks will evaluate our resubmitted points, or 0 if
+ * some of them do not run. */
 void retraction_begin(struct kap_replog *d, const struct peer *leader, uint64_t common_index,
                       int64_t evaluates_after_ns);
-/* The next four functions return whether an item is retracted, so that it must not be sent to the leader. */
+/* Returns whether our changes of this alert's state are retracted. A retracted item must not be sent to the leader. */
 bool retraction_covers_state(const struct kap_replog *d, const struct alert_queue *aq);
+/* Returns whether a pending event is retracted: its alert is, and it was accepted after the two logs diverged. */
 bool retraction_covers_event(const struct kap_replog *d, const struct pending_event *e);
+/* Returns whether a source record is retracted: a retraction is active, the record has changed since the two logs
+ * diverged, and no event of the source was sent to an external endpoint in the partition. */
 bool retraction_covers_record(const struct kap_replog *d, const struct source_record *r);
+/* Returns whether an event of our replica is retracted: it results from input of the abandoned log, and the winner
+ * raises it itself. */
 bool retraction_covers_proposal(const struct kap_replog *d, const struct kap_replog_event *ev);
 /* Ends the retraction, when our tasks no longer raise events from the abandoned log. */
 void retraction_end(struct kap_replog *d);
@@ -1368,10 +1435,13 @@ void retraction_end(struct kap_replog *d);
 void retraction_tick(struct kap_replog *d);
 
 /* --- input.c: writes of points --- */
+/* Creates the sets of digests, and sets the cluster's clock to our wall clock. */
 void input_init(struct kap_replog *d);
+/* Frees the digests and the writes received from peers. This member's own writes belong to the driver. */
 void input_done(struct kap_replog *d);
 /* Sends, appends, commits or refuses the waiting writes. */
 void input_tick(struct kap_replog *d);
+/* Returns when the waiting writes are next checked. */
 int64_t input_deadline(const struct kap_replog *d);
 /* Notes that the log has got the result of a query, which counts as data like a write. */
 void input_note_rows(struct kap_replog *d);
@@ -1390,26 +1460,34 @@ void input_forget(struct peer *p); /* Drops the peer's writes that are not in th
 /* Processes the header of a peer's message. `committed` is the entry up to which that peer considers writes
  * committed. */
 void input_note_status(struct kap_replog *d, struct peer *p, uint64_t committed);
-/* The next three functions handle LOG_INPUT, PART_WRITE and PART_WRITE_IN_LOG. */
+/* Applies a LOG_INPUT entry: takes over its position and the cluster's clock, and passes the write to the driver. */
 void input_on_entry(struct kap_replog *d, struct reader *r);
+/* On the leader: queues a follower's PART_WRITE, which input_tick() appends to the log. */
 void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r);
+/* Handles PART_WRITE_IN_LOG: counts our write with that digest as logged, so that it only awaits the commit. */
 void input_on_write_in_log(struct kap_replog *d, const struct peer *from, struct reader *r);
 
 /* --- join.c: joining a view --- */
-/* Is called for each view entry, and completes our join if the view includes this member. Returns false if the entry
- * must not be applied, because this member is still joining and the view does not include it. */
+/* Is called for each view entry, with the view's `number` and the entry's `index`. Completes our join if the view
+ * includes this member. Returns false if the entry must not be applied, because this member is still joining and the
+ * view does not include it. */
 bool join_may_follow(struct kap_replog *d, uint64_t number, const struct view_member *members, size_t n,
                      uint64_t index);
 /* On the leader: adds a peer to the view, after all changes have been sent to it. */
 void join_admit(struct kap_replog *d, struct peer *to);
 /* Asks a leader to let this member join its view. */
 void join_ask(struct kap_replog *d, struct peer *leader);
+/* Forgets which leader this member has asked to join, so that its responses are ignored. */
 void join_cancel(struct kap_replog *d);
 /* Notes that our join makes progress, so that the request is not repeated yet. */
 void join_note_progress(struct kap_replog *d);
-/* Notes the last log entry that a peer has, which ends its admission if that entry added it to the view. */
+/* On the leader: notes that the peer has the log up to `index`. Once that includes the entry which added it to the
+ * view, its `admission_index` is cleared, and commits wait for it too. */
 void join_note_index(struct peer *p, uint64_t index);
+/* On the leader: handles PART_JOIN. Finds the last entry that both logs have, and asks for the peer's later changes
+ * with PART_SEND_CHANGES. */
 void join_on_request(struct kap_replog *d, struct peer *from, struct reader *r);
+/* On a joining member: handles PART_SEND_CHANGES. Decides what to retract, and begins to send the other changes. */
 void join_on_send_changes(struct kap_replog *d, struct peer *from, struct reader *r);
 /* Encodes the key and the record of a source. */
 void put_record(struct kap_buf *b, const struct source *s);

@@ -71,13 +71,15 @@ enum kap_replog_step {
 struct kap_replog_reader {
     /* Is called for each entry in the order of the log. The entry is borrowed during the call. */
     void (*on_entry)(void *ctx, const struct kap_replog_entry *e);
+    /* Is called when this member begins, joins or leaves a view. May be NULL. */
     void (*on_step)(void *ctx, enum kap_replog_step step);
     /* Is called once for each proposed write, when it is committed or refused. A refused write may still be in the log,
      * or reach it later. */
     void (*on_write_done)(void *ctx, struct kap_replog_write *w, bool is_committed);
     /* Is called after each kap_replog_tick(). May be NULL. */
     void (*on_tick)(void *ctx);
-    /* Is called for each response of a shared call (calls.h) that has no data, so that the driver can store it. May be
+    /* Is called for each response without data to a shared call (a request that one replica makes for all, see
+     * calls.h), so that the driver can store it. `key` identifies the call, and `code` is its result code. May be
      * NULL. */
     void (*on_response)(void *ctx, uint64_t key, int64_t code);
     void *ctx;

@@ -110,7 +110,8 @@ struct record_context {
     int64_t wall_ns;
 };
 
-/* Advances the counter for the replica's next event, and returns the event's ID. */
+/* Advances the counter for the replica's next event `ev`, and returns the event's ID. `r` is the record of its source,
+ * by which the counter's `state` is updated. */
 struct output_id record_next_id(const struct source_record *r, struct output_counter *counter,
                                 const struct kap_replog_event *ev);
 /* Corrects an ID that may be too low. Call it when record_next_id() has returned an ID that the record already covers,
@@ -121,7 +122,7 @@ struct output_id record_resume_id(const struct source_record *r, struct output_c
 
 /* --- Comparing events with the accepted ones --- */
 
-/* Returns whether this event or a later one was accepted, by the output ID alone. */
+/* Returns whether the event of `report` or a later one was accepted, by the output ID alone. */
 bool record_has_event(const struct source_record *r, const struct event_report *report);
 /* Returns whether record_has_event() is true, or the event is a change to the level that the record already has. The
  * sides of a partition may see one change at different data times. Use it only for a replica's oldest unaccepted

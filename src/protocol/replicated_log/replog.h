@@ -36,8 +36,8 @@ enum { KAP_REPLOG_ID = 64 /* Size of a member ID with its terminating zero. */ }
 struct kap_replog_key {
     uint64_t hi, lo;
 };
-/* The driver may raise a recovery on behalf of a source, without a replica. The `source` of that event is the key of
- * the real source with this bit of `lo` inverted. */
+/* The driver may raise a recovery (an OK event) on behalf of a source, without a replica. The `source` of that event is
+ * the key of the real source with this bit of `lo` inverted. */
 enum { KAP_REPLOG_END_OF = 1 };
 
 /* An alert event. The driver fills in the fields up to `note` when a replica of a task raises it. */
@@ -66,8 +66,8 @@ struct kap_replog_event {
     /* The event is made from accepted events and not from data. Every member makes it, so the leader's copy is enough
      * and followers do not offer theirs. */
     bool is_derived;
-    /* The event only goes to handlers and does not change the state, as when the latest event is sent again because
-     * older ones may have arrived after it. */
+    /* The event is a *repetition*: it only goes to handlers and does not change the state, as when the latest event is
+     * sent again because older ones may have arrived after it. */
     bool is_repetition;
     /* For a repetition: if it is dropped when two views merge, the driver sends it again by itself, and no other
      * handler is concerned. */
@@ -97,6 +97,7 @@ struct kap_replog_event {
 
 /* Collects the decision of the callback `accept`: the handlers that get the event. */
 struct kap_replog_handlers;
+/* Adds the handler with this ID to those that get the event. The ID is copied. */
 void kap_replog_add_handler(struct kap_replog_handlers *to, struct kap_str handler);
 void kap_replog_mark_muted(struct kap_replog_handlers *to); /* Notes that a silence mutes the event. */
 /* Returns a buffer for what the followers need to apply the leader's decision. Returns NULL if this member does not
@@ -105,7 +106,7 @@ struct kap_buf *kap_replog_note_buffer(struct kap_replog_handlers *to);
 
 /* The result of an attempt to deliver an event to a handler. */
 enum kap_delivery_verdict {
-    /* The endpoint has accepted the event. */
+    /* The endpoint, which is the external system of the handler, has accepted the event. */
     KAP_DELIVERY_SENT,
     /* The attempt has failed, and the driver will make another one. */
     KAP_DELIVERY_FAILED,
@@ -216,11 +217,13 @@ struct kap_replog_io {
      * counts, as a new run may get late points. `is_of_other_log` means that `ev` comes from the other side of a
      * partition. May be NULL. */
     bool (*is_superseded)(void *ctx, const struct kap_replog_event *ev, bool is_of_other_log);
-    /* Returns whether the winner of a partition will raise this event itself, if the data justify it. `ev` has
-     * `decoded` or `encoded`. If the callback is NULL, that is assumed of all events. */
+    /* Returns whether the winner of a partition will raise this event itself, if the data justify it. The losing side
+     * may then withdraw the event instead of delivering it. `ev` has `decoded` or `encoded`. If the callback is NULL,
+     * that is assumed of all events. */
     bool (*is_recomputed)(void *ctx, const struct kap_replog_event *ev,
                           const struct kap_replog_partition_start *partition_start);
-    /* Returns whether the handler succeeds even on a machine without a network. If the callback is NULL, none does. */
+    /* Returns whether the handler succeeds even on a machine without a network. Its deliveries in a partition do not
+     * keep the losing side from withdrawing an alert. If the callback is NULL, none does. */
     bool (*is_local)(void *ctx, struct kap_str topic, struct kap_str handler);
     /* Is called on followers when the leader sends the latest event of an alert to these handlers, once more or after
      * it was muted. May be NULL. */
@@ -246,23 +249,24 @@ struct kap_replog_io {
     bool (*state_get)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret);
     /* Replaces the state of an alert. An empty `blob` deletes the state. */
     void (*state_set)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob);
-    /* On the leader: combines a joining member's state of an alert with its own. Returns false if they are equal. If
-     * the callback is NULL, the newer state replaces the other. */
+    /* On the leader: combines a joining member's state of an alert, which is `blob`, with its own. Returns false if
+     * they are equal. If the callback is NULL, the newer state replaces the other. */
     bool (*state_merge)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob,
                         struct kap_replog_merge how);
     /* Is called when the leader has executed this member's commands up to `number`. May be NULL. */
     void (*commands_executed)(void *ctx, uint64_t number);
     /* Makes the event in `ev->encoded` the state of its alert, without other effects. May be NULL. */
     void (*state_from_event)(void *ctx, const struct kap_replog_event *ev);
-    /* On the leader, `each_collected` lists what internal handlers such as `aggregate` have collected. A joining member
-     * passes each item to `receive_collected` at the same point of the log, which returns false for a damaged item.
-     * Both may be NULL. */
+    /* On the leader, `each_collected` calls `fn` for each item that internal handlers (those that run inside the
+     * server, such as `aggregate`) have collected. A joining member passes each item to `receive_collected` at the same
+     * point of the log, which returns false for a damaged item. Both may be NULL. */
     void (*each_collected)(void *ctx, void (*fn)(void *fn_ctx, struct kap_str item), void *fn_ctx);
     bool (*receive_collected)(void *ctx, struct kap_str item);
     /* Deletes a topic that another member has deleted. */
     void (*topic_drop)(void *ctx, struct kap_str topic);
     /* Queues an operation for the disk. */
     void (*store)(void *ctx, const struct kap_replog_store *op);
+    /* Reports a change of this member's role or an unreadable message, for the server's log. */
     void (*notice)(void *ctx, const struct kap_replog_notice *n);
     void *ctx;
 };
@@ -347,24 +351,27 @@ struct kap_replog_config {
 
 /* Creates a member that is in no view yet. Copies both structs. The clock must outlive the result. */
 struct kap_replog *kap_replog_new(const struct kap_replog_config *config, const struct kap_replog_io *io);
+/* Frees the member with its pending events and proposals, without storing them. Accepts NULL. */
 void kap_replog_free(struct kap_replog *d);
 
 /* Loads the `blob` of KAP_REPLOG_STORE_POSITION. The kap_replog_load_*() functions pass in what the disk has. They are
  * called at the start, before any other input, and this one first. */
 void kap_replog_load_position(struct kap_replog *d, struct kap_str blob);
-/* Loads the state of an alert. `latest` is the event that has set it, whose decoded event stays with the caller. */
+/* Loads the state of an alert, and passes it to the callback `state_set`. `index` and `blob` are those of
+ * KAP_REPLOG_STORE_STATE. `latest` is the event that has set the state, whose decoded event stays with the caller. */
 void kap_replog_load_state(struct kap_replog *d, const struct kap_replog_event *latest, uint64_t index,
                            struct kap_str blob);
-/* Loads a pending event, and takes ownership of its decoded event. `ev->key` is the stored key. `meta` is empty for
- * events of an earlier format. Handlers beyond the first 256 are ignored. */
+/* Loads a pending event, and takes ownership of its decoded event. `ev->key` is the stored key. `meta` is that of
+ * KAP_REPLOG_STORE_EVENT, or empty for events of an earlier format. `handlers` are those that still have to get the
+ * event. */
 void kap_replog_load_event(struct kap_replog *d, const struct kap_replog_event *ev, struct kap_str meta,
                            const struct kap_str *handlers, size_t nhandlers);
 /* Ends the loading. Brings the states up to date with the pending events, which may have been stored without them. */
 void kap_replog_finish_loading(struct kap_replog *d);
 
 /* Submits an event that a replica on this member has raised. Its deliveries start at a later kap_replog_tick(), so that
- * one tick handles many events. Takes ownership of the decoded event, even on failure. Returns KAP_ELIMIT if too many
- * events are pending. */
+ * one tick handles many events. Takes ownership of the decoded event, even on failure. Returns KAP_ELIMIT if the
+ * pending events and proposals have reached `max_pending`. */
 enum kap_status kap_replog_submit(struct kap_replog *d, const struct kap_replog_event *ev, struct kap_error *err);
 
 /* Accepts at once an event that the leader's driver has made, and that no replica raises. Takes ownership of the
@@ -383,9 +390,11 @@ void kap_replog_state_changed(struct kap_replog *d, struct kap_str topic, struct
  * if too many commands are waiting. An empty command is confirmed, but never passed to the driver. */
 uint64_t kap_replog_send_command(struct kap_replog *d, struct kap_str command);
 /* On the leader: sets `ret` to the next command, which is borrowed until kap_replog_command_done(). Returns false if
- * there is none, or if the driver may not decide at the moment. */
+ * there is none, or if kap_replog_may_decide() is false. */
 bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret);
-/* Removes that command after its execution, and confirms it to its sender. */
+/* Removes that command after its execution, and confirms it to its sender. Do not call kap_replog_send_command() or
+ * kap_replog_flush() between the two calls: this member's own commands come first, so the new one could be confirmed
+ * instead. */
 void kap_replog_command_done(struct kap_replog *d);
 
 /* Returns whether the driver may act on the states of alerts. That requires that this member leads, is not in the
@@ -400,16 +409,16 @@ bool kap_replog_has_pending(const struct kap_replog *d, struct kap_str topic, st
 void kap_replog_store_state(struct kap_replog *d, struct kap_str topic, struct kap_str id);
 /* Processes a message from another member. Messages from members that are not listed are ignored. */
 void kap_replog_receive(struct kap_replog *d, struct kap_str member, struct kap_str bytes);
-/* Reports the result of an attempt to deliver an event. Returns false if the delivery is no longer this member's, as
- * after a change of the leader. The driver then makes no further attempt. If the event was sent, it may have arrived
- * after later ones. */
+/* Reports the result of an attempt to deliver the event with this `key` to a handler. Returns false if the delivery is
+ * no longer this member's, as after a change of the leader. The driver then makes no further attempt. If the event was
+ * sent, it may have arrived after later ones. */
 bool kap_replog_report_outcome(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler,
                                enum kap_delivery_verdict verdict);
 /* Notes that an event of this alert was sent when the lease (kap_replog_lease()) may have ended. If another view has
  * delivered one meanwhile, the newest event is sent again when the views merge. */
 void kap_replog_note_late(struct kap_replog *d, struct kap_str topic, struct kap_str id);
-/* Notes that the delivery of a grouped notification, whose ID `group_id` has no state, counts as a delivery of the
- * alert `id` too. Call it from the callback `delivery_ended`. */
+/* Notes that the delivery of a grouped notification (one message for several alerts), whose ID `group_id` has no state,
+ * counts as a delivery of the alert `id` too. Call it from the callback `delivery_ended`. */
 void kap_replog_note_grouped(struct kap_replog *d, struct kap_str topic, struct kap_str id, struct kap_str group_id);
 
 /* Sets the list of all members of the cluster, after any change. The list may contain this member. If it has the life
@@ -452,6 +461,7 @@ struct kap_replog_lease {
     /* When the others went missing. Only reachability after this time counts for `reachable_ns`. */
     int64_t since_ns;
 };
+/* Returns this member's current lease. Messages and ticks change it, so the driver has to read it again after ticks. */
 struct kap_replog_lease kap_replog_lease(const struct kap_replog *d);
 
 /* How the size of this member's side compares with the number of members that may be running in other views. A member
@@ -464,6 +474,7 @@ enum kap_replog_side {
      * winner's. */
     KAP_REPLOG_LOSING,
 };
+/* Returns on which side of a possible partition this member is. Without a partition that is KAP_REPLOG_MAJORITY. */
 enum kap_replog_side kap_replog_get_side(const struct kap_replog *d);
 
 /* Writes the IDs of at most `max` members of the view to `ret`, the leader first, and returns their number. The IDs are
@@ -499,6 +510,7 @@ struct kap_replog_stats {
      * admitted; pending events taken over, and passed on, with the lead; unreadable messages. */
     uint64_t repeated, refused, views, joins, take_overs, hand_overs, bad_messages;
 };
+/* Returns a copy of the current sizes and counters. */
 struct kap_replog_stats kap_replog_stats(const struct kap_replog *d);
 
 #endif

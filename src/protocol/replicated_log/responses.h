@@ -51,7 +51,8 @@ struct responses {
 
 /* Returns the item with this key, or NULL if there is none. */
 struct response *responses_find(const struct responses *all, uint64_t key);
-/* Returns the item with this key, which is added if there is none. */
+/* Returns the item with this key. If there is none, adds one without an owner or response, whose age counts from
+ * `now`. */
 struct response *responses_get(struct responses *all, uint64_t key, int64_t now);
 /* Replaces the data of a response. Takes ownership of the buffer's memory, and leaves the buffer empty. The oldest data
  * of other responses are deleted to stay within KAP_RESPONSES_BYTES. */
@@ -60,6 +61,7 @@ void responses_set_data(struct responses *all, struct response *r, struct kap_bu
 struct kap_str response_data(const struct response *r);
 /* Deletes the data and responses that are too old, and the oldest responses beyond KAP_RESPONSES_MAX. */
 void responses_expire(struct responses *all, int64_t now);
+/* Frees all items with their data, but not the struct itself. */
 void responses_done(struct responses *all);
 
 #endif

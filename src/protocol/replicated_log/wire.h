@@ -55,6 +55,7 @@ struct reader {
     bool bad;
 };
 
+/* Consumes and returns the next `n` bytes, which have no length before them. */
 static inline struct kap_str get_bytes(struct reader *r, uint64_t n)
 {
     if (n > r->in.n) {

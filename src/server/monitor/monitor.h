@@ -14,6 +14,7 @@ struct kap_monitor;
 
 /* Creates a monitor without starting its timer. `api` is borrowed until the monitor is freed. */
 struct kap_monitor *kap_monitor_new(const struct kap_api *api);
+/* Starts the timer that runs the monitor's periodic rounds. */
 void kap_monitor_start(struct kap_monitor *m);
 void kap_monitor_free(struct kap_monitor *m); /* Stops the timer, and leaves open alerts to expire. Accepts NULL. */
 /* Runs the checks and updates the alerts once, on the calling thread. Only for a monitor that was not started. */

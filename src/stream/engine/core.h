@@ -576,6 +576,8 @@ void kap_budget_sweep_groups(struct kap_task *t);
 /* --- The index of branches (index.c), on the worker --- */
 struct kap_index *kap_index_new(void);
 void kap_index_free(struct kap_index *ix);
+/* These two add a branch under the measurement and the optional tag value of its `key`, and remove it. They do not
+ * change its reference count. */
 void kap_index_add(struct kap_index *ix, struct kap_branch *b);
 void kap_index_remove(struct kap_index *ix, struct kap_branch *b);
 /* Sets `*ret` to the branches that may read the series, each once and in any order, and returns their number. The array

@@ -17,6 +17,7 @@ void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_
 /* Makes the task's httpOut nodes publish their results for all input so far. Waits for the task's worker for at most a
  * second; after that, readers get an older result. Does nothing if the task is not executing. */
 void kap_outputs_refresh(struct kap_engine *e, struct kap_str task);
+/* Deletes the result of an endpoint, if there is one. */
 void kap_outputs_unpublish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint);
 /* Appends the endpoint's JSON to `out`. Returns KAP_ENOTFOUND if nothing is published there, and KAP_EINTERNAL ("json:
  * unsupported value: NaN") if the result has no JSON form. */

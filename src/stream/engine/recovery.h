@@ -87,7 +87,9 @@ struct kap_recovery_span {
     bool has_moved;
 };
 
+/* Creates a recovery that covers `span`, which is copied. The caller owns its one reference. */
 struct kap_recovery *kap_recovery_new(const struct kap_recovery_span *span);
+/* Returns the range that the recovery covers, borrowed from it. */
 const struct kap_recovery_span *kap_recovery_span(const struct kap_recovery *r);
 /* Creates a recovery from copies of points that no task has processed yet. Tasks process all of them as live points. */
 struct kap_recovery *kap_recovery_of_missed(struct kap_engine *e, struct kap_point *const *points, size_t n);

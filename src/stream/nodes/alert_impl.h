@@ -278,6 +278,7 @@ void alert_visit_expressions(const struct kap_graph_node *node, void (*fn)(void 
 bool alert_reads_response(const struct kap_graph_node *alert);
 
 /* --- alert_open.c --- */
+/* These two implement the callbacks `open` and `close` of kap_node_run, which set up and free the node's state. */
 enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *err);
 void alert_close(struct kap_node *n, void *state);
 /* Compiles the expressions and templates into `s->compiled`. Called when the first data arrive. */

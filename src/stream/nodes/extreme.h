@@ -18,6 +18,7 @@ struct kap_extreme {
     struct kap_sliding sliding;
 };
 
+/* The reducer callbacks of the same names. */
 void kap_extreme_reset(void *acc, const struct kap_reduce_config *c, enum kap_type type);
 void kap_extreme_to_floats(void *acc);
 void kap_extreme_done(void *acc);

@@ -207,6 +207,7 @@ struct join_column {
     const struct kap_sym *field;
     enum kap_type type;
 };
+/* Creates the column lists of a join with `nparents` parents, all empty. */
 struct join_columns *join_columns_new(size_t nparents);
 /* Call it after all groups were closed. Accepts NULL. */
 void join_columns_free(struct kap_node *n, struct join_columns *c);

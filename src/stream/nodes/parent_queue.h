@@ -33,9 +33,11 @@ struct kap_message kap_message_delete(struct kap_node *n, struct kap_group *g, i
 /* Frees what the message owns, and leaves it empty. */
 void kap_message_done(struct kap_node *n, struct kap_message *m);
 
+/* Returns the time of the message's point, batch, barrier or deletion. */
 int64_t kap_message_time(const struct kap_message *m);
 /* Returns the measurement of a point or batch, or NULL for other messages. */
 const struct kap_sym *kap_message_name(const struct kap_message *m);
+/* Returns the group of a message of any kind, without taking a reference. */
 struct kap_group *kap_message_group(const struct kap_message *m);
 /* Emits the message to the node's children. The caller still owns it. */
 void kap_message_emit(struct kap_node *n, const struct kap_message *m);

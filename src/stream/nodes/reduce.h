@@ -283,8 +283,10 @@ enum kap_reduce_choice kap_samples_add(void *samples, const struct kap_reduce_co
                                        const struct kap_point *p);
 /* Replaces the samples by all values of the column. kap_samples_done() frees the memory. */
 void kap_samples_fill(struct kap_samples *s, const struct kap_reduce_column *col);
+/* Converts the samples, which must be integers, to floats. */
 void kap_samples_to_floats(void *samples);
 void kap_samples_done(void *samples);
+/* These two write the samples to a snapshot, and append those read from one. Their type is not saved. */
 void kap_samples_save(const void *samples, struct kap_snap *w);
 void kap_samples_load(void *samples, struct kap_snap *r);
 /* Returns the value of sample `i` as a double. */

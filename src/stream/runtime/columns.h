@@ -32,7 +32,9 @@ struct kap_columns {
 };
 
 void kap_columns_done(struct kap_columns *c);
+/* Adds the name, unless the set already has it or `all` is set. */
 void kap_columns_add(struct kap_columns *c, const struct kap_sym *name);
+/* Returns whether the name was added, or `all` is set. */
 bool kap_columns_has(const struct kap_columns *c, const struct kap_sym *name);
 /* Adds all names that an expression refers to. As they may be fields or tags, it also sets `tags`. */
 void kap_columns_add_expr(struct kap_columns *c, const struct kap_expr *e);

@@ -22,6 +22,7 @@ void kap_point_set_unref(struct kap_point_set *s); /* Accepts NULL. */
 
 /* Returns the key of a point. It is the same on every member of a cluster, and never 0. */
 uint64_t kap_point_key(const struct kap_point *p);
+/* These two add a key from kap_point_key() to the set, and return whether the set has it. */
 void kap_point_set_add(struct kap_point_set *s, uint64_t key);
 bool kap_point_set_has(const struct kap_point_set *s, uint64_t key);
 /* Appends the set to `out`, with 8 bytes for each key, to send it to another member. */

@@ -39,6 +39,7 @@ void kap_snap_u64(struct kap_snap *w, uint64_t u);
 void kap_snap_i64(struct kap_snap *w, int64_t i);
 /* Writes `n` 64-bit words that are in the machine's byte order, as that many calls of kap_snap_u64() would. */
 void kap_snap_words(struct kap_snap *w, const void *words, size_t n);
+/* These also write one item each. */
 void kap_snap_f64(struct kap_snap *w, double f);
 void kap_snap_bytes(struct kap_snap *w, struct kap_str s);
 void kap_snap_sym(struct kap_snap *w, const struct kap_sym *s); /* `s` may be NULL, and is then read back as NULL. */
@@ -47,6 +48,7 @@ void kap_snap_tags(struct kap_snap *w, const struct kap_tags *t);
 /* Writes a point with its group. A group is stored as its dimensions, measurement and tags, by which the reader looks
  * it up again. */
 void kap_snap_point(struct kap_snap *w, const struct kap_point *p);
+/* These two write a batch with all its points, and a group alone. */
 void kap_snap_batch(struct kap_snap *w, const struct kap_batch *b);
 void kap_snap_group(struct kap_snap *w, const struct kap_group *g);
 /* Writes the state of a lambda's functions. `s` may be NULL. */

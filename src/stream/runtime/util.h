@@ -43,8 +43,11 @@ struct kap_tag_buf {
     uint32_t n, cap;
 };
 void kap_tag_buf_done(struct kap_tag_buf *b);
+/* Replaces the contents with the tags `t`, whose values are borrowed. */
 void kap_tag_buf_copy(struct kap_tag_buf *b, const struct kap_tags *t);
+/* Replaces the value of `key`, or appends the tag if it is missing. `v` is borrowed. */
 void kap_tag_buf_set(struct kap_tag_buf *b, const struct kap_sym *key, struct kap_str v);
+/* Removes a tag. Returns false if the list does not contain it. */
 bool kap_tag_buf_del(struct kap_tag_buf *b, const struct kap_sym *key);
 /* Returns a new tag set with the tags of the list. The caller owns the reference. */
 const struct kap_tags *kap_tag_buf_tags(const struct kap_tag_buf *b);
@@ -110,6 +113,7 @@ struct kap_grouper {
     const struct kap_sym **scratch;
     uint32_t cap;
 };
+/* Initializes `g` from `by`, without excluded or repeated names. kap_grouper_close() frees its memory. */
 void kap_grouper_open(struct kap_grouper *g, const struct kap_group_by *by);
 void kap_grouper_close(struct kap_grouper *g);
 /* Returns the dimensions for a point with these tags. They are valid until the next call. */

@@ -29,6 +29,7 @@ enum kap_udf_kind {
     KAP_UDF_POINT,
     KAP_UDF_END,
 };
+/* Returns the kind's name in lower case, such as "keepalive", or "unknown". */
 const char *kap_udf_kind_name(enum kap_udf_kind kind);
 
 /* --- Requests to the UDF --- */

@@ -79,13 +79,16 @@ struct kap_replays {
 /* Opens replay.db, loads the tables, and adds entries for recording files that have none. The functions from here to
  * kap_recording_path() are in meta.c. */
 enum kap_status kap_meta_open(struct kap_replays *r, struct kap_error *err);
+/* Frees the tables with their entries, and closes replay.db. */
 void kap_meta_close(struct kap_replays *r);
+/* Creates an empty entry for a recording or a replay, with its own arena. It is not in a table yet. */
 struct kap_meta *kap_meta_new(enum kap_meta_kind kind);
 void kap_meta_free(struct kap_meta *m);
 /* These two change a table and replay.db, and need r->lock. kap_meta_put() takes ownership of `m`, which replaces any
  * entry with its ID. */
 void kap_meta_put(struct kap_replays *r, struct kap_meta *m);
 void kap_meta_drop(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id);
+/* Returns the ID of the entry's recording or replay, borrowed from it. */
 struct kap_str kap_meta_id(const struct kap_meta *m);
 /* These two copy *from to *to, and allocate the strings in the arena. */
 void kap_recording_copy(struct kap_arena *a, const struct kap_recording *from, struct kap_recording *to);

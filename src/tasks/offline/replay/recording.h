@@ -34,6 +34,7 @@ enum kap_status kap_srpl_write(struct kap_srpl_writer *w, const struct kap_point
 enum kap_status kap_srpl_finish(struct kap_srpl_writer *w, struct kap_error *err);
 
 struct kap_srpl_reader;
+/* Opens a stream recording for reading. Returns KAP_EIO if the file cannot be opened. */
 enum kap_status kap_srpl_open(const char *path, struct kap_srpl_reader **ret, struct kap_error *err);
 void kap_srpl_close(struct kap_srpl_reader *r); /* Accepts NULL. */
 /* Returns the next point in *ret, which is valid until the next call. Sets *more to false instead at the end of the
@@ -51,6 +52,7 @@ enum kap_status kap_srpl_read_start_time(const char *path, int64_t *ret_ns, stru
 /* --- Batch recordings --- */
 
 struct kap_brpl_writer;
+/* Creates the file of a batch recording, and returns its writer in `*ret`. */
 enum kap_status kap_brpl_create(const char *path, struct kap_brpl_writer **ret, struct kap_error *err);
 /* Begins the next query, to which the following batches belong. It must also be called before the first batch. */
 enum kap_status kap_brpl_begin_query(struct kap_brpl_writer *w, struct kap_error *err);
@@ -60,8 +62,10 @@ enum kap_status kap_brpl_write(struct kap_brpl_writer *w, const struct kap_block
 enum kap_status kap_brpl_finish(struct kap_brpl_writer *w, struct kap_error *err);
 
 struct kap_brpl_reader;
+/* Opens a batch recording for reading. */
 enum kap_status kap_brpl_open(const char *path, struct kap_brpl_reader **ret, struct kap_error *err);
 void kap_brpl_close(struct kap_brpl_reader *r); /* Accepts NULL. */
+/* Returns the number of queries whose results the recording has. */
 size_t kap_brpl_query_count(const struct kap_brpl_reader *r);
 /* Returns the next batch of the query with this index in *ret, or NULL at the end. The caller owns the batch. Empty
  * batches are skipped, except for the marker that ends a Prometheus response (KAP_PROMETHEUS_END). */

@@ -22,6 +22,7 @@ enum kap_status kap_zip_finish(struct kap_zip_writer *z, struct kap_error *err);
 
 /* An archive that is open for reading. Its members are numbered from 0 in the order of its directory. */
 struct kap_zip;
+/* Opens the archive at `path`. Fails if it cannot be read, is damaged, or has too many members. */
 enum kap_status kap_zip_open(const char *path, struct kap_zip **ret, struct kap_error *err);
 void kap_zip_close(struct kap_zip *z); /* Accepts NULL. Close the archive's streams first. */
 /* Returns the number of members. */
