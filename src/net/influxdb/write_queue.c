@@ -478,6 +478,9 @@ void kap_write_queue_end_attempt(struct kap_write_queue *q, long status, int64_t
         }
         break;
     }
+    /* A refused batch says nothing about the suspect, which would wait forever if no other batch follows. */
+    if (!q->batch.first && !q->waiting.first && (v.outcome == KAP_WRITE_REFUSED || v.outcome == KAP_WRITE_TOO_LARGE))
+        resolve_suspect(q, false);
 }
 
 /* --- Statistics and dropping --- */

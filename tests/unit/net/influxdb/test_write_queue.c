@@ -291,6 +291,18 @@ TEST_WITH(one_that_fails_at_all_loses_nothing, set_up, tear_down)
     assert_int_equal(count.done, 2);
 }
 
+TEST_WITH(a_failing_request_is_repeated_if_the_next_one_is_refused, set_up, tear_down)
+{
+    add("a");
+    add("b");
+    for (int i = 0; i < 5; i++, now_ns += 20 * SECOND)
+        answers("a", 500, "engine is closed");
+    answers("b", 400, "unable to parse 'b': missing fields");
+    answers("a", 204, "");
+    assert_int_equal(count.done, 1);
+    assert_int_equal(count.errors, 1);
+}
+
 TEST_WITH(a_dropped_database_is_made_again, set_up, tear_down)
 {
     struct kap_write_entry *e = request("a");
