@@ -3,7 +3,13 @@
  *
  * A command is a noun, usually a verb, and at most one argument, as in "member add HOST:PORT". The table `commands`
  * drives both the dispatch and the help. This file also implements the short commands; ctl.h declares the others. It
- * exports ctl_show(), which prints and releases a response, and ctl_print_success() for commands without a result. */
+ * exports ctl_show(), which prints and releases a response, and ctl_print_success() for commands without a result.
+ *
+ * In this file, "member list", "status", "topic owners" and "task placement" show the members, the cluster's health,
+ * who delivers alerts, and where tasks run. "gossip-key show" prints the asked member's gossip key. The others concern
+ * the whole cluster: "member remove" removes a member, and "gossip-key rotate" replaces the key. "forwarding" lists or
+ * sets the databases whose writes a member refuses while it is in a minority, and "equal-points" lists or sets how
+ * often equal points count in a database. */
 #include "base/files.h"
 #include "ctl.h"
 

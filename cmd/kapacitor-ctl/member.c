@@ -1,6 +1,6 @@
 /* The commands "kapacitor-ctl member add" and "member token", whose functions ctl.h declares. "add" adds another server
- * to the cluster. If that server has an admin, the admin must permit this with a "join token", which the command
- * "token" obtains from that server and prints. */
+ * to the cluster of the member that -url names. If that other server has an admin, the admin must permit this with a
+ * "join token", which "token" obtains and prints. So for "token", -url must name the server that is to be added. */
 #include "ctl.h"
 
 #include "base/mem.h"

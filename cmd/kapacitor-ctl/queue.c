@@ -1,7 +1,12 @@
 /* The commands of "kapacitor-ctl queue", whose functions ctl.h declares. The members of a cluster queue points on disk
- * while InfluxDB is unavailable, and keep the points that it has rejected (-refused). These commands list, retry,
- * pause, resume, delete and export them through /influxdb/queues. The argument `name` is that of an [[influxdb]]
- * section of the configuration, and flags can narrow a command to one database or retention policy. */
+ * while InfluxDB is unavailable, and keep the points that it has rejected. Each member has its own queues. The argument
+ * `name` is that of an [[influxdb]] section of the configuration, and flags can narrow each command except "list" to
+ * one database or retention policy.
+ *
+ * "list" prints an overview of the queues, and "show" their details. "retry" sends the queued and rejected points at
+ * once, "pause" stops sending, and "resume" continues it. "drop" deletes the queued points, and "export" prints them as
+ * line protocol; with the flag -refused, these two act on the rejected points instead. "export" covers only the member
+ * that -url names, and the other commands cover all members. */
 #include "ctl.h"
 
 #include "client/format.h"

@@ -1,5 +1,6 @@
 /* The command `kapacitor apply`, which makes the definitions of a server equal to the files of a directory
- * (definitions.h has the layout).
+ * (definitions.h has the layout). The directory is local and is only read. Definitions are replicated, so in a cluster
+ * the changes reach all members.
  *
  * It reads the directory (`wanted`), fetches what the server has (`current`), and sends a request for each difference.
  * A failure is reported, and the other definitions are still applied. With -plan the differences are only reported.

@@ -1,5 +1,5 @@
-/* The command `kapacitor audit`, which lists the server's audit log: who changed which definition, when, and how. The
- * flags become parameters of GET /audit. */
+/* The command `kapacitor audit`, which lists the server's audit log: who changed which definition, when, and how.
+ * Members copy each other's records, so the log covers the whole cluster. The flags become parameters of GET /audit. */
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"

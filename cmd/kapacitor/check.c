@@ -1,5 +1,5 @@
 /* The command `kapacitor check`, which finds errors in TICKscripts, other definition files, and whole directories for
- * `apply`, without a server.
+ * `apply`, without a server. It only reads local files.
  *
  * Each script is parsed and evaluated, so that errors are shown with their line. All definitions are then passed
  * together, as a "proposal", to the validation that the server uses too (api/validation/validation.h), which returns

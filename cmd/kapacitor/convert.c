@@ -1,5 +1,5 @@
 /* The command `kapacitor convert`, which translates an alertmanager.yml of Prometheus Alertmanager into a directory for
- * `kapacitor apply`. It needs no server.
+ * `kapacitor apply`. It reads and writes local files, and needs no server.
  *
  * This file runs the steps that convert.h declares, writes the resulting files, and prints the report. The YAML is read
  * into a tree of nodes. To "take" a key is to read its node and mark it as used, and keys that stay unused are

@@ -1,5 +1,6 @@
 /* The commands `kapacitor define`, `define-template` and `define-topic-handler`, which create or update a task, a
- * template, or the handlers in one file.
+ * template, or the handlers in one local file, respectively. Definitions are replicated, so in a cluster the change
+ * reaches all members.
  *
  * Each builds a JSON body from flags and files, asks the server whether the object exists, sends the matching request,
  * and then prints the warnings of the server's validation. The file also implements kap_command_put_vars() of

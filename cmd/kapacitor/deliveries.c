@@ -1,7 +1,8 @@
 /* The commands `kapacitor deliveries` and `dead-letters`, for notifications that have not arrived.
  *
- * A "delivery" is the sending of one alert event to one handler; the first command lists those that are pending. A
- * "dead letter" is a delivery that has failed permanently; the second command lists, replays or deletes them. */
+ * A "delivery" is the sending of one alert event to one handler; `deliveries` lists those that are pending. A "dead
+ * letter" is a delivery that has failed permanently; `dead-letters` lists them, replays them (sends them again) or
+ * deletes them. Both commands cover all members of a cluster, through the member that -url names. */
 #include "base/mem.h"
 #include "base/json_member.h"
 #include "client/table.h"

@@ -1,5 +1,6 @@
-/* The command `kapacitor export`, which writes the definitions of a server to a directory that `kapacitor apply` can
- * read (definitions.h has the layout).
+/* The command `kapacitor export`, which writes the definitions of a server to a local directory that `kapacitor apply`
+ * can read (definitions.h has the layout). Users and the configuration are left out. All members of a cluster have the
+ * same definitions.
  *
  * The directory may already have files if -force is given. A definition then stays in the file that has it, and
  * unchanged files are not rewritten. The new texts are collected in memory before any of them is written. rules.c

@@ -1,5 +1,7 @@
-/* The subcommands `kapacitor alerts report` and `alerts incidents` (see incidents.h). Each fetches one JSON response
- * from the server and formats it as tables. An "incident" is a group of alerts that belong together. */
+/* The subcommands `kapacitor alerts report` and `alerts incidents` (see incidents.h). `report` summarizes the incidents
+ * and notifications of a recent period, and `incidents` lists the open incidents, with -last also those that have
+ * ended. Both cover the whole cluster. Each fetches one JSON response from the server and formats it as tables. An
+ * "incident" is a group of alerts that belong together. */
 #include "incidents.h"
 
 #include "base/duration.h"

@@ -47,8 +47,9 @@ enum kap_status changes_read(const char *path, struct changes *ret, struct kap_e
 void changes_done(struct changes *c);
 
 /* Appends a header line with the server's tasks to the file, then polls the server's alerts every `every_ns` and
- * appends their changes. Runs for `for_ns`, or forever if that is 0. If a poll fails, the next one is still made. Fails
- * if the tasks cannot be fetched or the file cannot be written. */
+ * appends their changes. Runs for `for_ns`, or forever if that is 0. It continues from the levels in an existing file.
+ * For a new file, the first poll only sets the starting levels, and writes no changes. If a poll fails, the next one is
+ * still made. Fails if the tasks cannot be fetched or the file cannot be written. */
 enum kap_status changes_collect(struct kap_client *c, const char *path, int64_t every_ns, int64_t for_ns,
                                 struct kap_error *err);
 

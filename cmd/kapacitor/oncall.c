@@ -1,6 +1,7 @@
-/* The command `kapacitor oncall`, which shows who is on call, checks the schedules for problems, tests a person's
- * contacts, adds overrides, and removes on-call definitions. An "override" puts another person on call in a schedule
- * for a limited time.
+/* The command `kapacitor oncall`, which acts on the on-call definitions that all members of a cluster share. `list`
+ * shows who is on call, `check` checks the schedules for problems, and `test` tests a person's contacts. `override`
+ * adds an override, and `remove` removes a person, a schedule or an override. An "override" puts another person on call
+ * in a schedule for a limited time.
  *
  * Each subcommand calls the API below /oncall, and its function returns the exit code. */
 #include "base/gotime.h"

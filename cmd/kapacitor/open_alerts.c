@@ -1,5 +1,7 @@
-/* The command `kapacitor alerts`, which lists open alerts, acknowledges, escalates or ends them, and explains who was
- * or would be notified.
+/* The command `kapacitor alerts`, which acts on the alerts of the whole cluster through the member that -url names.
+ * `list` lists open alerts. `ack` acknowledges alerts, `unack` withdraws that, `escalate` escalates them, and `end`
+ * ends them. `why` explains who was notified of an alert, and `route` who would be. `end-links` revokes all links in
+ * notifications that acknowledge or silence an alert without a login.
  *
  * Each subcommand calls the API below /alerts, and its function returns the exit code. The subcommands `report` and
  * `incidents` are in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
@@ -10,7 +12,8 @@
 #include "client/table.h"
 #include "incidents.h"
 
-/* The values of the flags. Each is NULL if the flag is not given. */
+/* The values of the flags. Each is NULL if the flag is not given. `by` is required for `ack` if the server has no
+ * authentication. */
 static const char *by, *to, *ack_duration, *note, *state, *at, *last;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "by", &by, "With ack and end: who does it. ack needs it without authentication." },

@@ -1,8 +1,9 @@
 /* The commands `kapacitor record`, `replay` and `replay-live`.
  *
- * A "recording" is data that the server stores, from the live stream or from InfluxDB queries. A "replay" runs a task
- * on a recording, and `replay-live` directly on the results of queries. Each command starts the operation on the
- * server, polls until it has ended unless -no-wait is given, and prints its ID. */
+ * `record` makes a "recording", which is data that the server stores, from the live stream or from InfluxDB queries.
+ * `replay` runs a task on a recording, and `replay-live` directly on the results of queries. Each command starts the
+ * operation on the server, polls until it has ended unless -no-wait is given, and prints its ID. In a cluster, each
+ * recording or replay exists on only one member, to which the others forward requests. */
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"

@@ -1,5 +1,7 @@
-/* The commands of `kapacitor` that concern the server as a whole: `level` sets its log level, `stats` and `vars` print
- * its statistics, and `logs` and `watch` follow its log. `version` prints the version of the client. */
+/* The commands of `kapacitor` that concern the one server that -url names, even in a cluster: `level` sets its log
+ * level, `stats` prints a part of its statistics, `vars` prints all of them as JSON, and `logs` follows its log.
+ * `watch` follows the log lines of one task, which come from another member if the task does not run on that server.
+ * `version` prints the version of the client. */
 #include "base/mem.h"
 #include "base/version.h"
 #include "commands.h"

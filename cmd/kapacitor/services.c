@@ -1,5 +1,6 @@
-/* Two commands of `kapacitor`. `service-tests` lets the server test its configured services, such as Slack or SMTP.
- * `backup` downloads a backup of the server's data into a file. */
+/* Two commands of `kapacitor`. `service-tests` lets the one server that -url names test its configured services, such
+ * as Slack or SMTP. `backup` downloads a backup from that server into a local file. The backup has the definitions,
+ * open alerts and audit log, which the members of a cluster share. */
 #include "base/files.h"
 #include "base/mem.h"
 #include "client/table.h"

@@ -1,5 +1,5 @@
 /* The command `kapacitor silence`, which adds, lists and removes silences. A silence mutes the notifications of the
- * alerts that it matches.
+ * alerts that it matches, on all members of a cluster.
  *
  * A new silence selects alerts by flags, by a "filter" in the syntax of `kapacitor alerts list`, or by both. A "window"
  * is a recurring range of hours in which it applies. After adding a silence, the command shows its "hits", which are

@@ -1,5 +1,7 @@
-/* The commands `kapacitor enable`, `disable`, `reload` and `delete`. Their arguments are IDs or glob patterns. Each
- * command lists the matching objects on the server, and then sends one request for each.
+/* The commands `kapacitor enable`, `disable`, `reload` and `delete`. `enable` starts tasks, `disable` stops them, and
+ * `reload` restarts them with their current definition. `delete` removes tasks, templates, recordings, replays, topics
+ * or topic handlers. In a cluster the commands take effect on all members. Their arguments are IDs or glob patterns.
+ * Each command lists the matching objects on the server, and then sends one request for each.
  *
  * The file also implements two helpers of commands.h. kap_command_list() fetches all pages of a list.
  * kap_command_finish_reload() disables and enables a task on Kapacitor 1.x, which ignores a request to reload and is

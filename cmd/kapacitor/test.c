@@ -1,6 +1,6 @@
-/* The command `kapacitor test`, which runs task tests without a server. A test file (NAME.test.yaml) has cases with
- * sample data and the expected results. This file finds the test files, has tasks/offline/test/task_test.h run each of
- * them, and prints the summary. */
+/* The command `kapacitor test`, which runs task tests from local files, without a server. A test file (NAME.test.yaml)
+ * has cases with sample data and the expected results. This file finds the test files, has
+ * tasks/offline/test/task_test.h run each of them, and prints the summary. */
 #include "base/clock.h"
 #include "base/mem.h"
 #include "commands.h"

@@ -1,5 +1,6 @@
-/* The command `kapacitor top`, which shows the processor time and memory that tasks use. It fetches the tasks' cost
- * counters before and after an interval, and kap_format_top() prints the usage between the two samples. */
+/* The command `kapacitor top`, which shows the processor time and memory that tasks use on the one member that -url
+ * names. It fetches the tasks' cost counters before and after an interval, and kap_format_top() prints the usage
+ * between the two samples. */
 #include "base/clock.h"
 #include "base/duration.h"
 #include "commands.h"

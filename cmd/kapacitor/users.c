@@ -1,5 +1,6 @@
 /* The command `kapacitor user`, which lists, adds, changes and removes the users of a server that requires
- * authentication. Each subcommand calls the API below /users, and its function returns the exit code. */
+ * authentication. All members of a cluster share the users. Each subcommand calls the API below /users, and its
+ * function returns the exit code. */
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "client/program.h"

@@ -1,5 +1,6 @@
 /* The command `kapacitor versions`, which lists the stored versions of a task: who changed it, when and why. With
- * -script it prints the script of one version, and with -restore it makes an earlier version the current one. */
+ * -script it prints the script of one version, and with -restore it makes an earlier version the current one, on all
+ * members of a cluster. */
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"

@@ -1,6 +1,10 @@
 /* kapacitord: the server program. This file parses the command line, loads the configuration, opens the log, and calls
- * server/daemon.h, which does the work. Besides "run", it has commands that print the configuration or change the data
- * folder of a stopped server; `usage` lists them. */
+ * server/daemon.h, which does the work. The command "run", the default, runs the server. "config" prints the effective
+ * configuration, and "version" the version.
+ *
+ * Three commands change the local data folder of a stopped server. "restore" replaces its definitions by a backup.
+ * "accept-loss" lets it start without the definitions that were lost through damage. "import" makes it import the store
+ * of Kapacitor 1.x at its next start. */
 #include "base/files.h"
 #include "client/flags.h"
 #include "commit.h"

@@ -1,7 +1,7 @@
 /* kap_sort() replaces qsort() for arrays that are usually short, such as the fields of a point, and takes the same
- * arguments. Short arrays of small elements get an insertion sort, into which the compiler can inline the comparison,
- * and in which equal elements keep their order. All other arrays are passed to qsort(). The function only touches its
- * arguments. */
+ * arguments. Arrays of up to 16 elements of up to 64 bytes each get an insertion sort, into which the compiler can
+ * inline the comparison. All other arrays are passed to qsort(), so do not rely on the order of equal elements. The
+ * function only touches its arguments. */
 #ifndef KAP_BASE_SORT_H
 #define KAP_BASE_SORT_H
 

@@ -5,7 +5,8 @@
  *
  * A row (struct kap_row) is one element of "series", that is, a table with one line of values for each point. The first
  * column is "time". The other columns, sorted by name, are the first point's fields and those of its tags that are not
- * in "tags". A point that lacks a column has null there. An empty batch has neither columns nor values.
+ * in "tags". A point that lacks a column has null there. An empty batch has neither columns nor values. An empty name
+ * and empty tags are left out. This module writes single rows, and the caller writes the enclosing {"series":[..]}.
  *
  * A row owns copies of its data, and is used by one thread at a time. */
 #ifndef KAP_BASE_DATA_RESULT_H
@@ -39,7 +40,7 @@ struct kap_row *kap_row_from_batch(const struct kap_batch *b);
  * kap_row_free() must still be called, before the arena is freed. */
 struct kap_row *kap_row_from_point_in(struct kap_arena *arena, const struct kap_point *p);
 struct kap_row *kap_row_from_batch_in(struct kap_arena *arena, const struct kap_batch *b);
-void kap_row_free(struct kap_row *r);
+void kap_row_free(struct kap_row *r); /* Accepts NULL. */
 /* Writes the row as the next value of a JSON writer. Returns false if it contains a NaN or an infinity, which JSON
  * cannot express. Such a value is written as null, and the text should not be used. */
 bool kap_row_json(const struct kap_row *r, struct kap_json *j);

@@ -143,7 +143,7 @@ static bool follows_leader(const struct kap_alerts *a)
 static void forget_on_loop(void *arg)
 {
     struct forget_call *c = arg;
-    alerts_read_all(c->a); /* The last events of the task come first. */
+    alerts_read_all(c->a); /* Submit the task's remaining events before its alerts are deleted. */
     kap_topics_forget_task(c->a->topics, c->task, c->last_run_ns);
     c->awaits_leader = follows_leader(c->a);
 }
@@ -184,7 +184,7 @@ static void forget_runs_on_loop(void *arg)
     struct kap_alerts *a = c->a;
     if (a->is_closed || !a->tasks)
         return;
-    alerts_read_all(a); /* The last events of the run come first. */
+    alerts_read_all(a); /* Submit the run's remaining events before its rows are deleted. */
     const int64_t last_run_ns = c->use == KAP_TOPIC_CLOSED_ALONE ? INT64_MAX
                                                                  : find_last_finished_run(a->tasks, c->task);
     const bool has_asked = last_run_ns && kap_topics_forget_runs(a->topics, c->topic, c->task, last_run_ns);
@@ -561,7 +561,8 @@ void kap_alerts_set_members(struct kap_alerts *a, const struct kap_member_life *
 
 void kap_alerts_receive_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes)
 {
-    /* The inbox comes first, as a member that has loaded a state also needs the events from before it. */
+    /* The inbox is processed before the message, as a member that has loaded a state also needs the events from before
+     * it. */
     alerts_read_inbox(a);
     kap_replog_receive(a->replog, member, bytes);
     kap_alerts_schedule_work(a);

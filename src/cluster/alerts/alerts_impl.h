@@ -109,7 +109,7 @@ struct kap_alerts {
     bool is_work_scheduled, is_loaded, is_started, is_closed;
     /* The tasks, whose scripts may define handlers. NULL until kap_alerts_set_tasks(). */
     struct kap_tasks *tasks;
-    /* The task topics that had pending events at the start, until their handlers are loaded. May be NULL. */
+    /* The task topics that had pending events when the server started, until their handlers are loaded. May be NULL. */
     struct kap_map *pending_topics;
     /* The base URL of this member's API. */
     struct kap_buf api_url;
@@ -147,7 +147,7 @@ struct kap_alerts {
         int64_t *due_ns;
         size_t first, cap;
     } delayed;
-    /* What release 0.2.0 has stored about contacts, until it is converted at the start. May be NULL. */
+    /* What release 0.2.0 has stored about contacts, until it is converted during the server's startup. May be NULL. */
     struct old_records *old_records;
     /* A scratch buffer for encoding a row. */
     struct kap_buf encoded_row;
@@ -172,7 +172,8 @@ struct kap_alerts {
     /* Broadcast when the inbox may have space again, when commands were executed, and when the service is closed. */
     pthread_cond_t progress;
     struct inbox inbox;
-    /* The numbers of this member's latest command, and of the latest one that the leader has executed. */
+    /* The numbers of the last command that this member has sent, and of the last of its commands that the leader has
+     * executed. */
     uint64_t last_sent_command, last_executed_command;
     /* The inbox accepts no events of tasks, which therefore wait. */
     bool blocks_tasks;

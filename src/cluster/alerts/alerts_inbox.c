@@ -212,7 +212,7 @@ void alerts_read_inbox(void *arg)
     if (in.events.n >= INBOX_EVENTS_MAX)
         pthread_cond_broadcast(&a->progress);
     kap_unlock(&a->lock);
-    /* Outcomes come first, so that handlers continue while the events are processed. */
+    /* Outcomes are handled before events, so that handlers continue while the events are processed. */
     process_outcomes(a, in.outcomes, in.noutcomes);
     process_events(a, in.events.first, in.commands);
     kap_alerts_schedule_work(a);
@@ -322,7 +322,7 @@ struct awaited {
     uint64_t number;
 };
 
-/* Selects the latest command so far. */
+/* Selects the number of the last command that this member has sent so far. */
 static void select_last_command(void *arg)
 {
     struct awaited *w = arg;

@@ -453,7 +453,7 @@ static void store_change(void *ctx, const struct kap_replog_store *op)
     case KAP_REPLOG_STORE_STATE: store_state(a, op); break;
     case KAP_REPLOG_STORE_TOPIC: kap_alert_db_drop_topic(a->db, op->topic); break;
     /* Topics always have a name, so the position of the log (how far this member has got in it) is stored under an
-     * empty one. It is then read first at the next start. */
+     * empty one. It is then read before all states when the server next starts. */
     case KAP_REPLOG_STORE_POSITION: kap_alert_db_put_state(a->db, KAP_STR(""), KAP_STR(""), 0, op->blob); break;
     }
 }

@@ -1,7 +1,7 @@
-/* Converts the alert data of release 0.2.0 at the first start. That release stored two things beside the states of
- * topics: what each contact (one way to reach a person) was sent, under the topic "/notified", and the times at which
- * alerts that other programs have posted expire, in the file "posted-alerts". Both move into the rows of the alert
- * table, and are then deleted.
+/* Converts the alert data of release 0.2.0 when the server first starts after an upgrade. That release stored two
+ * things beside the states of topics: what each contact (one way to reach a person) was sent, under the topic
+ * "/notified", and the times at which alerts that other programs have posted expire, in the file "posted-alerts". Both
+ * move into the rows of the alert table, and are then deleted.
  *
  * alerts_note_old_record() collects the records while the stored states are loaded, and alerts_convert_old() then
  * converts everything. alerts_impl.h declares both. */

@@ -20,7 +20,7 @@ struct kap_dead_letters;
 struct kap_dead_letters *kap_dead_letters_new(struct kap_alert_db *db, struct kap_dispatch *dispatch,
                                               struct kap_str server_id);
 void kap_dead_letters_free(struct kap_dead_letters *d); /* Accepts NULL. */
-/* Adds a letter that was read from the outbox, at the start. */
+/* Appends a letter that was read from the outbox while the server starts. */
 void kap_dead_letters_load(struct kap_dead_letters *d, const struct kap_alert_dead *letter);
 /* Adds and stores a letter for a delivery that was given up at `wall_ns`. */
 void kap_dead_letters_add(struct kap_dead_letters *d, const struct kap_event *ev, struct kap_str handler,

@@ -200,8 +200,9 @@ static bool is_quarantined(const struct kap_work *entry)
     return true;
 }
 
-/* Records a gap in the input log before the first entry. An entry whose position is later than its time counts as a gap
- * too, as a replay of the log after a crash could not fire the timers at the right places between such entries. */
+/* Records a gap in the input log before the first entry that is applied since this server got other members. An entry
+ * whose position is later than its time counts as a gap too, as a replay of the log after a crash could not fire the
+ * timers at the right places between such entries. */
 static void note_gap(struct kap_cluster_input *o, struct kap_str bytes, const struct kap_entry_time *at)
 {
     const bool is_ahead = bytes.n && at->position_ns > at->clock_ns;

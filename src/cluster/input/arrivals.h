@@ -32,7 +32,7 @@ struct kap_dedup_write {
 };
 
 struct kap_arrivals {
-    /* How often this member has received each recent point. NULL at first; the owner frees it. */
+    /* How often this member has received each recent point. It is NULL until it is needed, and the owner frees it. */
     struct kap_dedup_window *table;
     /* The writes whose clients have no response yet, the newest first. */
     LIST_HEAD(kap_dedup_writes, kap_dedup_write) open;

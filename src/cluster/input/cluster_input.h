@@ -70,8 +70,8 @@ void kap_cluster_input_set_members(struct kap_cluster_input *o, const struct kap
 /* --- Functions for any thread --- */
 /* Returns the callbacks by which the state transfer, which moves tasks between members, uses the cluster input. */
 struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *o);
-/* Returns true if this member has others, and since its start has never had all the input that they have. The reason is
- * then appended to `why`. */
+/* Returns true if this member has others, and since the server started has never had all the input that they have. The
+ * reason is then appended to `why`. */
 bool kap_cluster_input_is_not_ready(struct kap_cluster_input *o, struct kap_buf *why);
 /* Writes the counters of writes, copies and missed input, under the name "kapacitor_forwarding". */
 void kap_cluster_input_write_stats(struct kap_cluster_input *o, struct kap_stat_writer *w);

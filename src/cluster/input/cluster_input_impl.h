@@ -239,8 +239,8 @@ struct cluster_input_merge {
     bool is_abandoned;
 };
 
-/* The cluster input of this server. The first fields are constant after the start, or atomic. The later ones are
- * grouped by the thread or lock that they belong to. */
+/* The cluster input of this server. The fields up to `process_id` are atomic, or constant once the server has started.
+ * The others are grouped by the thread or lock that they belong to. */
 struct kap_cluster_input {
     struct kap_cluster_input_options opts;
     struct kap_transfer *state_transfer;
@@ -316,7 +316,7 @@ struct kap_cluster_input {
     pthread_t thread;
     /* The thread was started, and has not been joined. */
     bool is_running;
-    /* Posted when the engine has space for input again, and at a stop. */
+    /* Posted when the engine has space for input again, and when the thread is to end. */
     sem_t engine_space;
     struct cluster_input_merge merge;
     /* An entry was applied since this server got other members. The input log has a gap before the first such entry. */
@@ -500,7 +500,7 @@ void cluster_input_apply_sideloads(struct kap_str bytes, const struct kap_entry_
 void cluster_input_store_responses_from(struct kap_cluster_input *o, int64_t position_ns);
 /* Adds the result `code` of the request `key` to the input log. */
 void cluster_input_store_response(void *cluster_input, uint64_t key, int64_t code);
-/* Loads the recent responses from the input log into the replicated log, at the start. */
+/* Loads the recent responses from the input log into the replicated log when the server starts. */
 void cluster_input_load_responses(struct kap_cluster_input *o);
 
 /* --- dedup_writes.c: the dedup markers of a write (any thread but the control loop) --- */

@@ -45,7 +45,7 @@ static inline bool kap_dedup_marker_has_own_key(const struct kap_dedup_marker *m
 /* Encodes the markers of one entry. Zero it before use. The owner frees `bytes`. */
 struct kap_dedup_marker_writer {
     struct kap_buf bytes;    /* The encoded runs. They stay empty while all markers are the default. */
-    size_t pending_defaults; /* Number of default markers at the end that are not encoded yet. */
+    size_t pending_defaults; /* Number of default markers that follow the runs in `bytes`, and are not encoded yet. */
     bool has_unique;         /* At least one of the points always counts. */
 };
 

@@ -62,7 +62,7 @@ static bool write_window(struct kap_cluster_input *o, int64_t gap_ns, bool has_s
 }
 
 /* Stores the window if the input log has a new gap. While a gap lasts, the disk may be full or too slow, so this waits
- * for the end of the gap or for the stop. */
+ * until the gap ends or the server stops. */
 static void store_window_if_due(struct kap_cluster_input *o, bool has_stopped)
 {
     if (!o->opts.log || !o->has_members)

@@ -54,7 +54,8 @@ void kap_dedup_window_remove_from(struct kap_dedup_window *k, struct kap_line_ba
 struct kap_dedup_window_exchange {
     /* The windows of the member that has the log, and of the receiver. */
     struct kap_dedup_window *from, *to;
-    /* Counts the repeated points that were passed so far. It is NULL at first, and the caller frees it. */
+    /* Counts the repeated points that were passed so far. It is NULL when the exchange begins, and the caller frees
+     * it. */
     struct kap_dedup_window *passed;
 };
 
@@ -64,7 +65,7 @@ struct kap_dedup_marker *kap_dedup_window_keep_missing(struct kap_dedup_window_e
 
 /* --- Single records --- */
 
-/* The latest record of a point. It is zeroed if the window does not have the point. */
+/* The most recently added record of a point. It is zeroed if the window does not have the point. */
 struct kap_dedup_record {
     /* Consecutive number of the record, from 1. */
     uint64_t number;
@@ -76,7 +77,7 @@ struct kap_dedup_record {
     bool has_own_key;
 };
 
-/* Returns the latest record of a point. */
+/* Returns the most recently added record of a point. */
 struct kap_dedup_record kap_dedup_window_find(struct kap_dedup_window *k, const struct kap_dedup_key *p);
 /* Appends a record for the point. The `number` of `record` is ignored. */
 void kap_dedup_window_put(struct kap_dedup_window *k, const struct kap_dedup_key *p, struct kap_dedup_record record);

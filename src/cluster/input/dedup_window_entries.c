@@ -31,8 +31,8 @@ struct batch_chunk {
     struct kap_dedup_key (*points)[POINTS_PER_CHUNK];
 };
 
-/* Advances to the next chunk, which is small enough for its hashes to stay in the processor's L1 cache. At the end it
- * truncates the batch to the kept points, and returns false. */
+/* Advances to the next chunk, which is small enough for its hashes to stay in the processor's L1 cache. If no points
+ * are left, it truncates the batch to the kept points, and returns false. */
 static bool next_chunk(struct batch_chunk *p)
 {
     p->at += p->n;

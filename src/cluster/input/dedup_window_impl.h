@@ -37,9 +37,9 @@ struct note {
 
 /* A block of consecutive records. The encoded window contains this struct up to the used part of `hash`. */
 struct record_block {
-    /* Number of the first record. */
+    /* Number of the block's first record. */
     uint64_t first;
-    /* Position of the latest record. */
+    /* Position of the block's last record. */
     int64_t latest_ns;
     /* Range of the times of the block's points. */
     struct time_range times;
@@ -83,8 +83,9 @@ struct head {
 
 /* Which versions of the point hash (hashes.h) the records have. */
 struct versions {
-    uint64_t end[KAP_HASH_VERSIONS]; /* For each version, the number after that of its latest record. */
-    int64_t current_ns;              /* Position of the latest record with the current version. */
+    uint64_t
+        end[KAP_HASH_VERSIONS]; /* For each version, the number after that of the last record that was added with it. */
+    int64_t current_ns;         /* Position of the latest record with the current version. */
 };
 
 struct kap_dedup_window {

@@ -23,8 +23,8 @@ enum kap_hash_version { KAP_HASH_CURRENT, KAP_HASH_FORMER, KAP_HASH_VERSIONS };
 /* Writes one key for each point of the batch to `ret`. Only `hash` depends on the version. */
 void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version version, struct kap_dedup_key *ret);
 /* Derives the own key, a variant of the hash by which a point with a TIMELESS or LOOPED marker (dedup_markers.h) is
- * compared. For the first kind it excludes the time, and for the second it includes the node that wrote the point. `p`
- * must have the current version of the hash. */
+ * compared. For TIMELESS it excludes the time, and for LOOPED it includes the node that wrote the point. `p` must have
+ * the current version of the hash. */
 struct kap_dedup_key kap_hash_make_own_key(const struct kap_dedup_key *p, const struct kap_dedup_marker *m);
 
 #endif

@@ -50,7 +50,8 @@ static bool await_response(struct kap_cluster_input *o, int64_t position_ns, str
 }
 
 /* Returns the time of a missed entry. An input log has only positions, and records a gap where they differ from the
- * times of the entries. Before the end of that gap, the time is estimated from the difference at the latest entry. */
+ * times of the entries. Before the end of that gap, the time is estimated from that difference at the last entry that
+ * the responding member had applied. */
 static int64_t get_missed_time(const struct cluster_input_response *r, int64_t position_ns)
 {
     return position_ns > r->complete_after_ns ? position_ns : position_ns - (r->position_ns - r->clock_ns);

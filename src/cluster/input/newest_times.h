@@ -21,7 +21,7 @@ struct kap_newest_time {
 };
 
 struct kap_newest_times {
-    /* The series in the order of their first points. Clients usually repeat that order. */
+    /* The series in the order in which they first arrived. Clients usually repeat that order. */
     struct kap_newest_time *v;
     size_t n, cap;
     /* The index in `v` that is tried first for the next point: the one after the series of the last received point. */

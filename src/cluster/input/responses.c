@@ -3,8 +3,8 @@
  * could then not tell the requests that were made from those that it still has to make.
  *
  * The three exported functions (cluster_input_impl.h) record from which position of the input on all responses are
- * stored, store one response, and load the stored ones into the replicated log at the start. They run on the control
- * loop. */
+ * stored, store one response, and load the stored ones into the replicated log when the server starts. They run on the
+ * control loop. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"

@@ -68,8 +68,8 @@ bool kap_cluster_input_cancel_wait(struct kap_cluster_input *o, const void *done
  * and when the server stops. */
 enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *o, const struct kap_write *w, bool may_wait,
                                              struct kap_error *err);
-/* Returns how many points of that database this member has left out since its start, as copies of points that the
- * cluster had already. */
+/* Returns how many points of that database this member has left out since the server started, as copies of points that
+ * the cluster had already. */
 uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_str database);
 
 /* How often equal points in a database count. */

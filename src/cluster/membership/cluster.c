@@ -607,7 +607,7 @@ static void open_members(struct kap_cluster *c)
     c->members = kap_members_new(&config, &io);
 }
 
-/* Publishes the listed members at the start, when the liveness of the others is still unknown. */
+/* Publishes the listed members while the server starts, when the liveness of the others is still unknown. */
 static void publish_initial_list(struct kap_cluster *c)
 {
     struct kap_member_life lives[KAP_MEMBERS_MAX] = { 0 };

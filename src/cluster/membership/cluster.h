@@ -70,9 +70,9 @@ struct kap_cluster_options {
     bool has_lost_identity;
 };
 
-/* Repairs catalog.db if it is damaged. A missing file is not an error, but is reported as damage, except at the first
- * start or after a change of identity. `ret_has_lost_rows` is set if definitions may be lost. Call it before anything
- * else opens that file. */
+/* Repairs catalog.db if it is damaged. A missing file is not an error, but is reported as damage, except at the
+ * server's first start or after a change of identity. `ret_has_lost_rows` is set if definitions may be lost. Call it
+ * before anything else opens that file. */
 enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_lost_rows, struct kap_error *err);
 /* Prepares the data folder so that a member can return after it has lost its catalog, key or ID (cluster_recovery.c).
  * `has_lost_rows` is the result of kap_cluster_repair_catalog(). This may change `opts->identity`, so call it before
@@ -130,8 +130,8 @@ uint64_t kap_cluster_next_token(struct kap_cluster *c);
 /* Sets the one function that receives the result of each change with a token, once the change is durable or refused. */
 void kap_cluster_on_durable(struct kap_cluster *c, void (*fn)(void *ctx, uint64_t token, enum kap_status status),
                             void *ctx);
-/* Stores which members have all alert events, for the API's threads to read. The first one is the leader of the
- * replicated log, which delivers the events. */
+/* Stores which members have all alert events, for the API's threads to read. The first one in the list is the leader of
+ * the replicated log, which delivers the events. */
 void kap_cluster_set_alert_members(struct kap_cluster *c, const struct kap_str *ids, size_t n);
 /* Sends a message of the replicated log to a member. Returns false if it could not be sent. Even a message that was
  * sent may be lost. */
@@ -153,8 +153,8 @@ const struct kap_clock *kap_cluster_get_median_clock(struct kap_cluster *c);
 /* Returns a copy of the current placement, which says where each task runs. Any thread. */
 struct kap_placement kap_cluster_get_placement(struct kap_cluster *c);
 
-/* Returns true if `address` is the API address of a member, as "host:port" or just the host. `cluster` is a struct
- * kap_cluster. Any thread; does not wait for the loop. */
+/* Returns true if `address` is the API address of a member, as "host:port" or just the host. The hosts of the member's
+ * RPC and gossip addresses count too. `cluster` is a struct kap_cluster. Any thread; does not wait for the loop. */
 bool kap_cluster_has_api_address(void *cluster, struct kap_str address);
 /* Like kap_cluster_has_api_address(), but true only if no member with that address is running. */
 bool kap_cluster_is_down_at(struct kap_cluster *c, struct kap_str address);

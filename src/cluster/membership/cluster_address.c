@@ -92,8 +92,8 @@ static bool is_running(const struct kap_cluster *c, size_t member)
            (c->others[member - 1].is_alive && !c->others[member - 1].is_presumed_dead);
 }
 
-/* Rebuilds the table of API addresses. The caller holds the lock. People may open the console by any name of a machine,
- * so the API port is also listed with the hosts of the RPC and gossip addresses. */
+/* Rebuilds the table of API addresses. The caller holds the lock. People may open the web console by any name of a
+ * machine, so the API port is also listed with the hosts of the RPC and gossip addresses. */
 void kap_cluster_note_api_addresses(struct kap_cluster *c)
 {
     kap_buf_reset(&c->api_addresses);

@@ -49,8 +49,8 @@ enum kap_status kap_cluster_remove_member(struct kap_cluster *c, struct kap_str 
 /* Calls `fn` for each observer. `fn` runs on the control loop. */
 void kap_cluster_each_observer(struct kap_cluster *c, void (*fn)(void *ctx, const struct kap_listed_observer *o),
                                void *ctx);
-/* Writes the IDs of at most `max` members that accept the events of a topic, and returns their number. The first one
- * delivers the events. The result is the same for all topics. */
+/* Writes the IDs of at most `max` members that accept the events of a topic, and returns their number. The first one in
+ * the list delivers the events. The result is the same for all topics. */
 size_t kap_cluster_list_topic_members(struct kap_cluster *c, struct kap_str topic, kap_uuid *ret, size_t max);
 /* Writes the IDs of at most `max` members that run a task, and returns their number. Members that are presumed dead are
  * left out. */

@@ -105,13 +105,13 @@ struct kap_cluster {
     int64_t check_entry_at_ns;
     /* This member was removed, and gets no tasks until those that it has are disabled. Any thread may read it. */
     _Atomic bool is_disabling_tasks;
-    /* End of the grace period after our start. From then on, a member that has not been seen counts as gone. INT64_MIN
-     * once that is handled. */
+    /* End of the grace period after this server's start. From then on, a member that has not been seen counts as gone.
+     * INT64_MIN once that is handled. */
     int64_t grace_until_ns;
     /* The dirty flags are work for the next update: the member list or the gossip keys have changed, liveness has
      * changed, and `io.removed` is due. `is_update_posted` is set while that update waits in the loop's queue. */
     bool list_dirty, liveness_dirty, removed_dirty, is_update_posted, is_closed, is_started;
-    /* The latest token given to a change of the catalog or to an operator's command. */
+    /* The most recent token that was given to a change of the catalog or to an operator's command. */
     uint64_t last_token;
     /* The function that kap_cluster_on_durable() has set. */
     void (*on_durable)(void *ctx, uint64_t token, enum kap_status status);
@@ -135,7 +135,7 @@ struct kap_cluster {
     struct kap_median_bounds median_bounds;
     struct kap_cluster_other others[KAP_MEMBERS_MAX];
     size_t nothers;
-    /* The members that have all alert events. The first one delivers them. */
+    /* The members that have all alert events. The first one in the list delivers them. */
     kap_uuid alert_members[KAP_MEMBERS_MAX];
     size_t nalert_members;
     /* Indexed like the addresses in [cluster] gossip-join. */
@@ -150,7 +150,7 @@ struct kap_cluster {
 /* Posts an update to the loop, which runs due timers and handles the dirty flags after the current callback has
  * returned. Call it after any change. */
 void kap_cluster_schedule_update(struct kap_cluster *c);
-/* Returns what gossip knows of a member, or NULL if it has not seen the member since our start. */
+/* Returns what gossip knows of a member, or NULL if it has not seen the member since this server started. */
 static inline const struct kap_swim_member *kap_cluster_find_in_gossip(const struct kap_cluster *c, const char *id)
 {
     return kap_swim_find(kap_gossip_core(c->gossip), kap_str(id));
@@ -162,8 +162,8 @@ bool kap_cluster_may_log(struct kap_cluster *c, const char *text, struct kap_str
 struct kap_cluster_link *kap_cluster_find_link(struct kap_cluster *c, struct kap_str id);
 /* Returns the status of another member: "alive", "suspect", "failed", "leaving" or "left". */
 const char *kap_cluster_get_member_status(const struct kap_cluster *c, const struct kap_member_info *m);
-/* If gossip sees a member to which there is no link yet, as after a start or a partition, returns the time by which the
- * link should be up. Returns 0 if it is up, or is not expected. */
+/* If gossip sees a member to which there is no link yet, as after a server's start or a partition, returns the time by
+ * which the link should be up. Returns 0 if it is up, or is not expected. */
 int64_t kap_cluster_get_link_deadline(struct kap_cluster *c, const char *id);
 /* Evaluates the liveness of another member from gossip and its link (base/liveness.h). */
 struct kap_member_life kap_cluster_get_liveness(struct kap_cluster *c, const char *member);

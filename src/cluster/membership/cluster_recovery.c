@@ -1,6 +1,6 @@
 /* Recovery of a server that has lost its catalog (catalog.db, with the definitions and the member list), its key or its
- * ID. Most of this runs at the start, in kap_cluster_repair_catalog() and kap_cluster_recover(), before the cluster is
- * created. cluster.h and cluster_impl.h document the exported functions.
+ * ID. Most of this runs while the server starts, in kap_cluster_repair_catalog() and kap_cluster_recover(), before the
+ * cluster is created. cluster.h and cluster_impl.h document the exported functions.
  *
  * The file "members" has a copy of the member list. With it, a member that has lost its catalog still reaches the
  * others, and receives the definitions from them.
@@ -29,7 +29,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* This file has an ID that another server uses too. The next start replaces that ID. */
+/* This file has an ID that another server uses too. The server replaces that ID when it next starts. */
 #define COPIED_ID_FILE "server.id.copied"
 /* The largest size of the file "members". */
 enum { LIST_BYTES = 1 << 20 };
@@ -113,7 +113,7 @@ static Kap__Rpc__CatalogMessage *read_member_list(const char *data_dir)
     return NULL;
 }
 
-/* --- Before the start --- */
+/* --- Before the cluster is created --- */
 
 /* What the stored catalog says about the members. */
 struct catalog_scan {
@@ -123,7 +123,7 @@ struct catalog_scan {
     struct kap_map *listed;
     /* Number of members that were not removed. */
     size_t nmembers;
-    /* The catalog has lost rows, at this start or at an earlier one. */
+    /* The catalog has lost rows, at this start of the server or at an earlier one. */
     bool is_incomplete;
     /* ID of the member that was counted last. */
     kap_uuid last_id;
@@ -235,8 +235,8 @@ enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_l
                                            "single server needs a backup (kapacitord restore)";
     KAP_AUTO_FREE char *path = make_path(data_dir, "catalog.db");
     struct stat st;
-    /* An interrupted first start may leave an empty catalog.db, but has not created alert.db yet. So the existence of
-     * alert.db shows that a missing or empty catalog is a loss. */
+    /* A server whose first start was interrupted may leave an empty catalog.db, but has not created alert.db yet. So
+     * the existence of alert.db shows that a missing or empty catalog is a loss. */
     if (stat(path, &st) == 0 && (st.st_size > 0 || file_exists(data_dir, "alert.db")))
         return kap_catalog_db_repair(data_dir, consequence, ret_has_lost_rows, err);
     *ret_has_lost_rows = file_exists(data_dir, "alert.db") && !file_exists(data_dir, "catalog.db.former");
@@ -258,7 +258,7 @@ bool kap_cluster_renew_identity(void *cluster, struct kap_str address)
 }
 
 /* Gives the server a new ID and key if COPIED_ID_FILE asks for that. Definitions and task states stay. That file is
- * removed last, so the start after an interruption repeats all steps. */
+ * removed last, so after an interruption the server repeats all steps when it next starts. */
 static enum kap_status replace_copied_identity(const struct kap_cluster_options *opts, struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = make_path(opts->data_dir, COPIED_ID_FILE),
@@ -310,7 +310,7 @@ enum kap_status kap_cluster_accept_loss(const char *data_dir, struct kap_error *
     if (file_exists(data_dir, "members"))
         return kap_fail(err, KAP_ESTATE, "%s/members lists other members, from which this one takes lost definitions",
                         data_dir);
-    /* Opening the file would hide from the next start that it is missing, empty or a backup. */
+    /* Opening the file would hide from the server's next start that it is missing, empty or a backup. */
     if (stat(path, &file) == 0 && file.st_size > 0 && !kap_restore_is_backup(path))
         KAP_TRY(kap_catalog_db_open(data_dir, &db, err));
     const bool is_incomplete = db && kap_catalog_db_is_incomplete(db);

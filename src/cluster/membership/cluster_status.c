@@ -446,7 +446,7 @@ static void keys_on_loop(void *arg)
     kap_json_member_str(l->j, "gossip-address", kap_buf_str(&c->gossip_address));
     kap_json_member_str(l->j, "gossip-security", kap_str(gossip_security(c)));
     kap_json_member_str(l->j, "stage", kap_str(kap_keyring_stage_name(ring.stage)));
-    kap_json_key(l->j, "keys"); /* The first key encrypts. */
+    kap_json_key(l->j, "keys"); /* The first key in the list encrypts. */
     kap_json_array(l->j);
     for (size_t i = 0; i < (c->manages_keyring ? ring.n : seal->n_keys); i++)
         write_key(l->j, c->manages_keyring ? &ring.keys[i] : &seal->keys[i]);

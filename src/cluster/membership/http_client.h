@@ -1,6 +1,6 @@
 /* A blocking HTTP client for single requests. The server uses it for the requests of task nodes and sideload sources
- * (stream/runtime/services.h, which defines the structs), for its heartbeat, and to find out what runs at an address of
- * the cluster.
+ * (stream/runtime/services.h, which defines the structs), for the heartbeat request to an external monitor, and to find
+ * out what runs at an address of the cluster.
  *
  * Any thread may call it. Each thread keeps its own connections open for reuse. */
 #ifndef KAP_CLUSTER_MEMBERSHIP_HTTP_CLIENT_H
@@ -8,7 +8,9 @@
 
 #include "stream/runtime/services.h"
 
+/* The most bytes of a response's body that are kept. */
 #define KAP_NODE_HTTP_RESPONSE_BYTES (1 << 20)
+/* The timeout of a request that sets none. */
 #define KAP_NODE_HTTP_TIMEOUT_NS (10 * INT64_C(1000000000))
 
 /* Sends a request, and waits for the response. The strings of `ret` are allocated in `arena`, and only the first 1 MiB

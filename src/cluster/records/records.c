@@ -53,7 +53,7 @@ struct member {
     kap_uuid id;
     uint64_t process_id; /* The random ID of the member's process, or 0 if it is not known. */
     bool is_reachable;
-    int64_t retry_ns; /* No call is made before this monotonic time, as the latest one has failed. */
+    int64_t retry_ns; /* No call is made before this monotonic time, as the previous call has failed. */
     struct exchange kinds[KAP_RECORD_KINDS];
 };
 
@@ -72,7 +72,7 @@ struct kap_records {
     struct kap_peers *peers;
     /* A random number by which other members notice a restart of this one. */
     uint64_t process_id;
-    /* The ends of this server's journals at the start. Sending to each member begins there. */
+    /* The ends of this server's journals when the server started. Sending to each member begins there. */
     struct kap_journal_position first[KAP_RECORD_KINDS];
     /* All members that were ever seen. They belong to the timer. */
     struct member *members;

@@ -48,8 +48,8 @@ struct kap_shared_call *kap_shared_call_begin(struct kap_shared_calls *s, const 
 enum kap_shared_call_outcome kap_shared_call_finish(struct kap_shared_call *call,
                                                     const struct kap_shared_call_spec *work,
                                                     struct kap_shared_call_result *ret);
-/* Returns true if this member comes first by kap_placement_rank() for `name`, among the members that it reaches. This
- * divides work that has no shared result, such as scraping a target. Any thread. */
+/* Returns true if this member has the best rank by kap_placement_rank() for `name`, among the members that it reaches.
+ * This divides work that has no shared result, such as scraping a target. Any thread. */
 bool kap_shared_calls_is_first(struct kap_shared_calls *s, struct kap_str name);
 
 #endif

@@ -1,6 +1,6 @@
 /* The thread of the state transfer, which moves tasks between members together with their state, and the tasks that
  * leave this member. A task that is no longer placed here (selected to run here) keeps running until its new members
- * report that they run it. A member that stops or is removed first announces that it leaves, so that all its tasks move
+ * report that they run it. Before a member stops or is removed, it announces that it leaves, so that all its tasks move
  * in this way. This file also finds the members that run a task, for the API. transfer.h and transfer_impl.h document
  * the exported functions.
  *

@@ -2,8 +2,8 @@
  * The tasks module calls it when a task is to start or stop here, and the cluster input (cluster/input) when this
  * member has missed points.
  *
- * A task that is to start here and may have run before first awaits its state. From then on its input is buffered, and
- * the other members are asked whether they run it.
+ * If a task may have run before, it awaits its state before it starts here. From then on its input is buffered, and the
+ * other members are asked whether they run it.
  * - If a member of the view does, that member is the donor. It sends its state, and the position of the last entry in
  *   that state. The task starts with the state and the buffered entries after that position.
  * - Otherwise the task starts with the newest local checkpoint (a file with its saved state), the points that the
@@ -94,8 +94,8 @@ struct kap_transfer_options {
 struct kap_transfer *kap_transfer_new(const struct kap_transfer_options *options);
 /* Sets the tasks. Call it before any other function. */
 void kap_transfer_attach(struct kap_transfer *h, struct kap_tasks *tasks);
-/* Begins to buffer the input of the tasks that have requested their state so far. Call it at the start, before the
- * first input arrives. */
+/* Begins to buffer the input of the tasks that have requested their state so far. Call it while the server starts,
+ * before the first input arrives. */
 void kap_transfer_buffer_input(struct kap_transfer *h);
 /* Returns the position up to which the previous process has logged its input, or 0 if it has logged none. Call it after
  * kap_transfer_buffer_input(). The result ranks members that start together. These often have the same position, so a
@@ -110,8 +110,8 @@ void kap_transfer_stop(struct kap_transfer *h);
 /* Waits until no state is being copied for another member. Call it after kap_peers_stop(), while the control loop
  * runs. */
 void kap_transfer_end_sending(struct kap_transfer *h);
-/* Records the position of this stop on disk, and whether other members continue. Call it after the tasks have saved
- * their states. Does nothing on a server without other members. */
+/* Records on disk the position at which the server stops, and whether other members continue. Call it after the tasks
+ * have saved their states. Does nothing on a server without other members. */
 void kap_transfer_record_stop(struct kap_transfer *h);
 void kap_transfer_free(struct kap_transfer *h); /* Accepts NULL. */
 
@@ -123,7 +123,8 @@ bool kap_transfer_request_state(struct kap_transfer *h, struct kap_str id, int64
 /* Returns true if a task that is no longer placed here is to continue until other members have its state. That holds
  * for any task while the thread runs and the server has other members. */
 bool kap_transfer_can_send_state(struct kap_transfer *h, struct kap_str id);
-/* Sends a new checkpoint to the members that keep copies of it, if this member has the task's first replica. Blocks. */
+/* Sends a new checkpoint to the members that keep copies of it, if this member ranks first among the task's replicas.
+ * Blocks. */
 void kap_transfer_send_checkpoint(struct kap_transfer *h, const struct kap_saved_task *task);
 /* Returns the position of the latest entry that was passed to the engine. */
 int64_t kap_transfer_position(const struct kap_transfer *h);

@@ -75,7 +75,7 @@ struct incoming_state {
  * list `new_tasks`. Some functions use the struct only to name a task and run in a status request. */
 struct waiting_task {
     struct waiting_task *next;
-    /* Number of references beyond the first. A start that takes long holds one, as it uses `state` and `buffer`. */
+    /* Number of references beyond the first. A slow start of the task holds one, as it uses `state` and `buffer`. */
     _Atomic int refs;
     char *id;
     /* The current run of the task, and the run with which it began to wait. They differ if the task was changed
@@ -121,8 +121,8 @@ struct waiting_task {
     bool is_deferring;
     /* Since this time `is_deferring` has been set, with this member in sync and without a donor. It is 0 otherwise. */
     int64_t deferring_since_ns;
-    /* Another member that awaits this task is to start it first: it backfills the task, has a newer state, or wins the
-     * tie. Despite the name, this is also set if that start involves no backfill. */
+    /* Another member that awaits this task is to start it before this one: it backfills the task, has a newer state, or
+     * wins the tie. Despite the name, this is also set if that start involves no backfill. */
     bool awaits_backfill;
     /* The last time at which `awaits_backfill` was set, or 0. */
     int64_t awaited_backfill_ns;
@@ -265,7 +265,7 @@ struct contender {
 enum transfer_precedence {
     /* Placement and checkpoints do not decide between the two. */
     TRANSFER_UNDECIDED,
-    /* This member goes first, as the other one will stop waiting for the task. */
+    /* This member has precedence, as the other one will stop waiting for the task. */
     TRANSFER_GOES_FIRST,
     /* This member stops waiting for the task, and leaves it to the other one. */
     TRANSFER_GIVES_WAY,
@@ -310,8 +310,8 @@ bool transfer_reaches_other_member(struct kap_transfer *h); /* Returns true if a
 void transfer_wait(struct kap_transfer *h, int64_t ns);
 /* Sleeps for `ns`, or until the state transfer is stopped. Returns false if it is stopped. */
 bool transfer_sleep(struct kap_transfer *h, int64_t ns);
-/* At the start, reads what the previous process has recorded about its stop, and plans the recovery of the waiting
- * tasks from the input log. */
+/* When the server starts, reads what the previous process has recorded about its stop, and plans the recovery of the
+ * waiting tasks from the input log. */
 void transfer_plan_restart(struct kap_transfer *h);
 /* If `has_missed_input` is set, stops the tasks that also run on another member, so that they await their state from
  * there. */

@@ -59,7 +59,7 @@ static bool consume_stop_note(struct kap_transfer *h, struct kap_str name, struc
 }
 
 /* Returns by how much the input log counts as older because it has a gap after the checkpoint of a waiting task. A
- * start of all members looks like a gap in each log, so a later gap must weigh more than an earlier one. */
+ * restart of all members looks like a gap in each log, so a later gap must weigh more than an earlier one. */
 static int64_t compute_gap_penalty(struct kap_transfer *h)
 {
     const struct kap_input_log_stats log = kap_input_log_stats(h->opts.log);

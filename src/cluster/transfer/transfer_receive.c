@@ -181,7 +181,7 @@ static bool prepare_task(struct kap_transfer *h, struct waiting_task *s)
         kap_task_copy_done(&s->definition);
     drop_state(s);
     s->run_ns = run_ns;
-    /* If the script does not evaluate, the start will report that. */
+    /* If the script does not evaluate, the task's start will report that. */
     s->has_definition = kap_task_copy(h->tasks, kap_str(s->id), &s->definition, &err) == KAP_OK;
     if (s->has_definition)
         buffer_input(h, s);
@@ -193,7 +193,8 @@ static void release_waiting_task(void *waiting_task)
     transfer_waiting_task_free(waiting_task);
 }
 
-/* Starts the task. The start holds a reference to `s` until the task runs, as it uses the state and the buffer. */
+/* Starts the task. The task's start holds a reference to `s` until the task runs, as it uses the state and the
+ * buffer. */
 static void start_task(struct kap_transfer *h, struct waiting_task *s, const struct kap_task_start_params *from)
 {
     struct kap_task_start_params owned = *from;
@@ -205,8 +206,8 @@ static void start_task(struct kap_transfer *h, struct waiting_task *s, const str
     s->is_done = kap_tasks_start_waiting(h->tasks, kap_str(s->id), s->first_run_ns, &owned);
 }
 
-/* Describes the buffered input for a start without a donor. Outputs are known from the current run on at the earliest,
- * as the requests of an earlier run have other keys. */
+/* Describes the buffered input for a task that starts without a donor. Outputs are known from the current run on at the
+ * earliest, as the requests of an earlier run have other keys. */
 static struct kap_buffered_input describe_buffered_input(const struct waiting_task *s)
 {
     return (struct kap_buffered_input){ .buffer = s->buffer,
@@ -400,8 +401,8 @@ static bool other_starts_first(const struct kap_transfer *h, const struct waitin
                                        kap_str(h->opts.self));
 }
 
-/* Extends the range of known outputs back to a member's start. A member has all responses since its start, so the one
- * that has run longest knows the oldest requests. */
+/* Extends the range of known outputs back to a member's start. A member has all responses since its process started, so
+ * the one that has run longest knows the oldest requests. */
 static void note_known_outputs(struct waiting_task *s, int64_t running_since_ns)
 {
     if (running_since_ns && (!s->outputs_known_ns || running_since_ns < s->outputs_known_ns))
@@ -428,8 +429,8 @@ enum transfer_precedence transfer_decide_precedence(struct contender own, struct
                                    : TRANSFER_UNDECIDED;
 }
 
-/* Applies the precedence between this member and another one to a waiting task. If this member goes first, the other's
- * replica is treated as absent. */
+/* Applies the precedence between this member and another one to a waiting task. If this member has precedence, the
+ * other's replica is treated as absent. */
 static void compare_checkpoints(struct kap_transfer *h, const struct kap_placement *p, struct waiting_task *s,
                                 const char *member, struct replica_report *report)
 {
@@ -448,9 +449,9 @@ static void compare_checkpoints(struct kap_transfer *h, const struct kap_placeme
         report->status = KAP_TASK_ABSENT;
 }
 
-/* Rates a member that runs the task as a donor; higher is better. A leaving replica is the last choice. The first
- * replica is the best, as it writes the task's points to InfluxDB: any other donor would write its buffered points a
- * second time. */
+/* Rates a member that runs the task as a donor; higher is better. A leaving replica is the last choice. The replica
+ * that ranks first is the best donor, as it writes the task's points to InfluxDB: any other donor would write its
+ * buffered points a second time. */
 static int rate_donor(const struct kap_placement *p, const struct waiting_task *s, const char *member,
                       const struct replica_report *report)
 {

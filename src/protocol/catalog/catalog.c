@@ -1,7 +1,8 @@
 /* The core of the catalog, the replicated store of definitions: its entries, local and remote changes, the results of
  * stores, and the collection of tombstones. catalog.h explains the design and its terms, and catalog_sync.c exchanges
  * the messages. A change is visible at once, but enters the digests and is sent to other members only when it is
- * durable. Until then it can be undone.
+ * durable. Until then it can be undone. The exception is a silence, which stays in effect and is sent even if storing
+ * it fails (survives_failed_store()).
  *
  * Each version of an entry has a stamp (a timestamp), and the higher one wins. A tombstone marks a deleted entry. The
  * watermark is the stamp up to which tombstones were removed ("collected"). The digests are hashes of the durable
@@ -262,8 +263,8 @@ void kap_catalog_load(struct kap_catalog *c, const struct kap_catalog_entry *fro
         c->hlc.last = from->stamp;
 }
 
-/* Loaded tombstones at or below the watermark are dropped, as all members have collected them. They exist if a crash
- * came between storing the watermark and removing them from the store. */
+/* Loaded tombstones at or below the watermark are dropped, as they were collected before the restart. They exist if a
+ * crash came between storing the watermark and removing them from the store. */
 void kap_catalog_load_watermark(struct kap_catalog *c, uint64_t watermark)
 {
     c->watermark = watermark;
@@ -382,7 +383,7 @@ static void report_conflict(struct kap_catalog *c, struct kap_str member, const 
     c->io.notice(c->io.ctx, &n);
 }
 
-/* Returns true if the stamp of `e` is so old that all members have collected the tombstones of that time. */
+/* Returns true if `e` is not a member's entry, and this member has collected the tombstones up to its stamp. */
 static bool is_under_watermark(const struct kap_catalog *c, const struct kap_catalog_entry *e)
 {
     return e->stamp <= c->watermark && e->kind != KAP_CATALOG_MEMBER;
@@ -597,7 +598,7 @@ static void restamp_own_changes(struct kap_catalog *c, uint64_t watermark)
         size_t i = 0;
         void *p;
         if (k == KAP_CATALOG_MEMBER || k == KAP_CATALOG_KEYRING)
-            continue; /* The watermark does not apply to these kinds. */
+            continue; /* Members and gossip keys keep their stamps. */
         while (kap_map_next(c->kinds[k], &i, NULL, &p)) {
             struct entry *e = p;
             if (e->e.stamp <= FOREIGN_STAMP || e->e.stamp > watermark || !kap_str_eq(e->e.origin, c->config.self))

@@ -206,10 +206,10 @@ void kap_catalog_tick(struct kap_catalog *c);
 int64_t kap_catalog_deadline(const struct kap_catalog *c);
 
 /* Prepares the catalog when this member is added to the cluster with the ID `cluster`. Its tombstones, member list and
- * gossip keys are removed. Its definitions become foreign (`is_foreign`) and older than all of the cluster's, and are
- * stored again. So the cluster's versions win unless `config.should_keep_own` objects, and each loser is reported as
- * KAP_CATALOG_CONFLICT. A definition that it has inherited from that same cluster, and has not changed, stays only if
- * the cluster still has it. */
+ * gossip keys are removed. Its definitions become older than all of the cluster's, and are stored again. They also
+ * become foreign (`is_foreign`), unless they are provisional or inherited from that cluster. So the cluster's versions
+ * win unless `config.should_keep_own` objects, and each loser is reported as KAP_CATALOG_CONFLICT. A definition that it
+ * has inherited from that same cluster, and has not changed, stays only if the cluster still has it. */
 void kap_catalog_rebase(struct kap_catalog *c, struct kap_str cluster);
 /* Lets this member's definitions win against provisional entries of the cluster. Call it after kap_catalog_rebase() if
  * this member has itself asked to be added. */

@@ -17,6 +17,8 @@
  * - A *peer* is another member. It is *listed* while it belongs to the cluster, and *missing* if it is outside of our
  *   view but may be running.
  * - A *process* is a random number that identifies one run of a member, so it changes at each restart.
+ * - A *suspension* is a time in which a process does not run, as in a paused virtual machine. A *cut* is a failure of
+ *   the network that separates a member from the others.
  * - The *lease* is the time until which a leader may send events, as no follower can have taken over yet.
  *
  * Terms for alerts:
@@ -420,7 +422,8 @@ struct alert_queue {
     struct delivery_queues *queues;
     /* Data time of the event that has set the state. */
     int64_t time_ns;
-    /* Log entry that last changed the state. */
+    /* Log entry that last changed the state, or at which this side of a partition delivered an event of an earlier
+     * view. */
     uint64_t index : 48;
     /* The state has to be written to disk. */
     bool is_dirty : 1;
@@ -650,7 +653,8 @@ struct join {
 struct weight_count {
     /* The weight that our headers report. */
     struct weight reported;
-    /* A ring with the points of the latest seconds, which do not count yet. */
+    /* A ring with the points of the latest seconds, which do not count yet, as they may be a backlog that the tasks
+     * have not seen. */
     int64_t recent[4];
     /* Newest second in the ring, by the monotonic clock. */
     int64_t second;
@@ -716,8 +720,8 @@ struct input {
     int64_t counted_second;
     /* First entry that carries the current value of `data_seconds`. */
     uint64_t counted_index;
-    /* Since when this member may be cut off, as at least as many members are unreachable as are with it. Otherwise
-     * 0. */
+    /* Since when this member may be cut off, as at least as many members are unreachable as are with it. On a leader it
+     * then stays set until `expects_until` while any member is unreachable. Otherwise it is 0. */
     int64_t isolated_since;
     /* A leader that has regained its majority waits until this time for the remaining members. */
     int64_t expects_until;
@@ -1363,7 +1367,8 @@ void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replo
 void proposals_resolve(struct kap_replog *d, struct source *s);
 /* Offers all proposals again after a change of the leader, or accepts them if this member is the new one. */
 void proposals_offer_again(struct kap_replog *d);
-/* Periodically drops the proposals that are old, and offers those that have waited long enough. */
+/* Periodically drops the proposals that are old or retracted. The leader accepts the remaining ones, and any other
+ * member offers those that have waited long enough. */
 void proposals_tick(struct kap_replog *d);
 /* Offers all proposals that were not offered yet, without the usual wait. */
 void proposals_flush(struct kap_replog *d);
@@ -1443,7 +1448,8 @@ void input_done(struct kap_replog *d);
 void input_tick(struct kap_replog *d);
 /* Returns when the waiting writes are next checked. */
 int64_t input_deadline(const struct kap_replog *d);
-/* Notes that the log has got the result of a query, which counts as data like a write. */
+/* Notes that the log has got the result of a query, which adds one point to the weight of the view. If there were no
+ * recent writes, it also shows an isolated member that its network works. */
 void input_note_rows(struct kap_replog *d);
 /* Notes that our log has entries that the log of the leader which we join lacks. */
 void input_note_partitioned(struct kap_replog *d);

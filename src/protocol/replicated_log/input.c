@@ -5,11 +5,12 @@
  * a *position*, which is an always increasing time, and a time of the *cluster's clock*. The leader keeps that clock as
  * an offset from its monotonic clock, and the followers copy it from the entries.
  *
- * A member is *isolated* while it does not reach enough of the others. It may then have lost its network, and its
- * `deadman` nodes would raise false alerts if time passed for them without points. So an isolated leader delays the
- * writes until arriving points show that its network works. After a partition, the members of the losing side
- * *resubmit* the points that only they have, and these go ahead of newer writes. The fields are explained at struct
- * input in impl.h.
+ * A member is *isolated* while at least as many members are unreachable as are with it, itself included. (A member that
+ * has been unreachable for KAP_CUT_OFF_NS no longer counts.) It may then have lost its network, and its `deadman` nodes
+ * would raise false alerts if time passed for them without points. So an isolated leader delays the writes until
+ * RECONNECT_NS after points arrive again, which shows that its network works. After a partition, the members of the
+ * losing side *resubmit* the points that only they have, and these go ahead of newer writes. The fields are explained
+ * at struct input in impl.h.
  *
  * A *view* is the list of members that reach each other and share one leader. The *driver* is the code that proposes
  * the writes and reads the entries. input.h describes the kap_replog_*() functions that it calls. impl.h describes the
@@ -20,7 +21,7 @@
 
 /* How long an isolated member waits for the others after points arrive again. Connections are retried every 2 s, so
  * running members are reached by then. It cannot be longer: a client such as Telegraf may have waited 5 s for another
- * member before, and its whole pause must stay within 8 s. */
+ * member before, and its whole pause must stay within the 8 s that docs/concepts/cluster.md promises. */
 #define RECONNECT_NS (2750 * KAP_MS)
 /* Time in which the followers send their waiting writes to a new or reconnected leader, so that it can order them by
  * age. */
@@ -31,7 +32,8 @@
 #define CHECK_EVERY_NS (50 * KAP_MS) /* Interval at which waiting writes are checked for timeouts. */
 /* The digest of a write is remembered for at least this long, unless DIGESTS further entries come sooner. */
 #define REMEMBERED_NS (20 * KAP_S)
-/* If the cluster's clock and the leader's differ by more than this, it jumps. A smaller difference is slewed. */
+/* If the cluster's clock and the leader's differ by more than this, it jumps. A smaller difference is slewed (removed
+ * gradually), unless the leader's wall clock was set. */
 #define CLOCK_JUMPS_NS KAP_MINUTE
 enum {
     DIGESTS = 16384,      /* Most digests in one of the two generations. */
@@ -174,7 +176,7 @@ static void append_write(struct kap_replog *d, uint64_t digest, int64_t arrived_
     read_entry(d, digest, bytes);
 }
 
-/* Appends an entry without points, by which no time passes. */
+/* Appends an entry without points. Unlike a tick, it keeps the time of the previous entry. */
 static void append_empty(struct kap_replog *d)
 {
     append_write(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""), 0);
@@ -201,7 +203,8 @@ static bool should_defer_jump(struct kap_replog *d, int64_t ahead_ns)
 }
 
 /* Moves the cluster's clock toward the leader's wall clock. If that was set, the step applies at once, as on a single
- * server. The difference from a former leader's clock is slewed, as a jump would shorten an interval of `deadman`. */
+ * server, unless should_defer_jump() delays it. The difference from a former leader's clock is slewed, as a jump would
+ * shorten an interval of `deadman`. */
 static void adjust_clock(struct kap_replog *d)
 {
     const int64_t wall_ahead_ns = read_wall_ahead(d), off_ns = wall_ahead_ns - d->input.ahead_ns;
@@ -620,7 +623,7 @@ void kap_replog_end_resubmission(struct kap_replog *d)
 {
     replog_enter_with_work(d);
     /* If this member has lost its view meanwhile, the merge of its input with that of the joined view has failed, and
-     * the flag stays set. */
+     * `is_merging` stays set. */
     d->input.is_merging &= d->view.role == ROLE_OUTSIDE;
     if (d->view.role != ROLE_OUTSIDE)
         retraction_end(d);

@@ -81,7 +81,7 @@ static inline uint64_t record_index(const struct source_record *r, uint64_t last
 /* How far a replica's own output IDs can be trusted. */
 enum counter_state {
     COUNTER_NEW,     /* As far as is known, the replica has raised all events of the source. */
-    COUNTER_UNSURE,  /* It has not raised the earlier events, as after a state transfer, so its IDs may be too low. */
+    COUNTER_UNSURE,  /* It may have missed earlier events (after a restart or join), so its IDs may be too low. */
     COUNTER_IN_SYNC, /* It has raised the latest accepted event, or a later one. */
 };
 
@@ -116,7 +116,7 @@ struct output_id record_next_id(const struct source_record *r, struct output_cou
                                 const struct kap_replog_event *ev);
 /* Corrects an ID that may be too low. Call it when record_next_id() has returned an ID that the record already covers,
  * and the replica is the only one or not in sync. Returns an ID above the record's if the event is new all the same,
- * and otherwise the unchanged ID. */
+ * and otherwise the unchanged ID. The counter continues from the returned ID. */
 struct output_id record_resume_id(const struct source_record *r, struct output_counter *counter,
                                   const struct kap_replog_event *ev, const struct record_context *context);
 
@@ -124,9 +124,9 @@ struct output_id record_resume_id(const struct source_record *r, struct output_c
 
 /* Returns whether the event of `report` or a later one was accepted, by the output ID alone. */
 bool record_has_event(const struct source_record *r, const struct event_report *report);
-/* Returns whether record_has_event() is true, or the event is a change to the level that the record already has. The
- * sides of a partition may see one change at different data times. Use it only for a replica's oldest unaccepted
- * event. */
+/* Returns whether record_has_event() is true, or the event has `reports_changes` set and changes to the level that the
+ * record already has. The sides of a partition may see one change at different data times. Use it only for a replica's
+ * oldest unaccepted event. */
 bool record_is_old(const struct source_record *r, const struct event_report *report);
 /* Does the same as record_is_old() for an event that was accepted in another view. The level counts only if that view
  * had not accepted more events than the record has. Otherwise the level may have changed and changed back there. */
