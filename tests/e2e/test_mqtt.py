@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""A cluster has one connection to Mosquitto, which grants rights by client ID.
+"""Which MQTT topics and alert topics a script reaches, and that a cluster has one connection to Mosquitto, which grants
+rights by client ID.
 
 usage: test_mqtt.py BUILD
 """
 import pathlib
+import re
 import subprocess
 import sys
 import unittest
@@ -13,6 +15,46 @@ from cluster import free_ports, soak_only, wait_delivered, wait_for  # noqa: E40
 from problem_scene import Scene  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+
+
+class Topics(unittest.TestCase):
+    def test_topic_behind_mqtt_reaches_all_that_0_3_0_or_0_4_0_reached(self):
+        cases = [  # the properties; the MQTT topics; the alert topics
+            (".mqtt('site/a')", ['site/a'], []),
+            (".topic('own').mqtt('site/a')", ['site/a'], ['own']),
+            (".mqtt('site/a').topic('ops')", ['ops', 'site/a'], ['ops']),
+            (".mqtt('ops').topic('ops')", ['ops'], ['ops']),
+            (".mqtt('').topic('ops')", ['ops'], ['ops']),
+            (".mqtt('site/a').topic('')", ['site/a'], []),
+            (".topic('own').mqtt('site/a').topic('ops')", ['ops', 'site/a'], ['ops', 'own']),
+            (".topic('ops').mqtt('site/a').topic('ops')", ['ops', 'site/a'], ['ops']),
+            (".mqtt('site/a').topic('ops').stateChangesOnly().topic('own')", ['ops', 'site/a'], ['own']),
+            (".mqtt('site/a').topic('site/b')", ['site/a', 'site/b'], []),
+            (".topic('own').mqtt('a-{{ .Level }}').topic('b-{{ .Level }}')", ['a-CRITICAL', 'b-CRITICAL'], ['own']),
+            (".mqtt('site/a').topic('own').mqtt('site/b').topic('ops')", ['ops', 'own', 'site/a', 'site/b'], ['ops']),
+            (".mqtt('site/a').topic('ops').mqtt('site/b')", ['ops', 'site/a', 'site/b'], ['ops'])]
+        scene, (port,) = self.enterContext(Scene(BUILD, 1)), free_ports(1)
+        log, conf = scene.cluster.folder / 'log', scene.cluster.folder / 'conf'
+        conf.write_text(f'user root\nlistener {port} 127.0.0.1\nallow_anonymous true\nlog_type all\nlog_dest file {log}\n')
+        scene.callback(scene.enter_context(subprocess.Popen(['mosquitto', '-c', conf])).kill)
+        scene.first.write_config(f'[[mqtt]]\nenabled = true\ndefault = true\nname = "plant"\nurl = "tcp://127.0.0.1:{port}"\n')
+        scene.start()
+        sinks = {topic: scene.open_sink() for topic in ('ops', 'own')}
+        for topic, sink in sinks.items():
+            scene.add_handler(topic, 'page', sink)
+        for i, (properties, _, _) in enumerate(cases):  # The log of Mosquitto shows the length of a message, which names the case.
+            scene.define(f't{i}', f"stream|from().measurement('m')|alert().id('t{i}').message('{'x' * (i + 1)}').crit(lambda: TRUE){properties}")
+        scene.first.write('m v=1')
+
+        def list_published():
+            return re.findall(r"Received PUBLISH .*'(.*)', \.\.\. \((\d+) bytes\)", log.read_text())
+        wait_for('all are published', lambda: len(list_published()) >= sum(len(case[1]) for case in cases), 30)
+        wait_for('all are sent', lambda: sum(len(sink.all()) for sink in sinks.values()) >= sum(len(case[2]) for case in cases), 30)
+        wait_delivered([scene.first])
+        for i, (properties, mqtt_topics, alert_topics) in enumerate(cases):
+            with self.subTest(properties):
+                self.assertEqual(sorted(topic for topic, size in list_published() if int(size) == i + 1), mqtt_topics)
+                self.assertEqual([topic for topic, sink in sinks.items() for d in sink.all() if d.event['id'] == f't{i}'], alert_topics)
 
 
 @soak_only
