@@ -334,6 +334,5 @@ void convert_receiver(struct conversion *cv, struct node *receiver, const struct
                             nhandlers ? "only the receiver's other destinations" : "nobody by this route");
     if (!nlost && !nhandlers)
         convert_note(cv, receiver,
-                     "%s has no destination; a critical alert that no handler matches raises the problem NobodyReached",
-                     name);
+                     "%s has no destination; a critical alert that no handler matches is reported as a problem", name);
 }

@@ -495,6 +495,16 @@ def page_an_unknown_schedule(scene):
     scene.first.write('m v=0')
 
 
+@case('AlertsFiltered')
+def page_only_for_production(scene):
+    scene.start()
+    scene.first.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'post', 'match': '"env" == \'prod\'', 'options': {'url': scene.open_sink().url}})
+    scene.define('t', RULE)
+    scene.first.write('m,env=staging v=2')
+    yield {'of': 't'}
+    scene.first.write('m,env=staging v=0')
+
+
 @case('CalendarFails')
 def refuse_a_calendar(scene):
     scene.start()

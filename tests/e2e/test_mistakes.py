@@ -69,6 +69,20 @@ class Mistakes(unittest.TestCase):
         self.assertRegex(self.run_client('alerts', 'route', 'hosts', 'team=db'), r'db +post +yes.*\n.*rest +post +no')
         wait_for('the fallback has the alert, and the problem ends', lambda: rest.all() and get_levels() == ['CRITICAL', 'OK'], 30)
 
+    def test_a_match_that_is_false_is_only_a_warning(self):
+        def get_status():
+            return self.a.client('kapacitor-ctl', 'status', check=False)
+        own = self.add_sink('kapacitor', 'ops')
+        self.add_sink('hosts', 'db', match='"env" == \'prod\'')
+        self.run_client('apply', self.write_files({'tasks/m.tick': make_rule('m', 'hosts')}))
+        self.a.write('m,host=a,env=staging v=99')
+        wait_for('the warning', lambda: 'the match of every handler is false for the open alert a:/var' in get_status()[1], 30)
+        self.assertEqual((get_status()[0], own.all()), (0, []))
+        self.a.write('m,host=b v=99')
+        wait_for('the missing tag is critical', lambda: [(d.event['level'], d.event['message']) for d in own.all()] == [
+            ('CRITICAL', 'no handler has matched the latest event of the open alert b:/var in topic hosts')], 30)
+        self.assertEqual(get_status()[0], 5)
+
     def test_problems_last_until_the_alert_is_sent_and_the_value_is_corrected(self):
         def get_status():
             return self.a.client('kapacitor-ctl', 'status', check=False)[1]

@@ -214,9 +214,10 @@ static const struct kap_str *find_label(const struct kap_event *ev, const struct
     return has_topic && kap_str_is(kap_sym_str(key), "topic") ? &ev->topic : NULL;
 }
 
-/* Returns the substitute value of a name for this event: its field, else its label, else an empty string, or NaN if it
- * is compared with a number. The result has no key if the event has such a tag. */
-static struct kap_field make_substitute(const struct kap_event *ev, const struct name *name)
+/* Returns the substitute value of a name for this event: its field, else its label. With `fills_missing`, any other name
+ * gets an empty string, or NaN if it is compared with a number. The result has no key if the event has such a tag, or if
+ * the name stays missing. */
+static struct kap_field make_substitute(const struct kap_event *ev, const struct name *name, bool fills_missing)
 {
     if (name->tested)
         return (struct kap_field){ name->key,
@@ -228,6 +229,8 @@ static struct kap_field make_substitute(const struct kap_event *ev, const struct
     const struct kap_str *label = v ? NULL : find_label(ev, name->key);
     if (label)
         return (struct kap_field){ name->key, kap_value_s(*label) };
+    if (!v && !fills_missing)
+        return (struct kap_field){ 0 };
     return (struct kap_field){ name->key, v ? *v : name->is_number ? kap_value_f(NAN) : kap_value_s(KAP_STR("")) };
 }
 
@@ -238,11 +241,11 @@ static int64_t get_fixed_time(void *ctx)
 
 /* Evaluates the expression with the given state. now() is the event's time, so that all members get the same result. */
 static enum kap_status evaluate(struct kap_match *m, struct kap_lambda_state *state, const struct kap_event *ev,
-                                bool *ret, struct kap_error *err)
+                                bool fills_missing, bool *ret, struct kap_error *err)
 {
     *ret = false;
     for (size_t i = 0; i < m->n; i++)
-        m->substitutes[i] = make_substitute(ev, &m->names[i]);
+        m->substitutes[i] = make_substitute(ev, &m->names[i], fills_missing);
     kap_arena_reset(m->scratch);
     int64_t now_ns = ev->time_ns;
     const struct kap_clock clock = { get_fixed_time, get_fixed_time, &now_ns };
@@ -260,16 +263,25 @@ static enum kap_status evaluate(struct kap_match *m, struct kap_lambda_state *st
 
 enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, bool *ret, struct kap_error *err)
 {
-    return evaluate(m, m->state, ev, ret, err);
+    return evaluate(m, m->state, ev, true, ret, err);
 }
 
 bool kap_match_try_event(struct kap_match *m, const struct kap_event *ev)
 {
     struct kap_lambda_state *state = kap_lambda_state_new(m->lambda);
     bool matches;
-    (void)evaluate(m, state, ev, &matches, NULL);
+    (void)evaluate(m, state, ev, true, &matches, NULL);
     kap_lambda_state_free(state);
     return matches;
+}
+
+bool kap_match_can_evaluate(struct kap_match *m, const struct kap_event *ev)
+{
+    struct kap_lambda_state *state = kap_lambda_state_new(m->lambda);
+    bool matches;
+    const enum kap_status status = evaluate(m, state, ev, false, &matches, NULL);
+    kap_lambda_state_free(state);
+    return status == KAP_OK;
 }
 
 void kap_match_write_values(const struct kap_match *m, const struct kap_event *ev, struct kap_buf *out)

@@ -23,6 +23,9 @@ enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, 
 /* Returns whether the event matches, without reading or changing the state of functions such as count(). An error
  * counts as false. */
 bool kap_match_try_event(struct kap_match *m, const struct kap_event *ev);
+/* Returns whether the expression has a result for the event without a substitute for a missing tag or field. AND and OR
+ * do not read their right side if the left one decides. The state of functions is neither read nor changed. */
+bool kap_match_can_evaluate(struct kap_match *m, const struct kap_event *ev);
 /* Appends the values that the expression reads from the event, to explain its result: "; team is 'web'; the alert has
  * no tag site". */
 void kap_match_write_values(const struct kap_match *m, const struct kap_event *ev, struct kap_buf *out);

@@ -256,11 +256,11 @@ struct unreached {
     struct kap_map *all;
 };
 
-/* Counts the row as unreached for this reason. `name` is that of the handler or schedule. In the key, the pointer `u`
- * only separates a schedule from a handler with the same name. */
-static void count_unreached(struct unreached *u, const struct kap_active_alert *o, int why, const struct kap_sym *name)
+/* Counts the row as unreached for this reason. `name` is that of the handler or schedule. */
+static void count_unreached(struct unreached *u, const struct kap_active_alert *o, enum kap_unreached_reason why,
+                            const struct kap_sym *name)
 {
-    const void *key[] = { o->topic->name, name, why == KAP_UNREACHED_REFUSED ? NULL : u };
+    const uintptr_t key[] = { (uintptr_t)o->topic->name, (uintptr_t)name, why };
     struct kap_unreached_alerts *one = kap_map_get(u->all, kap_strn((const char *)key, sizeof key));
     const struct kap_str id = kap_state_id(o->state);
     if (!one) {
@@ -289,7 +289,8 @@ static bool reaches_any_destination(const struct kap_topics *ts, const struct ka
 static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_active_alert *o, int64_t wall_ns)
 {
     if (kap_row_is_unmatched(ts, o, wall_ns))
-        count_unreached(u, o, KAP_UNREACHED_UNMATCHED, kap_sym_c(""));
+        count_unreached(u, o, kap_row_is_filtered(ts, o) ? KAP_UNREACHED_FILTERED : KAP_UNREACHED_UNMATCHED,
+                        kap_sym_c(""));
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
         const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_find_handler(o->topic, r->handler)
@@ -334,6 +335,8 @@ void kap_unreached_write_text(const struct kap_unreached_alerts *u, struct kap_b
         kap_buf_addf(out, "handler %.*s has refused ", KAP_STR_ARG(u->name));
     else if (u->why == KAP_UNREACHED_UNMATCHED)
         kap_buf_adds(out, "no handler has matched the latest event of ");
+    else if (u->why == KAP_UNREACHED_FILTERED)
+        kap_buf_adds(out, "the match of every handler is false for ");
     else if (u->why == KAP_UNREACHED_PEOPLE)
         kap_buf_addf(out, "nobody in the schedule %.*s was reached for ", KAP_STR_ARG(u->name));
     else

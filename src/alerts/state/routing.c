@@ -133,6 +133,45 @@ bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *
     return is_unmatched;
 }
 
+/* Returns whether the handler's `match` can be evaluated for the event. It cannot while the handler is in quarantine. */
+static bool can_evaluate(const struct kap_handler *h, const struct kap_event *ev)
+{
+    KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
+    return !h->match || (!kap_is_quarantined(&work) && kap_match_can_evaluate(h->match, ev));
+}
+
+/* Returns whether all handlers of the row's topic leave the alert out on purpose. As in has_receiver(), a `match` is also
+ * tried with the alert at its worst, because a condition on the level or the duration may hide a missing tag. A
+ * `publish` handler that matches leaves the decision to the topics that it publishes to. */
+static bool is_left_out_on_purpose(const struct kap_active_alert *o, const struct kap_event *ev)
+{
+    const struct kap_handler *h;
+    struct kap_event worst = kap_event_borrow(ev);
+    worst.previous = worst.level_before = KAP_LEVEL_OK;
+    worst.level = KAP_LEVEL_CRITICAL;
+    worst.duration_ns = INT64_MAX;
+    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
+        if (h->disabled)
+            continue;
+        if (is_responsible(h, ev) ? !h->type->passes_states || came_too_late(h, o)
+                                  : !can_evaluate(h, ev) || !can_evaluate(h, &worst))
+            return false;
+    }
+    return true;
+}
+
+bool kap_row_is_filtered(struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    struct kap_event *ev = kap_row_decode_event(o, kap_row_get_representative(ts, o));
+    const struct kap_active_alert *row;
+    bool is_filtered = true;
+    ev->level = o->level;
+    for (size_t at = 0; is_filtered && (row = kap_row_next_of_alert(ts, o, &at));)
+        is_filtered = row->level == KAP_LEVEL_OK || is_left_out_on_purpose(row, ev);
+    kap_event_unref(ev);
+    return is_filtered;
+}
+
 /* --- The route of an imagined alert --- */
 
 /* The state of writing a route. `ev` has the topic that is being written. */

@@ -266,10 +266,18 @@ struct kap_next_step {
 void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_escalation *e,
                                void (*fn)(void *ctx, const struct kap_next_step *s), void *ctx);
 
+/* The reasons why an open alert has reached nobody. */
+enum kap_unreached_reason {
+    KAP_UNREACHED_REFUSED,     /* The endpoint has refused it. */
+    KAP_UNREACHED_PEOPLE,      /* No person of the schedule was reached. */
+    KAP_UNREACHED_NO_SCHEDULE, /* The schedule does not exist. */
+    KAP_UNREACHED_UNMATCHED,   /* A `match` cannot be evaluated for it, or a handler that matches has missed it. */
+    KAP_UNREACHED_FILTERED,    /* Every `match` is false for it, which is the user's choice. */
+};
+
 /* The open alerts of one topic that have reached nobody for the same reason. */
 struct kap_unreached_alerts {
-    /* The endpoint refused them, no person was reached, the schedule does not exist, or no handler matched. */
-    enum { KAP_UNREACHED_REFUSED, KAP_UNREACHED_PEOPLE, KAP_UNREACHED_NO_SCHEDULE, KAP_UNREACHED_UNMATCHED } why;
+    enum kap_unreached_reason why;
     /* `name` is that of the handler or the schedule. */
     struct kap_str topic, name;
     /* Event ID of one of the alerts, as an example. */

@@ -275,6 +275,9 @@ bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_hand
                                 const struct kap_event *ev, struct kap_buf *out);
 /* Returns whether the open row needs somebody's attention, but no handler in any topic of its alert matches it. */
 bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns);
+/* Returns whether an unmatched row is left out on purpose, which means that the `match` of each handler in the topics
+ * of its alert can be evaluated, and is false. */
+bool kap_row_is_filtered(struct kap_topics *ts, const struct kap_active_alert *o);
 
 /* --- topics_inline.c: the handlers in scripts --- */
 /* Returns whether the topic is anonymous, and this member lacks the inline handlers that its script has in this run of

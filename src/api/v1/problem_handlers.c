@@ -79,13 +79,17 @@ static void on_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
 
 /* Handles open alerts that have not reached their recipients. Alerts that a handler's endpoint has refused count as a
  * failure of that handler. Other reasons, such as a missing schedule or no matching handler, are raised as a problem
- * directly. */
+ * directly. Alerts that the user's filters leave out are only a warning. */
 static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_unreached_write_text(u, &text);
     if (u->why == KAP_UNREACHED_REFUSED) {
         add_failure(ctx, u->topic, u->name, (struct failure){ .text = text.p, .cause = "", .needs_alert = true });
+        return;
+    }
+    if (u->why == KAP_UNREACHED_FILTERED) {
+        kap_problem_raise(KAP_PROBLEM_ALERTS_FILTERED, u->topic, "%s", text.p);
         return;
     }
     const struct kap_str subject = kap_str(make_subject(ctx, u->topic, u->name));

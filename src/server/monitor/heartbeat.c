@@ -234,7 +234,7 @@ static bool send_request(struct kap_heartbeat *h)
 static void note_unreached(void *ctx, const struct kap_unreached_alerts *u)
 {
     struct handler_check *check = ctx;
-    if (u->why != KAP_UNREACHED_REFUSED && u->why != KAP_UNREACHED_UNMATCHED && check->why.n == 0)
+    if ((u->why == KAP_UNREACHED_PEOPLE || u->why == KAP_UNREACHED_NO_SCHEDULE) && check->why.n == 0)
         kap_unreached_write_text(u, &check->why);
 }
 

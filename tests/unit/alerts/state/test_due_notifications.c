@@ -287,6 +287,21 @@ WORLD_TEST(an_alert_that_no_handler_matches_is_unreached)
     UNREACHED(w, "");
 }
 
+WORLD_TEST(a_false_match_is_a_filter_unless_a_tag_is_missing)
+{
+    const char *filtered = "the match of every handler is false for the open alert x in topic t";
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    define(w, "t", "a", "chat", "team", ", match: '\"host\" =~ /^nowhere/'");
+    UNREACHED(w, filtered);
+    define(w, "t", "b", "chat", "guarded", ", match: 'isPresent(\"team\") AND \"team\" =~ /db/'");
+    define(w, "t", "c", "chat", "decided", ", match: '\"host\" =~ /^nowhere/ AND \"team\" =~ /db/'");
+    UNREACHED(w, filtered);
+    raise_level(w, KAP_LEVEL_WARNING);
+    UNREACHED(w, filtered);
+    define(w, "t", "d", "chat", "lacking", ", match: 'level() == CRITICAL AND \"size\" > 3'");
+    UNREACHED(w, "no handler has matched the latest event of the open alert x in topic t");
+}
+
 WORLD_TEST(no_recoveries_sends_no_end)
 {
     add_handler(w, "pager", "");
