@@ -322,6 +322,7 @@ static void alert_init(void *config)
                                                                     .forget_after_ns = 7 * 24 * KAP_HOUR,
                                                                     .resolve_timeout_ns = 5 * KAP_MINUTE,
                                                                     .answer_links = true,
+                                                                    .default_texts = KAP_STR(""),
                                                                     .history_size = 64 << 20,
                                                                     .history_age_ns = 30 * 24 * KAP_HOUR };
 }
@@ -352,6 +353,10 @@ static const struct kap_prop alert_props[] = {
     KEY(BOOL, struct kap_config_alert, answer_links, "answer-links",
         "With console-url: mail, chats and push messages have links by which their alert is acknowledged or silenced "
         "without a login."),
+    KEY(STRING, struct kap_config_alert, default_texts, "default-texts",
+        "What mail, chats and push messages say where you have written no text: \"report\", or \"classic\" for the "
+        "texts of InfluxData's Kapacitor. Default: classic if the site comes directly from that or from a release "
+        "before 0.4.0, else report. Must be equal on all members."),
     KEY(INT, struct kap_config_alert, history_size, "history-size",
         "Disk space for the history of alerts and notifications, in bytes. Texts and copies of other members need up "
         "to 7/8 of it in addition. 0: no history."),
@@ -361,9 +366,11 @@ static const struct kap_prop alert_props[] = {
 };
 static enum kap_status check_alert(const void *config, struct kap_error *err)
 {
-    const int64_t timeout_ns = ((const struct kap_config_alert *)config)->resolve_timeout_ns;
-    if (timeout_ns < KAP_S || timeout_ns > 87600 * KAP_HOUR)
+    const struct kap_config_alert *c = config;
+    if (c->resolve_timeout_ns < KAP_S || c->resolve_timeout_ns > 87600 * KAP_HOUR)
         return kap_fail(err, KAP_EINVAL, "resolve-timeout must be between 1s and 87600h");
+    if (c->default_texts.n && !kap_str_is(c->default_texts, "report") && !kap_str_is(c->default_texts, "classic"))
+        return kap_fail(err, KAP_EINVAL, "default-texts must be \"report\" or \"classic\"");
     return KAP_OK;
 }
 static const struct kap_section alert_section = { .name = "alert",

@@ -16,6 +16,7 @@
 #include "server/kafka_inputs.h"
 #include "server/systemd_notify.h"
 #include "server/routes.h"
+#include "server/site_origin.h"
 #include "alerts/handlers/handlers.h"
 #include "server/import/shadow.h"
 #include "storage/damage.h"
@@ -69,12 +70,13 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     struct kap_cluster_options cluster = make_cluster_options(d);
     KAP_TRY(kap_cluster_recover(&cluster, has_lost_rows, err));
     d->has_lost_identity = cluster.has_lost_identity;
-    kap_daemon_register_part(d, KAP_PART_IMPORT);
-    KAP_TRY(kap_import_run(d->config, &d->identity, d->data_dir, &d->import, err));
     kap_daemon_register_part(d, KAP_PART_HISTORY);
     d->changes = kap_changes_new();
     const struct kap_history_listener listener = kap_daemon_history_listener(d);
     d->history = kap_history_new(d->config, &kap_clock_system, d->data_dir, d->identity.server_id, &listener);
+    KAP_TRY(kap_site_origin_examine(d->data_dir, d->identity.server_id, d->history, err));
+    kap_daemon_register_part(d, KAP_PART_IMPORT);
+    KAP_TRY(kap_import_run(d->config, &d->identity, d->data_dir, &d->import, err));
     kap_daemon_register_part(d, KAP_PART_CATALOG);
     d->catalog = kap_catalog_definitions_new(d->loop);
     d->definitions = kap_catalog_definitions_registry(d->catalog);

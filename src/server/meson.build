@@ -14,6 +14,7 @@ sources += files(
     'registry.c',
     'routes.c',
     'services.c',
+    'site_origin.c',
     'stats.c',
     'systemd_notify.c',
     'udf.c',

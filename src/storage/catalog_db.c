@@ -180,6 +180,19 @@ bool kap_catalog_db_is_incomplete(struct kap_catalog_db *db)
     return is_incomplete;
 }
 
+void kap_catalog_db_set_origin_known(struct kap_catalog_db *db)
+{
+    const struct kap_db_value values[] = { kap_db_text(KAP_STR("origin-known")), kap_db_int(true) };
+    queue_statement(db, SET, values, KAP_COUNT(values), NULL, NULL, 0);
+}
+
+bool kap_catalog_db_is_origin_known(struct kap_catalog_db *db)
+{
+    bool is_known = false;
+    (void)kap_db_read(db->db, "SELECT 1 FROM setting WHERE name = 'origin-known'", NULL, 0, set_found, &is_known, NULL);
+    return is_known;
+}
+
 void kap_catalog_db_keep_replaced(struct kap_catalog_db *db, const struct kap_catalog_row *row, int64_t wall_ns)
 {
     const struct kap_db_value values[] = {

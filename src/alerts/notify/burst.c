@@ -87,12 +87,12 @@ static void add_message(struct kap_event *const *events, size_t n, struct kap_st
 }
 
 /* Appends the details of a summary as HTML, with one paragraph for each alert. */
-static void add_details(struct kap_event *const *events, size_t n, struct kap_buf *out)
+static void add_details(struct kap_event *const *events, size_t n, bool uses_classic_texts, struct kap_buf *out)
 {
     for (size_t i = 0; i < KAP_MIN(n, (size_t)DESCRIBED_MAX); i++) {
         kap_buf_addf(out, "<p>%s: ", kap_level_name(events[i]->level));
         kap_html_text(out, events[i]->message);
-        if (kap_event_has_labels(events[i]) && !kap_str_eq(events[i]->message, events[i]->id)) {
+        if (!uses_classic_texts && kap_event_has_labels(events[i]) && !kap_str_eq(events[i]->message, events[i]->id)) {
             kap_buf_adds(out, "<br>"); /* Prometheus-style alerts often have the same message for all instances. */
             kap_html_text(out, events[i]->id);
         }
@@ -102,7 +102,8 @@ static void add_details(struct kap_event *const *events, size_t n, struct kap_bu
         kap_buf_addf(out, "<p>and %zu more</p>\n", n - DESCRIBED_MAX);
 }
 
-struct kap_event *kap_burst_summary(struct kap_event *const *events, size_t n, struct kap_str title)
+struct kap_event *kap_burst_summary(struct kap_event *const *events, size_t n, struct kap_str title,
+                                    bool uses_classic_texts)
 {
     KAP_AUTO_BUF struct kap_buf message = { 0 }, details = { 0 };
     size_t open = 0;
@@ -111,7 +112,7 @@ struct kap_event *kap_burst_summary(struct kap_event *const *events, size_t n, s
     const struct kap_event *first = events[open < n ? open : 0];
     struct kap_event *ev = kap_event_new();
     add_message(events, n, title, &message);
-    add_details(events, n, &details);
+    add_details(events, n, uses_classic_texts, &details);
     ev->topic = kap_arena_str(ev->arena, first->topic);
     /* This is the ID of an open alert if there is one, so that links lead to it. */
     ev->id = kap_arena_str(ev->arena, first->id);

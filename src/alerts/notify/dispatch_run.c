@@ -6,6 +6,7 @@
 #include "alerts/notify/dispatch_impl.h"
 
 #include "alerts/notify/group_texts.h"
+#include "alerts/notify/report.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
@@ -91,7 +92,11 @@ static struct kap_event *make_event_to_send(const struct job *j, struct kap_hand
     KAP_AUTO_BUF struct kap_buf title = { 0 };
     const struct kap_dispatch_options *opts = &j->dispatch->opts;
     links->is_incident = opts->describe && opts->describe(opts->ctx, events, j->n, &title);
-    struct kap_event *summary = kap_burst_summary(events, j->n, kap_buf_str(&title));
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_rule_facts rule = { 0 };
+    if (env->find_rule_facts)
+        env->find_rule_facts(env->ctx, events[0], arena, &rule);
+    struct kap_event *summary = kap_burst_summary(events, j->n, kap_buf_str(&title), rule.uses_classic_texts);
     links->title = title.n ? kap_arena_str(summary->arena, kap_buf_str(&title))
                            : kap_str(kap_arena_printf(summary->arena, "%zu alerts", j->n));
     summary = kap_handler_apply_texts(j->handler, summary, events, j->n, env);

@@ -200,8 +200,10 @@ struct kap_report kap_report_make(const struct kap_handler_env *env, const struc
     /* The handler's own templates take precedence. But one with only a `title` would have no body for its mail. */
     if (ev->group_data)
         parts &= ev->group_data->text.n ? 0 : KAP_REPORT_DETAILS;
-    if (parts && !kap_event_has_labels(ev))
+    if (parts && env->find_rule_facts)
         env->find_rule_facts(env->ctx, ev, arena, &rule);
+    if (rule.uses_classic_texts)
+        parts = 0;
     parts &= (rule.has_message ? 0 : KAP_REPORT_MESSAGE) | (rule.has_details ? 0 : KAP_REPORT_DETAILS);
     struct builder m = { ev, arena, { .replaces = parts, .level = ev->level } };
     struct kap_report *r = &m.report;

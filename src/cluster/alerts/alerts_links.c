@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/url.h"
 #include "config/definitions/action_links.h"
+#include "config/definitions/overrides.h"
 #include "tasks/rule_facts.h"
 
 #define STORE_RETRY_NS KAP_MINUTE /* Pause after the store has refused a key. */
@@ -55,6 +56,9 @@ void kap_alerts_set_scripts(struct kap_alerts *a, struct kap_tasks *tasks)
 void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret)
 {
     struct kap_alerts *a = ctx;
+    ret->uses_classic_texts = a->overrides && kap_overrides_uses_classic_texts(a->overrides);
+    if (ret->uses_classic_texts || kap_event_has_labels(ev))
+        return;
     kap_lock(&a->scripts.lock);
     if (a->scripts.tasks)
         kap_tasks_find_rule_facts(a->scripts.tasks, ev, arena, ret);

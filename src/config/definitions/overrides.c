@@ -20,6 +20,8 @@ struct kap_overrides {
     kap_mutex change_lock;
     /* The configuration in effect, and the one without overrides. */
     _Atomic(const struct kap_config *) current, base;
+    /* The catalog has the entry KAP_CLASSIC_TEXTS_ID. */
+    atomic_bool are_texts_classic_by_default;
     /* All configurations that were built or passed in by a reload. They are freed with this object. Only the control
      * loop uses the array. */
     struct kap_config **owned;
@@ -74,6 +76,8 @@ static void list_add(struct override_list *l, struct kap_str id, json_t *json)
 static bool read_override(void *ctx, struct kap_str id, struct kap_str text)
 {
     struct override_list *l = ctx;
+    if (kap_str_is(id, KAP_CLASSIC_TEXTS_ID))
+        return true;
     json_t *json = json_loadb(text.p, text.n, 0, NULL);
     if (json_is_object(json_object_get(json, "options"))) {
         list_add(l, id, json);
@@ -157,16 +161,33 @@ enum kap_status kap_overrides_rebase(struct kap_overrides *o, struct kap_config 
     return KAP_OK;
 }
 
+/* Notes whether the catalog has the entry that makes the classic texts the default. */
+static void read_default_texts(struct kap_overrides *o)
+{
+    KAP_AUTO_BUF struct kap_buf json = { 0 };
+    struct kap_error err;
+    const enum kap_status st = kap_definitions_get(o->opt.definitions, KAP_DEFINITION_CONFIG,
+                                                   KAP_STR(KAP_CLASSIC_TEXTS_ID), &json, &err);
+    if (st == KAP_OK || st == KAP_ENOTFOUND)
+        atomic_store(&o->are_texts_classic_by_default, st == KAP_OK);
+}
+
 /* Called by the registry of definitions when any member has changed an override. */
 static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
 {
+    struct kap_overrides *o = ctx;
     struct kap_error err;
-    if (apply_overrides(ctx, &err) != KAP_OK)
+    if (kap_str_is(id, KAP_CLASSIC_TEXTS_ID)) {
+        read_default_texts(o);
+        return;
+    }
+    if (o->opt.skip)
+        return;
+    if (apply_overrides(o, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "config-override", "cannot read the overrides", kap_kv_s("err", err.msg));
     else
         kap_log(KAP_LOG_INFO, "config-override", "configuration changed", kap_kv_n("id", id),
                 kap_kv_s("by", remote ? "another member" : "this member"));
-    const struct kap_overrides *o = ctx;
     if (o->opt.changed)
         o->opt.changed(o->opt.changed_ctx, kap_overrides_config(o));
 }
@@ -181,8 +202,9 @@ enum kap_status kap_overrides_new(const struct kap_overrides_options *options, s
     atomic_init(&o->current, options->base);
     atomic_init(&o->base, options->base);
     kap_mutex_init(&o->change_lock, "definitions/overrides:change");
+    read_default_texts(o);
     enum kap_status st = options->skip ? KAP_OK : apply_overrides(o, err);
-    if (st == KAP_OK && !options->skip)
+    if (st == KAP_OK)
         st = kap_definitions_register(options->definitions, KAP_DEFINITION_CONFIG, &override_type, o, err);
     if (st != KAP_OK) {
         kap_overrides_free(o);
@@ -207,6 +229,13 @@ void kap_overrides_free(struct kap_overrides *o)
 const struct kap_config *kap_overrides_config(const struct kap_overrides *o)
 {
     return atomic_load(&o->current);
+}
+
+bool kap_overrides_uses_classic_texts(const struct kap_overrides *o)
+{
+    const struct kap_config_alert *alert = kap_config_section(o->opt.base, "alert");
+    return alert->default_texts.n ? kap_str_is(alert->default_texts, "classic")
+                                  : atomic_load(&o->are_texts_classic_by_default);
 }
 
 /* --- Updates from the API --- */

@@ -51,4 +51,13 @@ enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str sec
                                      bool has_element, const struct json_t *action, enum kap_host_right right,
                                      struct kap_error *err);
 
+/* The ID and the content of the entry that makes "classic" the site's default for [alert] default-texts. It is stored
+ * among the overrides, so all members have it. Unlike an override, it yields to the configuration file, and it also
+ * applies if overrides are disabled. server/site_origin.h says when it is written. */
+#define KAP_CLASSIC_TEXTS_ID "alert/default-texts"
+#define KAP_CLASSIC_TEXTS_JSON "{\"options\":{\"default-texts\":\"classic\"}}"
+
+/* Returns whether notifications have the classic texts, by the configuration or else by that entry. Thread-safe. */
+bool kap_overrides_uses_classic_texts(const struct kap_overrides *o);
+
 #endif

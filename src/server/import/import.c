@@ -12,6 +12,7 @@
 #include "protocol/catalog/catalog.h"
 #include "protocol/catalog/hlc.h"
 #include "cluster/alerts/alerts.h"
+#include "config/definitions/overrides.h"
 #include "server/import/old_records.h"
 #include "storage/alert_db.h"
 #include "server/import/bolt.h"
@@ -37,6 +38,10 @@ struct kap_import {
     struct kap_map *existing;
     /* Number of definitions that this server had before the import, including deleted ones. */
     size_t ndefinitions;
+    /* This server had a task or a handler before the import, so its site has been sending notifications. */
+    bool has_own_alerts;
+    /* The catalog has the entry KAP_CLASSIC_TEXTS_ID, or the import has queued it. */
+    bool has_classic_texts;
     /* Gives imported definitions timestamps that are later than all in the catalog. */
     struct kap_hlc clock;
     /* For each kind, the numbers of items that were imported, already existed, or failed. */
@@ -82,8 +87,32 @@ static void note_existing_row(void *ctx, const struct kap_catalog_row *row)
     if (!row->deleted)
         kap_map_put(t->existing, kap_str(key), t);
     t->ndefinitions += row->kind != KAP_CATALOG_MEMBER && row->kind != KAP_CATALOG_KEYRING;
+    t->has_own_alerts |= !row->deleted && (row->kind == KAP_CATALOG_TASK || row->kind == KAP_CATALOG_HANDLER);
+    t->has_classic_texts |= !row->deleted && row->kind == KAP_CATALOG_CONFIG &&
+                            kap_str_is(row->id, KAP_CLASSIC_TEXTS_ID);
     if (row->stamp > t->clock.last)
         t->clock.last = row->stamp;
+}
+
+/* Queues a new entry for the catalog. */
+static void put_entry(struct kap_import *t, int kind, struct kap_str id, struct kap_str json)
+{
+    const struct kap_catalog_row row = { .kind = kind,
+                                         .id = id,
+                                         .blob = json,
+                                         .origin = t->server_id,
+                                         .stamp = kap_hlc_now(&t->clock, kap_clock_wall(&kap_clock_system)) };
+    kap_catalog_db_put(t->catalog, &row, NULL, NULL, 0);
+}
+
+/* Makes the site keep the texts of Kapacitor's notifications (server/site_origin.h), unless it has had alerts of its own.
+ * Call it before the first definition is written, so that an interrupted import is not mistaken for such a site. */
+static void keep_classic_texts(struct kap_import *t)
+{
+    if (t->has_own_alerts || t->has_classic_texts)
+        return;
+    put_entry(t, KAP_CATALOG_CONFIG, KAP_STR(KAP_CLASSIC_TEXTS_ID), KAP_STR(KAP_CLASSIC_TEXTS_JSON));
+    t->has_classic_texts = true;
 }
 
 /* Writes a converted definition to the catalog, unless one with that ID exists. `kind` is its kind in the catalog. */
@@ -100,12 +129,8 @@ static void put_definition(struct kap_import *t, enum item_kind what, int kind, 
         report_failure(t, what, id, &err);
         return;
     }
-    const struct kap_catalog_row row = { .kind = kind,
-                                         .id = id,
-                                         .blob = json,
-                                         .origin = t->server_id,
-                                         .stamp = kap_hlc_now(&t->clock, kap_clock_wall(&kap_clock_system)) };
-    kap_catalog_db_put(t->catalog, &row, NULL, NULL, 0);
+    keep_classic_texts(t);
+    put_entry(t, kind, id, json);
     t->counts[what].taken++;
 }
 

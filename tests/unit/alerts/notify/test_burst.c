@@ -72,8 +72,8 @@ TEST(summary_lists_the_alerts)
         KAP_AUTO_FREE char *id = kap_asprintf("web-%zu<b>", i);
         events[i] = sample_event("t", id, i ? KAP_LEVEL_CRITICAL : KAP_LEVEL_OK);
     }
-    struct kap_event *few = kap_burst_summary(events, 2, KAP_STR("")),
-                     *all = kap_burst_summary(events, KAP_COUNT(events), KAP_STR("ping: 12 hosts in <ams>"));
+    struct kap_event *few = kap_burst_summary(events, 2, KAP_STR(""), false),
+                     *all = kap_burst_summary(events, KAP_COUNT(events), KAP_STR("ping: 12 hosts in <ams>"), false);
     assert_true(kap_str_is(few->message, "2 alerts (1 CRITICAL, 1 OK): web-0<b>, web-1<b>"));
     assert_non_null(memmem(all->message.p, all->message.n, " and 2 more", 11));
     assert_true(kap_str_has_prefix(all->message, KAP_STR("ping: 12 hosts in <ams>. 12 alerts (11 CRITICAL, 1 OK): ")));
