@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Which sites get the classic texts, and which get reports ([alert] default-texts).
 
-catalog-0.3.0.tar.xz has a catalog of 0.3.0 with two tasks. data-dir-0.4.0.tar.xz has the catalog, the IDs, the history and the
-checkpoints of a single server of 0.4.0 with one task.
+catalog-0.3.0.tar.xz has the catalog and the ID of a server of 0.3.0 with two tasks. data-dir-0.4.0.tar.xz has the catalog, the IDs,
+the history and the checkpoints of a single server of 0.4.0 with one task.
 
 usage: test_default_texts.py BUILD
 """

@@ -44,7 +44,8 @@ bool kap_burst_should_send_alone(struct kap_burst *b, struct kap_str task, bool 
 void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns);
 
 /* Returns a new event that summarises all `events`. Its message has the title, which may be empty, the number of events
- * at each level, and the first IDs. The caller owns the reference. With `uses_classic_texts`, the details omit the IDs of alerts with labels. */
+ * at each level, and the first IDs. The caller owns the reference. With `uses_classic_texts`, the details omit the IDs
+ * of alerts with labels. */
 struct kap_event *kap_burst_summary(struct kap_event *const *events, size_t n, struct kap_str title,
                                     bool uses_classic_texts);
 

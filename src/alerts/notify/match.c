@@ -214,9 +214,9 @@ static const struct kap_str *find_label(const struct kap_event *ev, const struct
     return has_topic && kap_str_is(kap_sym_str(key), "topic") ? &ev->topic : NULL;
 }
 
-/* Returns the substitute value of a name for this event: its field, else its label. With `fills_missing`, any other name
- * gets an empty string, or NaN if it is compared with a number. The result has no key if the event has such a tag, or if
- * the name stays missing. */
+/* Returns the substitute value of a name for this event: its field, else its label. With `fills_missing`, any other
+ * name gets an empty string, or NaN if it is compared with a number. The result has no key if the event has such a tag,
+ * or if the name stays missing. */
 static struct kap_field make_substitute(const struct kap_event *ev, const struct name *name, bool fills_missing)
 {
     if (name->tested)

@@ -133,15 +133,16 @@ bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *
     return is_unmatched;
 }
 
-/* Returns whether the handler's `match` can be evaluated for the event. It cannot while the handler is in quarantine. */
+/* Returns whether the handler's `match` can be evaluated for the event. It cannot while the handler is in
+ * quarantine. */
 static bool can_evaluate(const struct kap_handler *h, const struct kap_event *ev)
 {
     KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
     return !h->match || (!kap_is_quarantined(&work) && kap_match_can_evaluate(h->match, ev));
 }
 
-/* Returns whether all handlers of the row's topic leave the alert out on purpose. As in has_receiver(), a `match` is also
- * tried with the alert at its worst, because a condition on the level or the duration may hide a missing tag. A
+/* Returns whether all handlers of the row's topic leave the alert out on purpose. As in has_receiver(), a `match` is
+ * also tried with the alert at its worst, because a condition on the level or the duration may hide a missing tag. A
  * `publish` handler that matches leaves the decision to the topics that it publishes to. */
 static bool is_left_out_on_purpose(const struct kap_active_alert *o, const struct kap_event *ev)
 {

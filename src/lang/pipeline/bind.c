@@ -247,9 +247,9 @@ static bool is_ambiguous(const struct kap_graph_node *n, const struct kap_prop *
 }
 
 /* Appends the call to the node's `calls` if its arguments cannot be read back from the config struct, or if its name is
- * ambiguous, so that the node can see the order of such calls. `p` is NULL for
- * the method that created the node or handler. Secrets are not recorded. The options of a UDF are needed while the task
- * runs, so they go to the graph's main arena; all other calls go to its `draft` arena, which is freed earlier. */
+ * ambiguous, so that the node can see the order of such calls. `p` is NULL for the method that created the node or
+ * handler. Secrets are not recorded. The options of a UDF are needed while the task runs, so they go to the graph's
+ * main arena; all other calls go to its `draft` arena, which is freed earlier. */
 static void record_call(struct kap_bind_target on, const struct kap_prop *p, const struct kap_bind_call *call)
 {
     if (p ? p->secret || !(kap_prop_is_call(p) || is_ambiguous(on.node, p)) : call->nargs == 0)
