@@ -6,15 +6,19 @@
 
 #include "base/str.h"
 
-/* What a remark says about its entry. A remark is a part of the title that is not a person's name. */
+/* The kinds of phrases that a remark may contain. A remark is a part of the title that is not a person's name. */
 enum kap_remark {
-    KAP_REMARK_OTHER,   /* Neither duty nor absence, as in "Database". */
-    KAP_REMARK_DUTY,    /* A shift, as in "On call" or "Holiday cover". */
-    KAP_REMARK_ABSENCE, /* An absence or cancellation, as in "Holiday" or "Shift cancelled". */
+    KAP_REMARK_CANCELLATION = 1, /* "Cancelled", "Not on call" */
+    KAP_REMARK_DUTY = 2,         /* "On call", "Cover" */
+    KAP_REMARK_ABSENCE = 4,      /* "Vacation", "Sick" */
+    KAP_REMARK_HOLIDAY = 8,      /* "Holiday", which may be a person's leave or a public holiday */
+    KAP_REMARK_PERIOD = 16,      /* "Weekend", "Nights" */
 };
 
-/* Classifies a part of a title by the phrases that it contains. Only whole words match, in any letter case. A
- * cancellation has precedence over a duty, and a duty over other absences. */
-enum kap_remark kap_classify_remark(struct kap_str text);
+/* Returns the kinds of phrases in a part of a title, as a bit mask of enum kap_remark. Only whole words match, in any
+ * letter case. */
+unsigned kap_classify_remark(struct kap_str text);
+/* Returns whether an entry puts nobody on call, given the combined bit masks of its remarks. */
+bool kap_remarks_mean_absence(unsigned remarks);
 
 #endif

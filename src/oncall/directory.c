@@ -160,18 +160,25 @@ static struct kap_str strip_schedule_name(struct kap_str title)
     return cut_at_separator(&title, dash);
 }
 
+/* The separators between the parts of an item of a list. */
+static const char *const part_separators[] = { ":",        "|",       "(",        ")",        "[",           "]",
+                                               "<",        ">",       " - ",      " \u2013 ", " is on call", " on call",
+                                               " on-call", " oncall", "on call ", "on-call ", "oncall ",     NULL };
+
 /* Adds the people who are a delimited part of `item`, as in "Database: ann", "Primary (ann)" or "ann on call". Returns
- * whether there are any. A name among other words does not count: "Lunch with ann" puts nobody on call, and "Ann
- * Miller" may be another person than ann. */
+ * whether the item is understood, because it has such people or consists of known remarks, as "Weekend" does. A name
+ * among other words does not count: "Lunch with ann" puts nobody on call, and "Ann Miller" may be another person than
+ * ann. */
 static bool add_parts(const struct kap_directory *d, struct kap_str item, struct kap_named *ret)
 {
-    static const char *const separators[] = { ":",        "|",       "(",        ")",        "[",           "]",
-                                              "<",        ">",       " - ",      " \u2013 ", " is on call", " on call",
-                                              " on-call", " oncall", "on call ", "on-call ", "oncall ",     NULL };
-    bool has_any = false;
-    while (item.n)
-        has_any |= add_if_person(d, cut_at_separator(&item, separators), ret);
-    return has_any;
+    bool has_person = false, has_only_remarks = true;
+    for (struct kap_str rest = item; rest.n;)
+        has_person |= add_if_person(d, cut_at_separator(&rest, part_separators), ret);
+    while (item.n && !has_person && has_only_remarks) {
+        const struct kap_str part = cut_at_separator(&item, part_separators);
+        has_only_remarks = part.n == 0 || kap_classify_remark(part);
+    }
+    return has_person || has_only_remarks;
 }
 
 /* Adds the people of a list like "ann, ben and eva", and records the first item that names nobody. With `by_parts`, the
@@ -200,20 +207,22 @@ static bool mentions_other_person(const struct kap_directory *d, struct kap_str 
     return all.n > named->n;
 }
 
-/* Returns whether a part of the title describes an absence, as in "Vacation: ann" or "ann (out of office)". A part that
- * is a person's name does not count. Nor does a part about somebody else: "ann (ben is sick)" is a shift of ann. */
-static bool has_absence(const struct kap_directory *d, struct kap_str title, const struct kap_named *named)
+/* Returns the combined remarks of the parts of a title, as a bit mask of enum kap_remark. A part that is a person's
+ * name does not count. A part about somebody else counts only as a duty: "ann (ben is sick)" and "ann (holiday,
+ * covering for ben)" are shifts of ann. */
+static unsigned collect_remarks(const struct kap_directory *d, struct kap_str title, const struct kap_named *named)
 {
     static const char *const separators[] = { ":",        "|", "(", ")", "[", "]",   "<",     ">", " - ",
                                               " \u2013 ", ",", ";", "&", "/", " + ", " and ", NULL };
+    unsigned all = 0;
     while (title.n) {
         const struct kap_str part = cut_at_separator(&title, separators);
         const bool is_name = kap_map_len(d->names) && find_person(d, part).n;
-        if (!is_name && kap_classify_remark(part) == KAP_REMARK_ABSENCE &&
-            !(named->n && mentions_other_person(d, part, named)))
-            return true;
+        const unsigned remarks = is_name ? 0 : kap_classify_remark(part);
+        const bool is_about_other = remarks && named->n && mentions_other_person(d, part, named);
+        all |= is_about_other ? remarks & KAP_REMARK_DUTY : remarks;
     }
-    return false;
+    return all;
 }
 
 void kap_directory_find(const struct kap_directory *d, const struct kap_calendar_label *label, struct kap_named *ret)
@@ -224,8 +233,13 @@ void kap_directory_find(const struct kap_directory *d, const struct kap_calendar
     const bool is_name = add_if_person(d, names, ret);
     if (!is_name)
         add_list(d, names, kap_map_len(d->names) > 0, ret);
-    if ((!is_name && has_absence(d, names, ret)) ||
-        (label->is_out_of_office && kap_classify_remark(label->title) != KAP_REMARK_DUTY))
+    unsigned remarks = is_name ? 0 : collect_remarks(d, names, ret);
+    if (label->is_out_of_office)
+        remarks |= KAP_REMARK_ABSENCE;
+    /* The words that PagerDuty and Opsgenie put around the names say that the entry is a duty. */
+    if (names.n < kap_str_trim(label->title).n)
+        remarks |= KAP_REMARK_DUTY;
+    if (kap_remarks_mean_absence(remarks))
         *ret = (struct kap_named){ .is_absence = true };
     if (ret->n || ret->is_absence)
         return;
