@@ -231,7 +231,7 @@ static void add_idle_task(struct idle_tasks *s, struct kap_str task, int64_t ns)
     s->longest_ns = KAP_MAX(s->longest_ns, ns);
 }
 
-/* Returns false if all from() nodes of the task are marked with quiet(). A measurement that is written only rarely, as
+/* Returns false if all from() nodes of the task are marked with rare(). A measurement that is written only rarely, as
  * on errors, looks like a misspelled one, so the script has to mark it. */
 static bool expects_data(const struct kap_graph *g)
 {
@@ -239,7 +239,8 @@ static bool expects_data(const struct kap_graph *g)
     for (size_t i = 0; i < g->n; i++) {
         if (g->nodes[i]->type != &kap_node_from)
             continue;
-        if (!g->nodes[i]->quiet)
+        const struct kap_from *from = g->nodes[i]->config;
+        if (!from->is_rare)
             return true;
         has_from = true;
     }
@@ -267,7 +268,7 @@ static void raise_missing_data(const struct check *c)
     if (c->never.n)
         kap_problem_raise(KAP_PROBLEM_NO_DATA, KAP_STR(""),
                           "%zu task%s got no data here yet (%s): are their measurements written? "
-                          "Mark rare ones with from().quiet()",
+                          "Mark rare ones with from().rare()",
                           c->never.n, c->never.n > 1 ? "s" : "", c->never.names.p);
     if (c->stopped.n == 0)
         return;

@@ -433,6 +433,18 @@ static enum kap_status set_max_age(void *config, struct kap_arena *arena, const 
     return KAP_OK;
 }
 
+/* rare() is not a KAP_PROP_FLAG, because a flag is part of each node's lineage even if it is not set. States that were
+ * saved before the property existed would then no longer match their nodes. */
+static enum kap_status set_rare(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                struct kap_error *err)
+{
+    struct kap_from *c = config;
+    if (nargs != 0)
+        return kap_fail(err, KAP_EINVAL, "rare expects no arguments");
+    c->is_rare = true;
+    return KAP_OK;
+}
+
 static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     const struct kap_from *c = node->config;
@@ -484,6 +496,12 @@ static const struct kap_prop props[] = {
              "errors. So data "
              "that are written again change no alert and end no deadman. 0s: no limit, the default unless [task] "
              "max-point-age applies." },
+    { .kind = KAP_PROP_CALL,
+      .name = "rare",
+      .signature = "()",
+      .set = set_rare,
+      .doc = "Says that points arrive only now and then, as those of errors do. If all from nodes of a task have it, "
+             "the server does not report the problems NoData and DataStopped for that task." },
     { 0 },
 };
 

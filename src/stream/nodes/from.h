@@ -19,6 +19,8 @@ struct kap_from {
     /* The script calls maxAge(), whose argument is `max_age_ns`. */
     bool has_max_age;
     int64_t max_age_ns;
+    /* Points arrive only now and then, so their absence is not a problem of the server. */
+    bool is_rare;
 };
 
 extern const struct kap_node_type kap_node_stream, kap_node_from;

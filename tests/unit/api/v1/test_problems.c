@@ -38,6 +38,16 @@ static int stop_all(void **cmocka_state)
     return drop_test_dir(cmocka_state);
 }
 
+static void start_tasks(void)
+{
+    struct kap_error err;
+    const struct kap_tasks_options tasks = {
+        .definitions = definitions, .engine = api.engine, .registry = &registry, .clock = &test_clock
+    };
+    OK(kap_tasks_new(&tasks, &api.tasks, &err), &err);
+    kap_tasks_start(api.tasks);
+}
+
 static int start(void **cmocka_state)
 {
     struct kap_error err;
@@ -49,11 +59,7 @@ static int start(void **cmocka_state)
     kap_problems_reset(&test_clock);
     const struct kap_engine_options engine = { .workers = 1, .services = &services, .clock = &test_clock };
     OK(kap_engine_new(&engine, &api.engine, &err), &err);
-    const struct kap_tasks_options tasks = {
-        .definitions = definitions, .engine = api.engine, .registry = &registry, .clock = &test_clock
-    };
-    OK(kap_tasks_new(&tasks, &api.tasks, &err), &err);
-    kap_tasks_start(api.tasks);
+    start_tasks();
     return 0;
 }
 
@@ -156,18 +162,96 @@ TEST_WITH(data_that_never_came, start, stop)
 {
     define("c", "stream|from().measurement('cpu')");
     feed((const char *const[]){ "other", NULL }, 1, 76);
-    says("1 task got no data here yet (c): are their measurements written? Mark rare ones with from().quiet()");
+    says("1 task got no data here yet (c): are their measurements written? Mark rare ones with from().rare()");
 }
 
 TEST_WITH(a_measurement_that_is_written_only_on_errors, start, stop)
 {
-    define("e", "stream|from().measurement('errors').quiet()");
+    define("e", "stream|from().measurement('errors').rare()");
     feed((const char *const[]){ "other", NULL }, 1, 80);
     write_point("errors");
     feed((const char *const[]){ "other", NULL }, 1, 80);
-    define("both", "stream|from().measurement('rare').quiet()\nstream|from().measurement('cpu')");
+    define("both", "stream|from().measurement('rare').rare()\nstream|from().measurement('cpu')");
     now_ns += 80 * KAP_S;
-    says("1 task got no data here yet (both): are their measurements written? Mark rare ones with from().quiet()");
+    says("1 task got no data here yet (both): are their measurements written? Mark rare ones with from().rare()");
+}
+
+#define QUIET_SCRIPT "stream|from().measurement('m').quiet()"
+#define Q_HAS_NO_DATA \
+    "1 task got no data here yet (q): are their measurements written? Mark rare ones with from().rare()"
+
+TEST_WITH(quiet_does_not_hide_that_data_stop, start, stop)
+{
+    define("q", QUIET_SCRIPT);
+    feed((const char *const[]){ "m", NULL }, 1, 30);
+    feed((const char *const[]){ NULL }, 1, 20);
+    says("data stopped coming here 21s ago for 1 task (q): are their measurements still written?");
+}
+
+/* Restarts the tasks. Meanwhile it removes keys from the stored task "q", to give it the form of an earlier release.
+ * `keys` ends with NULL. */
+static void restart_without_keys(const char *const *keys)
+{
+    KAP_AUTO_BUF struct kap_buf stored = { 0 };
+    struct kap_error err;
+    kap_tasks_free(api.tasks);
+    OK(kap_definitions_get(definitions, KAP_DEFINITION_TASK, KAP_STR("q"), &stored, &err), &err);
+    json_t *task = json_loadb(stored.p, stored.n, 0, NULL);
+    for (; *keys; keys++)
+        assert_int_equal(json_object_del(task, *keys), 0);
+    KAP_AUTO_FREE char *text = json_dumps(task, 0);
+    json_decref(task);
+    OK(kap_definitions_put(definitions, KAP_DEFINITION_TASK, KAP_STR("q"), kap_str(text), &err), &err);
+    start_tasks();
+}
+
+static void update_q(const char *body)
+{
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    struct kap_error err;
+    OK(kap_task_update_by(api.tasks, &(struct kap_task_author){ 0 }, KAP_STR("q"), kap_str(body), &ignored, &err),
+       &err);
+}
+
+static void says_later(const char *wanted)
+{
+    now_ns += 80 * KAP_S;
+    says(wanted);
+}
+
+TEST_WITH(quiet_of_release_4_means_rare_until_the_script_changes, start, stop)
+{
+    define("q", QUIET_SCRIPT);
+    restart_without_keys((const char *const[]){ "plain-quiet", NULL });
+    says_later("");
+    update_q("{\"reload\": true, \"script\": \"" QUIET_SCRIPT "\", \"dbrps\": [{\"db\": \"other\", \"rp\": \"r\"}]}");
+    says_later("");
+    restart_without_keys((const char *const[]){ NULL });
+    says_later("");
+    update_q("{\"reload\": true, \"script\": \"" QUIET_SCRIPT "|log()\"}");
+    says_later(Q_HAS_NO_DATA);
+    restart_without_keys((const char *const[]){ NULL });
+    says_later(Q_HAS_NO_DATA);
+}
+
+TEST_WITH(quiet_of_an_imported_task_does_not_mean_rare, start, stop)
+{
+    define("q", QUIET_SCRIPT);
+    restart_without_keys((const char *const[]){ "plain-quiet", "versions", NULL });
+    says_later(Q_HAS_NO_DATA);
+    update_q("{\"dbrps\": [{\"db\": \"other\", \"rp\": \"r\"}]}"); /* This gives the task a history. */
+    restart_without_keys((const char *const[]){ NULL });
+    says_later(Q_HAS_NO_DATA);
+}
+
+TEST_WITH(quiet_of_a_site_from_release_3_does_not_mean_rare, start, stop)
+{
+    struct kap_error err;
+    define("q", QUIET_SCRIPT);
+    OK(kap_definitions_put(definitions, KAP_DEFINITION_CONFIG, KAP_STR("alert/default-texts"), KAP_STR("{}"), &err),
+       &err);
+    restart_without_keys((const char *const[]){ "plain-quiet", NULL });
+    says_later(Q_HAS_NO_DATA);
 }
 
 TEST_WITH(a_node_that_always_fails, start, stop)
