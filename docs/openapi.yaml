@@ -588,7 +588,7 @@ paths:
       operationId: updateTask
       tags: [tasks]
       summary: Change a task.
-      description: What is not given stays; dbrps and vars are replaced as a whole; another id renames, and starts the task anew. Otherwise a running task
+      description: What is not given stays, unless replace is true; dbrps and vars are replaced as a whole; another id renames, and starts the task anew. Otherwise a running task
         goes on with its old definition until it is disabled and enabled.
       requestBody:
         required: true
@@ -2240,8 +2240,11 @@ paths:
       operationId: deleteOnCallDefinition
       tags: [on call]
       summary: Delete a definition.
+      parameters:
+      - {name: force, in: query, schema: {type: boolean}, description: 'Delete a person even if a schedule or an override still names them. The header X-Kapacitor-Warning then lists these.'}
       responses:
         '204': {description: It is deleted.}
+        '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -4116,6 +4119,9 @@ components:
         reload:
           type: boolean
           description: 'PATCH only: an enabled task is started again with the change.'
+        replace:
+          type: boolean
+          description: 'PATCH only: the body is the whole definition, so the template-id, vars and dbrps that it omits are removed. Servers up to 0.4.0 ignore this.'
         note: {type: string, description: 'The reason for the change, for the versions.'}
         by: {type: string, description: 'Who changes it, for servers without users.'}
         if-version:
@@ -4262,6 +4268,13 @@ components:
           type: string
           enum: [stream, batch, invalid]
         script: {type: string}
+        replace:
+          type: boolean
+          description: 'PATCH only: the script is required and decides the type. It may drop its dbrp statements, and the tasks then keep their databases.'
+        except-tasks:
+          type: array
+          items: {type: string}
+          description: 'PATCH only: the IDs of tasks that keep their present script, because the client is about to replace or delete them.'
         note: {type: string, description: 'The reason for the change, for the versions of its tasks.'}
         by: {type: string, description: 'Who changes it, for servers without users.'}
     Template:

@@ -151,7 +151,7 @@ def split_simulations(b: Builds, seed: int) -> dict[str, str]:
 
 def soak(b: Builds, seed: int) -> list[Step]:
     long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10', 'apply': f'KAP_SEED={seed}', 'time': f'KAP_SEED={seed}',
-                  'groups': f'KAP_SEED={seed}'}
+                  'groups': f'KAP_SEED={seed}', 'convergence': f'KAP_SEED={seed}'}
     computing = {'instructions': f'bench/check {b.release}',
                  'determinism': f'{b.release}/bench/determinism',
                  'churn': f'{b.release}/tests/soak/soak_churn 1000000',

@@ -3,9 +3,10 @@
  * the changes reach all members.
  *
  * It reads the directory (`wanted`), fetches what the server has (`current`), and sends a request for each difference.
- * A failure is reported, and the other definitions are still applied. With -plan the differences are only reported.
- * With -prune the definitions that the directory lacks are removed. A "rule" is an alerting rule in a Prometheus rule
- * file, from which a task is generated. A "finding" is an error or warning of the server's validation.
+ * A file is stored completely or not at all. Its failure is reported, and the other files are still applied. With -plan
+ * the differences are only reported. With -prune or -prune-all the definitions that the directory lacks are removed. A
+ * "rule" is an alerting rule in a Prometheus rule file, from which a task is generated. A "finding" is an error or
+ * warning of the server's validation.
  *
  * apply.h declares the exported functions. apply_report() and apply_report_failure() add a change or a failure to the
  * report, and apply_parse_arguments() parses the flags and the directory argument of a command. */
@@ -17,12 +18,14 @@
 #include "findings.h"
 #include "rules.h"
 #include "secrets.h"
+#include "tasks/compare.h"
 #include "tasks/files.h"
 
 #include <stdio.h>
 
 static struct {
-    bool plan, prune, secrets;
+    /* `prune` is also set if `prune_all` is. */
+    bool plan, prune, prune_all, secrets;
     const char *note;
 } options;
 
@@ -105,29 +108,46 @@ static json_t *make_request_body(const struct definition *d)
     return body;
 }
 
-/* Creates the definition on the server, or updates it if `current` is not NULL. `file` is the name to store as a task's
- * source file, or NULL. */
-static enum kap_status put_definition(struct kap_client *c, const struct definition *d,
-                                      const struct definition *current, const char *file, struct kap_error *err)
+/* Returns true if the task that the server has responded with is what the file `d` defines. Servers up to 0.4.0 ignore
+ * the request's "replace", and keep the template, vars and databases that it omits. */
+static bool is_replaced(const struct definition *d, json_t *response)
+{
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    json_t *script = json_object_get(d->body, "script");
+    if (script && kap_json_get_str(response, "template-id").n == 0)
+        json_object_set(response, "script", script); /* The response has it in another layout. */
+    return kap_task_compare(d->body, response, json_object_get(response, "script"), "", &ignored);
+}
+
+/* Creates the definition on the server, or replaces it if `exists` is set. `extra` has further members for the request,
+ * or is NULL. Returns KAP_ESTATE if the server has only updated a part of a task. */
+static enum kap_status put_definition(struct kap_client *c, const struct definition *d, bool exists, json_t *extra,
+                                      struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf item = { 0 };
     KAP_AUTO_BUF struct kap_buf collection = { 0 };
-    json_t *body = make_request_body(d);
+    json_t *body = make_request_body(d), *response = NULL;
     enum kap_status st;
     build_paths(d, &item, &collection);
+    json_object_update(body, extra);
+    if (exists && d->kind <= DEFINITION_TASK)
+        json_object_set_new(body, "replace", json_true());
     /* A reload makes the running task use its new definition. Its unchanged nodes keep their state. */
-    if (current && d->kind == DEFINITION_TASK)
+    if (exists && d->kind == DEFINITION_TASK)
         json_object_set_new(body, "reload", json_true());
-    if (file)
-        json_object_set_new(body, "file", json_string(file));
-    if (options.note && d->kind <= DEFINITION_TASK)
+    if (options.note && d->kind <= DEFINITION_TASK && !json_object_get(extra, "note"))
         json_object_set_new(body, "note", json_string(options.note));
     if (d->kind == DEFINITION_INHIBITION)
         st = kap_client_call_json(c, "PUT", item.p, body, NULL, err);
-    else if (!current || d->kind == DEFINITION_SILENCE)
+    else if (!exists || d->kind == DEFINITION_SILENCE)
         st = kap_client_call_json(c, "POST", collection.p, body, NULL, err);
     else
-        st = kap_client_call_json(c, d->kind == DEFINITION_HANDLER ? "PUT" : "PATCH", item.p, body, NULL, err);
+        st = kap_client_call_json(c, d->kind == DEFINITION_HANDLER ? "PUT" : "PATCH", item.p, body, &response, err);
+    if (st == KAP_OK && response && d->kind == DEFINITION_TASK && !is_replaced(d, response))
+        st = kap_fail(err, KAP_ESTATE,
+                      "this server cannot remove the template, vars or databases of a task: upgrade the server, or "
+                      "delete the task and apply its file again");
+    json_decref(response);
     json_decref(body);
     return st;
 }
@@ -137,6 +157,8 @@ static enum kap_status delete_definition(struct kap_client *c, const struct defi
     KAP_AUTO_BUF struct kap_buf item = { 0 };
     KAP_AUTO_BUF struct kap_buf collection = { 0 };
     build_paths(d, &item, &collection);
+    /* A person is deleted even if a schedule still names them. The server then responds with a warning. */
+    kap_buf_adds(&item, d->kind == DEFINITION_PERSON ? "?force=true" : "");
     return kap_client_call(c, "DELETE", item.p, NULL, NULL, err);
 }
 
@@ -176,45 +198,208 @@ static void store_task_file(struct kap_client *c, const struct definition *d, co
 
 /* --- Applying --- */
 
-/* Creates or updates one definition unless the server's version is equal, and reports the outcome. `current` is NULL if
- * the server lacks the definition. */
-static void apply_definition(struct kap_client *c, const struct definition *d, const struct definition *current,
-                             struct apply_run *r)
+/* Returns true if the definition is a silence whose file has expired. */
+static bool has_expired(const struct definition *d)
+{
+    return d->kind == DEFINITION_SILENCE && kap_silence_file_has_expired(d->body);
+}
+
+/* Returns true if the server's definition `on_server` is what the file's definition `d` would create. Otherwise appends
+ * the differences to `diff`. */
+static bool is_unchanged(const struct definitions *current, const struct definition *d,
+                         const struct definition *on_server, struct kap_buf *diff)
+{
+    const struct definition *tmpl = definitions_find(current, DEFINITION_TEMPLATE,
+                                                     kap_json_get_cstr(d->body, "template-id"));
+    struct definition whole = *d;
+    whole.template_script = tmpl ? json_object_get(tmpl->body, "script") : NULL;
+    return secrets_compare_definitions(&whole, on_server, "      ", diff);
+}
+
+/* Returns false if a handler file is broken. The ID of a handler is inside its file, not in the file's name, so any
+ * handler that seems to be missing could be defined by the broken file. */
+static bool is_pruning_safe(const struct definitions *wanted)
+{
+    for (size_t i = 0; i < wanted->n; i++)
+        if (wanted->v[i].error && wanted->v[i].kind == DEFINITION_HANDLER)
+            return false;
+    return true;
+}
+
+/* Returns true if the directory counts as having all definitions of this kind, so that pruning removes the others. Even
+ * -prune-all needs the folder of people or schedules, because many teams keep those only on the server. */
+static bool is_kind_complete(const struct definitions *wanted, enum definition_kind kind)
+{
+    if (options.prune_all)
+        return wanted->has_folder[kind] || (kind != DEFINITION_PERSON && kind != DEFINITION_SCHEDULE);
+    return wanted->has_folder[kind] && !wanted->nested_file[kind];
+}
+
+/* Returns a new array with the IDs of the template's tasks that this run replaces or removes anyway. The update of the
+ * template must skip them, because their present vars may not fit its new script. */
+static json_t *list_changing_tasks(const struct definitions *wanted, const struct definitions *current,
+                                   const char *template_id)
+{
+    json_t *ids = json_array();
+    const bool prunes = options.prune && is_kind_complete(wanted, DEFINITION_TASK) && is_pruning_safe(wanted);
+    for (size_t i = 0; i < current->n; i++) {
+        KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+        const struct definition *task = &current->v[i];
+        if (task->kind != DEFINITION_TASK || !kap_str_is(kap_json_get_str(task->body, "template-id"), template_id))
+            continue;
+        const struct definition *file = definitions_find(wanted, DEFINITION_TASK, task->id);
+        if (file ? !file->error && !is_unchanged(current, file, task, &ignored) : prunes)
+            json_array_append_new(ids, json_string(task->id));
+    }
+    return ids;
+}
+
+/* Returns the length of the path of the definition's file, without the ":LINE" of a rule. */
+static size_t get_file_length(const struct definition *d)
+{
+    const char *name = strrchr(d->path, '/'), *colon = d->is_rule ? strrchr(name ? name : d->path, ':') : NULL;
+    return colon ? (size_t)(colon - d->path) : strlen(d->path);
+}
+
+/* Blocks all definitions that are in the same file as `failed`. */
+static void block_file(const struct definitions *wanted, const struct definition *failed)
+{
+    const struct kap_str file = kap_strn(failed->path, get_file_length(failed));
+    for (size_t i = 0; i < wanted->n; i++)
+        wanted->v[i].is_blocked |= kap_str_eq(kap_strn(wanted->v[i].path, get_file_length(&wanted->v[i])), file);
+}
+
+/* What has been done about one definition of the directory. */
+struct outcome {
+    /* The definition differs from the server's, as `diff` describes, or is new. */
+    bool differs;
+    struct kap_buf diff;
+    /* The server may have stored the definition. */
+    bool is_stored;
+};
+
+/* Sends one definition to the server unless the server's version is equal. A failure is recorded in `d`. */
+static void store_definition(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
+                             struct definition *d, struct outcome *outcome, const struct apply_run *r)
 {
     struct kap_error err;
-    KAP_AUTO_BUF struct kap_buf diff = { 0 };
+    const struct definition *on_server = definitions_find(current, d->kind, d->id);
     KAP_AUTO_FREE char *file = r->task_files && d->kind == DEFINITION_TASK ? kap_task_file_shorten_path(d->path) : NULL;
-    if (d->error) {
-        report_script_failure(r, d, d->error);
-    } else if (d->is_blocked) {
-        r->unchanged += current != NULL;
-    } else if (current && secrets_compare_definitions(d, current, "      ", &diff)) {
-        r->unchanged++;
-        if (file && !kap_str_is(kap_json_get_str(r->task_files, d->id), file))
-            store_task_file(c, d, file);
-    } else if (!options.plan && put_definition(c, d, current, file, &err) != KAP_OK) {
-        report_script_failure(r, d, err.msg);
-    } else {
-        report_change(r, current ? APPLY_CHANGED : APPLY_ADDED, d, diff.n ? diff.p : "");
+    outcome->differs = !on_server || !is_unchanged(current, d, on_server, &outcome->diff);
+    if (!outcome->differs && file && !kap_str_is(kap_json_get_str(r->task_files, d->id), file))
+        store_task_file(c, d, file);
+    if (!outcome->differs || options.plan)
+        return;
+    json_t *extra = json_pack("{s:s*}", "file", file);
+    if (on_server && d->kind == DEFINITION_TEMPLATE)
+        json_object_set_new(extra, "except-tasks", list_changing_tasks(wanted, current, d->id));
+    if (on_server && d->kind == DEFINITION_HANDLER)
+        definition_apply_handler_defaults(d->body, on_server->body);
+    const enum kap_status st = put_definition(c, d, on_server != NULL, extra, &err);
+    json_decref(extra);
+    /* The server keeps a task that fails to start, and a template whose tasks do, although it responds with an error. A
+     * task that another client has just created must not be taken for ours. */
+    outcome->is_stored = st == KAP_OK || st == KAP_ESTATE ||
+                         (st == KAP_EIO && d->kind <= DEFINITION_TASK && !strstr(err.msg, "already exists"));
+    if (st != KAP_OK) {
+        d->error = kap_strdup(err.msg);
+        block_file(wanted, d);
     }
+}
+
+/* Undoes the storing of `d`: restores the server's former definition `former`, or deletes `d` if that is NULL. */
+static void undo_definition(struct kap_client *c, const struct definition *d, const struct definition *former,
+                            const struct apply_run *r)
+{
+    struct kap_error err;
+    enum kap_status st;
+    if (former) {
+        struct definition copy = *former;
+        json_t *extra = d->kind <= DEFINITION_TASK ? json_pack("{s:s}", "note", "undoes a failed apply") : NULL;
+        if (d->kind == DEFINITION_TASK && r->task_files)
+            json_object_set_new(extra, "file", json_string(kap_json_get_cstr(r->task_files, d->id)));
+        copy.body = json_copy(former->body);
+        if (definition_script_names_databases(copy.body))
+            json_object_del(copy.body, "dbrps");
+        st = put_definition(c, &copy, true, extra, &err);
+        json_decref(copy.body);
+        json_decref(extra);
+    } else {
+        st = delete_definition(c, d, &err);
+    }
+    if (st != KAP_OK)
+        fprintf(stderr, "%s: warning: the server may have kept the %s %s of this file: %s\n", d->path,
+                definition_names[d->kind].singular, d->id, err.msg);
+}
+
+/* Applies the directory's definitions of one kind, and reports the outcomes. If one fails, those of the same file that
+ * were stored are undone, so that the next run finds the same differences. Returns true if the server was changed. */
+static bool apply_kind(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
+                       enum definition_kind kind, struct apply_run *r)
+{
+    KAP_AUTO_FREE struct outcome *outcomes = KAP_ARRAY(struct outcome, wanted->n + 1);
+    bool has_changed = false;
+    for (size_t i = 0; i < wanted->n; i++)
+        if (wanted->v[i].kind == kind && wanted->v[i].error && !wanted->v[i].is_blocked)
+            block_file(wanted, &wanted->v[i]);
+    for (size_t i = 0; i < wanted->n; i++) {
+        struct definition *d = &wanted->v[i];
+        if (d->kind == kind && !d->is_blocked && !has_expired(d))
+            store_definition(c, wanted, current, d, &outcomes[i], r);
+    }
+    for (size_t i = 0; i < wanted->n; i++) {
+        const struct definition *d = &wanted->v[i], *on_server = definitions_find(current, d->kind, d->id);
+        if (d->kind != kind || has_expired(d))
+            continue;
+        if (d->error)
+            report_script_failure(r, d, d->error);
+        else if (d->is_blocked || !outcomes[i].differs)
+            r->unchanged += on_server != NULL;
+        else
+            report_change(r, on_server ? APPLY_CHANGED : APPLY_ADDED, d, kap_buf_str(&outcomes[i].diff).p);
+        if (d->is_blocked && outcomes[i].is_stored)
+            undo_definition(c, d, on_server, r);
+        has_changed |= outcomes[i].is_stored;
+        kap_buf_done(&outcomes[i].diff);
+    }
+    return has_changed;
+}
+
+/* Fetches the templates and tasks in `current` again, because the update of a template also changes its tasks. */
+static void refresh_tasks(struct kap_client *c, struct definitions *current, struct apply_run *r)
+{
+    struct definitions fresh;
+    struct kap_error err;
+    if (definitions_fetch_tasks(c, &fresh, &err) != KAP_OK) {
+        apply_report_failure(r, "task", "*", NULL, err.msg);
+        return;
+    }
+    for (size_t i = 0; i < current->n; i++) {
+        const struct definition *d = definitions_find(&fresh, current->v[i].kind, current->v[i].id);
+        if (d) {
+            json_decref(current->v[i].body);
+            current->v[i].body = json_incref(d->body);
+        }
+    }
+    definitions_done(&fresh);
 }
 
 /* Applies the silences, and removes from the server those whose file has expired. This runs before tasks and handlers
  * are applied, so that their alerts are muted from the start. The server's silences are added to `current` only if the
- * directory has a silences folder. */
+ * directory has a silences folder, or with -prune-all. */
 static void apply_silences(struct kap_client *c, const struct definitions *wanted, struct definitions *current,
                            struct apply_run *r)
 {
     struct kap_error err;
-    if (wanted->has_folder[DEFINITION_SILENCE] && definitions_add_silences(c, current, &err) != KAP_OK)
+    if ((wanted->has_folder[DEFINITION_SILENCE] || options.prune_all) &&
+        definitions_add_silences(c, current, &err) != KAP_OK)
         apply_report_failure(r, "silence", "*", NULL, err.msg);
+    (void)apply_kind(c, wanted, current, DEFINITION_SILENCE, r);
     for (size_t i = 0; i < wanted->n; i++) {
         const struct definition *d = &wanted->v[i], *on_server = definitions_find(current, d->kind, d->id);
-        if (d->kind != DEFINITION_SILENCE)
+        if (!has_expired(d))
             continue;
-        if (!kap_silence_file_has_expired(d->body))
-            apply_definition(c, d, on_server, r);
-        else if (!on_server)
+        if (!on_server)
             r->unchanged++;
         else if (!options.plan && delete_definition(c, d, &err) != KAP_OK)
             report_failure(r, d, err.msg);
@@ -246,8 +431,8 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
     /* A rule file has an error, and may be the one that defines this task. */
     if (rules_is_generated_task(d) && rules_have_error(wanted))
         return;
-    const bool is_complete = rules_is_generated_task(d) ? rules_are_complete(wanted)
-                                                        : wanted->has_folder[d->kind] && !wanted->nested_file[d->kind];
+    const bool is_complete = rules_is_generated_task(d) && !options.prune_all ? rules_are_complete(wanted)
+                                                                              : is_kind_complete(wanted, d->kind);
     if (!prune || !is_complete)
         report_change(r, APPLY_KEPT, d, "");
     else if (!options.plan && delete_definition(c, d, &err) != KAP_OK)
@@ -270,16 +455,6 @@ static void apply_missing_on_call(struct kap_client *c, const struct definitions
     definitions_done(&current);
 }
 
-/* Returns false if a handler file is broken. The ID of a handler is inside its file, not in the file's name, so any
- * handler that seems to be missing could be defined by the broken file. */
-static bool is_pruning_safe(const struct definitions *wanted)
-{
-    for (size_t i = 0; i < wanted->n; i++)
-        if (wanted->v[i].error && wanted->v[i].kind == DEFINITION_HANDLER)
-            return false;
-    return true;
-}
-
 /* Prints a warning about a file or folder, and adds it to the JSON report. `run` is the struct apply_run. */
 static void warn_about_layout(void *run, const char *path, const char *message)
 {
@@ -298,6 +473,15 @@ static void report_unread_files(struct apply_run *r, const char *path, const cha
         warn_about_layout(r, path, message);
 }
 
+/* Reports a file in a subfolder, unless `path` is NULL. It does not keep -prune-all from removing definitions. */
+static void report_nested_file(struct apply_run *r, const char *path)
+{
+    if (path && options.prune_all)
+        warn_about_layout(r, path, "subfolders are not read");
+    else if (path)
+        report_unread_files(r, path, DEFINITIONS_IN_SUBFOLDER);
+}
+
 /* Reports missing, misnamed and nested files and folders, expired silences, and the warnings of rule files. */
 static void check_layout(const char *dir, const struct definitions *wanted, struct apply_run *r)
 {
@@ -308,13 +492,11 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
         warn_about_layout(r, dir, "it has no definitions: -prune removes ALL of each kind whose folder is empty");
     definitions_find_misnamed(dir, warn_about_layout, r);
     for (size_t i = 0; i < wanted->n; i++)
-        if (wanted->v[i].kind == DEFINITION_SILENCE && kap_silence_file_has_expired(wanted->v[i].body))
+        if (has_expired(&wanted->v[i]))
             warn_about_layout(r, wanted->v[i].path, "this silence has expired, and mutes nothing");
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
-        if (wanted->nested_file[kind])
-            report_unread_files(r, wanted->nested_file[kind], DEFINITIONS_IN_SUBFOLDER);
-    if (wanted->rules.nested_file)
-        report_unread_files(r, wanted->rules.nested_file, DEFINITIONS_IN_SUBFOLDER);
+        report_nested_file(r, wanted->nested_file[kind]);
+    report_nested_file(r, wanted->rules.nested_file);
     for (size_t i = 0; i < json_array_size(wanted->rules.warnings); i++) {
         const json_t *warning = json_array_get(wanted->rules.warnings, i);
         warn_about_layout(r, kap_json_get_cstr(warning, "place"), kap_json_get_cstr(warning, "message"));
@@ -325,7 +507,12 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
  * the server reports them when it refuses the change. */
 static void validate_definitions(struct kap_client *c, const struct definitions *wanted, struct apply_run *r)
 {
-    json_t *proposal = findings_make_proposal(wanted, options.prune), *finding;
+    struct definitions whole = *wanted;
+    for (int kind = 0; kind < DEFINITION_KINDS; kind++) {
+        whole.has_folder[kind] = is_kind_complete(wanted, (enum definition_kind)kind);
+        whole.nested_file[kind] = NULL;
+    }
+    json_t *proposal = findings_make_proposal(&whole, options.prune), *finding;
     if (options.plan)
         json_object_set(proposal, "configures", r->changed_sections);
     json_t *findings = findings_fetch(c, proposal);
@@ -360,7 +547,7 @@ static void check_expressions(struct kap_client *c, const struct definitions *wa
     {
         struct definition *d = findings_find_subject(wanted, finding);
         if (finding_is_error(finding) && d && d->is_rule && !d->error) {
-            rules_refuse_file(wanted, d, kap_json_get_cstr(finding, "message"));
+            d->error = kap_strdup(kap_json_get_cstr(finding, "message"));
         } else {
             finding_print(finding, NULL, "warning");
             json_array_append(r->warnings, finding);
@@ -418,6 +605,14 @@ const char *apply_parse_arguments(const struct kap_command *self, char **args, s
     return NULL;
 }
 
+static bool has_valid_definition(const struct definitions *wanted)
+{
+    for (size_t i = 0; i < wanted->n; i++)
+        if (!wanted->v[i].error)
+            return true;
+    return false;
+}
+
 static int run_apply(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     int code = 0;
@@ -439,6 +634,14 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
                            .warnings = json_array(),
                            .task_files = options.plan ? NULL : fetch_task_files(c),
                            .changed_sections = json_array() };
+    options.prune |= options.prune_all;
+    if (options.prune_all && !has_valid_definition(&wanted)) {
+        apply_report_failure(&r, "directory", dir, dir,
+                             "it has no valid definition, so -prune-all would remove everything");
+        definitions_done(&wanted);
+        definitions_done(&current);
+        return finish_run(&r);
+    }
     secrets_resolve_all(&wanted);
     apply_access(c, dir, &r); /* The configuration is applied first, because tasks may need it. */
     check_layout(dir, &wanted, &r);
@@ -446,13 +649,11 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
     check_expressions(c, &wanted, &current, &r);
     apply_silences(c, &wanted, &current, &r);
     /* Inhibitions are applied before handlers, because a new handler is sent all open alerts that are not inhibited. */
-    for (size_t i = 0; i < wanted.n; i++)
-        if (wanted.v[i].kind == DEFINITION_INHIBITION)
-            apply_definition(c, &wanted.v[i], definitions_find(&current, DEFINITION_INHIBITION, wanted.v[i].id), &r);
-    for (size_t i = 0; i < wanted.n && wanted.v[i].kind <= DEFINITION_HANDLER; i++) {
-        const struct definition *d = &wanted.v[i];
-        apply_definition(c, d, definitions_find(&current, d->kind, d->id), &r);
-    }
+    (void)apply_kind(c, &wanted, &current, DEFINITION_INHIBITION, &r);
+    if (apply_kind(c, &wanted, &current, DEFINITION_TEMPLATE, &r))
+        refresh_tasks(c, &current, &r);
+    (void)apply_kind(c, &wanted, &current, DEFINITION_TASK, &r);
+    (void)apply_kind(c, &wanted, &current, DEFINITION_HANDLER, &r);
     const bool safe = is_pruning_safe(&wanted);
     if (options.prune && !safe)
         fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
@@ -471,6 +672,8 @@ static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_STRING, "note", &options.note, "The reason for the changes; `kapacitor versions` shows it." },
     { KAP_FLAG_BOOL, "prune", &options.prune,
       "Remove the definitions that their folder lacks, if it exists. Users and the configuration stay." },
+    { KAP_FLAG_BOOL, "prune-all", &options.prune_all,
+      "Like -prune, but also if a folder is missing, except for people and schedules. Refuses an empty directory." },
     { KAP_FLAG_BOOL, "secrets", &options.secrets,
       "Also write passwords and other secrets that are set already: they cannot be compared." },
     KAP_JSON_FLAG,

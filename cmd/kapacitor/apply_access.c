@@ -63,11 +63,12 @@ static bool are_values_equal(const json_t *a, const json_t *b, bool is_set)
 }
 
 /* Returns true if the wanted and the current value of `key` differ, and then appends a line about it to `diff`. The
- * line omits the values if the file's content, `unresolved`, has a reference to a secret under that key. */
+ * line omits the values if the file's content, `unresolved`, has a reference to a secret under that key. The order
+ * of a list counts, as in the steps of a schedule, except in the permissions of a user. */
 static bool describe_difference(const json_t *unresolved, const char *key, const json_t *wanted, const json_t *current,
                                 struct kap_buf *diff)
 {
-    if (are_values_equal(wanted, current, json_is_array(wanted)))
+    if (are_values_equal(wanted, current, json_is_array(wanted) && strcmp(key, "permissions") == 0))
         return false;
     if (kap_has_references(json_object_get(unresolved, key))) {
         kap_buf_addf(diff, "      %s: (secret)\n", key);

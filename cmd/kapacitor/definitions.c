@@ -1,12 +1,10 @@
 /* Reads definitions from a directory, fetches them from a server, compares them, and formats them as files.
- * definitions.h explains the module and the layout of the directory. Two definitions are compared field by field, after
- * each field is converted to a canonical text. A "dbrp" is a database with a retention policy, from which a task
- * reads. */
+ * definitions.h explains the module and the layout of the directory. A "dbrp" is a database with a retention policy,
+ * from which a task reads. */
 #include "definitions.h"
 
 #include "alerts/notify/spec.h"
 #include "api/validation/validation.h"
-#include "base/diff.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -14,6 +12,7 @@
 #include "base/yaml.h"
 #include "client/program.h"
 #include "commands.h"
+#include "config/definitions/handlers.h"
 #include "config/definitions/inhibitions.h"
 #include "config/definitions/silence_files.h"
 #include "oncall/read.h"
@@ -22,6 +21,7 @@
 #include "server/registry.h"
 #include "stream/nodes/query_prom.h"
 #include "lang/pipeline/handler.h"
+#include "tasks/compare.h"
 #include "tasks/files.h"
 #include "lang/tick/tick.h"
 
@@ -676,155 +676,6 @@ void definitions_from_json(const json_t *json, struct definitions *ret)
 
 /* --- Comparing --- */
 
-/* Appends the script in the standard layout, so that formatting makes no difference. Its dbrp statements are left out,
- * because the databases may instead be in the field "dbrps", and are compared separately. */
-static void write_canonical_script(struct kap_str text, struct kap_buf *out)
-{
-    struct kap_tick_script *script;
-    struct kap_error err;
-    KAP_AUTO_BUF struct kap_buf whole = { 0 };
-    if (kap_tick_parse(text, &script, &err) != KAP_OK) {
-        kap_buf_add(out, text);
-        return;
-    }
-    kap_tick_format(script, &whole);
-    kap_tick_script_free(script);
-    struct kap_lines lines = kap_lines_of(kap_buf_str(&whole));
-    for (size_t i = 0; i < lines.n; i++)
-        if (!kap_str_has_prefix(lines.v[i], KAP_STR("dbrp ")) && (out->n || lines.v[i].n))
-            kap_buf_addf(out, "%.*s\n", KAP_STR_ARG(lines.v[i]));
-    kap_free(lines.v);
-}
-
-/* Returns the task's databases: those that its script names, or else the field "dbrps". The caller owns the result,
- * which is NULL if there are none. */
-static json_t *get_databases(const json_t *body)
-{
-    struct kap_tick_script *script;
-    const struct kap_dbrp *dbrps;
-    json_t *list = NULL;
-    if (kap_tick_parse(kap_json_get_str(body, "script"), &script, NULL) == KAP_OK) {
-        const size_t n = kap_tick_dbrps(script, &dbrps);
-        list = n ? json_array() : NULL;
-        for (size_t i = 0; i < n; i++)
-            json_array_append_new(list, json_pack("{s:s%, s:s%}", "db", dbrps[i].db.p, dbrps[i].db.n, "rp",
-                                                  dbrps[i].rp.p, dbrps[i].rp.n));
-        kap_tick_script_free(script);
-    }
-    return list ? list : json_incref(json_object_get(body, "dbrps"));
-}
-
-/* Appends one line for each var, with its parsed value. Different spellings of a duration thus become equal, and
- * descriptions are left out. */
-static void write_canonical_vars(const json_t *vars, struct kap_buf *out)
-{
-    struct kap_tick_vars v;
-    struct kap_error err;
-    json_t *copy = json_deep_copy(vars);
-    const char *name;
-    json_t *var;
-    json_object_foreach(copy, name, var) json_object_del(var, "description");
-    if (kap_tick_vars_from_json(copy, &v, &err) == KAP_OK) {
-        for (size_t i = 0; i < v.n; i++) {
-            struct kap_json j;
-            const struct kap_tick_vars one = { .v = &v.v[i], .n = 1 };
-            kap_json_init(&j, out, false);
-            kap_tick_vars_json(&j, &one, false);
-            kap_buf_addc(out, '\n');
-        }
-        kap_tick_vars_done(&v);
-    }
-    json_decref(copy);
-}
-
-static int compare_strings(const void *a, const void *b)
-{
-    const char *const *x = a, *const *y = b;
-    return strcmp(*x, *y);
-}
-
-/* Appends one line "db"."rp" for each database. The lines are sorted, because the order of databases has no meaning. */
-static void write_canonical_dbrps(const json_t *list, struct kap_buf *out)
-{
-    const size_t n = json_array_size(list);
-    KAP_AUTO_FREE char **lines = KAP_ARRAY(char *, n + 1);
-    for (size_t i = 0; i < n; i++) {
-        const json_t *one = json_array_get(list, i);
-        lines[i] = kap_asprintf("\"%s\".\"%s\"", kap_json_get_str(one, "db").p, kap_json_get_str(one, "rp").p);
-    }
-    qsort(lines, n, sizeof *lines, compare_strings);
-    for (size_t i = 0; i < n; i++) {
-        kap_buf_addf(out, "%s\n", lines[i]);
-        kap_free(lines[i]);
-    }
-}
-
-/* Appends the canonical text of the field `key` with the value `v`. Equivalent values have equal texts. */
-static void write_canonical_field(const char *key, const json_t *v, struct kap_buf *out)
-{
-    if (strcmp(key, "script") == 0 && json_is_string(v)) {
-        write_canonical_script(kap_strn(json_string_value(v), json_string_length(v)), out);
-    } else if (strcmp(key, "vars") == 0) {
-        write_canonical_vars(v, out);
-    } else if (strcmp(key, "dbrps") == 0) {
-        write_canonical_dbrps(v, out);
-    } else if (json_is_string(v)) {
-        kap_buf_addn(out, json_string_value(v), json_string_length(v));
-    } else {
-        KAP_AUTO_FREE char *text = json_dumps(v, JSON_SORT_KEYS | JSON_INDENT(2) | JSON_ENCODE_ANY);
-        kap_buf_adds(out, text);
-    }
-}
-
-/* Appends a line-by-line diff with two lines of context. Each line starts with `margin`. */
-static void write_diff(struct kap_str before, struct kap_str after, const char *margin, struct kap_buf *out)
-{
-    struct kap_lines a = kap_lines_of(before), b = kap_lines_of(after);
-    struct kap_diff d = kap_diff(&a, &b, 2);
-    for (size_t i = 0; i < d.n; i++) {
-        if (d.v[i].sign != '@')
-            kap_buf_addf(out, "%s%c %.*s\n", margin, d.v[i].sign, KAP_STR_ARG(d.v[i].text));
-        else if (i > 0 && i + 1 < d.n)
-            kap_buf_addf(out, "%s@@\n", margin);
-    }
-    kap_free(d.v);
-    kap_free(a.v);
-    kap_free(b.v);
-}
-
-/* Returns true if the value is missing, null, or an empty string, object or array. */
-static bool is_empty_value(const json_t *v)
-{
-    return v == NULL || json_is_null(v) || (json_is_string(v) && json_string_length(v) == 0) ||
-           (json_is_object(v) && json_object_size(v) == 0) || (json_is_array(v) && json_array_size(v) == 0);
-}
-
-/* Returns true if the two values of the field `key` are equivalent. Otherwise appends "old -> new" to `diff`, or a
- * line-by-line diff for longer values. */
-static bool is_same_field(const char *key, const json_t *wanted, const json_t *current, const char *margin,
-                          struct kap_buf *diff)
-{
-    if (is_empty_value(wanted) && is_empty_value(current))
-        return true;
-    KAP_AUTO_BUF struct kap_buf before = { 0 };
-    KAP_AUTO_BUF struct kap_buf after = { 0 };
-    if (current)
-        write_canonical_field(key, current, &before);
-    if (wanted)
-        write_canonical_field(key, wanted, &after);
-    if (kap_str_eq(kap_buf_str(&before), kap_buf_str(&after)))
-        return true;
-    if (memchr(kap_buf_str(&before).p, '\n', before.n) || memchr(kap_buf_str(&after).p, '\n', after.n)) {
-        kap_buf_addf(diff, "%s%s:\n", margin, key);
-        KAP_AUTO_FREE char *inner = kap_asprintf("%s  ", margin);
-        write_diff(kap_buf_str(&before), kap_buf_str(&after), inner, diff);
-    } else {
-        kap_buf_addf(diff, "%s%s: %s -> %s\n", margin, key, before.n ? before.p : "(none)",
-                     after.n ? after.p : "(none)");
-    }
-    return false;
-}
-
 /* Returns a new copy of the handler in the form that the server returns, in which "4h" and "240m" are equal. */
 static json_t *normalise_handler(const json_t *body)
 {
@@ -842,15 +693,28 @@ static json_t *normalise_handler(const json_t *body)
     return normal;
 }
 
-/* Compares two handlers. A field that the file omits is a difference, because it is to be removed. The exception is
- * "always-end", which the server may have added. */
+void definition_apply_handler_defaults(json_t *wanted, const json_t *current)
+{
+    struct kap_handler_spec file, stored;
+    if (kap_handler_spec_read(wanted, NULL, &file, NULL) != KAP_OK)
+        return;
+    if (kap_handler_spec_read(current, NULL, &stored, NULL) == KAP_OK) {
+        kap_handler_file_apply_defaults(&file, &stored);
+        kap_handler_spec_done(&stored);
+    }
+    if (file.rules.end == KAP_END_ALWAYS)
+        json_object_set_new(wanted, "always-end", json_true());
+    kap_handler_spec_done(&file);
+}
+
+/* Compares two handlers. A field that the file omits is a difference unless it has its default. */
 static bool is_same_handler(const json_t *wanted, const json_t *current, const char *margin, struct kap_buf *diff)
 {
     json_t *after = normalise_handler(wanted), *before = normalise_handler(current);
     bool same = true;
+    definition_apply_handler_defaults(after, before);
     for (const char *const *key = handler_keys; *key; key++)
-        if (json_object_get(after, *key) || strcmp(*key, "always-end") != 0)
-            same &= is_same_field(*key, json_object_get(after, *key), json_object_get(before, *key), margin, diff);
+        same &= kap_field_compare(*key, json_object_get(after, *key), json_object_get(before, *key), margin, diff);
     json_decref(after);
     json_decref(before);
     return same;
@@ -862,43 +726,26 @@ bool definition_is_same(const struct definition *wanted, const struct definition
     const char *key;
     json_t *v;
     bool same = true;
-    const bool is_task = wanted->kind == DEFINITION_TASK;
+    if (wanted->kind <= DEFINITION_TASK)
+        return kap_task_compare(wanted->body, current->body, wanted->template_script, margin, diff);
     if (wanted->kind == DEFINITION_HANDLER)
         return is_same_handler(wanted->body, current->body, margin, diff);
     json_object_foreach(wanted->body, key, v)
     {
-        if (!is_task || strcmp(key, "dbrps") != 0)
-            same &= is_same_field(key, v, json_object_get(current->body, key), margin, diff);
+        same &= kap_field_compare(key, v, json_object_get(current->body, key), margin, diff);
     }
-    /* The scripts of Prometheus rules must be identical. Their canonical texts are not enough, because a label may
-     * contain a line that looks like a dbrp statement, and those are left out. */
-    if (wanted->is_rule)
-        same &= json_equal(json_object_get(wanted->body, "script"), json_object_get(current->body, "script"));
     json_object_foreach(current->body, key, v)
     {
-        /* A field that a silence's file omits is a difference, except for the author, which the server adds. */
-        if (current->kind == DEFINITION_SILENCE && !json_object_get(wanted->body, key) && strcmp(key, "author") != 0)
-            same &= is_same_field(key, NULL, v, margin, diff);
-    }
-    json_t *databases = is_task ? get_databases(wanted->body) : NULL;
-    if (databases) {
-        json_t *current_databases = get_databases(current->body);
-        same &= is_same_field("dbrps", databases, current_databases, margin, diff);
-        json_decref(current_databases);
-        json_decref(databases);
-    }
-    if (wanted->kind == DEFINITION_TASK && !json_object_get(wanted->body, "status")) {
-        json_t *enabled = json_string("enabled");
-        same &= is_same_field("status", enabled, json_object_get(current->body, "status"), margin, diff);
-        json_decref(enabled);
+        /* A field that the file omits is a difference, except for the author of a silence, which the server adds. */
+        if (!json_object_get(wanted->body, key) && strcmp(key, "author") != 0)
+            same &= kap_field_compare(key, NULL, v, margin, diff);
     }
     return same;
 }
 
 /* --- Formatting as files --- */
 
-/* Returns true if the task's script has dbrp statements. */
-static bool script_names_databases(const json_t *body)
+bool definition_script_names_databases(const json_t *body)
 {
     struct kap_tick_script *script;
     struct kap_error err;
@@ -928,7 +775,7 @@ static bool write_databases(const json_t *body, struct kap_buf *text)
     size_t i;
     json_t *one;
     const json_t *list = json_object_get(body, "dbrps");
-    if (script_names_databases(body))
+    if (definition_script_names_databases(body))
         return true;
     json_array_foreach((json_t *)(uintptr_t)list, i, one)
     {
@@ -973,7 +820,7 @@ static enum kap_status format_task_file(const struct definition *d, struct kap_b
     json_t *body = pick_fields(d->body, from_template ? of_template : of_script);
     if (enabled)
         json_object_del(body, "status");
-    if (!from_template && script_names_databases(d->body))
+    if (!from_template && definition_script_names_databases(d->body))
         json_object_del(body, "dbrps");
     if (!from_template && !has_vars)
         json_object_del(body, "vars");
@@ -992,9 +839,9 @@ static enum kap_status format_task_file(const struct definition *d, struct kap_b
 static enum kap_status format_handler_file(const struct definition *d, struct kap_buf *text, struct kap_error *err)
 {
     json_t *body = pick_fields(d->body, handler_keys);
-    if (is_empty_value(json_object_get(body, "match")))
+    if (kap_field_is_empty(json_object_get(body, "match")))
         json_object_del(body, "match");
-    if (is_empty_value(json_object_get(body, "options")))
+    if (kap_field_is_empty(json_object_get(body, "options")))
         json_object_del(body, "options");
     const enum kap_status st = kap_yaml_write(body, text, err);
     json_decref(body);

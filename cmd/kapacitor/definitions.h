@@ -52,11 +52,13 @@ struct definition {
     char *error;
     /* The definition is a task from a Prometheus rule file. Its `path` is then FILE:LINE. */
     bool is_rule;
-    /* The rule is not applied, because the PromQL of another rule in its file was refused. */
+    /* The definition is not applied, because another one in its file has failed. */
     bool is_blocked;
     /* The body with its references to secrets, as the file has it (secrets.h). It is NULL if there are no
      * references. */
     json_t *unresolved_body;
+    /* The script of the task's template, which is borrowed. It is set only in a copy that is about to be compared. */
+    const json_t *template_script;
 };
 
 /* A set of definitions, sorted by kind and then by ID. Release it with definitions_done(). For a set that was read from
@@ -119,6 +121,11 @@ const struct definition *definitions_find(const struct definitions *d, enum defi
  * starting with `margin`. These lines may show secrets. */
 bool definition_is_same(const struct definition *wanted, const struct definition *current, const char *margin,
                         struct kap_buf *diff);
+/* Adds to the body of a handler's file the defaults that a new server would add, but that a replacement of the server's
+ * handler `current` would not get (kap_handler_file_apply_defaults()). */
+void definition_apply_handler_defaults(json_t *wanted, const json_t *current);
+/* Returns true if the script in the body of a task has dbrp statements. */
+bool definition_script_names_databases(const json_t *body);
 /* Formats a definition as a file. Appends the file's path below the directory to `name`, and its content to `text`. */
 enum kap_status definition_format_file(const struct definition *d, struct kap_buf *name, struct kap_buf *text,
                                        struct kap_error *err);

@@ -115,8 +115,7 @@ static bool is_unchanged(const struct definition *file, const struct definition 
     if (file->error)
         return false;
     if (d->kind <= DEFINITION_HANDLER || d->kind == DEFINITION_SILENCE)
-        return definition_is_same(file, d, "", &difference) &&
-               (json_object_get(file->body, "vars") || !json_object_size(json_object_get(d->body, "vars")));
+        return definition_is_same(file, d, "", &difference);
     json_object_del(file->body, "id");
     return json_equal(file->body, d->body);
 }

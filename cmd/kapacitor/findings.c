@@ -17,6 +17,13 @@ json_t *findings_make_proposal(const struct definitions *all, bool is_complete)
     for (int kind = 0; kind < DEFINITION_KINDS && is_complete; kind++)
         if (all->has_folder[kind] && !all->nested_file[kind] && !has_error[kind])
             json_array_append_new(complete, json_string(definition_names[kind].folder));
+    /* A file is the whole definition of its task, so the vars of the stored task must not be used. */
+    json_t *tasks = json_object_get(proposal, definition_names[DEFINITION_TASK].folder);
+    for (void *it = json_object_iter(tasks); it; it = json_object_iter_next(tasks, it)) {
+        json_t *body = json_copy(json_object_iter_value(it));
+        json_object_set_new(body, "replace", json_true());
+        json_object_iter_set_new(tasks, it, body);
+    }
     /* Silences are left out, because they depend on no other definition. */
     json_object_del(proposal, definition_names[DEFINITION_SILENCE].folder);
     json_object_set_new(proposal, "complete", complete);

@@ -10,6 +10,8 @@
 #include "client/table.h"
 #include "commands.h"
 
+#include <stdio.h>
+
 /* The values of -from and -to. Each is NULL if the flag is not given. */
 static const char *from, *to;
 static const struct kap_flag flags[] = {
@@ -63,7 +65,8 @@ static void add_overrides(const json_t *schedule, struct kap_buf *out)
     }
 }
 
-/* Prints who is on call now and next in each schedule, and then the overrides. */
+/* Prints who is on call now and next in each schedule. The overrides go to standard error, so that scripts find one
+ * row for each schedule on standard output. */
 static int list_schedules(struct kap_client *c)
 {
     static const struct kap_text_column columns[] = {
@@ -92,9 +95,13 @@ static int list_schedules(struct kap_client *c)
     }
     kap_text_table_print(t, &out);
     kap_text_table_free(t);
-    json_array_foreach(json_object_get(response, "schedules"), i, s) add_overrides(s, &out);
+    KAP_AUTO_BUF struct kap_buf overrides = { 0 };
+    json_array_foreach(json_object_get(response, "schedules"), i, s) add_overrides(s, &overrides);
     json_decref(response);
-    return kap_command_print(&out);
+    const int code = kap_command_print(&out);
+    fflush(stdout);
+    fputs(kap_buf_str(&overrides).p, stderr);
+    return code;
 }
 
 /* Appends a text "ID: PROBLEM", preceded by `prefix`, to the array `out` for each problem of the people or schedules in
@@ -164,7 +171,8 @@ static int put_override(struct kap_client *c, const struct kap_command *self, co
     return kap_command_print(&out);
 }
 
-/* Deletes a person, a schedule or an override, as `kind` selects. */
+/* Deletes a person, a schedule or an override, as `kind` selects. A person is deleted even if a schedule still names
+ * them, because a script may change the schedule next. The server then responds with a warning. */
 static int remove_definition(struct kap_client *c, const struct kap_command *self, const char *kind, const char *id)
 {
     static const char *const kinds[][2] = { { "person", "people" },
@@ -177,6 +185,7 @@ static int remove_definition(struct kap_client *c, const struct kap_command *sel
             continue;
         kap_buf_addf(&path, "/oncall/%s/", kinds[i][1]);
         kap_client_escape(&path, id);
+        kap_buf_adds(&path, strcmp(kind, "person") == 0 ? "?force=true" : "");
         return kap_client_call(c, "DELETE", path.p, NULL, NULL, &err) == KAP_OK ? 0 : kap_program_report_error(&err);
     }
     return kap_command_usage_error(self, "Must specify 'person', 'schedule' or 'override'");

@@ -12,7 +12,6 @@
 #include "lang/lambda/regex.h"
 #include "server/registry.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -144,16 +143,6 @@ json_t *rules_check_expressions(struct kap_client *c, const struct definitions *
     json_t *findings = json_object_size(expressions) ? findings_fetch(c, proposal) : NULL;
     json_decref(proposal);
     return findings;
-}
-
-void rules_refuse_file(const struct definitions *all, struct definition *rule, const char *message)
-{
-    const char *colon = strrchr(rule->path, ':');
-    assert(colon && !rule->error);
-    rule->error = kap_strdup(message);
-    for (size_t i = 0; i < all->n; i++)
-        all->v[i].is_blocked |= all->v[i].is_rule &&
-                                strncmp(all->v[i].path, rule->path, (size_t)(colon - rule->path) + 1) == 0;
 }
 
 /* --- Exporting --- */

@@ -26,9 +26,6 @@ bool rules_are_complete(const struct definitions *all);
  * server passes them to its metrics store, such as Prometheus, which alone can parse them. Returns the findings, which
  * the caller owns, or NULL if no expression is new. */
 json_t *rules_check_expressions(struct kap_client *c, const struct definitions *all, const struct definitions *server);
-/* Records `message` as the rule's error, and sets `is_blocked` in all rules of its file, so that no part of the file is
- * applied. The rule must not have an error yet. */
-void rules_refuse_file(const struct definitions *all, struct definition *rule, const char *message);
 /* Edits the findings about rules in place. Removes their line and character, which refer to the generated scripts, and
  * keeps only one copy of a warning that several rules share. */
 void rules_shorten_findings(const struct definitions *all, json_t *findings);

@@ -36,6 +36,7 @@ static enum kap_status load_schedule(void *o, const struct kap_definition_file *
 
 static enum kap_status drop_person(void *o, struct kap_str id, struct kap_error *err)
 {
+    KAP_TRY(kap_oncall_check_removal(o, id, err));
     return kap_oncall_drop(o, KAP_ONCALL_PERSON, id, err);
 }
 

@@ -526,8 +526,7 @@ static bool names_person(const struct plan *p, const struct person *person, int6
     return names;
 }
 
-enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id, bool with_schedules,
-                                         struct kap_error *err)
+char *kap_oncall_list_references(struct kap_oncall *o, struct kap_str id, bool with_schedules)
 {
     const int64_t now_ns = kap_clock_wall(o->opts.clock);
     KAP_AUTO_BUF struct kap_buf references = { 0 };
@@ -545,8 +544,14 @@ enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id
             kap_buf_addf(&references, "%soverride %.*s", references.n ? ", " : "", KAP_STR_ARG(name));
     }
     kap_unlock(&o->lock);
-    return references.n
-               ? kap_fail(err, KAP_ESTATE, "%.*s cannot be removed while named by %s", KAP_STR_ARG(id), references.p)
+    return references.n ? kap_strdup(references.p) : NULL;
+}
+
+enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *references = kap_oncall_list_references(o, id, true);
+    return references
+               ? kap_fail(err, KAP_ESTATE, "%.*s cannot be removed while named by %s", KAP_STR_ARG(id), references)
                : KAP_OK;
 }
 
@@ -570,8 +575,6 @@ enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind,
     json_decref(old);
     if (!old)
         return kap_fail(err, KAP_ENOTFOUND, "there is no %s \"%.*s\"", kind_names[kind], KAP_STR_ARG(id));
-    if (kind == KAP_ONCALL_PERSON)
-        KAP_TRY(kap_oncall_check_removal(o, id, true, err));
     make_key(kind, id, &key);
     return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
 }

@@ -41,14 +41,14 @@ enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, 
 /* Validates the definition of a person without a running server, and calls fn() with each of its contacts. */
 enum kap_status kap_oncall_check_person(const json_t *json, void (*fn)(void *ctx, const struct kap_handler *contact),
                                         void *ctx, struct kap_error *err);
-/* Checks whether the person `id` may be deleted. Returns KAP_ESTATE if an override that has not ended names the person
- * or, if `with_schedules` is set, a schedule does. */
-enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id, bool with_schedules,
-                                         struct kap_error *err);
+/* Returns a list such as "schedule db, override 7" of the overrides that have not ended and name the person `id`, and
+ * of the schedules that do if `with_schedules` is set. Returns NULL if there are none. The caller frees the result. */
+char *kap_oncall_list_references(struct kap_oncall *o, struct kap_str id, bool with_schedules);
+/* Returns KAP_ESTATE if a schedule or an override still names the person `id`. */
+enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id, struct kap_error *err);
 /* Returns a JSON object whose keys are the IDs of this kind. The caller owns it. */
 json_t *kap_oncall_list_ids(struct kap_oncall *o, enum kap_oncall_kind kind);
-/* Deletes a definition. Returns KAP_ENOTFOUND if it does not exist, and KAP_ESTATE for a person whom a schedule or
- * override still names. */
+/* Deletes a definition. Returns KAP_ENOTFOUND if it does not exist. */
 enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
                                 struct kap_error *err);
 /* Returns the stored definition, which the caller owns, or NULL if it does not exist. */

@@ -126,17 +126,23 @@ static bool needs_dbrp(const struct kap_tasks *t, const struct kap_definition *d
 
 /* --- Creating a task --- */
 
+/* Gives a definition without a script that of the request's template, or else that of the request. */
+static enum kap_status set_first_script(struct kap_tasks *t, struct kap_definition *def,
+                                        const struct kap_task_request *rq, struct kap_error *err)
+{
+    if (rq->template_id.n > 0)
+        return adopt_template(t, def, rq->template_id, rq->template_id, err);
+    if (rq->script.n == 0)
+        return kap_fail(err, KAP_EINVAL, "must provide TICKscript");
+    def->script = kap_arena_str(def->arena, rq->script);
+    return KAP_OK;
+}
+
 /* Fills an empty definition from the request and checks it. */
 static enum kap_status build_new_task(struct kap_tasks *t, struct kap_definition *def, struct kap_task_request *rq,
                                       struct kap_error *err)
 {
-    if (rq->template_id.n > 0) {
-        KAP_TRY(adopt_template(t, def, rq->template_id, rq->template_id, err));
-    } else {
-        if (rq->script.n == 0)
-            return kap_fail(err, KAP_EINVAL, "must provide TICKscript");
-        def->script = kap_arena_str(def->arena, rq->script);
-    }
+    KAP_TRY(set_first_script(t, def, rq, err));
     def->enabled = rq->status == KAP_STATUS_ENABLED;
     def->file = kap_arena_str(def->arena, rq->file);
     KAP_TRY(move_vars(def, rq, err));
@@ -207,10 +213,17 @@ enum kap_status kap_definition_check_dbrps_kept(const struct kap_definition *old
 }
 
 /* Sets the script of the updated task: that of its template if it has one, or else that of the request. If the
- * databases came from the old script, the update must name new ones, unless the new script needs none. */
+ * databases came from the old script, the update must name new ones, unless the new script needs none. A request that
+ * replaces the task starts without a template, variables and databases, like one that creates it. */
 static enum kap_status update_script(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
                                      const struct kap_task_request *rq, struct kap_error *err)
 {
+    if (rq->replaces) {
+        def->template_id = KAP_STR("");
+        def->ndbrps = 0;
+        kap_tick_vars_done(&def->vars);
+        return set_first_script(t, def, rq, err);
+    }
     if (rq->template_id.n > 0 || old->template_id.n > 0)
         return adopt_template(t, def, rq->template_id.n > 0 ? rq->template_id : old->template_id, rq->template_id, err);
     if (rq->script.n == 0)
@@ -238,7 +251,8 @@ static enum kap_status update_other_fields(struct kap_tasks *t, const struct kap
                                            struct kap_definition *def, struct kap_task_request *rq,
                                            struct kap_error *err)
 {
-    const bool is_script_unchanged = kap_str_eq(old->script, def->script) && !rq->has_vars && !rq->restore_version;
+    const bool is_script_unchanged = kap_str_eq(old->script, def->script) && !rq->has_vars && !rq->restore_version &&
+                                     def->vars.n == old->vars.n;
     struct kap_tick_script *script;
     KAP_TRY(kap_script_parse(def->script, &script, err));
     const struct kap_dbrp *dbrps;
@@ -260,7 +274,7 @@ static enum kap_status update_other_fields(struct kap_tasks *t, const struct kap
     if (st == KAP_OK)
         st = kap_definition_check_script(t, def, script, false, is_script_unchanged ? KAP_HOST_FULL_ACCESS : rq->access,
                                          err);
-    if (st == KAP_OK && !is_script_unchanged && def->ndbrps == 0 && needs_dbrp(t, def))
+    if (st == KAP_OK && (!is_script_unchanged || rq->replaces) && def->ndbrps == 0 && needs_dbrp(t, def))
         st = kap_fail(err, KAP_EINVAL, "must specify dbrp");
     kap_tick_script_free(script);
     return st;

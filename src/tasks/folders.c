@@ -1,6 +1,6 @@
 /* Defines tasks and templates from the files of the load directory. load.c walks the directory and calls the functions
- * in the tables at the end of this file. Each file becomes an ordinary API request, unless the definition already
- * equals it.
+ * in the tables at the end of this file. Each file becomes an API request that creates or replaces a definition,
+ * unless the definition already equals the file.
  *
  *     DIR/templates/NAME.tick            the template NAME
  *     DIR/tasks/NAME.tick                the task NAME; the script names its databases
@@ -8,10 +8,13 @@
  *     DIR/rules/FILE.yml                 the task FILE.ALERT for each Prometheus alerting rule */
 #include "tasks/internal.h"
 
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/definitions/references.h"
+#include "tasks/compare.h"
 #include "tasks/files.h"
+#include "tasks/outlines.h"
 #include "tasks/rule_files.h"
 
 /* Appends the JSON text of `tree` to `out`, and returns the contents of `out`. */
@@ -22,40 +25,53 @@ static struct kap_str dump_json(const json_t *tree, struct kap_buf *out)
     return kap_buf_str(out);
 }
 
-static bool are_vars_equal(const struct kap_tick_vars *a, const struct kap_tick_vars *b)
-{
-    KAP_AUTO_BUF struct kap_buf ta = { 0 };
-    KAP_AUTO_BUF struct kap_buf tb = { 0 };
-    struct kap_json j;
-    kap_json_init(&j, &ta, false);
-    kap_tick_vars_json(&j, a, false);
-    kap_json_init(&j, &tb, false);
-    kap_tick_vars_json(&j, b, false);
-    return kap_str_eq(kap_buf_str(&ta), kap_buf_str(&tb));
-}
-
-static bool are_dbrps_equal(const struct kap_definition *def, const struct kap_task_request *rq)
-{
-    bool same = def->ndbrps == rq->ndbrps;
-    for (size_t i = 0; same && i < rq->ndbrps; i++)
-        same = kap_str_eq(def->dbrps[i].db, rq->dbrps[i].db) && kap_str_eq(def->dbrps[i].rp, rq->dbrps[i].rp);
-    return same;
-}
-
-/* Returns true if the request that was made from a file would change nothing. A task that has failed or is disabled
- * needs the request to start it, except that `keeps_disabled` leaves a disabled one alone. */
+/* Returns true if the request `tree`, which was made from a file, would change nothing. A task that has failed or is
+ * disabled needs the request to start it, except that `keeps_disabled` leaves a disabled one alone. */
 static bool is_up_to_date(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_definition_file *f,
-                          const struct kap_definition *def, const struct kap_task_request *rq)
+                          const struct kap_definition *def, const json_t *tree)
 {
-    if ((rq->script.n > 0 && !kap_str_eq(rq->script, def->script)) ||
-        (rq->template_id.n > 0 && !kap_str_eq(rq->template_id, def->template_id)) ||
-        (rq->ndbrps > 0 && !are_dbrps_equal(def, rq)) ||
-        (rq->has_vars && (rq->has_bad_vars || !are_vars_equal(&rq->vars, &def->vars))))
-        return false;
-    if (kind == KAP_DEFINITION_TEMPLATE)
-        return true;
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    json_t *stored = kap_tasks_get_rule(t, kind, def->id);
+    json_t *tmpl = kap_tasks_get_rule(t, KAP_DEFINITION_TEMPLATE, kap_json_get_str(tree, "template-id"));
+    const bool is_same = kap_task_compare(tree, stored, json_object_get(tmpl, "script"), "", &ignored);
+    json_decref(stored);
+    json_decref(tmpl);
+    if (!is_same || kind == KAP_DEFINITION_TEMPLATE)
+        return is_same;
     KAP_AUTO_FREE char *error = kap_tasks_get_error(t, def->id);
     return def->enabled ? error == NULL : f->keeps_disabled;
+}
+
+/* Returns whether `script` evaluates with the variables of the task. */
+static bool fits_task(struct kap_tasks *t, const struct kap_definition *task, struct kap_str script)
+{
+    struct kap_definition *def = kap_definition_copy(task);
+    struct kap_graph *graph = NULL;
+    struct kap_error ignored;
+    def->script = kap_arena_str(def->arena, script);
+    const bool fits = kap_definition_build_graph(t, def, false, &graph, NULL, NULL, &ignored) == KAP_OK;
+    kap_graph_unref(graph);
+    kap_definition_unref(def);
+    return fits;
+}
+
+/* Returns a new array with the IDs of the template's tasks that come from files and whose variables do not fit its new
+ * script. They keep running the old script until their own files are loaded, which may have the new variables. */
+static json_t *list_unfit_tasks(struct kap_tasks *t, struct kap_str template_id, struct kap_str script)
+{
+    size_t n;
+    json_t *ids = json_array();
+    struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        if (v[i]->file.n > 0 && kap_str_eq(v[i]->template_id, template_id) && !fits_task(t, v[i], script)) {
+            json_array_append_new(ids, json_stringn(v[i]->id.p, v[i]->id.n));
+            kap_log(KAP_LOG_INFO, "load", "a task keeps the former script of its template until its file is loaded",
+                    kap_kv_n("task", v[i]->id), kap_kv_n("file", v[i]->file));
+        }
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+    return ids;
 }
 
 /* Updates only the name of the file from which a task is defined. This must not be called while a member of a cluster
@@ -70,18 +86,17 @@ static enum kap_status store_file_name(struct kap_tasks *t, const struct kap_tas
     return st;
 }
 
-/* Creates or updates the task or template that is named after the file, with `tree` as the body of the request. Tasks
+/* Creates or replaces the task or template that is named after the file, with `tree` as the body of the request. Tasks
  * are enabled. Sets *changed unless the definition was up to date. */
-static enum kap_status create_or_update(struct kap_tasks *t, enum kap_definition_kind kind,
-                                        const struct kap_definition_file *f, json_t *tree, bool *changed,
-                                        struct kap_error *err)
+static enum kap_status create_or_replace(struct kap_tasks *t, enum kap_definition_kind kind,
+                                         const struct kap_definition_file *f, json_t *tree, bool *changed,
+                                         struct kap_error *err)
 {
     const struct kap_str id = f->name;
     KAP_AUTO_FREE char *program = kap_asprintf("file %s", f->path);
     const struct kap_task_author author = { .access.right = KAP_HOST_EXEC, .program = kap_str(program) };
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     KAP_AUTO_BUF struct kap_buf ignored = { 0 };
-    struct kap_task_request rq;
     const bool is_task = kind == KAP_DEFINITION_TASK;
     struct kap_definition *old = kap_tasks_get(t, kind, id);
     KAP_AUTO_FREE char *file = kap_task_file_shorten_path(f->path);
@@ -101,16 +116,16 @@ static enum kap_status create_or_update(struct kap_tasks *t, enum kap_definition
         json_object_set_new(tree, "status", json_string("enabled"));
         json_object_set_new(tree, "reload", json_true());
     }
-    const struct kap_str text = dump_json(tree, &body);
-    enum kap_status st = kap_task_request_parse(text, &rq, err);
-    if (st == KAP_OK) {
-        *changed = !is_up_to_date(t, kind, f, old, &rq);
-        if (*changed)
-            st = is_task ? kap_task_update_by(t, &author, id, text, &ignored, err)
-                         : kap_template_update_by(t, &author, id, text, &ignored, err);
-        else if (!f->keeps_disabled && rq.has_file && !kap_str_eq(rq.file, old->file))
-            st = store_file_name(t, &author, id, rq.file, err);
-        kap_task_request_done(&rq);
+    json_object_set_new(tree, "replace", json_true());
+    enum kap_status st = KAP_OK;
+    *changed = !is_up_to_date(t, kind, f, old, tree);
+    if (*changed && is_task) {
+        st = kap_task_update_by(t, &author, id, dump_json(tree, &body), &ignored, err);
+    } else if (*changed) {
+        json_object_set_new(tree, "except-tasks", list_unfit_tasks(t, id, f->text));
+        st = kap_template_update_by(t, &author, id, dump_json(tree, &body), &ignored, err);
+    } else if (is_task && !f->keeps_disabled && json_object_get(tree, "file") && !kap_str_is(old->file, file)) {
+        st = store_file_name(t, &author, id, kap_str(file), err);
     }
     kap_definition_unref(old);
     return st;
@@ -125,7 +140,7 @@ static enum kap_status load_script(struct kap_tasks *t, enum kap_definition_kind
         return kap_fail(err, KAP_EINVAL, "is not valid UTF-8");
     json_t *tree = json_object();
     json_object_set_new(tree, "script", script);
-    const enum kap_status st = create_or_update(t, kind, f, tree, changed, err);
+    const enum kap_status st = create_or_replace(t, kind, f, tree, changed, err);
     json_decref(tree);
     return st;
 }
@@ -153,7 +168,7 @@ static enum kap_status load_task_file(void *tasks, const struct kap_definition_f
     json_object_del(tree, "id"); /* The name of the file is the ID. */
     enum kap_status st = kap_references_resolve(json_object_get(tree, "vars"), f->path, err);
     if (st == KAP_OK)
-        st = create_or_update(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);
+        st = create_or_replace(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);
     json_decref(tree);
     return st;
 }

@@ -5,6 +5,7 @@ sources += files(
     'change.c',
     'checkpoint.c',
     'checkpoint_deferral.c',
+    'compare.c',
     'dbrp.c',
     'files.c',
     'folders.c',

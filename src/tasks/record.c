@@ -270,6 +270,7 @@ static bool read_request(struct kap_task_request *rq, json_t *json)
     rq->has_file = json_is_string(json_object_get(json, "file"));
     rq->file = kap_utf8_cut(kap_str(kap_json_get_cstr(json, "file")), FILE_BYTES);
     rq->reload = json_is_true(json_object_get(json, "reload"));
+    rq->replaces = json_is_true(json_object_get(json, "replace"));
     return true;
 }
 

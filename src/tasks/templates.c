@@ -3,6 +3,7 @@
  * updates and reloads its tasks. Requests run under the change lock. */
 #include "tasks/internal.h"
 
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -63,16 +64,29 @@ static enum kap_status apply_template_to_task(struct kap_tasks *t, const struct 
     return st;
 }
 
-/* Gives the new template `tmpl` to all tasks of `old`. If one fails, the tasks changed so far go back to the old
- * script. */
+/* Returns whether an update of the template `old` also updates the task. It does not if the request lists the task in
+ * "except-tasks", because its sender is about to replace or delete it. */
+static bool follows_template(const struct kap_definition *task, const struct kap_definition *old,
+                             const struct kap_task_request *rq)
+{
+    const json_t *excepted = json_object_get(rq->json, "except-tasks");
+    bool follows = kap_str_eq(task->template_id, old->id);
+    for (size_t i = 0; follows && i < json_array_size(excepted); i++)
+        follows = !kap_str_eq(kap_json_text(json_array_get(excepted, i)), task->id);
+    return follows;
+}
+
+/* Gives the new template `tmpl` to the tasks that follow `old`. If one fails, the tasks changed so far go back to the
+ * old script. */
 static enum kap_status apply_template_to_tasks(struct kap_tasks *t, const struct kap_definition *old,
-                                               const struct kap_definition *tmpl, struct kap_error *err)
+                                               const struct kap_definition *tmpl, const struct kap_task_request *rq,
+                                               struct kap_error *err)
 {
     size_t n, done = 0;
     struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     enum kap_status st = KAP_OK;
     for (; done < n && st == KAP_OK; done++) {
-        if (!kap_str_eq(v[done]->template_id, old->id))
+        if (!follows_template(v[done], old, rq))
             continue;
         st = apply_template_to_task(t, v[done], tmpl, err);
         if (st != KAP_OK) {
@@ -82,7 +96,7 @@ static enum kap_status apply_template_to_tasks(struct kap_tasks *t, const struct
     }
     for (size_t i = 0; st != KAP_OK && i < done; i++) {
         struct kap_error again;
-        if (kap_str_eq(v[i]->template_id, old->id) && apply_template_to_task(t, v[i], old, &again) != KAP_OK)
+        if (follows_template(v[i], old, rq) && apply_template_to_task(t, v[i], old, &again) != KAP_OK)
             kap_log(KAP_LOG_ERROR, "task_store", "error rolling back associated task", kap_kv_n("task", v[i]->id),
                     kap_kv_s("err", again.msg));
     }
@@ -92,13 +106,14 @@ static enum kap_status apply_template_to_tasks(struct kap_tasks *t, const struct
     return st;
 }
 
-/* Fails if the template has tasks, and its old script names their databases while the new one names none. */
+/* Fails if the template has tasks, and its old script names their databases while the new one names none. A request
+ * that replaces the template is not refused, because the files of the tasks may name the databases now. */
 static enum kap_status check_dbrps(struct kap_tasks *t, const struct kap_definition *old,
                                    const struct kap_task_request *rq, struct kap_error *err)
 {
     size_t n;
     struct kap_error lost;
-    if (rq->script.n == 0 || kap_definition_check_dbrps_kept(old, rq, &lost) == KAP_OK)
+    if (rq->replaces || rq->script.n == 0 || kap_definition_check_dbrps_kept(old, rq, &lost) == KAP_OK)
         return KAP_OK;
     enum kap_status st = KAP_OK;
     struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
@@ -154,6 +169,16 @@ static enum kap_status store_updated_template(struct kap_tasks *t, const struct 
     return renamed ? kap_tasks_remove(t, KAP_DEFINITION_TEMPLATE, old->id, err) : KAP_OK;
 }
 
+/* Sets the type of a template to that of its script. */
+static enum kap_status derive_type(struct kap_definition *def, struct kap_error *err)
+{
+    struct kap_tick_script *script;
+    KAP_TRY(kap_script_parse(def->script, &script, err));
+    def->type = kap_tick_task_type(script);
+    kap_tick_script_free(script);
+    return def->type == KAP_TASK_INVALID ? kap_fail(err, KAP_EINVAL, "invalid task type: invalid") : KAP_OK;
+}
+
 /* The kap_change_fn that updates a template and its tasks. */
 static enum kap_status update_template(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
                                        struct kap_buf *out, struct kap_error *err)
@@ -162,11 +187,13 @@ static enum kap_status update_template(struct kap_tasks *t, struct kap_definitio
     struct kap_graph *graph = NULL;
     if (rq->id.n > 0)
         def->id = kap_arena_str(def->arena, rq->id);
-    if (rq->script.n > 0)
+    if (rq->script.n > 0 || rq->replaces)
         def->script = kap_arena_str(def->arena, rq->script);
     if (rq->type != KAP_TASK_INVALID)
         def->type = rq->type;
     enum kap_status st = kap_definition_check_id("template", def->id, err);
+    if (st == KAP_OK && rq->replaces)
+        st = derive_type(def, err);
     if (st == KAP_OK && kap_definition_build_graph(t, def, true, &graph, NULL, NULL, err) != KAP_OK) {
         kap_wrap(err, "invalid TICKscript");
         st = KAP_EINVAL;
@@ -182,7 +209,7 @@ static enum kap_status update_template(struct kap_tasks *t, struct kap_definitio
         st = store_updated_template(t, old, def, err);
     }
     if (st == KAP_OK)
-        st = apply_template_to_tasks(t, old, def, err);
+        st = apply_template_to_tasks(t, old, def, rq, err);
     if (st == KAP_OK)
         st = kap_definition_show(t, KAP_DEFINITION_TEMPLATE, def, &(struct kap_task_view){ 0 }, out, err);
     kap_definition_unref(def);

@@ -186,12 +186,25 @@ static void delete_definition(const struct kap_api *api, struct kap_request *rq,
                               struct kap_str id)
 {
     struct kap_error err;
-    if (kap_oncall_drop(api->oncall, kind, id, &err) == KAP_OK)
-        kap_reply(rq, 204);
-    else if (err.status == KAP_ESTATE)
+    bool is_forced = false;
+    if (!kap_query_word(rq, "force", "false", "true", &is_forced))
+        return;
+    if (kind == KAP_ONCALL_PERSON && !is_forced && kap_oncall_check_removal(api->oncall, id, &err) != KAP_OK) {
         kap_reply_error(rq, 409, "%s", err.msg);
-    else
+        return;
+    }
+    KAP_AUTO_FREE char *references = kind == KAP_ONCALL_PERSON ? kap_oncall_list_references(api->oncall, id, true)
+                                                               : NULL;
+    if (kap_oncall_drop(api->oncall, kind, id, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    if (references) {
+        KAP_AUTO_FREE char *warning = kap_asprintf("nobody is notified in place of %.*s, who is still named by %.500s",
+                                                   KAP_STR_ARG(id), references);
+        kap_reply_header(rq, "X-Kapacitor-Warning", warning);
+    }
+    kap_reply(rq, 204);
 }
 
 /* Handles POST /oncall/KIND. */
@@ -278,7 +291,7 @@ const struct kap_route kap_routes_oncall[] = {
     { "GET", "/oncall/", show_resource, KAP_FOR_API, 0, "from to" },
     { "POST", "/oncall/test/", test_contacts, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "POST", "/oncall/", handle_define, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
-    { "DELETE", "/oncall/", handle_delete, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "DELETE", "/oncall/", handle_delete, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "force" },
     { "POST", "/oncall/overrides", define_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
     { "DELETE", "/oncall/overrides/", delete_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
     { 0 },

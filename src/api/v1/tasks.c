@@ -18,8 +18,9 @@
 #include "tasks/task.h"
 
 /* The keys that the JSON body of a task or of a template may have. */
-#define TASK_MEMBERS "id template-id type dbrps script status vars reload note by if-version restore-version file"
-#define TEMPLATE_MEMBERS "id type script note by"
+#define TASK_MEMBERS \
+    "id template-id type dbrps script status vars reload note by if-version restore-version file replace"
+#define TEMPLATE_MEMBERS "id type script note by replace except-tasks"
 #define MAX_BODY_BYTES (4 << 20) /* A script may have 1 MiB, and its JSON escapes make it longer. */
 
 /* Sets `view`, which says how tasks are shown, from the parameters script-format and dot-view. Responds with 400 and

@@ -6,6 +6,7 @@
  * not contain. */
 #include "api/validation/internal.h"
 
+#include "base/mem.h"
 #include "oncall/oncall.h"
 #include "oncall/schedule.h"
 
@@ -16,17 +17,6 @@ static bool has_id(json_t *ids, enum kap_oncall_kind kind, struct kap_str name)
         if (kap_str_is_nocase(name, json_object_iter_key(it)))
             return true;
     return json_object_getn(ids, name.p, name.n);
-}
-
-/* Adds an error about a person whom the proposal removes although the current schedule names them. */
-static void refuse_removal(struct validation *v, struct kap_str person)
-{
-    const struct subject schedule = v->subject;
-    v->subject = (struct subject){ "person", person.p };
-    validation_refuse(
-        v, "in-use",
-        kap_arena_printf(v->arena, "%s cannot be removed while named by schedule %s", person.p, schedule.id));
-    v->subject = schedule;
 }
 
 /* Checks that the person or schedule `name` will exist after the proposal. Reports nothing if that cannot be known,
@@ -42,7 +32,8 @@ static void check_reference(struct validation *v, enum kap_oncall_kind kind, str
     if (!has_id(stored, kind, name))
         validation_warn(v, "unknown-name", "there is no %s \"%.*s\"", one, KAP_STR_ARG(name));
     else if (is_complete && kind == KAP_ONCALL_PERSON)
-        refuse_removal(v, name);
+        validation_warn(v, "in-use", "%.*s is removed, but still named by schedule %s", KAP_STR_ARG(name),
+                        v->subject.id);
     else if (is_complete)
         validation_warn(v, "unknown-name", "the schedule \"%.*s\" is removed", KAP_STR_ARG(name));
     json_decref(stored);
@@ -100,11 +91,13 @@ void validation_check_removals(struct validation *v)
     const bool schedules_stay = !validation_is_listed(v, "complete", "schedules");
     json_t *stored = kap_oncall_list_ids(v->site->oncall, KAP_ONCALL_PERSON);
     for (void *it = json_object_iter(stored); it; it = json_object_iter_next(stored, it)) {
-        struct kap_error err;
         v->subject = (struct subject){ "person", json_object_iter_key(it) };
-        if (!json_object_get(json_object_get(v->proposal, "people"), v->subject.id) &&
-            kap_oncall_check_removal(v->site->oncall, kap_str(v->subject.id), schedules_stay, &err) != KAP_OK)
-            validation_refuse(v, "in-use", err.msg);
+        if (json_object_get(json_object_get(v->proposal, "people"), v->subject.id))
+            continue;
+        KAP_AUTO_FREE char *references = kap_oncall_list_references(v->site->oncall, kap_str(v->subject.id),
+                                                                    schedules_stay);
+        if (references)
+            validation_warn(v, "in-use", "%s is removed, but still named by %s", v->subject.id, references);
     }
     json_decref(stored);
 }

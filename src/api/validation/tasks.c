@@ -103,13 +103,15 @@ static void check_templated_task(struct validation *v, const char *template_id, 
     json_decref(definition);
 }
 
-/* A body without vars is checked with the stored vars, because such an update keeps them. A body that is JSON null
- * stands for the stored task. */
+/* A body without vars is checked with the stored vars, because such an update keeps them unless it has "replace". A
+ * body that is JSON null stands for the stored task. */
 void validation_check_task(struct validation *v, const json_t *body)
 {
     json_t *stored = v->site->tasks ? kap_tasks_get_rule(v->site->tasks, KAP_DEFINITION_TASK, kap_str(v->subject.id))
                                     : NULL;
-    const json_t *vars = json_object_get(json_object_size(json_object_get(body, "vars")) ? body : stored, "vars");
+    const bool sets_vars = json_object_size(json_object_get(body, "vars")) > 0 ||
+                           json_is_true(json_object_get(body, "replace"));
+    const json_t *vars = json_object_get(sets_vars ? body : stored, "vars");
     if (kap_json_get_str(body, "template-id").n)
         check_templated_task(v, kap_json_get_cstr(body, "template-id"), vars);
     else if (stored || !json_is_null(body))

@@ -3,6 +3,7 @@
  * them. */
 #include "config/definitions/handlers.h"
 
+#include "alerts/handlers/handlers.h"
 #include "base/mem.h"
 #include "base/lock.h"
 #include "config/definitions/files.h"
@@ -80,21 +81,33 @@ static void remove_handler(void *ctx, struct kap_str key)
 
 /* --- Files of the load directory, each with any number of handlers --- */
 
-/* Returns whether the rules of a file equal the stored ones, by comparing their JSON. If the file does not set
- * always-end, the stored value is accepted, because the server may have added it as a default. */
+/* Returns whether the handler does not set always-end although it has a match condition and delivers incidents. */
+static bool lacks_always_end(const struct kap_handler_spec *spec)
+{
+    const struct kap_handler_type *const *type = kap_handler_types;
+    while (*type && strcmp((*type)->kind, spec->kind) != 0)
+        type++;
+    const enum kap_deliver deliver = spec->rules.deliver || !*type ? spec->rules.deliver : (*type)->deliver;
+    return spec->rules.end == KAP_END_UNSET && *spec->match && deliver == KAP_DELIVER_INCIDENT;
+}
+
+void kap_handler_file_apply_defaults(struct kap_handler_spec *file, const struct kap_handler_spec *stored)
+{
+    if (lacks_always_end(file) && !lacks_always_end(stored))
+        file->rules.end = KAP_END_ALWAYS;
+}
+
+/* Returns whether the rules of a file equal the stored ones, by comparing their JSON. */
 static bool are_rules_equal(const struct kap_handler_rules *stored, const struct kap_handler_rules *wanted)
 {
     KAP_AUTO_BUF struct kap_buf a = { 0 }, b = { 0 };
-    struct kap_handler_rules all = *wanted;
     struct kap_json j;
-    if (all.end == KAP_END_UNSET)
-        all.end = stored->end;
     kap_json_init(&j, &a, false);
     kap_json_object(&j);
     kap_handler_rules_json(stored, &j);
     kap_json_init(&j, &b, false);
     kap_json_object(&j);
-    kap_handler_rules_json(&all, &j);
+    kap_handler_rules_json(wanted, &j);
     return kap_str_eq(kap_buf_str(&a), kap_buf_str(&b));
 }
 
@@ -108,8 +121,8 @@ static bool are_handlers_equal(const struct kap_handler_spec *a, const struct ka
 }
 
 /* Stores a handler from a file and sets *changed, unless an equal one is stored already. */
-static enum kap_status store_if_changed(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
-                                        bool *changed, struct kap_error *err)
+static enum kap_status store_if_changed(struct kap_topic_handlers *h, struct kap_handler_spec *spec, bool *changed,
+                                        struct kap_error *err)
 {
     struct kap_handler_spec old;
     KAP_TRY(kap_handler_spec_check(spec, err));
@@ -117,6 +130,7 @@ static enum kap_status store_if_changed(struct kap_topic_handlers *h, const stru
     if (lookup != KAP_OK && lookup != KAP_ENOTFOUND)
         return lookup;
     if (lookup == KAP_OK) {
+        kap_handler_file_apply_defaults(spec, &old);
         const bool is_same = are_handlers_equal(&old, spec);
         kap_handler_spec_done(&old);
         if (is_same)

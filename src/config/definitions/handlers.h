@@ -22,6 +22,9 @@ void kap_topic_handlers_free(struct kap_topic_handlers *h); /* Accepts NULL. */
  * 1.5.7 has after "failed to create handler: ". */
 enum kap_status kap_topic_handlers_put(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
                                        const char *old_id, struct kap_error *err);
+/* Turns on always-end in a handler that was read from a file, if a new server would do so by default. `stored` is the
+ * handler that the file replaces. One that is older than that default keeps its behaviour. */
+void kap_handler_file_apply_defaults(struct kap_handler_spec *file, const struct kap_handler_spec *stored);
 /* Deletes a handler. Also returns KAP_OK if there was none. */
 enum kap_status kap_topic_handlers_drop(struct kap_topic_handlers *h, struct kap_str topic, struct kap_str id,
                                         struct kap_error *err);

@@ -1,0 +1,332 @@
+#!/usr/bin/env python3
+"""After `kapacitor apply` or a reload of the load directory, each definition is what a new server would make of its file.
+
+usage: test_convergence.py DEBUG_BUILD [RELEASE_BUILD]
+"""
+import http.server
+import json
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import SEED, SOAK, Cluster, Member, make_random, wait_for  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+DBRP = 'dbrp "d"."autogen"\n'
+ALERT = 'stream|from().measurement(\'m\')|alert().crit(lambda: "v" > {}).topic(\'ops\')\n'
+TEMPLATE = 'var crit = 90\n' + ALERT.format('crit')
+FROM_TEMPLATE = {'template-id': 'high', 'dbrps': [{'db': 'd', 'rp': 'autogen'}]}
+VARS = {'vars': {'crit': {'type': 'int', 'value': 99}}}
+LOG = {'kind': 'log', 'options': {'path': '/dev/null'}}
+# This script is valid, but its task cannot start on a server without a [[prometheus]] section.
+CANNOT_START = "batch|queryProm('up')|log()\n"
+RULES = 'groups:\n- name: node\n  rules:\n  - {alert: Down, expr: up == 0}\n  - {alert: Up, expr: up == 1}\n'
+
+
+def write_files(folder, files):
+    """Makes `files` the content of the folder. As in a Git checkout, there are no empty subfolders."""
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
+    for name, content in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(content if isinstance(content, str) else json.dumps(content))
+
+
+def fetch_definitions(server):
+    """Returns all definitions of the server by kind and ID. They are read with the API, independently of the client."""
+    found = {}
+    for kind, keys in ('templates', 'type script'), ('tasks', 'type script template-id dbrps vars status file'):
+        for one in server.get(f'/{kind}?script-format=raw&' + '&'.join(f'fields={key}' for key in keys.split()))[kind]:
+            found[kind, one['id']] = {key: one.get(key) or None for key in keys.split()}
+    for topic in server.get('/alerts/topics')['topics']:
+        for one in server.get(f'/alerts/topics/{topic["id"]}/handlers')['handlers']:
+            found['handlers', f'{topic["id"]}/{one["id"]}'] = one
+    for one in server.get('/alerts/inhibitions')['inhibitions']:
+        found['inhibitions', one['id']] = {key: one.get(key) for key in ('source', 'target', 'equal')}
+    for one in server.get('/alerts/silences')['silences']:
+        if one['state'] != 'expired':
+            found['silences', one['id']] = {key: one.get(key) for key in ('topic', 'tags', 'windows', 'zone', 'comment')}
+    for kind in 'people', 'schedules':
+        for one in server.get('/oncall')[kind]:
+            found[kind, one['id']] = server.get(f'/oncall/{kind}/{one["id"]}')
+    return found
+
+
+def enable_load_directory(server, folder):
+    server.config.write_text(server.config.read_text().replace('[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{folder}"'))
+
+
+def await_load(server, trigger):
+    """Calls trigger(), and waits until the server has written the manifest, which is the last step of a load."""
+    manifest = server.folder / 'data/load.json'
+    before = manifest.stat().st_mtime_ns if manifest.exists() else None
+    trigger()
+    wait_for('the directory is loaded', lambda: manifest.exists() and manifest.stat().st_mtime_ns != before)
+
+
+class Apply(unittest.TestCase):
+    def setUp(self):
+        cluster = Cluster(BUILD, ('single',))
+        self.addCleanup(cluster.__exit__, None, None, None)
+        cluster.start()
+        self.server, = cluster.members
+        self.dir = cluster.folder / 'site'
+
+    def run_client(self, *args, code=0, url=None):
+        done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', url or self.server.url, *args], capture_output=True, text=True, timeout=60)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done
+
+    def apply(self, files, *flags, **expected):
+        write_files(self.dir, files)
+        done = self.run_client('apply', *flags, self.dir, **expected)
+        return done.stdout + done.stderr
+
+    def list_ids(self):
+        return sorted(name for _, name in fetch_definitions(self.server))
+
+    def test_prune_all_needs_no_folder_but_a_definition(self):
+        task = {'tasks/a.tick': DBRP + ALERT.format(1)}
+        self.apply({**task, 'tasks/old.tick': DBRP + ALERT.format(2), 'handlers/h.yaml': {'topic': 'ops', 'id': 'pager', **LOG},
+                    'people/ann.yaml': {'contacts': [LOG]}})
+        moved = {**task, 'tasks/archive/old.tick': DBRP + ALERT.format(2)}
+        self.assertIn('? handler ops/pager', self.apply(moved, '-prune', code=3))
+        for files in {}, {'tasks/.gitkeep': ''}, {'tasks/archive/a.tick': ''}, {'tasks/a.tick': 'nonsense'}:
+            self.assertIn('it has no valid definition', self.apply(files, '-prune-all', code=3))
+        self.assertIn('2 to be removed', self.apply(moved, '-prune-all', '-plan'))
+        self.assertEqual(self.list_ids(), ['a', 'ann', 'old', 'ops/pager'])
+        self.assertIn('subfolders are not read', self.apply(moved, '-prune-all'))
+        self.assertEqual(self.list_ids(), ['a', 'ann'])
+
+    def test_a_failed_file_stores_nothing_and_fails_again(self):
+        handler = {'topic': 'ops', 'id': 'a', **LOG}
+        files = {'tasks/own.tick': DBRP + ALERT.format(1), 'templates/high.tick': TEMPLATE, 'tasks/made.yaml': FROM_TEMPLATE,
+                 'handlers/h.yaml': handler}
+        self.apply(files)
+        before = fetch_definitions(self.server)
+        changed = json.dumps({**handler, 'match': 'changed() == TRUE'}) + '\n---\n' + json.dumps({**handler, 'id': 'b'}) + '\n---\n'
+        edits = [('rules/node.yaml', RULES), ('tasks/new.tick', CANNOT_START), ('tasks/own.tick', CANNOT_START),
+                 ('templates/high.tick', 'var crit int\n' + ALERT.format('crit')),
+                 ('handlers/h.yaml', changed + json.dumps({'topic': 'ops', 'id': 'c', 'kind': 'slak'})),
+                 ('handlers/h.yaml', changed + json.dumps({'topic': 'ops', 'id': 'c', 'kind': 'post', 'options': {'endpoint': 'none'}}))]
+        for name, content in edits:
+            for attempt in range(2):
+                with self.subTest(name, content=content, attempt=attempt):
+                    self.assertIn('0 added, 0 changed, 0 removed', self.apply({**files, name: content}, code=3))
+                    self.assertEqual(fetch_definitions(self.server), before)
+                    self.assertEqual(sorted(self.server.running()), ['made', 'own'])
+
+    def test_a_task_keeps_its_state_if_its_file_is_unchanged_or_fails(self):
+        window = DBRP + "stream|from().measurement('m')|window().periodCount(3).everyCount(3)|sum('v')|httpOut('sum')\n"
+        self.apply({'tasks/sum.tick': window})
+        self.server.write('m v=1 1', db='d')
+        before = self.server.get('/tasks/sum')['modified']
+        self.assertIn('1 unchanged', self.apply({'tasks/sum.tick': window}, '-prune-all'))
+        self.assertEqual(self.server.get('/tasks/sum')['modified'], before)
+        self.server.write('m v=2 2', db='d')
+        self.apply({'tasks/sum.tick': CANNOT_START}, code=3)
+        self.server.write('m v=4 3', db='d')
+        series = wait_for('the sum of the window', lambda: self.server.get('/tasks/sum/sum').get('series'))
+        self.assertEqual(series[0]['values'][0][1], 7)
+
+    def test_only_a_replacement_removes_what_it_omits(self):
+        files = {'templates/high.tick': TEMPLATE, 'tasks/a.yaml': {**FROM_TEMPLATE, **VARS}}
+        self.apply(files)
+        self.assertEqual(self.server.request('PATCH', '/kapacitor/v1/tasks/a', FROM_TEMPLATE)[0], 200)
+        self.assertEqual(self.server.get('/tasks/a')['vars']['crit']['value'], 99)
+        self.assertIn('1 changed', self.apply({**files, 'tasks/a.yaml': FROM_TEMPLATE}))
+        self.assertFalse(self.server.get('/tasks/a')['vars'])
+
+    def test_a_server_that_cannot_replace_a_task_makes_apply_fail(self):
+        server = self.server
+
+        class OldServer(http.server.BaseHTTPRequestHandler):
+            """Ignores the member "replace", as release 0.4.0 does."""
+            def forward(self):
+                body = json.loads(self.rfile.read(int(self.headers.get('Content-Length', 0))) or '{}')
+                body.pop('replace', None)
+                status, response = server.request(self.command, self.path, body or None)
+                self.send_response(status)
+                self.end_headers()
+                self.wfile.write(response.encode())
+
+            do_GET = do_POST = do_PATCH = forward
+
+            def log_message(self, *args):
+                pass
+
+        proxy = http.server.ThreadingHTTPServer(('127.0.0.1', 0), OldServer)
+        self.addCleanup(proxy.server_close)
+        self.addCleanup(proxy.shutdown)
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        url, template = f'http://127.0.0.1:{proxy.server_port}', {'templates/high.tick': TEMPLATE}
+        self.apply({**template, 'tasks/a.yaml': FROM_TEMPLATE}, url=url)
+        self.assertIn('1 changed', self.apply({**template, 'tasks/a.yaml': {**FROM_TEMPLATE, **VARS}}, url=url))
+        before = fetch_definitions(server)
+        for task in {'tasks/a.yaml': FROM_TEMPLATE}, {'tasks/a.tick': DBRP + ALERT.format(1)}:
+            self.assertIn('upgrade the server', self.apply({**template, **task}, url=url, code=3))
+            self.assertEqual(fetch_definitions(server), before)
+
+    def test_a_script_lists_schedules_and_removes_a_person_before_changing_their_schedule(self):
+        for name in 'ann', 'ben':
+            self.server.post('/oncall/people', {'id': name, 'contacts': [LOG]})
+        self.server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}]})
+        self.assertIn('nobody is notified in place of ann, who is still named by schedule db',
+                      self.run_client('oncall', 'remove', 'person', 'ann').stderr)
+        self.assertIn('db: there is no person "ann"', self.run_client('oncall', 'check', code=3).stdout)
+        self.server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ben']}]})
+        self.run_client('oncall', 'check')
+        self.run_client('oncall', 'override', '-to', '2099-01-01', 'db', 'ben')
+        listed = self.run_client('oncall', 'list')
+        self.assertEqual([line.split()[:2] for line in listed.stdout.splitlines()[1:]], [['db', 'ben']])
+        self.assertRegex(listed.stderr, 'Override .*: ben for db')
+
+
+class RandomSite:
+    """A valid directory with all kinds of definitions. Each edit adds, rewrites or removes some of them."""
+    NAMES = {'templates': 'pq', 'tasks': 'abcde', 'rules': 'rs', 'handlers': 'ghi', 'inhibitions': 'jk', 'people': 'uv', 'schedules': 'xy',
+             'silences': 'mn'}
+
+    def __init__(self, random):
+        self.random = random
+        self.definitions = {}  # Maps (folder, name) to (extension, content).
+        self.templates = {}  # Maps the name of a template to the name of its var, whether that is required, and whether it has a dbrp.
+        for folder, names in self.NAMES.items():
+            for name in names:
+                self.rewrite(folder, name)
+
+    def pick_some(self, fields):
+        return {key: value for key, value in fields.items() if self.random.random() < 0.5}
+
+    def shuffle_some(self, values):
+        return self.random.sample(values, self.random.randint(1, len(values)))
+
+    def make_script(self, limit, has_dbrp):
+        source = self.random.choice(('stream|from()', 'stream|from()', "batch|queryProm('up').every(1h)"))
+        return f'dbrp "{self.random.choice("de")}"."autogen"\n' * has_dbrp + f'{source}|alert().crit(lambda: "v" > {limit}).topic(\'t\')\n'
+
+    def make_templates(self, name):
+        var, is_required, has_dbrp = self.templates[name] = self.random.choice('vw'), self.random.random() < 0.5, self.random.random() < 0.5
+        return 'tick', f'var {var} {"int" if is_required else "= 9"}\n' + self.make_script(var, has_dbrp)
+
+    def make_tasks(self, name):
+        template = self.random.choice((None, *self.templates))
+        if not template and self.random.random() < 0.5:
+            return 'tick', 'var v = 9\n' + self.make_script('v', True)
+        var, is_required, has_dbrp = self.templates.get(template, ('v', False, self.random.random() < 0.5))
+        task = {'template-id': template} if template else {'script': 'var v = 9\n' + self.make_script('v', has_dbrp)}
+        if is_required or self.random.random() < 0.5:
+            task['vars'] = {var: {'type': 'int', 'value': self.random.randrange(3)}}
+        if not has_dbrp:
+            task['dbrps'] = [{'db': db, 'rp': 'autogen'} for db in sorted(self.shuffle_some('de'))]
+        return self.random.choice(('yaml', 'json')), {**task, **self.pick_some({'status': 'disabled'})}
+
+    def make_rules(self, name):
+        rules = [{'alert': alert, 'expr': f'up == {self.random.randrange(2)}', **self.pick_some({'for': '5m', 'labels': {'team': 'db'}})}
+                 for alert in self.shuffle_some(('Down', 'Slow'))]
+        return 'yml', {'groups': [{'name': 'g', 'interval': '1h', 'rules': rules}]}
+
+    def make_handlers(self, name):
+        settings = {'match': 'level() == CRITICAL', 'deliver': 'incident', 'always-end': self.random.random() < 0.5, 'repeat': '4h',
+                    'ignore-silences': True, 'hours': 'sat 09:00-17:00', 'title': '{{ .Status }}'}
+        return 'yaml', '\n---\n'.join(json.dumps({'topic': topic, 'id': name, **LOG, **self.pick_some(settings)})
+                                      for topic in self.shuffle_some(('t', 'ops')))
+
+    def make_inhibitions(self, name):
+        return 'yaml', {'source': ['alertname=Down'], 'target': [f'team={self.random.choice("ab")}'], **self.pick_some({'equal': ['host']})}
+
+    def make_people(self, name):
+        return 'yaml', {'contacts': self.shuffle_some([LOG, {'kind': 'log', 'options': {'path': '/dev/zero'}}])}
+
+    def make_schedules(self, name):
+        rotations = [{'people': ['ann']}, {'people': ['ben']}]
+        return 'yaml', {'rotations': self.shuffle_some(rotations), **self.pick_some({'zone': 'Europe/Berlin'})}
+
+    def make_silences(self, name):
+        return 'yaml', {'topic': 't', 'windows': f'{self.random.choice(("sat", "sun"))} 02:00-04:00',
+                        **self.pick_some({'tags': {'host': 'a'}, 'zone': 'Europe/Berlin', 'comment': 'backup'})}
+
+    def rewrite(self, folder, name):
+        self.definitions[folder, name] = getattr(self, 'make_' + folder)(name)
+
+    def edit(self):
+        templates_before = dict(self.templates)
+        for folder, names in self.NAMES.items():
+            removes_all = self.random.random() < 0.1
+            for name in names:
+                if removes_all or self.random.random() < 0.15:
+                    self.definitions.pop((folder, name), None)
+                    if folder == 'templates':
+                        self.templates.pop(name, None)
+                    continue
+                content = self.definitions.get((folder, name), (None, None))[1]
+                template = content.get('template-id') if isinstance(content, dict) else None
+                if self.random.random() < 0.5 or templates_before.get(template) != self.templates.get(template):
+                    self.rewrite(folder, name)
+
+    def list_files(self):
+        files = {f'{folder}/{name}.{extension}': content for (folder, name), (extension, content) in self.definitions.items()}
+        return {**files, 'people/ann.yaml': {'contacts': [LOG]}, 'people/ben.yaml': {'contacts': [LOG]}, 'schedules/.gitkeep': ''}
+
+
+class RandomEdits(unittest.TestCase):
+    """Compares a server that has seen each version of a directory with a new one that has seen only the last."""
+    ROUNDS = 100 if SOAK else 6
+    maxDiff = None
+
+    def check_edits(self, start, update):
+        site = RandomSite(make_random())
+        with Cluster(BUILD, ()) as cluster:
+            folder = cluster.folder / 'site'
+
+            def start_server(name):
+                # The server stands in for Prometheus itself. Its queries fail, which does not concern the definitions.
+                server = Member(BUILD, cluster.folder, name)
+                server.write_config(f'[[prometheus]]\n  name = "main"\n  urls = ["{server.url}"]\n')
+                cluster.members.append(server)
+                start(server, folder)
+                return server
+
+            write_files(folder, site.list_files())
+            old = start_server('old')
+            for number in range(self.ROUNDS):
+                site.edit()
+                write_files(folder, site.list_files())
+                update(old, folder)
+                new = start_server(f'new{number}')
+                said = f'round {number} of KAP_SEED={SEED}'
+                expected = fetch_definitions(new)
+                self.assertLessEqual({key for key in site.definitions if key[0] not in ('rules', 'handlers')}, set(expected), said)
+                self.assertEqual(fetch_definitions(old), expected, said)
+                self.assertEqual(new.stop(), 0, said)
+                cluster.members.remove(new)
+                modified = old.get('/tasks?fields=modified')
+                update(old, folder)
+                self.assertEqual(old.get('/tasks?fields=modified'), modified, said)
+
+    def test_apply(self):
+        def update(server, folder):
+            server.client('kapacitor', 'apply', '-prune-all', folder)
+            self.assertIn('0 to be added, 0 to be changed, 0 to be removed', server.client('kapacitor', 'apply', '-prune-all', '-plan', folder)[1])
+
+        self.check_edits(lambda server, folder: server.start().client('kapacitor', 'apply', folder), update)
+
+    def test_load_directory(self):
+        def start(server, folder):
+            enable_load_directory(server, folder)
+            await_load(server, server.start)
+
+        def update(server, folder):
+            await_load(server, lambda: server.process.send_signal(signal.SIGHUP))
+            self.assertNotIn('cannot load file', server.log.read_text())
+
+        self.check_edits(start, update)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1], verbosity=2)
