@@ -278,6 +278,23 @@ struct outcome {
     bool is_stored;
 };
 
+/* Returns true unless the server is known to still have `former`, or nothing if that is NULL, in place of the task or
+ * template `d`. */
+static bool may_be_stored(struct kap_client *c, const struct definition *d, const struct definition *former)
+{
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    const struct definition_names *names = &definition_names[d->kind];
+    char *pattern = d->id;
+    struct kap_error err;
+    json_t *list;
+    if (kap_command_list(c, names->api_path, names->folder, &pattern, 1, "&script-format=raw", &list, &err) != KAP_OK)
+        return true;
+    const json_t *stored = json_array_get(list, 0);
+    const bool differs = stored && (!former || !kap_task_compare(former->body, stored, NULL, "", &ignored));
+    json_decref(list);
+    return differs;
+}
+
 /* Sends one definition to the server unless the server's version is equal. A failure is recorded in `d`. */
 static void store_definition(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
                              struct definition *d, struct outcome *outcome, const struct apply_run *r)
@@ -300,7 +317,8 @@ static void store_definition(struct kap_client *c, const struct definitions *wan
     /* The server keeps a task that fails to start, and a template whose tasks do, although it responds with an error. A
      * task that another client has just created must not be taken for ours. */
     outcome->is_stored = st == KAP_OK || st == KAP_ESTATE ||
-                         (st == KAP_EIO && d->kind <= DEFINITION_TASK && !strstr(err.msg, "already exists"));
+                         (st == KAP_EIO && d->kind <= DEFINITION_TASK && !strstr(err.msg, "already exists") &&
+                          may_be_stored(c, d, on_server));
     if (st != KAP_OK) {
         d->error = kap_strdup(err.msg);
         block_file(wanted, d);

@@ -49,8 +49,7 @@ def fetch_definitions(server):
     for one in server.get('/alerts/inhibitions')['inhibitions']:
         found['inhibitions', one['id']] = {key: one.get(key) for key in ('source', 'target', 'equal')}
     for one in server.get('/alerts/silences')['silences']:
-        if one['state'] != 'expired':
-            found['silences', one['id']] = {key: one.get(key) for key in ('topic', 'tags', 'windows', 'zone', 'comment')}
+        found['silences', one['id']] = {key: one.get(key) for key in ('topic', 'tags', 'windows', 'zone', 'comment')}
     for kind in 'people', 'schedules':
         for one in server.get('/oncall')[kind]:
             found[kind, one['id']] = server.get(f'/oncall/{kind}/{one["id"]}')
