@@ -416,6 +416,7 @@ class Server(WithServer):
         self.assertEqual(complete('kapacitor', 'enable', 'comp'), ['completed'])
         self.assertEqual(complete('kapacitor', '-url', self.server.url, 'delete', 'tasks', 'comp'), ['completed'])
         self.assertEqual(complete('kapacitor', 'define', 'x', '-no-'), ['-no-reload'])
+        self.assertEqual(complete('kapacitor', 'apply', '-prune-'), ['-prune-all'])
         self.assertEqual(complete('kapacitor', 'record', 'stream', '-task', 'comp'), ['completed'])
         self.assertEqual(complete('kapacitor', '-url', *re.split('(:)', self.server.url), 'enable', 'comp'), ['completed'])
 
