@@ -2,11 +2,8 @@
  * The functions are declared in internal.h and, for kap_task_copy(), in task.h. */
 #include "tasks/internal.h"
 
+#include "config/definitions/overrides.h"
 #include "stream/nodes/from.h"
-
-/* The ID of the configuration entry that a site has if it comes directly from a release before 0.4.0, or from
- * Kapacitor 1.x. */
-#define OLDER_SITE_ID "alert/default-texts"
 
 enum kap_status kap_script_parse(struct kap_str script, struct kap_tick_script **ret, struct kap_error *err)
 {
@@ -24,13 +21,14 @@ static void write_warning(void *ctx, int line, int character, const char *messag
     kap_json_str(ctx, kap_buf_str(&text));
 }
 
-/* Returns whether the site has skipped release 0.4.0. A task does not show this, as 0.3.0 stored the same JSON. */
+/* Returns whether the site has skipped release 0.4.0. A task does not show this, as 0.3.0 stored the same JSON. But
+ * only such a site has the catalog entry for the classic texts (server/site_origin.h). */
 static bool has_skipped_release_4(const struct kap_tasks *t)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     struct kap_error ignored;
-    return kap_definitions_get(t->opt.definitions, KAP_DEFINITION_CONFIG, KAP_STR(OLDER_SITE_ID), &json, &ignored) ==
-           KAP_OK;
+    return kap_definitions_get(t->opt.definitions, KAP_DEFINITION_CONFIG, KAP_STR(KAP_CLASSIC_TEXTS_ID), &json,
+                               &ignored) == KAP_OK;
 }
 
 /* The script stays as it is, so that it still equals its file, and members of release 0.4.0 can run it. */
