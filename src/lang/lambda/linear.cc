@@ -28,6 +28,22 @@ struct kap_linear *kap_linear_new(const char *pattern, size_t n)
     return l;
 }
 
+/* RE2 has no public parser, so the pattern is compiled with a budget that ends a large compilation at once. */
+struct kap_linear *kap_linear_parse(const char *pattern, size_t n)
+{
+    kap_linear *l = new kap_linear();
+    RE2::Options options(RE2::Quiet);
+    options.set_max_mem(16 << 10);
+    if (l->re.emplace(re2::StringPiece(pattern, n), options).error_code() != RE2::ErrorPatternTooLarge)
+        return l;
+    /* The syntax is valid, but RE2 counts groups only after a successful compilation. Zero repetitions of the pattern
+     * have the same groups and need no instructions. The second ending is for a pattern that ends inside \Q. */
+    for (const char *ending : { "){0}", "\\E){0}" })
+        if (l->re.emplace("(?:" + std::string(pattern, n) + ending, options).ok())
+            break;
+    return l;
+}
+
 const char *kap_linear_get_error(const struct kap_linear *l, const char **part)
 {
     const std::string &arg = l->re->error_arg();

@@ -17,6 +17,9 @@ struct kap_linear;
 
 /* Compiles a pattern of `n` bytes. Never returns NULL, so call kap_linear_get_error() before any other use. */
 struct kap_linear *kap_linear_new(const char *pattern, size_t n);
+/* Like kap_linear_new(), but only checks the syntax and finds the groups, which is cheap however large the compiled
+ * pattern would be. The result must not be passed to kap_linear_match(). */
+struct kap_linear *kap_linear_parse(const char *pattern, size_t n);
 /* Returns Go's error text if the pattern is invalid, and NULL otherwise. `*part` is set to the invalid part of the
  * pattern, or to NULL if the error concerns all of it. */
 const char *kap_linear_get_error(const struct kap_linear *l, const char **part);

@@ -1,7 +1,8 @@
-/* Implements regular expressions with Go's behaviour (regex.h) on top of two libraries. RE2 (linear.h) validates each
- * pattern. The faster PCRE2 matches it if regex_scan.c finds that both interpret it alike. When PCRE2 exceeds a limit,
- * the regex switches to RE2 for good. A "pair" is the start and end offset of a match or of one of its capture
- * groups. */
+/* Implements regular expressions with Go's behaviour (regex.h) on top of two libraries. RE2 (linear.h) checks the
+ * syntax of each pattern. The faster PCRE2 matches it if regex_scan.c finds that both interpret it alike. When PCRE2
+ * exceeds a limit, the regex switches to RE2 for good. RE2 compiles a pattern only at the first match that needs it,
+ * because that can take a second and a script is parsed several times. A "pair" is the start and end offset of a match
+ * or of one of its capture groups. */
 #include "lang/lambda/regex.h"
 #include "base/mem.h"
 #include "lang/lambda/linear.h"
@@ -21,9 +22,11 @@ struct kap_regex {
     _Atomic uint32_t refs;
     /* The pattern compiled by PCRE2, or NULL if only RE2 may match it. */
     pcre2_code *code;
-    /* The pattern compiled by RE2, which is used whenever it is set: if there is no `code`, or after PCRE2 has exceeded
-     * a limit. */
+    /* The pattern compiled by RE2, which is used whenever it is set. A match sets it if there is no `code`, or if PCRE2
+     * has exceeded a limit. */
     _Atomic(struct kap_linear *) linear;
+    /* RE2 has failed to compile the pattern within its memory budget, so it is not tried again. */
+    _Atomic bool is_too_large;
     /* Number of capture groups. */
     size_t ngroups;
     /* The name of each group by its number, or NULL for a group without a name. */
@@ -112,9 +115,8 @@ static enum kap_status fail_invalid_pattern(const char *fault, struct kap_str pa
     return kap_fail(err, KAP_EINVAL, "error parsing regexp: %s: `%.*s`", fault, KAP_STR_ARG(part));
 }
 
-/* Compiles the pattern with RE2 and sets `re->linear`, unless another thread has set it first. Fails if the pattern is
- * invalid. */
-static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
+/* Checks the syntax of the pattern with RE2, and records its groups. */
+static enum kap_status parse_pattern(struct kap_regex *re, struct kap_error *err)
 {
     const struct kap_str pattern = kap_regex_pattern(re);
     KAP_AUTO_BUF struct kap_buf translated = { 0 };
@@ -122,15 +124,36 @@ static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
         return fail_invalid_pattern("invalid UTF-8", pattern, err);
     if (!kap_regex_translate_for_re2(pattern, &translated))
         return fail_invalid_pattern("invalid escape sequence", KAP_STR("\\C"), err);
-    struct kap_linear *none = NULL, *fresh = kap_linear_new(kap_buf_str(&translated).p, translated.n);
-    const char *part, *fault = kap_linear_get_error(fresh, &part);
+    struct kap_linear *parsed = kap_linear_parse(kap_buf_str(&translated).p, translated.n);
+    const char *part, *fault = kap_linear_get_error(parsed, &part);
     /* The invalid part is quoted only if the user wrote it so, and it does not result from the translation for RE2. */
     const bool quotable = part && strstr(re->pattern, part);
     const enum kap_status status = fault ? fail_invalid_pattern(fault, quotable ? kap_str(part) : pattern, err)
                                          : KAP_OK;
-    if (fault || !atomic_compare_exchange_strong(&re->linear, &none, fresh))
-        kap_linear_free(fresh);
+    re->ngroups = fault ? 0 : kap_linear_count_groups(parsed);
+    re->names = KAP_ARRAY(char *, re->ngroups + 1);
+    for (size_t i = 1; i <= re->ngroups; i++) {
+        const char *name = kap_linear_get_group_name(parsed, i);
+        re->names[i] = name ? kap_strdup(name) : NULL;
+    }
+    kap_linear_free(parsed);
     return status;
+}
+
+/* Compiles a pattern with valid syntax with RE2 and sets `re->linear`, unless another thread has set it first. Fails if
+ * the pattern is too large. */
+static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf translated = { 0 };
+    if (!re->is_too_large && kap_regex_translate_for_re2(kap_regex_pattern(re), &translated)) {
+        struct kap_linear *none = NULL, *fresh = kap_linear_new(kap_buf_str(&translated).p, translated.n);
+        const char *part;
+        if (kap_linear_get_error(fresh, &part))
+            re->is_too_large = true;
+        if (re->is_too_large || !atomic_compare_exchange_strong(&re->linear, &none, fresh))
+            kap_linear_free(fresh);
+    }
+    return re->linear ? KAP_OK : fail_invalid_pattern("expression too large", kap_regex_pattern(re), err);
 }
 
 /* Compiles the pattern with PCRE2, or returns NULL if it must be left to RE2. The options give ^ and $ the meaning that
@@ -150,24 +173,6 @@ static pcre2_code *compile_pcre2(struct kap_str pattern)
     return pcre2_compile((PCRE2_SPTR)translated.p, translated.n, options, &code, &offset, NULL);
 }
 
-/* Validates the pattern with RE2, records its groups, and compiles it with PCRE2 if possible. */
-static enum kap_status compile_pattern(struct kap_str pattern, struct kap_regex *re, struct kap_error *err)
-{
-    KAP_TRY(compile_re2(re, err));
-    re->ngroups = kap_linear_count_groups(re->linear);
-    re->names = KAP_ARRAY(char *, re->ngroups + 1);
-    for (size_t i = 1; i <= re->ngroups; i++) {
-        const char *name = kap_linear_get_group_name(re->linear, i);
-        re->names[i] = name ? kap_strdup(name) : NULL;
-    }
-    re->code = compile_pcre2(pattern);
-    if (re->code) {
-        pcre2_jit_compile(re->code, PCRE2_JIT_COMPLETE);     /* If there is no JIT, PCRE2 uses its interpreter. */
-        kap_linear_free(atomic_exchange(&re->linear, NULL)); /* This saves memory, as few patterns need RE2 again. */
-    }
-    return KAP_OK;
-}
-
 enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
 {
     if (pattern.n > MAX_PATTERN_BYTES)
@@ -177,16 +182,19 @@ enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, st
     re->n = pattern.n;
     if (pattern.n)
         memcpy(re->pattern, pattern.p, pattern.n);
-    const enum kap_status status = compile_pattern(kap_regex_pattern(re), re, err);
+    const enum kap_status status = parse_pattern(re, err);
     if (status != KAP_OK) {
         kap_regex_unref(re);
         return status;
     }
+    re->code = compile_pcre2(kap_regex_pattern(re));
+    if (re->code)
+        pcre2_jit_compile(re->code, PCRE2_JIT_COMPLETE); /* If there is no JIT, PCRE2 uses its interpreter. */
     *ret = re;
     return KAP_OK;
 }
 
-/* Casts away const. A regex never changes, except for its atomic members `refs` and `linear`. */
+/* Casts away const. A regex never changes, except for its atomic members. */
 static struct kap_regex *drop_const(const struct kap_regex *re)
 {
     union {
@@ -229,13 +237,14 @@ static enum kap_status find_match(const struct kap_regex *re, struct matcher *m,
                                   size_t npairs, bool *ret, size_t **pairs, struct kap_error *err)
 {
     *pairs = pcre2_get_ovector_pointer(m->data);
-    if (!re->linear) {
+    if (re->code && !re->linear) {
         const int rc = pcre2_match(re->code, (PCRE2_SPTR)s.p, s.n, from, PCRE2_NO_UTF_CHECK, m->data, m->context);
         *ret = rc >= 0;
         if (rc >= 0 || rc == PCRE2_ERROR_NOMATCH)
             return KAP_OK;
-        KAP_TRY(compile_re2(drop_const(re), err));
     }
+    if (!re->linear)
+        KAP_TRY(compile_re2(drop_const(re), err));
     *ret = kap_linear_match(re->linear, s.p, s.n, from, *pairs, npairs);
     return KAP_OK;
 }

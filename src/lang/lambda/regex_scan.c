@@ -80,7 +80,7 @@ static bool spell_out_class(struct kap_str token, bool in_class, struct kap_buf 
     const size_t from = 2U + has_braces + has_caret, n = token.n - from - has_braces;
     UChar name[64];
     const char *part;
-    struct kap_linear *probe = kap_linear_new(token.p, token.n);
+    struct kap_linear *probe = kap_linear_parse(token.p, token.n);
     const bool is_known = !kap_linear_get_error(probe, &part);
     kap_linear_free(probe);
     if (is_known || n > KAP_COUNT(name) || strspn(token.p + from, NAME_CHARACTERS) < n)
@@ -117,6 +117,16 @@ bool kap_regex_translate_for_re2(struct kap_str pattern, struct kap_buf *out)
     return true;
 }
 
+/* Returns whether the escape `t` is a general category of Unicode that both libraries define alike, such as \pL or
+ * \p{Nd}. They differ in scripts, and in whether the category C has the unassigned characters. */
+static bool is_common_category(struct kap_str t)
+{
+    const bool has_braces = t.n > 3 && t.p[2] == '{';
+    const char *name = t.p + 2 + has_braces;
+    return t.n > 2 && t.p[1] == 'p' && is_one_of(name[0], "LMNPSZ") &&
+           (t.n == 3 || t.n == 5 || (t.n == 6 && islower((unsigned char)name[1])));
+}
+
 /* Copies the escape `t`. Classes such as \s and \w are written as lists, because PCRE2's \s includes \v and its \w
  * ignores (?i). Each list ends with a range, so that a hyphen after it is literal. */
 static bool copy_escape(struct scan *s, struct kap_str t)
@@ -129,7 +139,7 @@ static bool copy_escape(struct scan *s, struct kap_str t)
         kap_buf_addf(s->out, "[^%s]", list);
     else if (c == 'S')
         kap_buf_adds(s->out, "\\x00-\\x08\\x0b\\x0e-\\x1f!-\\x{10ffff}");
-    else if (is_one_of(c, "AzbBfnrtx") || !isalnum((unsigned char)c))
+    else if (is_one_of(c, "AzbBfnrtx") || !isalnum((unsigned char)c) || (is_common_category(t) && !s->folds_case))
         kap_buf_add(s->out, t);
     else
         return false;

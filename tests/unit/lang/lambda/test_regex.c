@@ -4,7 +4,10 @@
 #include "lang/lambda/regex.h"
 #include "lang/lambda/regex_scan.h"
 #include "seeded.h"
+#include <sys/resource.h>
+#include <sys/wait.h>
 #include <time.h>
+#include <unistd.h>
 
 static struct kap_regex *compile(const char *pattern)
 {
@@ -171,6 +174,64 @@ TEST(test_replace)
     }
 }
 
+/* RE2 needs hundreds of thousands of instructions for each of these patterns. Only the first one is for PCRE2. */
+static const char *const large_patterns[] = { "^[\\pL\\pN_-]{1,255}$", "(?i)^[\\pL\\pN_-]{1,1000}$",
+                                              "^\\PN{1,500}\\p{Greek}{0,500}$", "^(\\pL{1,500})\\Q" };
+
+static long get_peak_kib(void)
+{
+    struct rusage usage;
+    getrusage(RUSAGE_SELF, &usage);
+    return usage.ru_maxrss;
+}
+
+/* Memory is the measure, as it does not depend on the machine's speed. A child process has a peak of its own, and
+ * reports its growth in MiB as its exit code. */
+TEST(test_large_patterns_are_cheap_to_define)
+{
+    const pid_t child = fork();
+    if (child == 0) {
+        kap_regex_unref(compile("(?i)\\pL"));
+        const long before_kib = get_peak_kib();
+        for (size_t i = 0; i < KAP_COUNT(large_patterns); i++)
+            kap_regex_unref(compile(large_patterns[i]));
+        _exit((int)KAP_MIN((get_peak_kib() - before_kib) / 1024, 255L));
+    }
+    int status;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFEXITED(status));
+    assert_in_range(WEXITSTATUS(status), 0, 16);
+}
+
+TEST(test_large_patterns_match_and_have_their_groups)
+{
+    static const char *const patterns[] = { "^(?<user>[\\pL\\pN_-]{1,255})@(.)", "(?i)^(?<user>\\pL{1,20})@(.)",
+                                            "^(?<user>\\pL{1,20})@(.)\\Q" };
+    for (size_t i = 0; i < KAP_COUNT(patterns); i++) {
+        struct kap_error err;
+        KAP_AUTO_BUF struct kap_buf out = { 0 };
+        struct kap_regex *re = compile(patterns[i]);
+        OK(kap_regex_replace(re, KAP_STR("zoë@a"), KAP_STR("$2:$user"), &out, &err), &err);
+        STR_EQ(kap_buf_str(&out), "a:zoë");
+        kap_regex_unref(re);
+    }
+}
+
+TEST(test_a_pattern_beyond_the_budget_fails_each_match)
+{
+    KAP_AUTO_BUF struct kap_buf pattern = { 0 };
+    for (int i = 0; i < 20; i++)
+        kap_buf_adds(&pattern, "\\PL{1000}");
+    struct kap_regex *re = compile(pattern.p);
+    for (int i = 0; i < 2; i++) {
+        struct kap_error err;
+        bool match;
+        assert_int_equal(kap_regex_match(re, KAP_STR("1"), &match, &err), KAP_EINVAL);
+        assert_non_null(strstr(err.msg, "expression too large"));
+    }
+    kap_regex_unref(re);
+}
+
 static double seconds(void)
 {
     struct timespec ts;
@@ -251,11 +312,15 @@ static bool is_for_pcre2(const char *pattern)
 
 TEST(test_usual_patterns_are_for_pcre2_and_doubtful_ones_are_not)
 {
-    static const char *const usual[] = {
-        "^web\\d+$",           "(?i)(\\w+)\\s*=(\\S*)",     "^(?s:eu|us-.*)$",
-        "[^\\s,][\\w.-]{2,5}", "(?<n>\\d{1,3}\\.){3}(.*)?", "\\b[[:alpha:]]+?[\\s\\S]"
-    };
-    static const char *const doubtful[] = { "\\v", "a{,2}", "a{01}", "\\12", "(a*)+", "(a|\\b){2}", "\\pL", "a\\Q\\E" };
+    static const char *const usual[] = { "^web\\d+$",
+                                         "(?i)(\\w+)\\s*=(\\S*)",
+                                         "^(?s:eu|us-.*)$",
+                                         "[^\\s,][\\w.-]{2,5}",
+                                         "(?<n>\\d{1,3}\\.){3}(.*)?",
+                                         "\\b[[:alpha:]]+?[\\s\\S]",
+                                         "^[\\pL\\p{Nd}_-]{1,255}$" };
+    static const char *const doubtful[] = { "\\v",         "a{,2}", "a{01}", "\\12",       "(a*)+",    "(a|\\b){2}",
+                                            "(?i)\\p{Lu}", "\\pC",  "\\PL",  "\\p{Greek}", "\\p{Lao}", "a\\Q\\E" };
     for (size_t i = 0; i < KAP_COUNT(usual); i++)
         assert_true(is_for_pcre2(usual[i]));
     for (size_t i = 0; i < KAP_COUNT(doubtful); i++)
@@ -274,14 +339,14 @@ static void add_random_pattern(struct kap_random *r, int depth, struct kap_buf *
             kap_buf_adds(out, ONE_OF(r, "[", "[^"));
             for (uint64_t items = 1 + kap_random_below(r, 3); items > 0; items--)
                 kap_buf_adds(out, ONE_OF(r, "a", "b-k", "-", "]", "[", ":", ".", "é", "\\s", "\\S", "\\w", "\\W", "\\d",
-                                         "[:upper:]", "[:space:]"));
+                                         "[:upper:]", "[:space:]", "\\pL", "\\p{Lu}"));
             kap_buf_addc(out, ']');
         } else if (kind == 3) {
             kap_buf_adds(out, ONE_OF(r, "^", "$", "\\b", "\\B", "\\A", "\\z", "(?i)", "(?m)", "(?U)", "\\v", "\\12",
                                      "a{,2}", "a{01}"));
         } else {
             kap_buf_adds(out, ONE_OF(r, "a", "a", "b", "k", "é", ".", "\\d", "\\D", "\\s", "\\S", "\\w", "\\W", "\\n",
-                                     "\\-", "\\x41"));
+                                     "\\-", "\\x41", "\\pL", "\\pN", "\\p{Ll}"));
         }
         if (kap_random_below(r, 3) == 0)
             kap_buf_adds(out, ONE_OF(r, "*", "+", "?", "*?", "+?", "??", "{2}", "{0,2}", "{1,}", "{1,2}?"));
