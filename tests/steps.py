@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable
 from typing import NamedTuple
 
+import previous_release
 from guarantees import read_guarantees
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -71,6 +72,10 @@ def list_linters(b: Builds) -> list[Step]:
             make_step('clang-tidy', (DEBUG,), ('LLVM 14',)), make_step('cppcheck', (DEBUG,))]
 
 
+def choose_load(part: str) -> Load:
+    return Load.ALONE if part in ALONE_PARTS else Load.QUIET if part.split('.')[0] in QUIET_FILES else Load.WAITS
+
+
 def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]:
     """One step for each part that tests/e2e/parts.py finds, the longest first. `of_file` has further variables."""
     known = json.loads(DURATIONS.read_text())
@@ -80,7 +85,7 @@ def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]
     steps = []
     for part in parts:
         file = part['name'].split('.')[0]
-        load = Load.ALONE if part['name'] in ALONE_PARTS else Load.QUIET if file in QUIET_FILES else Load.WAITS
+        load = choose_load(part['name'])
         first = b.debug if load is Load.WAITS else b.release
         second = b.release if part['release'] else first
         needs = tuple(name for name, build in ((DEBUG, b.debug), (RELEASE, b.release)) if build in (first, second))
@@ -88,6 +93,20 @@ def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]
                    f'{PYTHON} tests/e2e/parts.py run {first} {second} {part["name"]}']
         steps.append(Step(f'e2e/{part["name"]}', load, ' '.join(filter(None, command)), needs, features=tuple(part['features'])))
     return steps
+
+
+def list_previous_release_steps(b: Builds) -> list[Step]:
+    """One step for each part of the previous release's end-to-end tests, the longest first."""
+    command = f'{PYTHON} tests/previous_release.py {b.release}'
+    if not previous_release.is_in_repository():
+        return [Step('previous/all', Load.WAITS, command)]  # It fails, and says why.
+    known: dict[str, int] = json.loads(DURATIONS.read_text())
+    parts = previous_release.list_parts(b.release)
+    parts.sort(key=lambda part: -known.get(f'e2e/{part.name}', SECONDS_PER_TEST * part.tests))
+    # The packages are installed first, because a part in a network namespace cannot download them.
+    packages = Step('build/previous', Load.COMPUTES, f'node {previous_release.SOURCES.relative_to(HERE.parent)}/web/build.mjs --install --all')
+    return [packages, *(Step(f'previous/{part.name}', choose_load(part.name), f'{command} {part.name}', (RELEASE, packages.name),
+                             features=part.features) for part in parts)]
 
 
 def make_unit_command(build: str, selection: str) -> str:
@@ -186,6 +205,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
             *(Step(name, Load.COMPUTES, command, (RELEASE,)) for name, command in computing.items()),
             *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
             *end_to_end(b, 'KAP_SOAK=1', long_forms),
+            *list_previous_release_steps(b),
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} {seed}..{seed + 4} --influxdb'),
             Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed}..{seed + 2} --influxdb', ('build/threads',)),

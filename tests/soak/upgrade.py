@@ -16,14 +16,11 @@ import time
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path.insert(0, str(ROOT / 'tests/e2e'))
+sys.path[:0] = [str(ROOT / 'tests/e2e'), str(ROOT / 'tests')]
 from cluster import Cluster, Failed, Sink, duplicates, wait_for, wait_settled  # noqa: E402
+from releases import PROTOCOL_1, RELEASE_2, RELEASE_3, RELEASE_4  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-PROTOCOL_1 = 'a56c9abb'  # a commit of Kapacitor 0.1.0
-RELEASE_2 = '1e1b6e5e'  # 0.2.0
-RELEASE_3 = '8a8d5806'  # 0.3.0
-RELEASE_4 = '3ffa12b0'  # 0.4.0
 SUM = '''dbrp "d"."r"
 stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')'''
 SCRIPT = '''dbrp "d"."r"
