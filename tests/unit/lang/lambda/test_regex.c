@@ -339,14 +339,14 @@ static void add_random_pattern(struct kap_random *r, int depth, struct kap_buf *
             kap_buf_adds(out, ONE_OF(r, "[", "[^"));
             for (uint64_t items = 1 + kap_random_below(r, 3); items > 0; items--)
                 kap_buf_adds(out, ONE_OF(r, "a", "b-k", "-", "]", "[", ":", ".", "é", "\\s", "\\S", "\\w", "\\W", "\\d",
-                                         "[:upper:]", "[:space:]", "\\pL", "\\p{Lu}"));
+                                         "[:upper:]", "[:space:]", "\\pZ", "\\p{Pd}"));
             kap_buf_addc(out, ']');
         } else if (kind == 3) {
             kap_buf_adds(out, ONE_OF(r, "^", "$", "\\b", "\\B", "\\A", "\\z", "(?i)", "(?m)", "(?U)", "\\v", "\\12",
                                      "a{,2}", "a{01}"));
         } else {
             kap_buf_adds(out, ONE_OF(r, "a", "a", "b", "k", "é", ".", "\\d", "\\D", "\\s", "\\S", "\\w", "\\W", "\\n",
-                                     "\\-", "\\x41", "\\pL", "\\pN", "\\p{Ll}"));
+                                     "\\-", "\\x41", "\\pZ", "\\p{Pc}", "\\p{Zs}"));
         }
         if (kap_random_below(r, 3) == 0)
             kap_buf_adds(out, ONE_OF(r, "*", "+", "?", "*?", "+?", "??", "{2}", "{0,2}", "{1,}", "{1,2}?"));
