@@ -690,6 +690,7 @@ paths:
                 expressions: {type: object, description: PromQL by the IDs of tasks. The default store checks it; this needs the permission api.}
                 complete: {type: array, items: {type: string}, description: Kinds of which no other definitions will exist.}
                 configures: {type: array, items: {type: string}, description: Sections of the configuration that will change.}
+                force: {type: boolean, description: 'The removal of a person whom a schedule or an override still names is a warning, not an error.'}
       responses:
         '200':
           description: What was found. The server would refuse a definition with an error.
@@ -2494,6 +2495,8 @@ paths:
       operationId: showConfigElement
       tags: [server]
       summary: Show an element of a section.
+      parameters:
+      - {name: overridden, in: query, allowEmptyValue: true, schema: {type: string}, description: 'If present, the options that have an override are listed too. It needs no value.'}
       responses:
         '200':
           description: The element.
@@ -5320,6 +5323,10 @@ components:
           nullable: true
           items: {type: string}
           description: Options that are secrets.
+        overridden:
+          type: array
+          items: {type: string}
+          description: Options that were set through this API. Present only with the parameter overridden.
     ConfigUpdate:
       type: object
       properties:

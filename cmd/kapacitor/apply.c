@@ -157,8 +157,8 @@ static enum kap_status delete_definition(struct kap_client *c, const struct defi
     KAP_AUTO_BUF struct kap_buf item = { 0 };
     KAP_AUTO_BUF struct kap_buf collection = { 0 };
     build_paths(d, &item, &collection);
-    /* A person is deleted even if a schedule still names them. The server then responds with a warning. */
-    kap_buf_adds(&item, d->kind == DEFINITION_PERSON ? "?force=true" : "");
+    /* With -prune-all, a person whom a schedule still names is deleted with a warning instead of being refused. */
+    kap_buf_adds(&item, options.prune_all && d->kind == DEFINITION_PERSON ? "?force=true" : "");
     return kap_client_call(c, "DELETE", item.p, NULL, NULL, err);
 }
 
@@ -261,12 +261,13 @@ static size_t get_file_length(const struct definition *d)
     return colon ? (size_t)(colon - d->path) : strlen(d->path);
 }
 
-/* Blocks all definitions that are in the same file as `failed`. */
+/* Blocks the other definitions that are in the same file as `failed`. */
 static void block_file(const struct definitions *wanted, const struct definition *failed)
 {
     const struct kap_str file = kap_strn(failed->path, get_file_length(failed));
     for (size_t i = 0; i < wanted->n; i++)
-        wanted->v[i].is_blocked |= kap_str_eq(kap_strn(wanted->v[i].path, get_file_length(&wanted->v[i])), file);
+        wanted->v[i].is_blocked |= &wanted->v[i] != failed &&
+                                   kap_str_eq(kap_strn(wanted->v[i].path, get_file_length(&wanted->v[i])), file);
 }
 
 /* What has been done about one definition of the directory. */
@@ -276,6 +277,8 @@ struct outcome {
     struct kap_buf diff;
     /* The server may have stored the definition. */
     bool is_stored;
+    /* Why the request has failed, or NULL if it has not. */
+    char *refusal;
 };
 
 /* Returns true unless the server is known to still have `former`, or nothing if that is NULL, in place of the task or
@@ -295,7 +298,8 @@ static bool may_be_stored(struct kap_client *c, const struct definition *d, cons
     return differs;
 }
 
-/* Sends one definition to the server unless the server's version is equal. A failure is recorded in `d`. */
+/* Sends one definition to the server unless the server's version is equal. A failure is recorded in `outcome`, and
+ * blocks the other definitions of the file. */
 static void store_definition(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
                              struct definition *d, struct outcome *outcome, const struct apply_run *r)
 {
@@ -320,7 +324,7 @@ static void store_definition(struct kap_client *c, const struct definitions *wan
                          (st == KAP_EIO && d->kind <= DEFINITION_TASK && !strstr(err.msg, "already exists") &&
                           may_be_stored(c, d, on_server));
     if (st != KAP_OK) {
-        d->error = kap_strdup(err.msg);
+        outcome->refusal = kap_strdup(err.msg);
         block_file(wanted, d);
     }
 }
@@ -362,23 +366,25 @@ static bool apply_kind(struct kap_client *c, const struct definitions *wanted, c
             block_file(wanted, &wanted->v[i]);
     for (size_t i = 0; i < wanted->n; i++) {
         struct definition *d = &wanted->v[i];
-        if (d->kind == kind && !d->is_blocked && !has_expired(d))
+        if (d->kind == kind && !d->error && !d->is_blocked && !has_expired(d))
             store_definition(c, wanted, current, d, &outcomes[i], r);
     }
     for (size_t i = 0; i < wanted->n; i++) {
         const struct definition *d = &wanted->v[i], *on_server = definitions_find(current, d->kind, d->id);
         if (d->kind != kind || has_expired(d))
             continue;
-        if (d->error)
-            report_script_failure(r, d, d->error);
+        const char *error = d->error ? d->error : outcomes[i].refusal;
+        if (error)
+            report_script_failure(r, d, error);
         else if (d->is_blocked || !outcomes[i].differs)
             r->unchanged += on_server != NULL;
         else
             report_change(r, on_server ? APPLY_CHANGED : APPLY_ADDED, d, kap_buf_str(&outcomes[i].diff).p);
-        if (d->is_blocked && outcomes[i].is_stored)
+        if ((error || d->is_blocked) && outcomes[i].is_stored)
             undo_definition(c, d, on_server, r);
         has_changed |= outcomes[i].is_stored;
         kap_buf_done(&outcomes[i].diff);
+        kap_free(outcomes[i].refusal);
     }
     return has_changed;
 }
@@ -433,6 +439,23 @@ static bool has_failed(const struct apply_run *r, const struct definition *d)
         const json_t *error = json_array_get(r->errors, i);
         if (kap_str_is(kap_json_get_str(error, "kind"), definition_names[d->kind].singular) &&
             kap_str_is(kap_json_get_str(error, "id"), d->id))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if the server's handler or rule `d` may have been renamed to one that was not stored, because another
+ * definition in the same file has failed. Pruning `d` would then leave neither of the two. */
+static bool has_blocked_successor(const struct definitions *wanted, const struct definitions *current,
+                                  const struct definition *d)
+{
+    for (size_t i = 0; i < wanted->n; i++) {
+        const struct definition *next = &wanted->v[i];
+        if (next->kind != d->kind || !next->is_blocked || next->error ||
+            definitions_find(current, next->kind, next->id))
+            continue;
+        const size_t topic_length = strcspn(d->id, "/") + 1; /* The ID of a handler is TOPIC/ID. */
+        if (d->kind == DEFINITION_HANDLER ? strncmp(next->id, d->id, topic_length) == 0 : rules_is_generated_task(d))
             return true;
     }
     return false;
@@ -531,6 +554,8 @@ static void validate_definitions(struct kap_client *c, const struct definitions 
         whole.nested_file[kind] = NULL;
     }
     json_t *proposal = findings_make_proposal(&whole, options.prune), *finding;
+    if (options.prune_all)
+        json_object_set_new(proposal, "force", json_true());
     if (options.plan)
         json_object_set(proposal, "configures", r->changed_sections);
     json_t *findings = findings_fetch(c, proposal);
@@ -574,6 +599,18 @@ static void check_expressions(struct kap_client *c, const struct definitions *wa
     json_decref(findings);
 }
 
+/* Prints how to remove a person whom a schedule or an override still names, if such a removal was refused. */
+static void explain_refused_removal(const struct apply_run *r)
+{
+    bool was_refused = false;
+    for (size_t i = 0; i < json_array_size(r->errors); i++)
+        was_refused |= strstr(kap_json_get_cstr(json_array_get(r->errors, i), "error"),
+                              "cannot be removed while named by") != NULL;
+    if (was_refused && !options.prune_all)
+        fprintf(stderr, "`kapacitor apply -prune-all` and `kapacitor oncall remove person -force ID` remove a person "
+                        "who is still named.\n");
+}
+
 static int print_json_report(const struct apply_run *r)
 {
     const bool changes = r->counts[APPLY_ADDED] + r->counts[APPLY_CHANGED] + r->counts[APPLY_REMOVED] > 0;
@@ -588,6 +625,7 @@ static int print_json_report(const struct apply_run *r)
 static int finish_run(struct apply_run *r)
 {
     const char *tense = options.plan ? "to be " : "";
+    explain_refused_removal(r);
     kap_buf_addf(&r->out, "%zu %sadded, %zu %schanged, %zu %sremoved, %zu unchanged, %zu failed\n",
                  r->counts[APPLY_ADDED], tense, r->counts[APPLY_CHANGED], tense, r->counts[APPLY_REMOVED], tense,
                  r->unchanged, r->failed);
@@ -661,6 +699,8 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
         return finish_run(&r);
     }
     secrets_resolve_all(&wanted);
+    const bool are_handlers_read = is_pruning_safe(&wanted);
+    r.prunes_options = options.prune_all && are_handlers_read;
     apply_access(c, dir, &r); /* The configuration is applied first, because tasks may need it. */
     check_layout(dir, &wanted, &r);
     validate_definitions(c, &wanted, &r);
@@ -672,12 +712,15 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
         refresh_tasks(c, &current, &r);
     (void)apply_kind(c, &wanted, &current, DEFINITION_TASK, &r);
     (void)apply_kind(c, &wanted, &current, DEFINITION_HANDLER, &r);
-    const bool safe = is_pruning_safe(&wanted);
+    /* A handler that the server refuses has a known ID, so it does not stop pruning. Only the plan of -prune also
+     * counts the errors of the validation. */
+    const bool safe = options.prune_all ? are_handlers_read : is_pruning_safe(&wanted);
     if (options.prune && !safe)
         fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
     /* Tasks are removed before their templates, and schedules before the people that they name. */
     for (size_t i = current.n; i-- > 0;)
-        apply_missing(c, &wanted, &current.v[i], options.prune && safe, &r);
+        apply_missing(c, &wanted, &current.v[i],
+                      options.prune && safe && !has_blocked_successor(&wanted, &current, &current.v[i]), &r);
     apply_missing_on_call(c, &wanted, DEFINITION_SCHEDULE, options.prune && safe, &r);
     apply_missing_on_call(c, &wanted, DEFINITION_PERSON, options.prune && safe, &r);
     definitions_done(&wanted);
@@ -691,7 +734,8 @@ static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_BOOL, "prune", &options.prune,
       "Remove the definitions that their folder lacks, if it exists. Users and the configuration stay." },
     { KAP_FLAG_BOOL, "prune-all", &options.prune_all,
-      "Like -prune, but also if a folder is missing, except for people and schedules. Refuses an empty directory." },
+      "Like -prune, but also if a folder is missing, except for people and schedules. Also removes people whom a "
+      "schedule still names, and overrides of options that their file in config/ lacks. Refuses an empty directory." },
     { KAP_FLAG_BOOL, "secrets", &options.secrets,
       "Also write passwords and other secrets that are set already: they cannot be compared." },
     KAP_JSON_FLAG,

@@ -19,6 +19,8 @@ struct apply_run {
     bool is_plan;
     /* Secrets that the server already has are written again (-secrets). */
     bool rewrites_secrets;
+    /* Options that a file in config/ does not have lose their overrides (-prune-all). */
+    bool prunes_options;
     /* The numbers of definitions for each kind of change, of unchanged definitions, and of failures. */
     size_t counts[APPLY_CHANGE_KINDS], unchanged, failed;
     /* The report as text. */
@@ -41,7 +43,7 @@ void apply_report(struct apply_run *r, enum apply_change change, const char *kin
 void apply_report_failure(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message);
 
 /* Adds and updates the configuration, users, people and schedules from these files, and records the results in `r`.
- * Removes nothing.
+ * Removes none of them.
  *
  *      DIR/config/SECTION.yaml, SECTION@ELEMENT.yaml    options of a section that the configuration API can change
  *      DIR/users/NAME.yaml                              type, permissions, password or password-file

@@ -17,8 +17,10 @@
 #include "config/definitions/users.h"
 #include "oncall/read.h"
 #include "server/registry.h"
+#include "tasks/compare.h"
 
 #include <dirent.h>
+#include <stdio.h>
 
 /* A definition file that has been read. */
 struct definition_source {
@@ -45,21 +47,26 @@ static void write_value(const json_t *v, struct kap_buf *out)
     free(text);
 }
 
-/* Compares two JSON values. If `is_set` is true, they are arrays whose order does not matter. */
-static bool are_values_equal(const json_t *a, const json_t *b, bool is_set)
+/* Sets *ret to the permissions that the server stores for a list of names. Returns false if the list is invalid. */
+static bool parse_permissions(const json_t *names, unsigned *ret)
 {
-    size_t i, k;
-    json_t *x, *y;
-    if (!is_set || json_array_size(a) != json_array_size(b))
-        return json_equal((json_t *)(uintptr_t)a, (json_t *)(uintptr_t)b);
-    json_array_foreach((json_t *)(uintptr_t)a, i, x)
-    {
-        bool found = false;
-        json_array_foreach((json_t *)(uintptr_t)b, k, y) found |= json_equal(x, y);
-        if (!found)
+    unsigned all = KAP_PERMIT_NONE, bits;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        if (!kap_permission_parse(kap_json_text(json_array_get(names, i)), &bits))
             return false;
+        all |= bits;
     }
-    return true;
+    *ret = kap_permissions_reduce(all);
+    return json_is_array(names);
+}
+
+/* Compares two values of `key`. Lists of permissions are equal if they grant the same, however they are written. */
+static bool are_values_equal(const char *key, const json_t *a, const json_t *b)
+{
+    unsigned a_bits, b_bits;
+    if (strcmp(key, "permissions") == 0 && parse_permissions(a, &a_bits) && parse_permissions(b, &b_bits))
+        return a_bits == b_bits;
+    return json_equal((json_t *)(uintptr_t)a, (json_t *)(uintptr_t)b);
 }
 
 /* Returns true if the wanted and the current value of `key` differ, and then appends a line about it to `diff`. The
@@ -68,7 +75,7 @@ static bool are_values_equal(const json_t *a, const json_t *b, bool is_set)
 static bool describe_difference(const json_t *unresolved, const char *key, const json_t *wanted, const json_t *current,
                                 struct kap_buf *diff)
 {
-    if (are_values_equal(wanted, current, json_is_array(wanted) && strcmp(key, "permissions") == 0))
+    if (are_values_equal(key, wanted, current))
         return false;
     if (kap_has_references(json_object_get(unresolved, key))) {
         kap_buf_addf(diff, "      %s: (secret)\n", key);
@@ -181,8 +188,46 @@ static enum kap_status add_element(struct kap_client *c, const char *path, const
     return st;
 }
 
+/* Returns true if the file sets the option. The server ignores the case of an option's name. */
+static bool has_option(const struct definition_source *f, const char *option)
+{
+    for (void *it = json_object_iter(f->body); it; it = json_object_iter_next(f->body, it))
+        if (strcasecmp(json_object_iter_key(it), option) == 0)
+            return true;
+    return false;
+}
+
+/* Finds the options that have an override in the server's `element` but are not in the file. With -prune-all they are
+ * appended to `removed` and described in `diff`. Otherwise they only cause a warning, because they may have been set
+ * through the API or the console. Servers up to 0.4.0 do not list their overrides, so none are found there. */
+static enum kap_status find_leftover_options(const struct definition_source *f, const json_t *element,
+                                             struct apply_run *r, json_t *removed, struct kap_buf *diff,
+                                             struct kap_error *err)
+{
+    const json_t *overridden = json_object_get(element, "overridden");
+    if (json_array_size(overridden) > 0)
+        KAP_TRY(complete_config(f, false, err)); /* The option that names the element must stay. */
+    for (size_t i = 0; i < json_array_size(overridden); i++) {
+        const char *option = kap_json_text(json_array_get(overridden, i)).p;
+        if (has_option(f, option))
+            continue;
+        if (r->prunes_options) {
+            json_array_append_new(removed, json_string(option));
+            kap_buf_addf(diff, "      %s: the override is removed\n", option);
+            continue;
+        }
+        KAP_AUTO_FREE char *message = kap_asprintf(
+            "the option \"%s\" is not in the file, but keeps its override on the server: -prune-all removes it",
+            option);
+        fprintf(stderr, "%s: warning: %s\n", f->path, message);
+        json_array_append_new(r->warnings,
+                              json_pack("{s:s, s:s, s:s}", "kind", "config", "id", f->id, "message", message));
+    }
+    return KAP_OK;
+}
+
 /* Applies a file of the folder "config": creates its element if the server lacks it, or else sets the options that
- * differ. */
+ * differ and handles those that the file does not have. */
 static enum kap_status apply_config(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
                                     struct kap_error *err)
 {
@@ -195,7 +240,9 @@ static enum kap_status apply_config(struct kap_client *c, const struct definitio
     kap_client_escape(&section, section_name);
     kap_buf_addf(&path, "%s/", section.p);
     kap_client_escape(&path, name);
-    enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &element, err);
+    /* The parameter has no value, so that a server which does not know it gives no warning. */
+    KAP_AUTO_FREE char *query = kap_asprintf("%s?overridden", path.p);
+    enum kap_status st = kap_client_call_json(c, "GET", query, NULL, &element, err);
     if (st == KAP_ENOTFOUND && *name) {
         json_array_append_new(r->changed_sections, json_string(section_name));
         st = r->is_plan ? complete_config(f, true, err) : add_element(c, section.p, f, err);
@@ -205,15 +252,16 @@ static enum kap_status apply_config(struct kap_client *c, const struct definitio
     }
     KAP_TRY(st);
     json_t *set = find_changed_options(f, element, r->rewrites_secrets, &diff);
-    json_t *body = json_pack("{s:O}", "set", set);
-    const bool changes = json_object_size(set) > 0;
+    json_t *removed = json_array(), *body = json_pack("{s:O, s:o}", "set", set, "delete", removed);
+    st = find_leftover_options(f, element, r, removed, &diff, err);
+    const bool changes = st == KAP_OK && json_object_size(set) + json_array_size(removed) > 0;
     if (changes) {
         json_array_append_new(r->changed_sections, json_string(section_name));
         st = r->is_plan ? complete_config(f, true, err) : kap_client_call_json(c, "POST", path.p, body, NULL, err);
     }
     if (changes && st == KAP_OK)
         apply_report(r, APPLY_CHANGED, "config", f->id, diff.p);
-    r->unchanged += !changes;
+    r->unchanged += st == KAP_OK && !changes;
     json_decref(body);
     json_decref(set);
     json_decref(element);
@@ -247,10 +295,31 @@ static enum kap_status save_user(struct kap_client *c, const struct definition_s
         json_object_set_new(body, "name", json_string(f->id));
     if (password)
         json_object_set(body, "password", password);
-    const enum kap_status st = kap_client_call_json(c, is_new ? "POST" : "PATCH", is_new ? "/users" : path, body, NULL,
-                                                    err);
+    enum kap_status st = kap_client_call_json(c, is_new ? "POST" : "PATCH", is_new ? "/users" : path, body, NULL, err);
+    /* An update with the type admin clears the permissions, whereas a new admin keeps them. */
+    if (st == KAP_OK && !is_new && kap_str_is(kap_json_get_str(body, "type"), "admin") &&
+        json_array_size(json_object_get(body, "permissions")) > 0) {
+        json_object_del(body, "type");
+        json_object_del(body, "password");
+        st = kap_client_call_json(c, "PATCH", path, body, NULL, err);
+    }
     json_decref(body);
     return st;
+}
+
+/* Fails if the server has only one admin. Without an admin nobody could manage users, and anybody could create the
+ * first admin. */
+static enum kap_status require_second_admin(struct kap_client *c, struct kap_error *err)
+{
+    json_t *users;
+    size_t admins = 0;
+    KAP_TRY(kap_command_list(c, "/users", "users", NULL, 0, "", &users, err));
+    for (size_t i = 0; i < json_array_size(users); i++)
+        admins += kap_str_is(kap_json_get_str(json_array_get(users, i), "type"), "admin");
+    json_decref(users);
+    return admins > 1 ? KAP_OK
+                      : kap_fail(err, KAP_EINVAL,
+                                 "the only admin would become a normal user: add \"type: admin\" to the file");
 }
 
 /* Creates or updates a user. Passwords cannot be compared, so that of an existing user is sent only with -secrets. */
@@ -271,7 +340,10 @@ static enum kap_status apply_user_and_password(struct kap_client *c, const struc
     bool changes = is_new || (r->rewrites_secrets && password);
     json_object_foreach(f->body, key, v)
         changes |= !is_new && describe_difference(f->unresolved, key, v, json_object_get(current, key), &diff);
+    const bool was_admin = kap_str_is(kap_json_get_str(current, "type"), "admin");
     json_decref(current);
+    if (was_admin && kap_field_is_empty(json_object_get(f->unresolved, "type")))
+        KAP_TRY(require_second_admin(c, err));
     if (!changes) {
         r->unchanged++;
         return KAP_OK;
@@ -284,11 +356,23 @@ static enum kap_status apply_user_and_password(struct kap_client *c, const struc
     return KAP_OK;
 }
 
+/* Gives the keys that a user's file omits the values of a new user, so that an update resets them. The name is dropped,
+ * because the file's name decides it and the server refuses it in an update. */
+static void complete_user(json_t *body)
+{
+    json_object_del(body, "name");
+    if (kap_field_is_empty(json_object_get(body, "type")))
+        json_object_set_new(body, "type", json_string("normal"));
+    if (kap_field_is_empty(json_object_get(body, "permissions")))
+        json_object_set_new(body, "permissions", json_array());
+}
+
 static enum kap_status apply_user(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
                                   struct kap_error *err)
 {
     json_t *password = NULL;
     KAP_TRY(take_password(f, &password, err));
+    complete_user(f->body);
     const enum kap_status st = apply_user_and_password(c, f, password, r, err);
     json_decref(password);
     return st;

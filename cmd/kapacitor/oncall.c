@@ -14,10 +14,13 @@
 
 /* The values of -from and -to. Each is NULL if the flag is not given. */
 static const char *from, *to;
+static bool is_forced;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "from", &from,
       "With override: when it begins, such as '2027-01-04 18:00' in the zone of the schedule. Default: now." },
     { KAP_FLAG_STRING, "to", &to, "With override: when it ends." },
+    { KAP_FLAG_BOOL, "force", &is_forced,
+      "With remove person: remove them even if a schedule or an override names them." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -171,8 +174,8 @@ static int put_override(struct kap_client *c, const struct kap_command *self, co
     return kap_command_print(&out);
 }
 
-/* Deletes a person, a schedule or an override, as `kind` selects. A person is deleted even if a schedule still names
- * them, because a script may change the schedule next. The server then responds with a warning. */
+/* Deletes a person, a schedule or an override, as `kind` selects. The server refuses to delete a person whom a schedule
+ * or an override still names. With -force it only warns. */
 static int remove_definition(struct kap_client *c, const struct kap_command *self, const char *kind, const char *id)
 {
     static const char *const kinds[][2] = { { "person", "people" },
@@ -185,8 +188,13 @@ static int remove_definition(struct kap_client *c, const struct kap_command *sel
             continue;
         kap_buf_addf(&path, "/oncall/%s/", kinds[i][1]);
         kap_client_escape(&path, id);
-        kap_buf_adds(&path, strcmp(kind, "person") == 0 ? "?force=true" : "");
-        return kap_client_call(c, "DELETE", path.p, NULL, NULL, &err) == KAP_OK ? 0 : kap_program_report_error(&err);
+        kap_buf_adds(&path, is_forced && strcmp(kind, "person") == 0 ? "?force=true" : "");
+        if (kap_client_call(c, "DELETE", path.p, NULL, NULL, &err) == KAP_OK)
+            return 0;
+        const int code = kap_program_report_error(&err);
+        if (!is_forced && strstr(err.msg, "cannot be removed while named by"))
+            fprintf(stderr, "`kapacitor oncall remove person -force %s` removes the person anyway.\n", id);
+        return code;
     }
     return kap_command_usage_error(self, "Must specify 'person', 'schedule' or 'override'");
 }
@@ -237,7 +245,7 @@ const struct kap_command kap_oncall_commands[] = {
     { "oncall", "Show who is on call, check schedules, and override shifts.",
       "list\n       kapacitor oncall check\n       kapacitor oncall test PERSON\n       kapacitor oncall override "
       "[-from "
-      "TIME] -to TIME SCHEDULE PERSON\n       kapacitor oncall remove person|schedule|override ID",
+      "TIME] -to TIME SCHEDULE PERSON\n       kapacitor oncall remove [-force] person|schedule|override ID",
       flags, run_oncall, "list check test override remove" },
     { 0 },
 };

@@ -139,7 +139,7 @@ class Calendars(unittest.TestCase):
         left = self.a.get('/oncall')
         self.assertEqual([x['id'] for x in left['people'] + left['schedules']], ['ann', 'eva', '007'])
 
-    def test_pruning_a_person_whom_a_schedule_names_gives_a_warning(self):
+    def test_a_person_whom_a_schedule_names_is_not_pruned(self):
         folder = self.cluster.folder / 'export'
         self.a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann', 'ben'], 'from': '2020-01-06', 'change': '09:00'}]})
         self.a.post('/oncall/schedules', {'id': 'old', 'rotations': [{'people': 'ben'}]})
@@ -147,14 +147,11 @@ class Calendars(unittest.TestCase):
         self.a.client('kapacitor', 'export', str(folder))
         for name in 'people/ben.yaml', 'people/eva.yaml', 'schedules/old.yaml':
             (folder / name).unlink()
-        status, body = self.a.request('DELETE', '/kapacitor/v1/oncall/people/ben')
-        self.assertEqual((status, 'ben cannot be removed while named by schedule' in body), (409, True))
         for flags in ['-plan', '-prune'], ['-prune']:
-            text = self.a.client('kapacitor', 'apply', *flags, str(folder))[1]
-            self.assertRegex(text, r'(?s)- schedule old.*- person ben.*ben is removed, but still named by schedule db.*schedule web')
-        self.assertEqual([p['id'] for p in self.a.get('/oncall')['people']], ['ann'])
-        code, text = self.a.client('kapacitor', 'oncall', 'check', check=False)
-        self.assertEqual((code, 'db: there is no person "ben"' in text), (3, True))
+            code, text = self.a.client('kapacitor', 'apply', *flags, str(folder), check=False)
+            self.assertEqual((code, '- person ben' in text), (3, False))
+            self.assertRegex(text, r'(?s)- schedule old.*- person eva.*ben cannot be removed while named by schedule db.*schedule web')
+        self.assertEqual([p['id'] for p in self.a.get('/oncall')['people']], ['ann', 'ben'])
 
     def test_people_and_schedules_follow_the_load_directory(self):
         folder = self.cluster.folder / 'load'

@@ -417,6 +417,7 @@ class Server(WithServer):
         self.assertEqual(complete('kapacitor', '-url', self.server.url, 'delete', 'tasks', 'comp'), ['completed'])
         self.assertEqual(complete('kapacitor', 'define', 'x', '-no-'), ['-no-reload'])
         self.assertEqual(complete('kapacitor', 'apply', '-prune-'), ['-prune-all'])
+        self.assertEqual(complete('kapacitor', 'oncall', 'remove', 'person', '-fo'), ['-force'])
         self.assertEqual(complete('kapacitor', 'record', 'stream', '-task', 'comp'), ['completed'])
         self.assertEqual(complete('kapacitor', '-url', *re.split('(:)', self.server.url), 'enable', 'comp'), ['completed'])
 

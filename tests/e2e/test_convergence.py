@@ -53,6 +53,11 @@ def fetch_definitions(server):
     for kind in 'people', 'schedules':
         for one in server.get('/oncall')[kind]:
             found[kind, one['id']] = server.get(f'/oncall/{kind}/{one["id"]}')
+    for one in server.get('/users')['users']:
+        found['users', one['name']] = one
+    for section in 'slack', 'httppost':
+        for one in server.get(f'/config/{section}')['elements']:
+            found['config', f'{section}@{one["link"]["href"].split("/")[-1]}'.rstrip('@')] = one['options']
     return found
 
 
@@ -87,7 +92,7 @@ class Apply(unittest.TestCase):
         return done.stdout + done.stderr
 
     def list_ids(self):
-        return sorted(name for _, name in fetch_definitions(self.server))
+        return sorted(name for kind, name in fetch_definitions(self.server) if kind != 'config')
 
     def test_prune_all_needs_no_folder_but_a_definition(self):
         task = {'tasks/a.tick': DBRP + ALERT.format(1)}
@@ -171,12 +176,61 @@ class Apply(unittest.TestCase):
             self.assertIn('upgrade the server', self.apply({**template, **task}, url=url, code=3))
             self.assertEqual(fetch_definitions(server), before)
 
+    def test_only_prune_all_removes_a_person_whom_a_schedule_names(self):
+        files = {'people/ben.yaml': {'contacts': [LOG]}, 'schedules/db.yaml': {'rotations': [{'people': ['ann']}]}}
+        self.apply({**files, 'people/ann.yaml': {'contacts': [LOG]}})
+        for flags in ['-plan'], []:
+            self.assertRegex(self.apply(files, '-prune', *flags, code=3), '(?s)ann cannot be removed while named by schedule db.*apply -prune-all')
+        for flags in ['-plan'], []:
+            self.assertEqual(self.list_ids(), ['ann', 'ben', 'db'])
+            self.assertRegex(self.apply(files, '-prune-all', *flags), '(?s)- person ann.*ann is removed, but still named by schedule db')
+        self.assertEqual(self.list_ids(), ['ben', 'db'])
+
+    def test_a_refused_handler_does_not_stop_pruning(self):
+        def write_handlers(*handlers):
+            return '\n---\n'.join(json.dumps({'topic': 'ops', **handler}) for handler in handlers)
+
+        task, refused = {'tasks/a.tick': DBRP + ALERT.format(1)}, {'id': 'bad', 'kind': 'post', 'options': {'endpoint': 'none'}}
+        full = {**task, 'tasks/old.tick': DBRP + ALERT.format(2), 'handlers/h.yaml': write_handlers({'id': 'pager', **LOG})}
+        # The last case renames a handler in the file that is refused. The old handler must stay, because the new one is not stored.
+        cases = [('{', ['a', 'old', 'ops/pager']), (write_handlers(refused), ['a']),
+                 (write_handlers({'id': 'renamed', **LOG}, refused), ['a', 'ops/pager'])]
+        for flag in '-prune', '-prune-all':
+            for content, expected in cases:
+                with self.subTest(flag, content=content):
+                    self.apply(full)
+                    self.apply({**task, 'handlers/h.yaml': content}, flag, code=3)
+                    self.assertEqual(self.list_ids(), expected)
+
+    def test_a_user_loses_what_the_file_omits_but_the_last_admin_stays(self):
+        admin = {'type': 'admin', 'permissions': ['api'], 'password': 'a long secret'}
+        self.apply({'users/ann.yaml': admin, 'users/ben.yaml': admin})
+        self.assertIn('the only admin would become a normal user', self.apply({'users/ann.yaml': {'name': 'ann'}, 'users/ben.yaml': {}}, code=3))
+        self.assertEqual([(user['type'], user['permissions']) for user in self.server.get('/users')['users']], [('normal', []), ('admin', ['api'])])
+        self.assertIn('0 changed', self.apply({'users/ann.yaml': {}}))
+
+    def test_only_prune_all_removes_the_override_of_an_option(self):
+        files = {'tasks/a.tick': DBRP + ALERT.format(1), 'config/slack@ops.yaml': {'channel': '#ops'}}
+        self.apply(files)
+        before = fetch_definitions(self.server)
+        self.assertEqual(self.server.request('POST', '/kapacitor/v1/config/slack/ops', {'set': {'username': 'bot'}})[0], 204)
+        for flags in [], ['-prune']:
+            self.assertIn('the option "username" is not in the file', self.apply(files, *flags))
+        for flags in ['-plan'], []:
+            self.assertEqual(self.server.get('/config/slack/ops')['options']['username'], 'bot')
+            self.assertIn('username: the override is removed', self.apply(files, '-prune-all', *flags))
+        self.assertEqual(fetch_definitions(self.server), before)
+        self.assertNotIn('is not in the file', self.apply(files))
+
     def test_a_script_lists_schedules_and_removes_a_person_before_changing_their_schedule(self):
         for name in 'ann', 'ben':
             self.server.post('/oncall/people', {'id': name, 'contacts': [LOG]})
         self.server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}]})
+        self.assertRegex(self.run_client('oncall', 'remove', 'person', 'ann', code=3).stderr,
+                         '(?s)ann cannot be removed while named by schedule db.*oncall remove person -force ann')
+        self.assertEqual(self.list_ids(), ['ann', 'ben', 'db'])
         self.assertIn('nobody is notified in place of ann, who is still named by schedule db',
-                      self.run_client('oncall', 'remove', 'person', 'ann').stderr)
+                      self.run_client('oncall', 'remove', 'person', '-force', 'ann').stderr)
         self.assertIn('db: there is no person "ann"', self.run_client('oncall', 'check', code=3).stdout)
         self.server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ben']}]})
         self.run_client('oncall', 'check')
@@ -190,12 +244,15 @@ class RandomSite:
     """A valid directory with all kinds of definitions. Each edit adds, rewrites or removes some of them."""
     NAMES = {'templates': 'pq', 'tasks': 'abcde', 'rules': 'rs', 'handlers': 'ghi', 'inhibitions': 'jk', 'people': 'uv', 'schedules': 'xy',
              'silences': 'mn'}
+    # Only `apply` reads these folders, and it never removes a user or an element of the configuration, so their files are only rewritten.
+    ACCESS_NAMES = {'users': ('carl', 'dora'), 'config': ('slack', 'slack@ops', 'httppost@pager')}
 
-    def __init__(self, random):
+    def __init__(self, random, has_access_files):
         self.random = random
+        self.names = {**self.NAMES, **(self.ACCESS_NAMES if has_access_files else {})}
         self.definitions = {}  # Maps (folder, name) to (extension, content).
         self.templates = {}  # Maps the name of a template to the name of its var, whether that is required, and whether it has a dbrp.
-        for folder, names in self.NAMES.items():
+        for folder, names in self.names.items():
             for name in names:
                 self.rewrite(folder, name)
 
@@ -250,15 +307,24 @@ class RandomSite:
         return 'yaml', {'topic': 't', 'windows': f'{self.random.choice(("sat", "sun"))} 02:00-04:00',
                         **self.pick_some({'tags': {'host': 'a'}, 'zone': 'Europe/Berlin', 'comment': 'backup'})}
 
+    def make_users(self, name):
+        permissions = self.shuffle_some(('api', 'write_points', 'config_api'))
+        return 'yaml', {'password': 'a long secret', **self.pick_some({'type': 'admin', 'permissions': permissions})}
+
+    def make_config(self, name):
+        if name.startswith('httppost'):
+            return 'yaml', {'url': 'http://127.0.0.1:1/', **self.pick_some({'headers': {self.random.choice('AB'): '1'}, 'alert-template': '{{ .ID }}'})}
+        return 'yaml', self.pick_some({'channel': self.random.choice(('#a', '#b')), 'username': 'bot', 'url': 'http://127.0.0.1:1/', 'global': True})
+
     def rewrite(self, folder, name):
         self.definitions[folder, name] = getattr(self, 'make_' + folder)(name)
 
     def edit(self):
         templates_before = dict(self.templates)
-        for folder, names in self.NAMES.items():
+        for folder, names in self.names.items():
             removes_all = self.random.random() < 0.1
             for name in names:
-                if removes_all or self.random.random() < 0.15:
+                if folder in self.NAMES and (removes_all or self.random.random() < 0.15):
                     self.definitions.pop((folder, name), None)
                     if folder == 'templates':
                         self.templates.pop(name, None)
@@ -270,6 +336,8 @@ class RandomSite:
 
     def list_files(self):
         files = {f'{folder}/{name}.{extension}': content for (folder, name), (extension, content) in self.definitions.items()}
+        if 'users' in self.names:
+            files['users/admin.yaml'] = {'type': 'admin', 'password': 'a long secret'}
         return {**files, 'people/ann.yaml': {'contacts': [LOG]}, 'people/ben.yaml': {'contacts': [LOG]}, 'schedules/.gitkeep': ''}
 
 
@@ -278,8 +346,8 @@ class RandomEdits(unittest.TestCase):
     ROUNDS = 100 if SOAK else 6
     maxDiff = None
 
-    def check_edits(self, start, update):
-        site = RandomSite(make_random())
+    def check_edits(self, start, update, has_access_files=False):
+        site = RandomSite(make_random(), has_access_files)
         with Cluster(BUILD, ()) as cluster:
             folder = cluster.folder / 'site'
 
@@ -313,7 +381,7 @@ class RandomEdits(unittest.TestCase):
             server.client('kapacitor', 'apply', '-prune-all', folder)
             self.assertIn('0 to be added, 0 to be changed, 0 to be removed', server.client('kapacitor', 'apply', '-prune-all', '-plan', folder)[1])
 
-        self.check_edits(lambda server, folder: server.start().client('kapacitor', 'apply', folder), update)
+        self.check_edits(lambda server, folder: server.start().client('kapacitor', 'apply', folder), update, has_access_files=True)
 
     def test_load_directory(self):
         def start(server, folder):

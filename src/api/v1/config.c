@@ -37,9 +37,10 @@ static bool check_enabled(const struct kap_api *api, struct kap_request *rq)
     return o->enabled;
 }
 
-/* Writes one element as JSON: its link, its options, and the names of the options that are redacted as secrets. */
+/* Writes one element as JSON: its link, its options, and the names of the options that are redacted as secrets.
+ * `overridden` is an array with the names of the options that have an override, or NULL to omit them. */
 static void write_element(struct kap_json *j, const struct kap_config *c, const char *section, size_t element,
-                          struct kap_str name)
+                          struct kap_str name, const json_t *overridden)
 {
     KAP_AUTO_BUF struct kap_buf href = { 0 };
     KAP_AUTO_BUF struct kap_buf options = { 0 };
@@ -56,6 +57,13 @@ static void write_element(struct kap_json *j, const struct kap_config *c, const 
     kap_json_raw(j, kap_buf_str(&options));
     kap_json_key(j, "redacted");
     kap_json_raw(j, redacted.n > 2 ? kap_buf_str(&redacted) : KAP_STR("null"));
+    if (overridden) {
+        kap_json_key(j, "overridden");
+        kap_json_array(j);
+        for (size_t i = 0; i < json_array_size(overridden); i++)
+            kap_json_cstr(j, json_string_value(json_array_get(overridden, i)));
+        kap_json_array_end(j);
+    }
     kap_json_object_end(j);
 }
 
@@ -70,7 +78,7 @@ static void write_section(struct kap_json *j, const struct kap_config *c, const 
     kap_json_key(j, "elements");
     kap_json_array(j);
     for (size_t i = 0; kap_config_element_name(c, section, i, &name, &element); i++)
-        write_element(j, c, section, element, name);
+        write_element(j, c, section, element, name, NULL);
     kap_json_array_end(j);
     kap_json_object_end(j);
 }
@@ -117,6 +125,24 @@ static const struct kap_section *find_section(const struct kap_config *c, struct
     return NULL;
 }
 
+/* Responds with one element. The parameter "overridden" adds the names of its options that have an override. */
+static void reply_with_element(const struct kap_api *api, struct kap_request *rq, const struct kap_config *c,
+                               const char *section, size_t element, struct kap_str name)
+{
+    struct kap_error err;
+    struct kap_json j;
+    json_t *overridden = NULL;
+    if (kap_request_has_query(rq, "overridden") &&
+        kap_overrides_list_options(api->overrides, kap_str(section), name, &overridden, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    kap_reply_json(rq, &j);
+    write_element(&j, c, section, element, name, overridden);
+    kap_reply_body(rq, 200, NULL);
+    json_decref(overridden);
+}
+
 /* GET /config/SECTION and GET /config/SECTION/ELEMENT. */
 static void show_config(void *ctx, struct kap_request *rq)
 {
@@ -146,9 +172,7 @@ static void show_config(void *ctx, struct kap_request *rq)
     for (size_t i = 0; kap_config_element_name(c, def->name, i, &name, &element); i++) {
         if (!kap_str_eq(name, t.element))
             continue;
-        kap_reply_json(rq, &j);
-        write_element(&j, c, def->name, element, name);
-        kap_reply_body(rq, 200, NULL);
+        reply_with_element(api, rq, c, def->name, element, name);
         return;
     }
     kap_reply_error(rq, 404, "unknown section/element: %s/%.*s", def->name, KAP_STR_ARG(t.element));
@@ -184,7 +208,7 @@ static void update_config(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_config[] = {
     { "GET", "/config", list_sections, KAP_FOR_CONFIG, 0 },
-    { "GET", "/config/", show_config, KAP_FOR_CONFIG, 0 },
+    { "GET", "/config/", show_config, KAP_FOR_CONFIG, 0, "overridden" },
     { "POST", "/config", update_config, KAP_FOR_CONFIG | KAP_ROUTE_WAITS, 0, NULL, UPDATE_MEMBERS },
     { "POST", "/config/", update_config, KAP_FOR_CONFIG | KAP_ROUTE_WAITS, 0, NULL, UPDATE_MEMBERS },
     { 0 },

@@ -155,6 +155,6 @@ static void check_definitions(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_validation[] = {
     { "POST", "/definitions/check", check_definitions,
       KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL,
-      "templates tasks handlers people schedules inhibitions expressions complete configures" },
+      "templates tasks handlers people schedules inhibitions expressions complete configures force" },
     { 0 },
 };

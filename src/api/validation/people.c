@@ -19,6 +19,20 @@ static bool has_id(json_t *ids, enum kap_oncall_kind kind, struct kap_str name)
     return json_object_getn(ids, name.p, name.n);
 }
 
+/* Reports that the proposal removes a person whom `references`, such as "schedule db", still name. This is an error,
+ * unless the proposal has "force". */
+static void report_removal(struct validation *v, const char *person, const char *references)
+{
+    const struct subject former = v->subject;
+    v->subject = (struct subject){ "person", person };
+    if (json_is_true(json_object_get(v->proposal, "force")))
+        validation_warn(v, "in-use", "%s is removed, but still named by %s", person, references);
+    else
+        validation_refuse(v, "in-use",
+                          kap_arena_printf(v->arena, "%s cannot be removed while named by %s", person, references));
+    v->subject = former;
+}
+
 /* Checks that the person or schedule `name` will exist after the proposal. Reports nothing if that cannot be known,
  * because the stored ones are not available and the proposal is not complete. */
 static void check_reference(struct validation *v, enum kap_oncall_kind kind, struct kap_str name)
@@ -32,8 +46,7 @@ static void check_reference(struct validation *v, enum kap_oncall_kind kind, str
     if (!has_id(stored, kind, name))
         validation_warn(v, "unknown-name", "there is no %s \"%.*s\"", one, KAP_STR_ARG(name));
     else if (is_complete && kind == KAP_ONCALL_PERSON)
-        validation_warn(v, "in-use", "%.*s is removed, but still named by schedule %s", KAP_STR_ARG(name),
-                        v->subject.id);
+        report_removal(v, name.p, kap_arena_printf(v->arena, "schedule %s", v->subject.id));
     else if (is_complete)
         validation_warn(v, "unknown-name", "the schedule \"%.*s\" is removed", KAP_STR_ARG(name));
     json_decref(stored);
@@ -97,7 +110,7 @@ void validation_check_removals(struct validation *v)
         KAP_AUTO_FREE char *references = kap_oncall_list_references(v->site->oncall, kap_str(v->subject.id),
                                                                     schedules_stay);
         if (references)
-            validation_warn(v, "in-use", "%s is removed, but still named by %s", v->subject.id, references);
+            report_removal(v, v->subject.id, references);
     }
     json_decref(stored);
 }

@@ -355,6 +355,23 @@ static struct stored_override *find_override(const struct override_list *l, cons
     return NULL;
 }
 
+enum kap_status kap_overrides_list_options(struct kap_overrides *o, struct kap_str section, struct kap_str element,
+                                           struct json_t **ret, struct kap_error *err)
+{
+    struct override_list l = { 0 };
+    KAP_AUTO_FREE char *id = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(section), KAP_STR_ARG(element));
+    const enum kap_status st = o->opt.skip ? KAP_OK : read_overrides(o, &l, err);
+    if (st == KAP_OK) {
+        const struct stored_override *item = find_override(&l, id);
+        json_t *options = item ? json_object_get(item->json, "options") : NULL;
+        *ret = json_array();
+        for (void *it = json_object_iter(options); it; it = json_object_iter_next(options, it))
+            json_array_append_new(*ret, json_string(json_object_iter_key(it)));
+    }
+    list_done(&l);
+    return st;
+}
+
 /* Returns the struct of the element with this name, or NULL. */
 static const void *find_element(const struct kap_config *c, const struct kap_section *def, struct kap_str wanted)
 {

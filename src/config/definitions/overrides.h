@@ -43,6 +43,10 @@ enum kap_status kap_overrides_rebase(struct kap_overrides *o, struct kap_config 
 
 struct json_t;
 
+/* Sets *ret to a new JSON array with the names of the element's options that have an override. */
+enum kap_status kap_overrides_list_options(struct kap_overrides *o, struct kap_str section, struct kap_str element,
+                                           struct json_t **ret, struct kap_error *err);
+
 /* Validates and stores one update from the API, and blocks until it is in effect. `action` is {"set": {..}, "delete":
  * [..]} for the keys of an element, or {"add": {..}} or {"remove": [..]} for the elements of a section. `has_element`
  * says that the URL path names an element, which may be empty as in "talk/". `right` says whether the user may set
