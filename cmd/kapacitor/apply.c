@@ -735,7 +735,7 @@ static const struct kap_flag apply_flags[] = {
       "Remove the definitions that their folder lacks, if it exists. Users and the configuration stay." },
     { KAP_FLAG_BOOL, "prune-all", &options.prune_all,
       "Like -prune, but also if a folder is missing, except for people and schedules. Also removes people whom a "
-      "schedule still names, and overrides of options that their file in config/ lacks. Refuses an empty directory." },
+      "schedule still names, and resets what a file in config/ or users/ omits. Refuses an empty directory." },
     { KAP_FLAG_BOOL, "secrets", &options.secrets,
       "Also write passwords and other secrets that are set already: they cannot be compared." },
     KAP_JSON_FLAG,

@@ -19,7 +19,7 @@ struct apply_run {
     bool is_plan;
     /* Secrets that the server already has are written again (-secrets). */
     bool rewrites_secrets;
-    /* Options that a file in config/ does not have lose their overrides (-prune-all). */
+    /* What a file in config/ or users/ omits is reset to its default (-prune-all). */
     bool prunes_options;
     /* The numbers of definitions for each kind of change, of unchanged definitions, and of failures. */
     size_t counts[APPLY_CHANGE_KINDS], unchanged, failed;

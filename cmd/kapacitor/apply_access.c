@@ -188,6 +188,14 @@ static enum kap_status add_element(struct kap_client *c, const char *path, const
     return st;
 }
 
+/* Prints a warning about a file, and adds it to the report. */
+static void report_warning(struct apply_run *r, const char *kind, const struct definition_source *f,
+                           const char *message)
+{
+    fprintf(stderr, "%s: warning: %s\n", f->path, message);
+    json_array_append_new(r->warnings, json_pack("{s:s, s:s, s:s}", "kind", kind, "id", f->id, "message", message));
+}
+
 /* Returns true if the file sets the option. The server ignores the case of an option's name. */
 static bool has_option(const struct definition_source *f, const char *option)
 {
@@ -219,9 +227,7 @@ static enum kap_status find_leftover_options(const struct definition_source *f, 
         KAP_AUTO_FREE char *message = kap_asprintf(
             "the option \"%s\" is not in the file, but keeps its override on the server: -prune-all removes it",
             option);
-        fprintf(stderr, "%s: warning: %s\n", f->path, message);
-        json_array_append_new(r->warnings,
-                              json_pack("{s:s, s:s, s:s}", "kind", "config", "id", f->id, "message", message));
+        report_warning(r, "config", f, message);
     }
     return KAP_OK;
 }
@@ -322,6 +328,25 @@ static enum kap_status require_second_admin(struct kap_client *c, struct kap_err
                                  "the only admin would become a normal user: add \"type: admin\" to the file");
 }
 
+/* Handles a key that a user's file may omit. `initial` is the value that a new user gets, and this function releases
+ * it. With -prune-all the key is reset to that value. Otherwise another value on the server only causes a warning,
+ * because it may have been set through the API or the console. */
+static void handle_omitted_key(const struct definition_source *f, const json_t *current, const char *key,
+                               json_t *initial, struct apply_run *r)
+{
+    const json_t *stored = json_object_get(current, key);
+    if (!json_object_get(f->body, key) && stored && !are_values_equal(key, stored, initial)) {
+        if (r->prunes_options) {
+            json_object_set(f->body, key, initial);
+        } else {
+            KAP_AUTO_FREE char *message = kap_asprintf(
+                "\"%s\" is not in the file, but keeps its value on the server: -prune-all resets it", key);
+            report_warning(r, "user", f, message);
+        }
+    }
+    json_decref(initial);
+}
+
 /* Creates or updates a user. Passwords cannot be compared, so that of an existing user is sent only with -secrets. */
 static enum kap_status apply_user_and_password(struct kap_client *c, const struct definition_source *f,
                                                json_t *password, struct apply_run *r, struct kap_error *err)
@@ -337,12 +362,14 @@ static enum kap_status apply_user_and_password(struct kap_client *c, const struc
         KAP_TRY(st);
     if (is_new && !password)
         return kap_fail(err, KAP_EINVAL, "a new user needs password or password-file");
+    handle_omitted_key(f, current, "type", json_string("normal"), r);
+    handle_omitted_key(f, current, "permissions", json_array(), r);
     bool changes = is_new || (r->rewrites_secrets && password);
     json_object_foreach(f->body, key, v)
         changes |= !is_new && describe_difference(f->unresolved, key, v, json_object_get(current, key), &diff);
     const bool was_admin = kap_str_is(kap_json_get_str(current, "type"), "admin");
     json_decref(current);
-    if (was_admin && kap_field_is_empty(json_object_get(f->unresolved, "type")))
+    if (was_admin && r->prunes_options && !json_object_get(f->unresolved, "type"))
         KAP_TRY(require_second_admin(c, err));
     if (!changes) {
         r->unchanged++;
@@ -356,23 +383,12 @@ static enum kap_status apply_user_and_password(struct kap_client *c, const struc
     return KAP_OK;
 }
 
-/* Gives the keys that a user's file omits the values of a new user, so that an update resets them. The name is dropped,
- * because the file's name decides it and the server refuses it in an update. */
-static void complete_user(json_t *body)
-{
-    json_object_del(body, "name");
-    if (kap_field_is_empty(json_object_get(body, "type")))
-        json_object_set_new(body, "type", json_string("normal"));
-    if (kap_field_is_empty(json_object_get(body, "permissions")))
-        json_object_set_new(body, "permissions", json_array());
-}
-
 static enum kap_status apply_user(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
                                   struct kap_error *err)
 {
     json_t *password = NULL;
     KAP_TRY(take_password(f, &password, err));
-    complete_user(f->body);
+    json_object_del(f->body, "name"); /* The file's name decides, and the server refuses a name in an update. */
     const enum kap_status st = apply_user_and_password(c, f, password, r, err);
     json_decref(password);
     return st;

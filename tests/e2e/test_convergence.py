@@ -202,11 +202,17 @@ class Apply(unittest.TestCase):
                     self.apply({**task, 'handlers/h.yaml': content}, flag, code=3)
                     self.assertEqual(self.list_ids(), expected)
 
-    def test_a_user_loses_what_the_file_omits_but_the_last_admin_stays(self):
+    def test_only_prune_all_resets_what_a_users_file_omits_and_the_last_admin_stays(self):
+        def list_rights():
+            return [(user['type'], user['permissions']) for user in self.server.get('/users')['users']]
+
         admin = {'type': 'admin', 'permissions': ['api'], 'password': 'a long secret'}
         self.apply({'users/ann.yaml': admin, 'users/ben.yaml': admin})
-        self.assertIn('the only admin would become a normal user', self.apply({'users/ann.yaml': {'name': 'ann'}, 'users/ben.yaml': {}}, code=3))
-        self.assertEqual([(user['type'], user['permissions']) for user in self.server.get('/users')['users']], [('normal', []), ('admin', ['api'])])
+        emptied = {'users/ann.yaml': {'name': 'ann'}, 'users/ben.yaml': {}, 'tasks/a.tick': DBRP + ALERT.format(1)}
+        self.assertIn('"permissions" is not in the file, but keeps its value', self.apply(emptied))
+        self.assertEqual(list_rights(), [('admin', ['api'])] * 2)
+        self.assertIn('the only admin would become a normal user', self.apply(emptied, '-prune-all', code=3))
+        self.assertEqual(list_rights(), [('normal', []), ('admin', ['api'])])
         self.assertIn('0 changed', self.apply({'users/ann.yaml': {}}))
 
     def test_only_prune_all_removes_the_override_of_an_option(self):

@@ -44,7 +44,8 @@ struct kap_dedup_window_entry {
 };
 
 /* Both functions remove the copies from a batch. kap_dedup_window_add() also records the remaining points, whereas
- * kap_dedup_window_remove_from() records nothing. A point is never a copy of another one in its batch. */
+ * kap_dedup_window_remove_from() records nothing. A point is not a copy of another one in its batch, except that
+ * kap_dedup_window_add() compares points that have an own key (hashes.h) with the earlier ones of the batch too. */
 void kap_dedup_window_add(struct kap_dedup_window *k, struct kap_line_batch *b, const struct kap_dedup_window_entry *e);
 void kap_dedup_window_remove_from(struct kap_dedup_window *k, struct kap_line_batch *b,
                                   const struct kap_dedup_window_entry *e);
