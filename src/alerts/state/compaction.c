@@ -172,23 +172,29 @@ struct kap_state *kap_state_copy(struct kap_topics *ts, const struct kap_topic *
     return copy_with_bytes(st, kap_state_get_event(ts, t, st));
 }
 
+/* Returns the number of a pattern whose difference from the state's event is shorter than `max_bytes`, and leaves that
+ * difference in `q->difference`. Later patterns are tried first. Returns 0 if there is no such pattern. */
+static size_t find_pattern(struct kap_compaction *q, const struct kap_topic *t, const struct kap_state *st,
+                           size_t max_bytes)
+{
+    for (size_t number = t->npatterns; number > 0; number--)
+        if (write_difference(q, t->patterns[number - 1], st) && q->difference.n < max_bytes)
+            return number;
+    return 0;
+}
+
 /* Returns a compressed copy of the state, or NULL if compression does not save enough. */
 static struct kap_state *compress_state(struct kap_topics *ts, struct kap_topic *t, const struct kap_state *st)
 {
     struct kap_compaction *q = &ts->compaction;
-    size_t number = t->npatterns;
-    /* Tries the latest pattern. If the event differs too much from it, as after a change of the script or the tags, the
-     * event becomes a new pattern. */
-    const bool fits = number && write_difference(q, t->patterns[number - 1], st) && q->difference.n < st->n / 2;
-    if (!fits && number < PATTERNS_MAX) {
+    size_t number = find_pattern(q, t, st, st->n / 2);
+    /* If the event differs much from all patterns, as after a change of the script or the tags, it becomes a new
+     * pattern. If the topic has no room for one, any saving will do. */
+    if (!number && t->npatterns < PATTERNS_MAX) {
         t->patterns = t->patterns ? t->patterns : KAP_ARRAY(struct kap_state *, PATTERNS_MAX);
-        t->patterns[number] = copy_with_bytes(st, kap_state_bytes(st));
-        number = ++t->npatterns;
-        if (!write_difference(q, t->patterns[number - 1], st))
-            return NULL;
+        t->patterns[t->npatterns++] = copy_with_bytes(st, kap_state_bytes(st));
     }
-    /* write_difference() stops at this size, so such a difference may be incomplete. */
-    if (q->difference.n >= st->n - MIN_SAVED_BYTES)
+    if (!number && !(number = find_pattern(q, t, st, SIZE_MAX)))
         return NULL;
     struct kap_state *small = copy_with_bytes(st, kap_buf_str(&q->difference));
     small->pattern = (unsigned)number;
