@@ -319,10 +319,10 @@ unit_tests = {
         'task_test',
     ],
 }
-# These programs start other servers, need sanitizers, or have tests that must keep pace with the real clock. `make check` leaves
+# These programs start other servers, need sanitizers, or have tests that measure real time. `make check` leaves
 # them to `make check-all`, so that it skips nothing, and its result does not depend on the speed of the machine.
-demanding_tests = ['alerts/handlers/sinks', 'alerts/notify/dispatch', 'inputs/batch/batch', 'net/rpc/net',
-                   'stream/nodes/allocations', 'stream/udf/node']
+demanding_tests = ['alerts/handlers/sinks', 'alerts/notify/dispatch', 'alerts/state/topics', 'api/http/password_checks',
+                   'inputs/batch/batch', 'net/rpc/net', 'stream/nodes/allocations', 'stream/runtime/instance', 'stream/udf/node']
 cmocka = dependency('cmocka')
 mosquitto = dependency('libmosquitto', required: get_option('b_sanitize') != 'none') # subscribes to what the handler publishes
 foreach folder, names : unit_tests
