@@ -3,7 +3,7 @@
  * further name, then a mail address. A "label" is the title and attendees of an entry.
  *
  * A title is first looked up as a whole, then as a list ("ann, ben"), and then in parts ("Database: ann"). A title that
- * describes an absence names nobody. */
+ * describes an absence names nobody, except a substitute for the absent person. */
 #include "oncall/directory.h"
 
 #include "base/arena.h"
@@ -110,15 +110,26 @@ static struct kap_str find_person(const struct kap_directory *d, struct kap_str 
     return name ? name->person : KAP_STR("");
 }
 
+static bool is_listed(const struct kap_named *named, struct kap_str person)
+{
+    for (size_t i = 0; i < named->n; i++)
+        if (kap_str_eq(named->people[i], person))
+            return true;
+    return false;
+}
+
+/* Adds the person with this ID to `ret`, unless the ID is empty or already listed. */
+static void add_person(struct kap_named *ret, struct kap_str person)
+{
+    if (person.n > 0 && !is_listed(ret, person) && ret->n < KAP_COUNT(ret->people))
+        ret->people[ret->n++] = person;
+}
+
 /* Returns whether `text` names a person, and if so adds the person to `ret` unless already listed. */
 static bool add_if_person(const struct kap_directory *d, struct kap_str text, struct kap_named *ret)
 {
     const struct kap_str person = find_person(d, text);
-    bool is_new = person.n > 0;
-    for (size_t i = 0; i < ret->n && is_new; i++)
-        is_new = !kap_str_eq(ret->people[i], person);
-    if (is_new && ret->n < KAP_COUNT(ret->people))
-        ret->people[ret->n++] = person;
+    add_person(ret, person);
     return person.n > 0;
 }
 
@@ -181,6 +192,22 @@ static bool add_parts(const struct kap_directory *d, struct kap_str item, struct
     return has_person || has_only_remarks;
 }
 
+/* Returns the only part of `item` that is not a known remark, such as "anne" in "On call: anne". Returns the whole item
+ * if it has no such part, or several. */
+static struct kap_str strip_remarks(struct kap_str item)
+{
+    struct kap_str name = item;
+    size_t nnames = 0;
+    for (struct kap_str rest = item; rest.n;) {
+        const struct kap_str part = cut_at_separator(&rest, part_separators);
+        if (part.n && !kap_classify_remark(part)) {
+            name = part;
+            nnames++;
+        }
+    }
+    return nnames == 1 ? name : item;
+}
+
 /* Adds the people of a list like "ann, ben and eva", and records the first item that names nobody. With `by_parts`, the
  * parts of each item are tried too. */
 static void add_list(const struct kap_directory *d, struct kap_str list, bool by_parts, struct kap_named *ret)
@@ -190,12 +217,16 @@ static void add_list(const struct kap_directory *d, struct kap_str list, bool by
         const struct kap_str item = cut_at_separator(&list, commas);
         if (item.n && !add_if_person(d, item, ret) && !(by_parts && add_parts(d, item, ret)) && !ret->has_unknown) {
             ret->has_unknown = true;
-            ret->unknown = item;
+            ret->unknown = strip_remarks(item);
         }
     }
 }
 
 /* --- Absences --- */
+
+/* The separators between the names and remarks of a whole title. */
+static const char *const remark_separators[] = { ":",        "|", "(", ")", "[", "]",   "<",     ">", " - ",
+                                                 " \u2013 ", ",", ";", "&", "/", " + ", " and ", NULL };
 
 /* Returns whether a word of `text` names a person who is not in `named`. */
 static bool mentions_other_person(const struct kap_directory *d, struct kap_str text, const struct kap_named *named)
@@ -212,17 +243,101 @@ static bool mentions_other_person(const struct kap_directory *d, struct kap_str 
  * covering for ben)" are shifts of ann. */
 static unsigned collect_remarks(const struct kap_directory *d, struct kap_str title, const struct kap_named *named)
 {
-    static const char *const separators[] = { ":",        "|", "(", ")", "[", "]",   "<",     ">", " - ",
-                                              " \u2013 ", ",", ";", "&", "/", " + ", " and ", NULL };
     unsigned all = 0;
     while (title.n) {
-        const struct kap_str part = cut_at_separator(&title, separators);
+        const struct kap_str part = cut_at_separator(&title, remark_separators);
         const bool is_name = kap_map_len(d->names) && find_person(d, part).n;
         const unsigned remarks = is_name ? 0 : kap_classify_remark(part);
         const bool is_about_other = remarks && named->n && mentions_other_person(d, part, named);
         all |= is_about_other ? remarks & KAP_REMARK_DUTY : remarks;
     }
     return all;
+}
+
+/* --- Substitutes --- */
+
+/* Returns the ID of the person who is the subject of a remark, as in "ben covers" or "cover by ben", and removes a
+ * leading name from `*remark`. Returns an empty string if there is no subject, as in "covering for ben". */
+static struct kap_str cut_subject(const struct kap_directory *d, struct kap_str *remark)
+{
+    enum { MAX_NAME_BYTES = 128 };
+    static const char *const by[] = { " by ", NULL };
+    for (size_t n = KAP_MIN(remark->n, (size_t)MAX_NAME_BYTES); n-- > 0;) {
+        const struct kap_str person = remark->p[n] == ' ' ? find_person(d, kap_strn(remark->p, n)) : KAP_STR("");
+        if (person.n) {
+            *remark = kap_strn(remark->p + n, remark->n - n);
+            return person;
+        }
+    }
+    struct kap_str rest = *remark;
+    (void)cut_at_separator(&rest, by);
+    return find_person(d, rest);
+}
+
+/* Consecutive parts of a title that are about the same people. "Vacation: ann (cover: ben)" has two clauses. */
+struct clause {
+    struct kap_named named;
+    /* A bit mask of enum kap_remark. */
+    unsigned remarks;
+};
+
+/* Adds the parts at the start of `*title` to `clause`, and advances `*title` to the next clause. That begins with a
+ * remark about a further person ("ben covers", "cover: ben"), or with a name after a complete absence, as in "ann
+ * (sick), ben (cover)". Any other name continues a list, as in "On call: ann, ben". */
+static void read_clause(const struct kap_directory *d, struct kap_str *title, struct clause *clause)
+{
+    const char *const start = title->p;
+    bool ends_with_remark = false;
+    for (struct kap_str rest = *title; rest.n; *title = rest) {
+        struct kap_str part = cut_at_separator(&rest, remark_separators), after = rest;
+        const struct kap_str name = find_person(d, part);
+        struct kap_str subject = name.n ? name : cut_subject(d, &part);
+        const unsigned remarks = name.n ? 0 : kap_classify_remark(part);
+        const bool is_heading = rest.n && rest.p[-1] == ':' && !kap_str_has_suffix(part, KAP_STR(" for"));
+        if (!subject.n && is_heading)
+            subject = find_person(d, cut_at_separator(&after, remark_separators));
+        if (!name.n && !remarks)
+            continue;
+        const bool can_begin = name.n ? clause->named.n && ends_with_remark && kap_remarks_mean_absence(clause->remarks)
+                                      : clause->named.n || (remarks & KAP_REMARK_DUTY);
+        if (title->p != start && can_begin && subject.n && !is_listed(&clause->named, subject))
+            return;
+        add_person(&clause->named, subject);
+        clause->remarks |= remarks;
+        ends_with_remark = remarks != 0;
+    }
+}
+
+/* Corrects `ret` for a title that has an absence and somebody else's duty, such as "Vacation: ann, ben covers". The
+ * people with the duty are added, and those who are only absent are removed. Other titles leave `ret` unchanged, so
+ * that nobody is removed without a substitute. `first_remarks` are further remarks about the first clause. */
+static void apply_substitutes(const struct kap_directory *d, struct kap_str title, unsigned first_remarks,
+                              struct kap_named *ret)
+{
+    struct kap_named absent = { 0 }, substitutes = { 0 };
+    bool has_absence = false;
+    for (struct clause clause = { .remarks = first_remarks }; title.n; clause = (struct clause){ 0 }) {
+        read_clause(d, &title, &clause);
+        /* After a duty, holidays are the name of another shift: "On call: ann, holidays: ben". */
+        const bool says_absent = clause.remarks & (KAP_REMARK_ABSENCE | (substitutes.n ? 0 : KAP_REMARK_HOLIDAY));
+        has_absence |= says_absent;
+        for (size_t i = 0; i < clause.named.n; i++)
+            if (says_absent && kap_remarks_mean_absence(clause.remarks))
+                add_person(&absent, clause.named.people[i]);
+            else if (!says_absent && (clause.remarks & KAP_REMARK_DUTY))
+                add_person(&substitutes, clause.named.people[i]);
+    }
+    if (!has_absence || substitutes.n == 0)
+        return;
+    const struct kap_named all = *ret;
+    ret->n = 0;
+    for (size_t i = 0; i < all.n; i++)
+        if (!is_listed(&absent, all.people[i]))
+            add_person(ret, all.people[i]);
+    for (size_t i = 0; i < substitutes.n; i++)
+        add_person(ret, substitutes.people[i]);
+    struct kap_str unknown = all.unknown;
+    ret->has_unknown = all.has_unknown && !(kap_classify_remark(unknown) && cut_subject(d, &unknown).n);
 }
 
 void kap_directory_find(const struct kap_directory *d, const struct kap_calendar_label *label, struct kap_named *ret)
@@ -239,6 +354,8 @@ void kap_directory_find(const struct kap_directory *d, const struct kap_calendar
     /* The words that PagerDuty and Opsgenie put around the names say that the entry is a duty. */
     if (names.n < kap_str_trim(label->title).n)
         remarks |= KAP_REMARK_DUTY;
+    else if (!is_name && kap_map_len(d->names))
+        apply_substitutes(d, names, label->is_out_of_office ? KAP_REMARK_ABSENCE : 0, ret);
     if (kap_remarks_mean_absence(remarks))
         *ret = (struct kap_named){ .is_absence = true };
     if (ret->n || ret->is_absence)
@@ -247,5 +364,5 @@ void kap_directory_find(const struct kap_directory *d, const struct kap_calendar
         if (!add_if_person(d, label->attendees[i].address, ret))
             (void)add_if_person(d, label->attendees[i].name, ret);
     ret->has_unknown = ret->n == 0;
-    ret->unknown = names;
+    ret->unknown = strip_remarks(names);
 }

@@ -61,7 +61,10 @@ TEST(titles_and_attendees)
           "Miller:MAILTO:am@example.org\nATTENDEE;PARTSTAT=DECLINED:mailto:ben@example.org",
           "ann" },
         { "SUMMARY:ann\\, benn", "ann?benn" },
-        { "SUMMARY:On call: ann\\, On call: benn", "ann?On call: benn" },
+        { "SUMMARY:On call: ann\\, On call: benn", "ann?benn" },
+        { "SUMMARY:On call: anne", "?anne" },
+        { "SUMMARY:Anne Lee (primary)", "?Anne Lee" },
+        { "SUMMARY:Database: anne", "?Database: anne" },
         { "SUMMARY:team@example.org", "?team@example.org" },
         { "SUMMARY:Release freeze", "?Release freeze" },
         { "SUMMARY:Holiday", "-" },
@@ -153,6 +156,37 @@ TEST(absences_and_cancelled_entries_name_nobody)
         check(d, kap_arena_printf(arena, "SUMMARY:%s", absences[i]), "-");
     for (size_t i = 0; i < KAP_COUNT(shifts); i++)
         check(d, kap_arena_printf(arena, "SUMMARY:%s", shifts[i]), "ann");
+    kap_directory_free(d);
+}
+
+TEST(the_duty_of_a_substitute_does_not_put_the_absent_person_on_call)
+{
+    static const char *const cases[][2] = {
+        { "SUMMARY:Vacation: ann\\, ben covers", "ben" },
+        { "SUMMARY:Vacation: ann (cover: ben)", "ben" },
+        { "SUMMARY:Vacation: ann (cover by ben)", "ben" },
+        { "SUMMARY:Holiday: ann (ben is on call)", "ben" },
+        { "SUMMARY:Urlaub: ann (Vertretung: ben)", "ben" },
+        { "SUMMARY:ann (sick)\\, ben (cover)", "ben" },
+        { "SUMMARY:ann (sick) - ben covers for ann", "ben" },
+        { "SUMMARY:ann is away\\, ben covers", "ben" },
+        { "SUMMARY:Cover: ben (vacation: ann)", "ben" },
+        { "SUMMARY:Vacation: ben\\, Ann Miller covers", "ann" },
+        { "SUMMARY:Vacation: ann & jörg (cover: ben\\, Eva)", "ben Eva" },
+        { "SUMMARY:Vacation (ben covers)\nATTENDEE;CN=Ann Miller:mailto:am@example.org", "ben" },
+        { "SUMMARY:ann (cover: ben)\nX-MICROSOFT-CDO-BUSYSTATUS:OOF", "ben" },
+        { "SUMMARY:Canceled: Vacation: ann (cover: ben)", "-" },
+        /* In these titles ann has a duty of her own, is not absent, or has no known substitute. */
+        { "SUMMARY:On call: ann (sick)\\, ben covers", "ann ben" },
+        { "SUMMARY:On call (holiday): ann\\, ben", "ann ben" },
+        { "SUMMARY:On call: ben\\, holidays: ann", "ben ann" },
+        { "SUMMARY:ann (backup: ben)", "ann ben" },
+        { "SUMMARY:ann (holiday\\, covering ben)", "ann" },
+        { "SUMMARY:Vacation: ann\\, benn covers", "ann" },
+    };
+    struct kap_directory *d = team();
+    for (size_t i = 0; i < KAP_COUNT(cases); i++)
+        check(d, cases[i][0], cases[i][1]);
     kap_directory_free(d);
 }
 
