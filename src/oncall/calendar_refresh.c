@@ -245,10 +245,14 @@ static void read_file(const struct calendars *c, struct source *s)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
-    if (kap_calendar_file_read(s->address.p, &text, &err) == KAP_OK)
+    if (kap_calendar_file_read(s->address.p, &text, &err) == KAP_OK) {
         handle_fetched_text(c, s, kap_buf_str(&text));
-    else
-        handle_failure(c, s, err.msg);
+        return;
+    }
+    /* The message omits the path, because it may be a secret URL that lacks its scheme. */
+    KAP_AUTO_FREE char *why = kap_asprintf(
+        "%s%s", err.msg, s->address.p[0] == '/' ? "" : " (the path is relative to the server's working directory)");
+    handle_failure(c, s, why);
 }
 
 /* Reads the files and starts the requests that are due. Returns how many milliseconds may pass until the next call. */

@@ -79,6 +79,14 @@ class Calendars(unittest.TestCase):
     def copies(self):
         return sorted(self.cluster.folder.glob('**/calendars/*'))
 
+    def test_the_error_of_a_relative_path_says_where_it_starts(self):
+        for name, path in ('relative', 'secret-token.ics'), ('absolute', str(self.cluster.folder / 'secret-token.ics')):
+            self.a.post('/oncall/schedules', {'id': name, 'calendar': path})
+            wait_for('the error', lambda n=name: 'No such file' in str(self.schedule(n)['problems']))
+            problems = ' '.join(map(str, self.schedule(name)['problems']))
+            self.assertEqual("relative to the server's working directory" in problems, name == 'relative', problems)
+            self.assertNotIn('secret-token', problems)
+
     def test_a_silent_provider_delays_nothing(self):
         for name in self.PEOPLE:
             self.a.post('/oncall/schedules', {'id': name, 'calendar': f'{self.provider.url}/{name}.ics'})
