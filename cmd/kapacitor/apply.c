@@ -19,6 +19,7 @@
 #include "rules.h"
 #include "secrets.h"
 #include "tasks/compare.h"
+#include "tasks/file_keys.h"
 #include "tasks/files.h"
 
 #include <stdio.h>
@@ -461,6 +462,38 @@ static bool has_blocked_successor(const struct definitions *wanted, const struct
     return false;
 }
 
+/* Returns a task file that needs the template, or NULL if there is none. A file that has failed needs the template of
+ * the task that the server keeps. */
+static const struct definition *find_template_user(const struct definitions *wanted, const struct definitions *current,
+                                                   const char *template_id, const struct apply_run *r)
+{
+    for (size_t i = 0; i < wanted->n; i++) {
+        const struct definition *file = &wanted->v[i];
+        if (file->kind != DEFINITION_TASK)
+            continue;
+        const struct definition *kept = has_failed(r, file) ? definitions_find(current, file->kind, file->id) : NULL;
+        if (kap_str_is(kap_json_get_str(file->body, "template-id"), template_id) ||
+            (kept && kap_str_is(kap_json_get_str(kept->body, "template-id"), template_id)))
+            return file;
+    }
+    return NULL;
+}
+
+/* Returns true, and reports a failure, if `d` is a template that -prune-all would remove although a task file needs it. */
+static bool refuse_used_template(const struct definitions *wanted, const struct definitions *current,
+                                 const struct definition *d, struct apply_run *r)
+{
+    if (!options.prune_all || d->kind != DEFINITION_TEMPLATE || definitions_find(wanted, d->kind, d->id))
+        return false;
+    const struct definition *user = find_template_user(wanted, current, d->id, r);
+    if (!user)
+        return false;
+    KAP_AUTO_FREE char *why = kap_asprintf("it has no file in templates, but is not removed, because %s uses it",
+                                           user->path);
+    report_failure(r, d, why);
+    return true;
+}
+
 /* Handles the server's definition `d` if the directory lacks it. Removes it if `prune` is set and all files of its kind
  * were read, and otherwise reports that it is kept. */
 static void apply_missing(struct kap_client *c, const struct definitions *wanted, const struct definition *d,
@@ -471,6 +504,9 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
         return;
     /* A rule file has an error, and may be the one that defines this task. */
     if (rules_is_generated_task(d) && rules_have_error(wanted))
+        return;
+    /* Likewise, the broken file of a handler may define this handler. */
+    if (d->kind == DEFINITION_HANDLER && r->has_broken_handler_file)
         return;
     const bool is_complete = rules_is_generated_task(d) && !options.prune_all ? rules_are_complete(wanted)
                                                                               : is_kind_complete(wanted, d->kind);
@@ -505,6 +541,21 @@ static void warn_about_layout(void *run, const char *path, const char *message)
                           json_pack("{s:s, s:s, s:s}", "kind", "directory", "id", path, "message", message));
 }
 
+static void warn_about_misnamed(void *run, enum misnamed_kind kind, const char *path, const char *message)
+{
+    (void)kind;
+    warn_about_layout(run, path, message);
+}
+
+static void refuse_misnamed_folder(void *run, enum misnamed_kind kind, const char *path, const char *message)
+{
+    if (kind != MISNAMED_FOLDER)
+        return;
+    KAP_AUTO_FREE char *why = kap_asprintf("%s. Nothing is changed, because -prune-all would remove what it defines",
+                                           message);
+    apply_report_failure(run, "directory", path, path, why);
+}
+
 /* Reports that files are not read. This is a failure with -prune, and otherwise a warning. */
 static void report_unread_files(struct apply_run *r, const char *path, const char *message)
 {
@@ -531,7 +582,7 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
         report_unread_files(r, dir, err.msg);
     else if (options.prune && wanted->n == 0)
         warn_about_layout(r, dir, "it has no definitions: -prune removes ALL of each kind whose folder is empty");
-    definitions_find_misnamed(dir, warn_about_layout, r);
+    definitions_find_misnamed(dir, warn_about_misnamed, r);
     for (size_t i = 0; i < wanted->n; i++)
         if (has_expired(&wanted->v[i]))
             warn_about_layout(r, wanted->v[i].path, "this silence has expired, and mutes nothing");
@@ -541,6 +592,23 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
     for (size_t i = 0; i < json_array_size(wanted->rules.warnings); i++) {
         const json_t *warning = json_array_get(wanted->rules.warnings, i);
         warn_about_layout(r, kap_json_get_cstr(warning, "place"), kap_json_get_cstr(warning, "message"));
+    }
+}
+
+/* Warns of unknown keys in task files. Such a file fails instead if it would remove a part of the server's task. */
+static void check_task_keys(const struct definitions *wanted, const struct definitions *current, struct apply_run *r)
+{
+    for (size_t i = 0; i < wanted->n; i++) {
+        KAP_AUTO_BUF struct kap_buf warning = { 0 };
+        struct kap_error err;
+        struct definition *d = &wanted->v[i];
+        if (d->kind != DEFINITION_TASK || d->error)
+            continue;
+        const struct definition *on_server = definitions_find(current, d->kind, d->id);
+        if (kap_task_file_drop_unknown_keys(d->body, on_server ? on_server->body : NULL, &warning, &err) != KAP_OK)
+            definition_mark_broken(d, err.msg);
+        else if (warning.n)
+            warn_about_layout(r, d->path, warning.p);
     }
 }
 
@@ -630,8 +698,9 @@ static int finish_run(struct apply_run *r)
                  r->counts[APPLY_ADDED], tense, r->counts[APPLY_CHANGED], tense, r->counts[APPLY_REMOVED], tense,
                  r->unchanged, r->failed);
     if (r->counts[APPLY_KEPT] > 0 && !options.prune)
-        kap_buf_addf(&r->out, "%zu not in the directory: -prune removes them, if their folder exists\n",
-                     r->counts[APPLY_KEPT]);
+        kap_buf_addf(&r->out, "%zu not in the directory: %s\n", r->counts[APPLY_KEPT],
+                     r->has_broken_handler_file ? "nothing can be pruned while a handler file is broken"
+                                                : "-prune removes them, if their folder exists");
     const int code = kap_command_json ? print_json_report(r) : kap_command_print(&r->out);
     kap_buf_done(&r->out);
     json_decref(r->changes);
@@ -669,6 +738,16 @@ static bool has_valid_definition(const struct definitions *wanted)
     return false;
 }
 
+/* Returns false, and reports why, if -prune-all would remove definitions because of a mistake in the directory. */
+static bool check_prune_all(const char *dir, const struct definitions *wanted, struct apply_run *r)
+{
+    definitions_find_misnamed(dir, refuse_misnamed_folder, r);
+    if (!has_valid_definition(wanted))
+        apply_report_failure(r, "directory", dir, dir,
+                             "it has no valid definition, so -prune-all would remove everything");
+    return r->failed == 0;
+}
+
 static int run_apply(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     int code = 0;
@@ -691,18 +770,17 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
                            .task_files = options.plan ? NULL : fetch_task_files(c),
                            .changed_sections = json_array() };
     options.prune |= options.prune_all;
-    if (options.prune_all && !has_valid_definition(&wanted)) {
-        apply_report_failure(&r, "directory", dir, dir,
-                             "it has no valid definition, so -prune-all would remove everything");
+    if (options.prune_all && !check_prune_all(dir, &wanted, &r)) {
         definitions_done(&wanted);
         definitions_done(&current);
         return finish_run(&r);
     }
     secrets_resolve_all(&wanted);
-    const bool are_handlers_read = is_pruning_safe(&wanted);
-    r.prunes_options = options.prune_all && are_handlers_read;
+    r.has_broken_handler_file = !is_pruning_safe(&wanted);
+    r.prunes_options = options.prune_all && !r.has_broken_handler_file;
     apply_access(c, dir, &r); /* The configuration is applied first, because tasks may need it. */
     check_layout(dir, &wanted, &r);
+    check_task_keys(&wanted, &current, &r);
     validate_definitions(c, &wanted, &r);
     check_expressions(c, &wanted, &current, &r);
     apply_silences(c, &wanted, &current, &r);
@@ -714,13 +792,14 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
     (void)apply_kind(c, &wanted, &current, DEFINITION_HANDLER, &r);
     /* A handler that the server refuses has a known ID, so it does not stop pruning. Only the plan of -prune also
      * counts the errors of the validation. */
-    const bool safe = options.prune_all ? are_handlers_read : is_pruning_safe(&wanted);
+    const bool safe = options.prune_all ? !r.has_broken_handler_file : is_pruning_safe(&wanted);
     if (options.prune && !safe)
         fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
     /* Tasks are removed before their templates, and schedules before the people that they name. */
     for (size_t i = current.n; i-- > 0;)
-        apply_missing(c, &wanted, &current.v[i],
-                      options.prune && safe && !has_blocked_successor(&wanted, &current, &current.v[i]), &r);
+        if (!refuse_used_template(&wanted, &current, &current.v[i], &r))
+            apply_missing(c, &wanted, &current.v[i],
+                          options.prune && safe && !has_blocked_successor(&wanted, &current, &current.v[i]), &r);
     apply_missing_on_call(c, &wanted, DEFINITION_SCHEDULE, options.prune && safe, &r);
     apply_missing_on_call(c, &wanted, DEFINITION_PERSON, options.prune && safe, &r);
     definitions_done(&wanted);

@@ -21,6 +21,8 @@ struct apply_run {
     bool rewrites_secrets;
     /* What a file in config/ or users/ omits is reset to its default (-prune-all). */
     bool prunes_options;
+    /* A handler file is invalid, so it is not known which handlers the directory defines. */
+    bool has_broken_handler_file;
     /* The numbers of definitions for each kind of change, of unchanged definitions, and of failures. */
     size_t counts[APPLY_CHANGE_KINDS], unchanged, failed;
     /* The report as text. */

@@ -267,9 +267,9 @@ static void check_folder(struct check_run *r, const char *dir, const char *name,
     free(entries);
 }
 
-static void report_misnamed(void *run, const char *path, const char *message)
+static void report_misnamed(void *run, enum misnamed_kind kind, const char *path, const char *message)
 {
-    report_file(run, path, options.strict, message);
+    report_file(run, path, options.strict && kind != MISNAMED_OTHER_FILE, message);
 }
 
 /* Checks a directory for `apply`: its layout, each of its files, and the definitions as a whole. */

@@ -27,6 +27,8 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 const struct definition_names definition_names[DEFINITION_KINDS] = {
@@ -181,8 +183,7 @@ static enum kap_status read_definition(struct definition *d, struct kap_error *e
     return read_script(s, d->kind == DEFINITION_TASK, d->body, err);
 }
 
-/* Records the error in the definition, and drops its body. */
-static void mark_broken(struct definition *d, const char *why)
+void definition_mark_broken(struct definition *d, const char *why)
 {
     d->error = kap_strdup(why);
     json_decref(d->body);
@@ -204,7 +205,7 @@ static void add_single_definition(struct definitions *all, enum definition_kind 
     struct kap_error err;
     struct definition d = make_definition(kind, path);
     if (read_definition(&d, &err) != KAP_OK || secrets_insert_placeholders(&d, &err) != KAP_OK)
-        mark_broken(&d, err.msg);
+        definition_mark_broken(&d, err.msg);
     add_definition(all, d);
 }
 
@@ -217,7 +218,7 @@ static void add_handler_file(struct definitions *all, const char *path)
     struct definition d = make_definition(DEFINITION_HANDLER, path);
     if (kap_program_read_file(d.path, &text, &err) != KAP_OK ||
         kap_handler_file_read(kap_buf_str(&text), &list, &err) != KAP_OK) {
-        mark_broken(&d, err.msg);
+        definition_mark_broken(&d, err.msg);
         add_definition(all, d);
         return;
     }
@@ -226,7 +227,7 @@ static void add_handler_file(struct definitions *all, const char *path)
             d = make_definition(DEFINITION_HANDLER, path);
         d.body = json_incref(json_array_get(list, i));
         if (secrets_insert_placeholders(&d, &err) != KAP_OK || read_handler(d.body, &d.id, &err) != KAP_OK)
-            mark_broken(&d, err.msg);
+            definition_mark_broken(&d, err.msg);
         add_definition(all, d);
     }
     json_decref(list);
@@ -245,10 +246,10 @@ void definitions_add_file(struct definitions *all, enum definition_kind kind, co
 static void refuse_duplicates(struct definitions *d)
 {
     for (size_t i = 1; i < d->n; i++) {
-        KAP_AUTO_FREE char *why = kap_asprintf("another file defines the same %s",
-                                               definition_names[d->v[i].kind].singular);
+        KAP_AUTO_FREE char *why = kap_asprintf("another file defines the same %s: %s",
+                                               definition_names[d->v[i].kind].singular, d->v[i - 1].path);
         if (!d->v[i].error && compare_kind_and_id(&d->v[i - 1], d->v[i].kind, d->v[i].id) == 0)
-            mark_broken(&d->v[i], why);
+            definition_mark_broken(&d->v[i], why);
     }
 }
 
@@ -319,6 +320,20 @@ static bool is_misnamed_file(enum definition_kind kind, const char *path)
            (kind != DEFINITION_TEMPLATE && (strcasestr(dot, ".y") || strcasestr(dot, ".jso")));
 }
 
+/* Returns true if the file is not read, and its name does not show that it is hidden, documentation, a backup, or a
+ * test or its data. */
+static bool is_unexplained_file(enum definition_kind kind, const char *path)
+{
+    static const char *const patterns[] = { ".*",       "readme*", "license*", "*.md",  "*~",        "#*#",   "*.bak*",
+                                            "*.backup", "*.old",   "*.orig",   "*.rej", "*.save",    "*.sw?", "*.tmp",
+                                            "*.dpkg-*", "*.rpm*",  "*.test.*", "*.lp",  "*.[sb]rpl", "*.csv" };
+    struct stat info;
+    for (size_t i = 0; i < KAP_COUNT(patterns); i++)
+        if (fnmatch(patterns[i], strrchr(path, '/') + 1, FNM_CASEFOLD) == 0)
+            return false;
+    return !is_definition_file(kind, path) && stat(path, &info) == 0 && S_ISREG(info.st_mode);
+}
+
 static const struct definition_names *get_names(enum definition_kind kind)
 {
     static const struct definition_names rules = { "rule", KAP_RULES_FOLDER };
@@ -344,7 +359,7 @@ static bool is_stray_rule_file(const char *path)
            strstr(text.p, "groups:") && strstr(text.p, "alert:") && strstr(text.p, "expr:");
 }
 
-void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char *path, const char *message), void *ctx)
+void definitions_find_misnamed(const char *dir, misnamed_fn *fn, void *ctx)
 {
     for (int kind = 0; kind <= RULE_FILES; kind++) {
         const char *name = get_names((enum definition_kind)kind)->folder;
@@ -354,15 +369,16 @@ void definitions_find_misnamed(const char *dir, void (*fn)(void *ctx, const char
         for (const struct dirent *e; top && (e = readdir(top)) != NULL;) {
             KAP_AUTO_FREE char *path = kap_asprintf("%s/%s/", dir, e->d_name);
             if (is_misnamed_folder((enum definition_kind)kind, e->d_name) && access(path, F_OK) == 0)
-                fn(ctx, path, hint);
+                fn(ctx, MISNAMED_FOLDER, path, hint);
             KAP_AUTO_FREE char *file = kap_asprintf("%s/%s", dir, e->d_name);
             if (kind == RULE_FILES && is_stray_rule_file(file))
-                fn(ctx, file, "it is not read: rule files belong in the folder " KAP_RULES_FOLDER);
+                fn(ctx, MISNAMED_FILE, file, "it is not read: rule files belong in the folder " KAP_RULES_FOLDER);
         }
         for (const struct dirent *e; files && (e = readdir(files)) != NULL;) {
             KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
-            if (is_misnamed_file((enum definition_kind)kind, path))
-                fn(ctx, path,
+            const bool is_misnamed = is_misnamed_file((enum definition_kind)kind, path);
+            if (is_misnamed || is_unexplained_file((enum definition_kind)kind, path))
+                fn(ctx, is_misnamed ? MISNAMED_FILE : MISNAMED_OTHER_FILE, path,
                    "it is not read: scripts in tasks and templates end in .tick, other files in .yaml, .yml or .json");
         }
         if (top)

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "config/definitions/references.h"
 #include "tasks/compare.h"
+#include "tasks/file_keys.h"
 #include "tasks/files.h"
 #include "tasks/outlines.h"
 #include "tasks/rule_files.h"
@@ -157,6 +158,20 @@ static enum kap_status load_task_script(void *tasks, const struct kap_definition
     return load_script(tasks, KAP_DEFINITION_TASK, f, changed, err);
 }
 
+/* Fails if the task file has an unknown key and would remove a part of its task. Otherwise logs such keys. */
+static enum kap_status check_task_keys(struct kap_tasks *t, const struct kap_definition_file *f, json_t *tree,
+                                       struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf warning = { 0 };
+    json_t *stored = kap_tasks_get_rule(t, KAP_DEFINITION_TASK, f->name);
+    const enum kap_status st = kap_task_file_drop_unknown_keys(tree, stored, &warning, err);
+    json_decref(stored);
+    if (st == KAP_OK && warning.n)
+        kap_log(KAP_LOG_WARN, "load", "a part of a task file is not used", kap_kv_s("file", f->path),
+                kap_kv_s("reason", warning.p));
+    return st;
+}
+
 /* Defines a task from a YAML or JSON file. Files with test cases are skipped. */
 static enum kap_status load_task_file(void *tasks, const struct kap_definition_file *f, bool *changed,
                                       struct kap_error *err)
@@ -167,6 +182,8 @@ static enum kap_status load_task_file(void *tasks, const struct kap_definition_f
     KAP_TRY(kap_task_file_read(f->text, &tree, err));
     json_object_del(tree, "id"); /* The name of the file is the ID. */
     enum kap_status st = kap_references_resolve(json_object_get(tree, "vars"), f->path, err);
+    if (st == KAP_OK)
+        st = check_task_keys(tasks, f, tree, err);
     if (st == KAP_OK)
         st = create_or_replace(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);
     json_decref(tree);

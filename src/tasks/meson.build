@@ -7,6 +7,7 @@ sources += files(
     'checkpoint_deferral.c',
     'compare.c',
     'dbrp.c',
+    'file_keys.c',
     'files.c',
     'folders.c',
     'load.c',

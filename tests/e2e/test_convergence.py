@@ -6,6 +6,7 @@ usage: test_convergence.py DEBUG_BUILD [RELEASE_BUILD]
 import http.server
 import json
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -106,6 +107,71 @@ class Apply(unittest.TestCase):
         self.assertEqual(self.list_ids(), ['a', 'ann', 'old', 'ops/pager'])
         self.assertIn('subfolders are not read', self.apply(moved, '-prune-all'))
         self.assertEqual(self.list_ids(), ['a', 'ann'])
+
+    def test_an_unknown_key_removes_nothing_from_a_task(self):
+        template, task = {'templates/high.tick': TEMPLATE}, {**FROM_TEMPLATE, **VARS}
+        self.assertIn('a.yaml: warning: unknown member "owner"', self.apply({**template, 'tasks/a.yaml': {**task, 'owner': 'ann'}}))
+        before = fetch_definitions(self.server)
+        for key, typo, loss in ('vars', 'var', 'var "crit"'), ('template-id', 'templateid', 'template'), ('dbrps', 'dbrp', 'databases'):
+            wrong = {typo if name == key else name: value for name, value in {**task, 'script': TEMPLATE}.items()}
+            for flags in ['-plan'], []:
+                output = self.apply({**template, 'tasks/a.yaml': wrong}, *flags, code=3)
+                self.assertRegex(output, f'a.yaml: the file would remove the task\'s {loss}, .*"{typo}", did you mean "{key}"')
+                self.assertIn('1 failed', output)
+                self.assertEqual(fetch_definitions(self.server), before)
+        self.assertIn('1 changed', self.apply({**template, 'tasks/a.yaml': {**task, 'status': 'disabled', 'owner': 'ann'}}))
+        self.assertIn('1 changed', self.apply({**template, 'tasks/a.yaml': {**FROM_TEMPLATE, 'Vars': VARS['vars']}}))
+        self.assertEqual(fetch_definitions(self.server), before)
+
+    def test_an_unknown_key_in_the_load_directory_removes_nothing_from_a_task(self):
+        template = {'templates/high.tick': TEMPLATE}
+        write_files(self.dir, {**template, 'tasks/a.yaml': {**FROM_TEMPLATE, **VARS, 'owner': 'ann'}})
+        self.assertEqual(self.server.stop(), 0)
+        enable_load_directory(self.server, self.dir)
+        await_load(self.server, self.server.start)
+        self.assertRegex(self.server.log.read_text(), 'a.yaml.*unknown member .*owner')
+        write_files(self.dir, {**template, 'tasks/a.yaml': {**FROM_TEMPLATE, 'var': VARS['vars']}})
+        await_load(self.server, lambda: self.server.process.send_signal(signal.SIGHUP))
+        self.assertRegex(self.server.log.read_text(), "a.yaml.*would remove the task's var")
+        self.assertEqual(self.server.get('/tasks/a')['vars']['crit']['value'], 99)
+
+    def test_a_file_that_is_not_read_is_named(self):
+        script = DBRP + ALERT.format(1)
+        unread, ignored = ['rare.tick.txt', 'rare.tik'], ['README', 'README.md', '.gitkeep', 'a.tick~', 'a.tick.bak', 'a.tick.orig']
+        files = {'handlers/h.yaml': {'topic': 'ops', 'id': 'pager', **LOG}, **{f'tasks/{name}': script for name in ('a.tick', *unread, *ignored)}}
+        applied, checked = self.apply(files, '-prune'), self.run_client('check', '-strict', self.dir)
+        for output in applied, checked.stdout + checked.stderr:
+            self.assertEqual(sorted(re.findall(r'tasks/(\S+): warning: it is not read', output)), unread, output)
+
+    def test_prune_all_refuses_a_misnamed_folder(self):
+        handler, script = {'handlers/h.yaml': {'topic': 'ops', 'id': 'pager', **LOG}}, DBRP + ALERT.format(1)
+        self.apply({**handler, 'tasks/a.tick': script})
+        for folder in 'Tasks', 'task':
+            files = {**handler, f'{folder}/a.tick': script}
+            self.assertIn('the folder must be named tasks. Nothing is changed', self.apply(files, '-prune-all', code=3))
+            self.assertIn('warning: it is not read', self.apply(files, '-prune'))
+            self.assertEqual(self.list_ids(), ['a', 'ops/pager'])
+
+    def test_prune_all_keeps_a_template_that_a_task_file_uses(self):
+        own = {'tasks/own.tick': DBRP + ALERT.format(1)}
+        self.apply({**own, 'tasks/a.yaml': FROM_TEMPLATE, 'templates/high.tick': TEMPLATE, 'templates/unused.tick': TEMPLATE})
+        for content, flags in (FROM_TEMPLATE, ['-plan']), (FROM_TEMPLATE, []), ('{', []):
+            self.assertRegex(self.apply({**own, 'tasks/a.yaml': content}, '-prune-all', *flags, code=3), '! template high: .*a.yaml uses it')
+        self.assertEqual(self.list_ids(), ['a', 'high', 'own'])
+        self.apply(own, '-prune-all')
+        self.assertEqual(self.list_ids(), ['own'])
+
+    def test_the_handlers_of_a_broken_file_are_not_reported_as_missing(self):
+        self.apply({'tasks/old.tick': DBRP + ALERT.format(1), 'handlers/h.yaml': {'topic': 'ops', 'id': 'pager', **LOG}})
+        output = self.apply({'handlers/h.yaml': '{'}, code=3)
+        self.assertNotIn('ops/pager', output)
+        self.assertNotIn('-prune removes them', output)
+        self.assertIn('1 not in the directory: nothing can be pruned', output)
+
+    def test_the_error_of_a_duplicate_names_both_files(self):
+        script = DBRP + ALERT.format(1)
+        self.assertIn(f'a.yaml: another file defines the same task: {self.dir}/tasks/a.tick',
+                      self.apply({'tasks/a.tick': script, 'tasks/a.yaml': {'script': script}}, code=3))
 
     def test_a_failed_file_stores_nothing_and_fails_again(self):
         handler = {'topic': 'ops', 'id': 'a', **LOG}

@@ -15,11 +15,10 @@
 #include "stream/engine/outputs.h"
 #include "stream/runtime/stats.h"
 #include "tasks/offline/replay/replay.h"
+#include "tasks/file_keys.h"
 #include "tasks/task.h"
 
-/* The keys that the JSON body of a task or of a template may have. */
-#define TASK_MEMBERS \
-    "id template-id type dbrps script status vars reload note by if-version restore-version file replace"
+/* The keys that the JSON body of a template may have. */
 #define TEMPLATE_MEMBERS "id type script note by replace except-tasks"
 #define MAX_BODY_BYTES (4 << 20) /* A script may have 1 MiB, and its JSON escapes make it longer. */
 
@@ -262,9 +261,9 @@ static void delete_task(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_tasks[] = {
     { "GET", "/tasks", list_tasks, KAP_FOR_API | KAP_ROUTE_WAITS, 0,
       "pattern fields offset limit script-format dot-view" },
-    { "POST", "/tasks", create_task, KAP_FOR_API | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL, TASK_MEMBERS },
+    { "POST", "/tasks", create_task, KAP_FOR_API | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL, KAP_TASK_KEYS },
     { "GET", "/tasks/", show_task, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "script-format dot-view replay-id warnings cost" },
-    { "PATCH", "/tasks/", update_task, KAP_FOR_API | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL, TASK_MEMBERS },
+    { "PATCH", "/tasks/", update_task, KAP_FOR_API | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL, KAP_TASK_KEYS },
     { "DELETE", "/tasks/", delete_task, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };
