@@ -30,17 +30,15 @@ static bool omits_field(const json_t *file, const json_t *stored, const char *ke
     return kap_field_is_empty(json_object_get(file, key)) && !kap_field_is_empty(json_object_get(stored, key));
 }
 
-/* Returns a description of a part of `stored` that `file` would remove, or NULL if there is none. The caller frees it. */
-static char *describe_loss(const json_t *file, const json_t *stored)
+/* Returns the name of a part of `stored` that `file` omits entirely, or NULL if there is none. */
+static const char *find_omitted_part(const json_t *file, const json_t *stored)
 {
-    json_t *vars = json_object_get(stored, "vars");
-    for (void *it = json_object_iter(vars); it; it = json_object_iter_next(vars, it))
-        if (!json_object_get(json_object_get(file, "vars"), json_object_iter_key(it)))
-            return kap_asprintf("var \"%s\"", json_object_iter_key(it));
+    if (omits_field(file, stored, "vars"))
+        return "vars";
     if (omits_field(file, stored, "template-id"))
-        return kap_strdup("template");
+        return "template";
     if (omits_field(file, stored, "dbrps") && !has_dbrp_statement(file) && !has_dbrp_statement(stored))
-        return kap_strdup("databases");
+        return "databases";
     return NULL;
 }
 
@@ -63,7 +61,7 @@ enum kap_status kap_task_file_drop_unknown_keys(json_t *file, const json_t *stor
             kap_buf_addf(warning, ", did you mean \"%s\"?", usual_keys[closest]);
         json_object_del(file, key);
     }
-    KAP_AUTO_FREE char *loss = nunknown ? describe_loss(file, stored) : NULL;
+    const char *loss = nunknown ? find_omitted_part(file, stored) : NULL;
     if (loss)
         return kap_fail(err, KAP_EINVAL, "the file would remove the task's %s, and may have a typing error: %s", loss,
                         kap_buf_str(warning).p);

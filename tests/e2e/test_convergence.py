@@ -112,7 +112,7 @@ class Apply(unittest.TestCase):
         template, task = {'templates/high.tick': TEMPLATE}, {**FROM_TEMPLATE, **VARS}
         self.assertIn('a.yaml: warning: unknown member "owner"', self.apply({**template, 'tasks/a.yaml': {**task, 'owner': 'ann'}}))
         before = fetch_definitions(self.server)
-        for key, typo, loss in ('vars', 'var', 'var "crit"'), ('template-id', 'templateid', 'template'), ('dbrps', 'dbrp', 'databases'):
+        for key, typo, loss in ('vars', 'var', 'vars'), ('template-id', 'templateid', 'template'), ('dbrps', 'dbrp', 'databases'):
             wrong = {typo if name == key else name: value for name, value in {**task, 'script': TEMPLATE}.items()}
             for flags in ['-plan'], []:
                 output = self.apply({**template, 'tasks/a.yaml': wrong}, *flags, code=3)
