@@ -187,7 +187,7 @@ static void delete_definition(const struct kap_api *api, struct kap_request *rq,
 {
     struct kap_error err;
     bool is_forced = false;
-    if (!kap_query_word(rq, "force", "false", "true", &is_forced))
+    if (kind == KAP_ONCALL_PERSON && !kap_query_word(rq, "force", "false", "true", &is_forced))
         return;
     if (kind == KAP_ONCALL_PERSON && !is_forced && kap_oncall_check_removal(api->oncall, id, &err) != KAP_OK) {
         kap_reply_error(rq, 409, "%s", err.msg);
