@@ -30,8 +30,8 @@ struct kap_named {
     bool is_absence;
     /* A name was not recognized, and `unknown` has it. */
     bool has_unknown;
-    /* The first name in the title that matches no person, or the whole title if neither the title nor an attendee names
-     * anybody. It is valid only if `has_unknown` is set. */
+    /* The first name in the title that matches no person, or the title without its known remarks if neither the title
+     * nor an attendee names anybody. It is valid only if `has_unknown` is set. */
     struct kap_str unknown;
 };
 /* Finds the people whom an entry names. `label` has the entry's title and attendees, and the attendees count only if
