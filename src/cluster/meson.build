@@ -1,6 +1,7 @@
 subdir('alerts')
 subdir('side_effects')
 subdir('input')
+subdir('log')
 subdir('membership')
 subdir('records')
 subdir('transfer')

@@ -95,7 +95,10 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
  * yet. */
 static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
 {
+    d->replog_driver = kap_replog_driver_new(&(struct kap_replog_driver_options){
+        .loop = d->loop, .clock = &kap_clock_system, .config = d->config, .identity = &d->identity });
     const struct kap_alerts_options options = { .loop = d->loop,
+                                                .replog_driver = d->replog_driver,
                                                 .history = d->history,
                                                 .clock = &kap_clock_system,
                                                 .config = d->config,
@@ -163,7 +166,7 @@ static enum kap_status open_cluster_input(struct kap_daemon *d, struct kap_error
     const struct kap_cluster_input_options options = { .self = d->identity.server_id,
                                                        .loop = d->loop,
                                                        .peers = d->peers,
-                                                       .alerts = d->alerts,
+                                                       .replog_driver = d->replog_driver,
                                                        .engine = d->engine,
                                                        .data_dir = d->data_dir,
                                                        .services = &d->services.api,
@@ -182,7 +185,7 @@ static enum kap_status open_cluster_input(struct kap_daemon *d, struct kap_error
                                                                                .loop = d->loop,
                                                                                .cluster = d->cluster,
                                                                                .peers = d->peers,
-                                                                               .alerts = d->alerts });
+                                                                               .replog_driver = d->replog_driver });
     d->services.shared_calls = d->shared_calls;
     return KAP_OK;
 }
@@ -558,6 +561,7 @@ static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
         return kap_wrap(err, "[http] bind-address");
     kap_cluster_start(d->cluster);
     kap_alerts_start(d->alerts, d->cluster);
+    kap_replog_driver_start(d->replog_driver, d->cluster);
     kap_daemon_register_part(d, KAP_PART_RECORD_COPIES);
     kap_records_start(d->records, d->peers);
     kap_daemon_register_part(d, KAP_PART_STATS);

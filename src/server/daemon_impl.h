@@ -162,6 +162,8 @@ struct kap_daemon {
     struct kap_changes *changes;
     /* The points per second of the last hour. */
     struct kap_point_rate *point_rate;
+    /* Runs the replicated log. It is closed and freed together with `alerts`. */
+    struct kap_replog_driver *replog_driver;
     /* Carries alert events from the tasks to the handlers. */
     struct kap_alerts *alerts;
     /* Reports when the data directory cannot be written. */

@@ -110,7 +110,10 @@ static void close_part(struct kap_daemon *d, enum kap_part part)
             uv_close((uv_handle_t *)&d->signals[i], NULL);
         break;
     case KAP_PART_CLUSTER_INPUT: kap_cluster_input_close(d->cluster_input); break;
-    case KAP_PART_ALERTS: kap_alerts_close(d->alerts); break;
+    case KAP_PART_ALERTS:
+        kap_replog_driver_close(d->replog_driver);
+        kap_alerts_close(d->alerts);
+        break;
     case KAP_PART_CRASH_REPORTS: kap_crashes_close(d->crashes); break;
     case KAP_PART_CLUSTER:
         kap_daemon_note_stop_step(d, "connections and name lookups");
@@ -132,6 +135,7 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_SHARED_CALLS: kap_shared_calls_free(d->shared_calls); break;
     case KAP_PART_STANDBY: kap_standby_service_free(d->services.standby); break;
     case KAP_PART_ALERTS:
+        kap_replog_driver_free(d->replog_driver);
         kap_alerts_free(d->alerts);
         kap_mqtt_close_clients();
         break;

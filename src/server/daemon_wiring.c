@@ -49,7 +49,8 @@ static void on_members_changed(void *ctx, const struct kap_member_life *members,
     /* Crashes are sent first, so that other members know what is quarantined before work moves to them. */
     kap_crashes_members_changed(d->crashes);
     kap_cluster_input_set_members(d->cluster_input, members, n);
-    kap_alerts_set_members(d->alerts, members, n);
+    kap_alerts_note_members_changed(d->alerts, n);
+    kap_replog_driver_set_members(d->replog_driver, members, n);
     kap_tasks_update_placement(d->tasks);
     kap_transfer_members_changed(d->state_transfer);
     struct kap_inputs *in = atomic_load(&d->inputs);
@@ -97,7 +98,7 @@ void kap_daemon_quarantine_changed(void *ctx)
 static void on_replog_message(void *ctx, struct kap_str member, struct kap_str bytes)
 {
     struct kap_daemon *d = ctx;
-    kap_alerts_receive_message(d->alerts, member, bytes);
+    kap_replog_driver_receive_message(d->replog_driver, member, bytes);
 }
 
 /* Passes another member's RPC call to the module that serves it. */

@@ -300,6 +300,7 @@ static void say(struct kap_replog *core, uint64_t number, enum role role, struct
 static void at_the_delivery(struct driver *d, const struct kap_clock *clock, struct kap_str bytes)
 {
     const struct kap_replog_io io = { .send = io_send,
+                                      .send_ctx = d,
                                       .encode = event_encode,
                                       .accept = event_accept,
                                       .decode = event_form,

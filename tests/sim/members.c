@@ -682,6 +682,7 @@ static void start(struct node *n)
                                               .persist_states = true,
                                               .disabled_rules = m->options.without };
     const struct kap_replog_io io = { .send = send_to,
+                                      .send_ctx = n,
                                       .encode = encode,
                                       .accept = accept,
                                       .decode = decode,

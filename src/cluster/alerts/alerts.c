@@ -1,5 +1,5 @@
 /* Start and stop of the alert service, which carries alert events from the tasks to the handlers, and its main cycle.
- * After any input, and when the timer fires, run_due_work() runs the replicated log and the alert table on the control
+ * After each run of the replicated log (cluster/log), alerts_run_due_work() runs the alert table on the control
  * loop, and passes the resulting deliveries to the dispatcher, which sends them. This file also deletes the alert state
  * of finished tasks. alerts.h, alerts_api.h and alerts_impl.h document the exported functions.
  *
@@ -23,14 +23,9 @@
 #include <assert.h>
 #include <pthread.h>
 
-static void run_due_work(void *arg);
-
 void kap_alerts_schedule_work(struct kap_alerts *a)
 {
-    if (a->is_work_scheduled || a->is_closed)
-        return;
-    a->is_work_scheduled = true;
-    kap_loop_post(a->opts.loop, run_due_work, a);
+    kap_replog_driver_schedule_run(a->opts.replog_driver);
 }
 
 /* --- Stored states, and the callbacks of the topics --- */
@@ -235,11 +230,6 @@ void kap_alerts_set_overrides(struct kap_alerts *a, const struct kap_overrides *
 
 /* --- The main cycle --- */
 
-static void on_timer(uv_timer_t *timer)
-{
-    kap_alerts_schedule_work(timer->data);
-}
-
 /* Ends a drain that is in progress, and posts its callback. */
 static void finish_drain(struct kap_alerts *a)
 {
@@ -249,18 +239,6 @@ static void finish_drain(struct kap_alerts *a)
     a->on_drained = NULL;
     uv_timer_stop(&a->drain_timer);
     kap_loop_post(a->opts.loop, drained, a->drained_ctx);
-}
-
-/* Passes the members of a new view to the cluster, which shows them in the API. */
-static void publish_view(struct kap_alerts *a)
-{
-    struct kap_str ids[KAP_MEMBERS_MAX];
-    /* Views are counted, as two views may have the same number. */
-    const uint64_t views = kap_replog_stats(a->replog).views;
-    if (views == a->shown_views)
-        return;
-    a->shown_views = views;
-    kap_cluster_set_alert_members(a->cluster, ids, kap_replog_view(a->replog, ids, KAP_COUNT(ids)));
 }
 
 /* Makes `aggregate` handlers publish what they have collected if this is the last member that stops. Until then the
@@ -275,35 +253,22 @@ static void finish_topics(struct kap_alerts *a)
     kap_topics_finish(a->topics);
 }
 
-/* Does all work that is due in the replicated log and the alert table, and sets the timer for the next deadline. */
-static void run_due_work(void *arg)
+int64_t alerts_run_due_work(void *alerts, int64_t now, bool has_log_ticked)
 {
-    struct kap_alerts *a = arg;
-    a->is_work_scheduled = false;
-    if (a->is_closed || !a->is_started)
-        return;
-    const int64_t now = kap_clock_mono(a->opts.clock);
-    if (kap_replog_deadline(a->replog) <= now) {
-        kap_replog_tick(a->replog);
+    struct kap_alerts *a = alerts;
+    assert(a->is_started && !a->is_closed);
+    if (has_log_ticked)
         alerts_update_lease(a);
-    }
     if (kap_topics_get_next_tick(a->topics) <= now)
         kap_topics_tick(a->topics, now);
     finish_topics(a);
     const int64_t delayed = alerts_submit_delayed(a, now), later = KAP_MIN(alerts_reconcile(a, now), delayed);
     alerts_dispatch_all(a);
     const int64_t backpressure_ns = alerts_limit_tasks(a, now);
-    publish_view(a);
     if (a->on_drained && kap_replog_stats(a->replog).busy == 0)
         finish_drain(a);
-    int64_t deadline = KAP_MIN(kap_replog_deadline(a->replog), KAP_MIN(kap_topics_get_next_tick(a->topics), later));
-    deadline = KAP_MIN(deadline, backpressure_ns);
-    if (deadline == INT64_MAX) {
-        uv_timer_stop(&a->timer);
-        return;
-    }
-    const int64_t wait_ms = deadline <= now ? 0 : (deadline - now) / 1000000 + 1;
-    uv_timer_start(&a->timer, on_timer, (uint64_t)wait_ms, 0);
+    const int64_t deadline_ns = KAP_MIN(kap_topics_get_next_tick(a->topics), later);
+    return KAP_MIN(deadline_ns, backpressure_ns);
 }
 
 /* --- Start and stop --- */
@@ -380,9 +345,8 @@ struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts)
     a->names = kap_arena_new_small();
     kap_mutex_init(&a->lock, "alerts");
     pthread_cond_init(&a->progress, NULL);
-    uv_timer_init(kap_loop_uv(opts->loop), &a->timer);
     uv_timer_init(kap_loop_uv(opts->loop), &a->drain_timer);
-    a->timer.data = a->drain_timer.data = a;
+    a->drain_timer.data = a;
     alerts_links_new(a);
     add_api_url(a);
     return a;
@@ -404,7 +368,6 @@ void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster)
     a->cluster = cluster;
     a->is_started = true;
     a->is_woken = false;
-    kap_alerts_schedule_work(a);
 }
 
 static void on_drain_timer(uv_timer_t *timer)
@@ -495,7 +458,6 @@ void kap_alerts_close(struct kap_alerts *a)
     pthread_cond_broadcast(&a->progress);
     kap_unlock(&a->lock);
     (void)alerts_submit_delayed(a, INT64_MAX);
-    uv_close((uv_handle_t *)&a->timer, NULL);
     uv_close((uv_handle_t *)&a->drain_timer, NULL);
     if (a->dispatch)
         kap_dispatch_stop(a->dispatch);
@@ -524,7 +486,6 @@ void kap_alerts_free(struct kap_alerts *a)
     kap_arena_free(a->names);
     kap_free(a->processed);
     alerts_links_free(a);
-    kap_replog_free(a->replog);
     kap_topics_free(a->topics);
     kap_failing_free(a->failing);
     kap_silences_free(a->silences);
@@ -534,11 +495,6 @@ void kap_alerts_free(struct kap_alerts *a)
     kap_mutex_destroy(&a->lock);
     pthread_cond_destroy(&a->progress);
     kap_free(a);
-}
-
-struct kap_replog *kap_alerts_get_replog(struct kap_alerts *a)
-{
-    return a->replog;
 }
 
 struct kap_topics *kap_alerts_topics(struct kap_alerts *a)
@@ -551,19 +507,8 @@ struct kap_silences *kap_alerts_silences(struct kap_alerts *a)
     return a->silences;
 }
 
-void kap_alerts_set_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
+void kap_alerts_note_members_changed(struct kap_alerts *a, size_t nmembers)
 {
-    atomic_store(&a->nmembers, n);
-    kap_replog_set_members(a->replog, members, n);
+    atomic_store(&a->nmembers, nmembers);
     alerts_links_update_members(a);
-    kap_alerts_schedule_work(a);
-}
-
-void kap_alerts_receive_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes)
-{
-    /* The inbox is processed before the message, as a member that has loaded a state also needs the events from before
-     * it. */
-    alerts_read_inbox(a);
-    kap_replog_receive(a->replog, member, bytes);
-    kap_alerts_schedule_work(a);
 }

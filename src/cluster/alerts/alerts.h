@@ -4,8 +4,8 @@
  * handlers. The outbox keeps undelivered (pending) events and the rows on disk. A dead letter is a delivery that was
  * given up.
  *
- * The service owns these parts, and connects them on the control loop, which is the event loop of the main thread. It
- * also runs the replicated log for the other modules that use it.
+ * The service is a client of the replicated log (cluster/log). It owns the other parts, and connects them on the
+ * control loop, which is the event loop of the main thread.
  *
  * Ownership: the daemon owns the service, which borrows its options. Threads: as each function says. */
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_H
@@ -16,6 +16,7 @@
 #include "alerts/silences/silences.h"
 #include "base/liveness.h"
 #include "config/config.h"
+#include "cluster/log/driver.h"
 #include "cluster/membership/cluster.h"
 #include "history/history.h"
 #include "base/loop.h"
@@ -33,6 +34,7 @@ struct kap_alerts_options {
     const char *data_dir;
     struct kap_str hostname;
     struct kap_history *history; /* Receives all changes of alerts. */
+    struct kap_replog_driver *replog_driver;
 };
 
 /* Creates the service. Call kap_alerts_open() and then kap_alerts_start() before it can deliver. */
@@ -45,7 +47,7 @@ void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret);
  * with a hash for earlier releases. The result of kap_alerts_unwrap_row() points into `state`. */
 void kap_alerts_wrap_row(struct kap_str packed, struct kap_buf *out);
 struct kap_str kap_alerts_unwrap_row(struct kap_str state);
-/* Begins to run the replicated log, and to deliver. Call it on the control loop's thread. */
+/* Begins to deliver. Call it on the control loop's thread, before the driver of the replicated log starts. */
 void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster);
 /* Reports that work has entered or left the quarantine, which blocks work that has crashed the server
  * (base/quarantine.h). Replays the dead letters that it no longer blocks. Call it on the control loop. */
@@ -125,15 +127,8 @@ void kap_alerts_detach(struct kap_alerts *a);
 /* Reports that the tasks of the removed member have been disabled, so new events count again. Any thread but the
  * control loop. */
 void kap_alerts_tasks_ended(struct kap_alerts *a);
-/* Sets the list of all members with their liveness. */
-void kap_alerts_set_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n);
-/* Returns the replicated log, which also orders the input of the cluster. Call kap_alerts_schedule_work() after passing
- * it anything. */
-struct kap_replog *kap_alerts_get_replog(struct kap_alerts *a);
-/* Schedules a run of the replicated log, the alert table and the timers on the control loop. */
-void kap_alerts_schedule_work(struct kap_alerts *a);
-/* Passes a message of another member to the replicated log. */
-void kap_alerts_receive_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes);
+/* Reports that the list of members or their liveness has changed. `nmembers` includes this member. */
+void kap_alerts_note_members_changed(struct kap_alerts *a, size_t nmembers);
 
 /* Writes the statistics. Any thread but the control loop. */
 void kap_alerts_write_stats(struct kap_alerts *a, struct kap_stat_writer *w);

@@ -13,7 +13,7 @@
  * `ctx` or `alerts` is the struct kap_alerts.
  *
  * Files:
- *   alerts.c                  start and stop, and the timer of the control loop
+ *   alerts.c                  start and stop, and the work that follows each run of the replicated log
  *   alerts_inbox.c            events, commands and outcomes from other threads
  *   alerts_replog.c           the callbacks of the replicated log, and the outbox
  *   alerts_table.c            the callbacks of the alert table
@@ -97,16 +97,14 @@ struct kap_alerts {
     struct kap_failing *failing;
     /* Number of events that were muted by a silence, an acknowledgement or an inhibition. */
     uint64_t silenced;
+    /* The replicated log, borrowed from its driver. */
     struct kap_replog *replog;
-    /* The replicated log's count of views when the cluster was last given the current view. */
-    uint64_t shown_views;
     struct kap_dispatch *dispatch;
     struct kap_dead_letters *dead_letters;
-    /* The timers for the next due work, and for the time limit of a drain. */
-    uv_timer_t timer, drain_timer;
-    /* `is_work_scheduled` is set while the call of kap_alerts_schedule_work() is posted to the loop. The others are set
-     * once the outbox has been read, by kap_alerts_start(), and by kap_alerts_close(). */
-    bool is_work_scheduled, is_loaded, is_started, is_closed;
+    /* The timer for the time limit of a drain. */
+    uv_timer_t drain_timer;
+    /* These are set once the outbox has been read, by kap_alerts_start(), and by kap_alerts_close(). */
+    bool is_loaded, is_started, is_closed;
     /* The tasks, whose scripts may define handlers. NULL until kap_alerts_set_tasks(). */
     struct kap_tasks *tasks;
     /* The task topics that had pending events when the server started, until their handlers are loaded. May be NULL. */
@@ -187,6 +185,10 @@ struct kap_alerts {
 };
 
 /* --- alerts.c --- */
+/* Schedules a run of the replicated log, which alerts_run_due_work() follows. */
+void kap_alerts_schedule_work(struct kap_alerts *a);
+/* Does all work that is due in the alert table at the monotonic time `now`. Returns when more is due, or INT64_MAX. */
+int64_t alerts_run_due_work(void *alerts, int64_t now, bool has_log_ticked);
 /* Passes the collected deliveries, announcements and confirmations to the dispatcher. */
 void alerts_dispatch_all(struct kap_alerts *a);
 /* Deletes a topic that another member has deleted. */
@@ -266,7 +268,7 @@ bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct k
 void alerts_convert_old(struct kap_alerts *a);
 
 /* --- alerts_replog.c --- */
-/* Creates the replicated log. */
+/* Opens the replicated log with the callbacks for alert events. */
 void alerts_replog_new(struct kap_alerts *a);
 /* Loads the pending events, the rows and the dead letters from the outbox. */
 enum kap_status alerts_replog_load(struct kap_alerts *a, struct kap_error *err);

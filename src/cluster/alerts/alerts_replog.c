@@ -1,7 +1,7 @@
 /* The callbacks of the replicated log (struct kap_replog_io in protocol/replicated_log/replog.h). That log is a state
  * machine without I/O, which treats events and states as opaque. These functions connect it to the alert table, the
- * dispatcher that sends notifications, the outbox that keeps undelivered events on disk, and the other members. They
- * run on the control loop. The exported functions (alerts_impl.h) create the log, load it from the outbox, and pass it
+ * dispatcher that sends notifications, and the outbox that keeps undelivered events on disk. They
+ * run on the control loop. The exported functions (alerts_impl.h) open the log, load it from the outbox, and pass it
  * events and the outcomes of deliveries.
  *
  * The log has an event in two forms: decoded, as a struct kap_event, and encoded, as bytes. What the log calls the
@@ -521,44 +521,11 @@ enum kap_status alerts_replog_load(struct kap_alerts *a, struct kap_error *err)
     return status;
 }
 
-/* --- Other members, and the creation of the log --- */
-
-static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
-{
-    struct kap_alerts *a = ctx;
-    if (a->cluster)
-        kap_cluster_send(a->cluster, member, bytes);
-}
-
-/* Writes a report of the replicated log to the server's log, with a rate limit for each kind. */
-static void log_notice(void *ctx, const struct kap_replog_notice *n)
-{
-    static const struct {
-        enum kap_log_level level;
-        const char *text;
-    } texts[] = {
-        [KAP_REPLOG_LEADS] = { KAP_LOG_INFO, "this member delivers the cluster's alerts" },
-        [KAP_REPLOG_FOLLOWS] = { KAP_LOG_INFO, "another member delivers the cluster's alerts" },
-        [KAP_REPLOG_LEFT_OUT] = { KAP_LOG_INFO, "this member joins the alert delivery again" },
-        [KAP_REPLOG_BAD_MESSAGE] = { KAP_LOG_WARN, "invalid message about alert events" },
-    };
-    static struct kap_log_limit limits[KAP_COUNT(texts)];
-    kap_log_limited(&limits[n->kind], texts[n->kind].level, "alert", texts[n->kind].text, kap_kv_n("member", n->member),
-                    kap_kv_s("detail", n->text));
-}
+/* --- Opening the log --- */
 
 void alerts_replog_new(struct kap_alerts *a)
 {
-    const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
-    const struct kap_replog_config config = { .self = kap_str(a->opts.identity->server_id),
-                                              .clock = a->opts.clock,
-                                              .seed = kap_random_system_seed(),
-                                              .redundancy = alert->redundancy > 0 ? (size_t)alert->redundancy : 0,
-                                              .delay_ns = alert->delay_per_member_ns,
-                                              .forget_ns = alert->forget_after_ns,
-                                              .persist_states = alert->persist_topics };
-    const struct kap_replog_io io = { .send = send_to,
-                                      .encode = encode_event,
+    const struct kap_replog_io io = { .encode = encode_event,
                                       .decode = decode_to_deliver,
                                       .accept = accept_event,
                                       .set_previous = set_previous,
@@ -583,7 +550,11 @@ void alerts_replog_new(struct kap_alerts *a)
                                       .state_from_event = set_row_from_event,
                                       .topic_drop = alerts_topic_drop,
                                       .store = store_change,
-                                      .notice = log_notice,
                                       .ctx = a };
-    a->replog = kap_replog_new(&config, &io);
+    /* The inbox is processed before a message, as a member that has loaded a state also needs the events from before
+     * it. */
+    const struct kap_replog_hooks hooks = { .before_message = alerts_read_inbox,
+                                            .after_run = alerts_run_due_work,
+                                            .ctx = a };
+    a->replog = kap_replog_driver_open(a->opts.replog_driver, &io, &hooks);
 }

@@ -72,7 +72,7 @@ static void report_full(void *cluster_input)
     const bool is_full = o->item_bytes >= FULL_BYTES;
     kap_unlock(&o->lock);
     kap_replog_set_full(o->replog, is_full);
-    kap_alerts_schedule_work(o->opts.alerts);
+    kap_replog_driver_schedule_run(o->opts.replog_driver);
 }
 
 void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_item *item)

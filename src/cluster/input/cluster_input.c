@@ -347,7 +347,7 @@ enum kap_status kap_cluster_input_new(const struct kap_cluster_input_options *op
 {
     struct kap_cluster_input *o = *ret = KAP_NEW(struct kap_cluster_input);
     o->opts = *options;
-    o->replog = kap_alerts_get_replog(options->alerts);
+    o->replog = kap_replog_driver_get_log(options->replog_driver);
     o->clock = kap_engine_clock(options->engine);
     o->epoch = 1;
     o->process_id = kap_random_system_seed();

@@ -11,7 +11,7 @@
 #ifndef KAP_CLUSTER_INPUT_CLUSTER_INPUT_H
 #define KAP_CLUSTER_INPUT_CLUSTER_INPUT_H
 
-#include "cluster/alerts/alerts.h"
+#include "cluster/log/driver.h"
 #include "cluster/input/writes.h"
 #include "cluster/transfer/transfer.h"
 #include "config/definitions/definitions.h"
@@ -23,8 +23,7 @@ struct kap_cluster_input_options {
     const char *self;
     struct kap_loop *loop;
     struct kap_peers *peers;
-    /* The alert service. It owns the replicated log, which carries both alert events and writes. */
-    struct kap_alerts *alerts;
+    struct kap_replog_driver *replog_driver;
     struct kap_engine *engine;
     /* The service that decides which member writes to InfluxDB. The cluster input reports to it whether this member is
      * on the majority side of a network partition. */

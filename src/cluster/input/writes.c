@@ -182,7 +182,7 @@ void cluster_input_propose_all(void *cluster_input)
         kap_replog_propose(o->replog, &w->proposal);
     }
     if (!refuses_all)
-        kap_alerts_schedule_work(o->opts.alerts);
+        kap_replog_driver_schedule_run(o->opts.replog_driver);
 }
 
 /* Queues a write for the control loop, and takes ownership of it. The caller holds `lock`. */
@@ -462,7 +462,7 @@ static void release_writes(void *cluster_input)
         return;
     cluster_input_propose_all(o);
     kap_replog_end_resubmission(o->replog);
-    kap_alerts_schedule_work(o->opts.alerts);
+    kap_replog_driver_schedule_run(o->opts.replog_driver);
 }
 
 void cluster_input_end_resubmission(struct kap_cluster_input *o)

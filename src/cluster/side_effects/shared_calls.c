@@ -55,25 +55,25 @@ static void on_decision(struct kap_replog_call *base, bool is_known)
 static void begin_call(void *call)
 {
     struct kap_shared_call *c = call;
-    kap_replog_begin_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base);
+    kap_replog_begin_call(kap_replog_driver_get_log(c->s->opts.replog_driver), &c->base);
     /* If the call is decided already, the log is not run yet. The leader's assignment of the call to itself can then
      * share a message with the result. */
     if (!c->base.is_decided)
-        kap_alerts_schedule_work(c->s->opts.alerts);
+        kap_replog_driver_schedule_run(c->s->opts.replog_driver);
 }
 
 static void confirm_call(void *call)
 {
     struct kap_shared_call *c = call;
-    kap_replog_confirm_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base);
-    kap_alerts_schedule_work(c->s->opts.alerts);
+    kap_replog_confirm_call(kap_replog_driver_get_log(c->s->opts.replog_driver), &c->base);
+    kap_replog_driver_schedule_run(c->s->opts.replog_driver);
 }
 
 static void pass_call(void *call)
 {
     struct kap_shared_call *c = call;
-    kap_replog_release_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base, c->took_ns);
-    kap_alerts_schedule_work(c->s->opts.alerts);
+    kap_replog_release_call(kap_replog_driver_get_log(c->s->opts.replog_driver), &c->base, c->took_ns);
+    kap_replog_driver_schedule_run(c->s->opts.replog_driver);
 }
 
 static void free_call(struct kap_shared_call *c)
@@ -86,9 +86,9 @@ static void free_call(struct kap_shared_call *c)
 static void end_call(void *call)
 {
     struct kap_shared_call *c = call;
-    kap_replog_end_call(kap_alerts_get_replog(c->s->opts.alerts), &c->base, c->was_made);
+    kap_replog_end_call(kap_replog_driver_get_log(c->s->opts.replog_driver), &c->base, c->was_made);
     if (c->outcome != KAP_SHARED_CALL_KNOWN)
-        kap_alerts_schedule_work(c->s->opts.alerts);
+        kap_replog_driver_schedule_run(c->s->opts.replog_driver);
     free_call(c);
 }
 

@@ -8,7 +8,7 @@
 #define KAP_CLUSTER_SIDE_EFFECTS_SHARED_CALLS_H
 
 #include "base/shared_call.h"
-#include "cluster/alerts/alerts.h"
+#include "cluster/log/driver.h"
 #include "cluster/membership/peers.h"
 
 struct kap_shared_calls;
@@ -18,7 +18,7 @@ struct kap_shared_calls_options {
     struct kap_loop *loop;
     struct kap_cluster *cluster;
     struct kap_peers *peers;
-    struct kap_alerts *alerts; /* Owns the replicated log. */
+    struct kap_replog_driver *replog_driver;
 };
 
 /* Creates the service, which has no thread of its own. */

@@ -49,7 +49,7 @@ void relay_send(struct kap_replog *d, struct peer *to, struct kap_str bytes, boo
     const struct peer *via = find_relay(d, to);
     if (!was_sent)
         /* Send directly even if the peer seems unreachable, to find out when it can be reached again. */
-        d->io.send(d->io.ctx, kap_str(to->id), bytes);
+        d->io.send(d->io.send_ctx, kap_str(to->id), bytes);
     if (!via)
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -57,7 +57,7 @@ void relay_send(struct kap_replog *d, struct peer *to, struct kap_str bytes, boo
     put_text(&b, kap_str(to->id));
     put_text(&b, d->config.self);
     kap_buf_add(&b, bytes);
-    d->io.send(d->io.ctx, kap_str(via->id), kap_buf_str(&b));
+    d->io.send(d->io.send_ctx, kap_str(via->id), kap_buf_str(&b));
 }
 
 void relay_note_stall(struct kap_replog *d, struct peer *p)
@@ -81,7 +81,7 @@ void relay_receive(struct kap_replog *d, struct kap_str bytes)
         if (p->contact.clock != clock)
             relay_note_stall(d, p);
     } else if (is_reachable(d, p))
-        d->io.send(d->io.ctx, to, bytes);
+        d->io.send(d->io.send_ctx, to, bytes);
 }
 
 /* The list has hashes of member IDs, and not the random numbers that identify a member's current run. After a restart,

@@ -11,7 +11,7 @@
  * that is cut off continues alone, in a view of its own. When the two sides of such a partition meet, the stronger view
  * is the *winner*. The members of the losing side join it, and *resubmit* the points that only they have.
  *
- * This is a state machine without I/O. Its *driver* (src/cluster/alerts, or a simulator in tests) passes in events,
+ * This is a state machine without I/O. Its *driver* (src/cluster/log, or a simulator in tests) passes in events,
  * messages and results, and calls kap_replog_tick() when kap_replog_deadline() is reached. Output leaves through the
  * callbacks of struct kap_replog_io, which must not pass new input back in. Messages are sent by the tick, so that many
  * events share one. The driver owns the *state* of each alert (a topic and event ID), which is opaque here.
@@ -195,8 +195,9 @@ struct kap_replog_partition_start {
 /* The callbacks of the driver. Each gets `ctx` as its first argument. A callback that returns a decoded event passes
  * its ownership to the log. */
 struct kap_replog_io {
-    /* Sends a message to a member. The message may be lost. */
-    void (*send)(void *ctx, struct kap_str member, struct kap_str bytes);
+    /* Sends a message to a member. The message may be lost. This callback gets `send_ctx` in place of `ctx`. */
+    void (*send)(void *send_ctx, struct kap_str member, struct kap_str bytes);
+    void *send_ctx;
     /* Appends the encoding of `ev->decoded`, including `ev->nth`, to `ret`. */
     void (*encode)(void *ctx, const struct kap_replog_event *ev, struct kap_buf *ret);
     /* Is called on each member for an accepted event. Updates the alert's state, runs the internal handlers, and adds

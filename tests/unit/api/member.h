@@ -22,6 +22,7 @@ struct test_member {
     struct kap_certificates certificates;
     _Atomic bool is_setting_up;
     struct kap_loop *loop;
+    struct kap_replog_driver *replog_driver;
     pthread_t thread;
     sem_t is_open;
     struct kap_api api; /* The test adds the engine and the tasks. */
@@ -46,12 +47,14 @@ static void ignore_definition(void *ctx, const struct kap_catalog_entry *e, bool
 
 static void pass_members(void *ctx, const struct kap_member_life *members, size_t n)
 {
-    kap_alerts_set_members(((struct kap_api *)ctx)->alerts, members, n);
+    const struct test_member *m = ctx;
+    kap_alerts_note_members_changed(m->api.alerts, n);
+    kap_replog_driver_set_members(m->replog_driver, members, n);
 }
 
 static void pass_message(void *ctx, struct kap_str from, struct kap_str bytes)
 {
-    kap_alerts_receive_message(((struct kap_api *)ctx)->alerts, from, bytes);
+    kap_replog_driver_receive_message(((struct test_member *)ctx)->replog_driver, from, bytes);
 }
 
 static void open_membership(struct test_member *m)
@@ -59,7 +62,7 @@ static void open_membership(struct test_member *m)
     struct kap_error err;
     const struct kap_cluster_options options = { m->loop,      &kap_clock_system, m->config,
                                                  &m->identity, m->data_dir,       m->api.hostname };
-    const struct kap_cluster_io io = { .ctx = &m->api,
+    const struct kap_cluster_io io = { .ctx = m,
                                        .definition_changed = ignore_definition,
                                        .members_changed = pass_members,
                                        .replog_message = pass_message,
@@ -95,8 +98,10 @@ static void open_member(struct test_member *m)
                            .is_setting_up = &m->is_setting_up };
     a->history = kap_history_new(m->config, clock, m->data_dir, m->identity.server_id,
                                  &(struct kap_history_listener){ .is_watched = answer_no });
-    a->alerts = kap_alerts_new(
-        &(struct kap_alerts_options){ m->loop, clock, m->config, &m->identity, m->data_dir, a->hostname, a->history });
+    m->replog_driver = kap_replog_driver_new(
+        &(struct kap_replog_driver_options){ m->loop, clock, m->config, &m->identity });
+    a->alerts = kap_alerts_new(&(struct kap_alerts_options){ m->loop, clock, m->config, &m->identity, m->data_dir,
+                                                             a->hostname, a->history, m->replog_driver });
     OK(kap_alerts_open(a->alerts, &err), &err);
     a->topics = kap_alerts_topics(a->alerts);
     a->disk = kap_disk_new(
@@ -104,16 +109,19 @@ static void open_member(struct test_member *m)
     open_membership(m);
     kap_cluster_start(a->cluster);
     kap_alerts_start(a->alerts, a->cluster);
+    kap_replog_driver_start(m->replog_driver, a->cluster);
 }
 
 static void close_member(struct test_member *m)
 {
     kap_loop_refuse_calls(m->loop);
     kap_disk_close(m->api.disk);
+    kap_replog_driver_close(m->replog_driver);
     kap_alerts_close(m->api.alerts);
     kap_cluster_close(m->api.cluster);
     kap_loop_drain(m->loop);
     kap_disk_free(m->api.disk);
+    kap_replog_driver_free(m->replog_driver);
     kap_alerts_free(m->api.alerts);
     kap_peers_free(m->api.peers);
     kap_cluster_free(m->api.cluster);

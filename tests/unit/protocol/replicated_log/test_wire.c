@@ -77,6 +77,7 @@ TEST(a_core_survives_rubbish)
     const struct kap_clock clock = { no_time, no_time, NULL };
     KAP_AUTO_BUF struct kap_buf sent = { 0 };
     const struct kap_replog_io io = { .send = no_send,
+                                      .send_ctx = &sent,
                                       .accept = no_accept,
                                       .notice = no_notice,
                                       .state_get = no_state_get,
