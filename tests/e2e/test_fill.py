@@ -444,6 +444,8 @@ data|window().period(5m)|count('v').as('n')|alert().crit(lambda: "n" > 10).post(
             for member in members:      # The member with the newer input would read in any case.
                 member.write(f'many,host=b v=1 {now}', 'd', precision='s')
             wait_for('it has arrived', lambda: 'b' in output(members[1], names[0]))
+            # The log is written in the background. Members without any logged input are ranked for each task by its checkpoints.
+            wait_for('both have logged it', lambda: all(m.stats('kapacitor_input_log')['points'] for m in members))
             kill_together(members)
             before = [len(log_lines(m, taken)) for m in members]
             for member in members:
