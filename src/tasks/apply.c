@@ -50,11 +50,11 @@ static void align_replica(struct kap_tasks *t, struct kap_definition *def)
     const int64_t running_run_ns = r.run_ns;
     const bool should_run = (def->enabled && kap_tasks_is_placed(t, def->id)) || may_have_newest_state(t, def, &r);
     if (running_run_ns != 0 && !should_run && should_run_until_transferred(t, def, &r)) {
-        kap_tasks_set_replica_status(t, def->id, false, true);
+        kap_lifecycle_set_leaving(t, def->id, true);
         return;
     }
     if (r.is_leaving && should_run)
-        kap_tasks_set_replica_status(t, def->id, false, false);
+        kap_lifecycle_set_leaving(t, def->id, false);
     if (should_run && def->reloading && kap_tasks_update_waiting(t, def))
         return;
     /* Reload even a task that is leaving, because its only state may be here. */

@@ -294,9 +294,7 @@ void kap_backfill_replay_first(struct kap_backfill *f, const struct kap_task_opt
 
 void kap_backfill_queue(struct kap_backfills *all, struct kap_backfill *f)
 {
-    struct kap_tasks *t = all->tasks;
-    kap_tasks_set_running(t, f->def->id, f->def->run_ns, 0);
-    kap_tasks_set_replica_status(t, f->def->id, true, false);
+    kap_lifecycle_reset_replica(all->tasks, f->def->id, KAP_LIFECYCLE_BACKFILLING, f->def->run_ns);
     kap_lock(&all->lock);
     if (!all->first)
         all->since_ns = now_ns();

@@ -28,6 +28,7 @@
 #include "stream/engine/engine.h"
 #include "tasks/checkpoint.h"
 #include "tasks/failing.h"
+#include "tasks/lifecycle.h"
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
 #include "base/lock.h"
@@ -93,6 +94,7 @@ struct kap_task_positions {
 
 /* The replica of a task on this member. All fields are reset at each start and stop. */
 struct kap_running_task {
+    enum kap_lifecycle_state state;
     /* The run that was started here, even if it has failed since. It is 0 if the task is stopped. */
     int64_t run_ns;
     /* Fingerprint of what the engine executes, which may be older than the definition. It is 0 until the start has
@@ -323,16 +325,12 @@ void kap_tasks_table_remove(struct kap_tasks *t, enum kap_definition_kind kind, 
 void kap_tasks_free_tables(struct kap_tasks *t);
 /* Returns a copy of the task's replica, which is all zeros if the task does not exist. */
 struct kap_running_task kap_tasks_get_running(struct kap_tasks *t, struct kap_str id);
-/* Resets the task's replica to this run and fingerprint, with a new generation. A `run_ns` of 0 marks it as stopped. */
-void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t fingerprint);
 /* These two set and get the run that a reload is about to start, which is 0 outside a reload. */
 void kap_tasks_set_next_run(struct kap_tasks *t, struct kap_str id, int64_t run_ns);
 int64_t kap_tasks_get_next_run(struct kap_tasks *t, struct kap_str id);
 /* Moves a waiting task to the run of its changed definition. It continues to wait, so the new run gets the input that
  * was buffered so far. Returns false if the task is not waiting. */
 bool kap_tasks_update_waiting(struct kap_tasks *t, const struct kap_definition *def);
-/* Marks the replica as waiting for its state, as leaving this member, or as neither. */
-void kap_tasks_set_replica_status(struct kap_tasks *t, struct kap_str id, bool is_awaiting_state, bool is_leaving);
 
 /* --- Starting and stopping one task (run.c). The caller holds the change lock --- */
 /* Returns whether placement selects this member to run the task. */

@@ -10,6 +10,7 @@ sources += files(
     'file_keys.c',
     'files.c',
     'folders.c',
+    'lifecycle.c',
     'load.c',
     'outlines.c',
     'parked_state.c',

@@ -38,6 +38,8 @@ void kap_tasks_note_starting(struct kap_tasks *t, struct kap_str id)
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
         e->restart.due_ns = e->restart.started_ns = 0;
+        if (e->running.state != KAP_LIFECYCLE_STARTING)
+            kap_lifecycle_change(e, KAP_LIFECYCLE_STARTING);
         kap_task_entry_set_error(e, NULL);
     }
     kap_unlock(&t->table_lock);
@@ -82,6 +84,9 @@ void kap_tasks_note_failure(struct kap_tasks *t, struct kap_str id, const char *
         r->started_ns = 0;
         r->due_ns = now_ns + pause_ns;
         kap_task_entry_set_error(e, error);
+        /* A worker reports a failure without the change lock, so the task may be stopped or waiting by now. */
+        if (kap_lifecycle_allows(e->running.state, KAP_LIFECYCLE_FAILED))
+            kap_lifecycle_change(e, KAP_LIFECYCLE_FAILED);
     }
     kap_unlock(&t->table_lock);
     if (!e)
@@ -151,6 +156,7 @@ bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id)
     if (kap_quarantine_check(&(struct kap_work){ KAP_WORK_TASK, { id } }, &err) == KAP_OK)
         return false;
     (void)set_quarantined(t, id, true);
+    kap_lifecycle_enter(t, id, KAP_LIFECYCLE_QUARANTINED);
     kap_tasks_set_error(t, id, err.msg);
     return true;
 }

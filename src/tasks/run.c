@@ -30,7 +30,7 @@ static enum kap_status start_task(struct kap_tasks *t, struct kap_definition *de
     struct kap_error *e = err ? err : &local;
     kap_tasks_set_error(t, def->id, NULL);
     /* The run is recorded even if the start fails, so that restart.c starts the task again. */
-    kap_tasks_set_running(t, def->id, def->run_ns, 0);
+    kap_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_STARTING, def->run_ns);
     if (kap_tasks_note_quarantine(t, def->id)) {
         if (from->release)
             from->release(from->release_ctx);
@@ -142,12 +142,11 @@ void kap_tasks_start_or_await_state(struct kap_tasks *t, struct kap_definition *
         (kap_tasks_is_placed(t, def->id) || t->is_initial_start)) {
         kap_tasks_unpark(t, def);
         kap_tasks_set_error(t, def->id, NULL);
-        kap_tasks_set_running(t, def->id, def->run_ns, 0);
         /* Mark the task as waiting before the request, because another thread may check that at once. */
-        kap_tasks_set_replica_status(t, def->id, true, false);
+        kap_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_AWAITING_STATE, def->run_ns);
         if (t->opt.request_state(t->opt.cluster_ctx, def->id, def->run_ns, get_state_start_time(def)))
             return;
-        kap_tasks_set_running(t, def->id, 0, 0);
+        kap_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_STOPPED, 0);
     }
     (void)kap_tasks_start_locally(t, def, NULL);
 }
@@ -164,8 +163,8 @@ void kap_tasks_stop_discarding(struct kap_tasks *t, struct kap_str id, bool sett
 
 void kap_tasks_note_stopped(struct kap_tasks *t, struct kap_str id)
 {
+    kap_lifecycle_reset_replica(t, id, KAP_LIFECYCLE_STOPPED, 0);
     kap_tasks_reset_failures(t, id);
-    kap_tasks_set_running(t, id, 0, 0);
     kap_log(KAP_LOG_DEBUG, "task_store", "stopped task", kap_kv_n("task", id));
 }
 

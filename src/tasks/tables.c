@@ -3,6 +3,8 @@
  * keep a pointer to an entry. internal.h and task.h describe them. */
 #include "tasks/internal.h"
 
+#include <assert.h>
+
 #include "base/mem.h"
 
 static struct kap_map *get_table(const struct kap_tasks *t, enum kap_definition_kind kind)
@@ -146,22 +148,16 @@ void kap_tasks_set_error(struct kap_tasks *t, struct kap_str id, const char *err
     kap_unlock(&t->table_lock);
 }
 
-void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t fingerprint)
-{
-    kap_lock(&t->table_lock);
-    struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    if (e)
-        e->running = (struct kap_running_task){ .run_ns = run_ns,
-                                                .fingerprint = fingerprint,
-                                                .generation = ++t->generation };
-    kap_unlock(&t->table_lock);
-}
-
 struct kap_running_task kap_tasks_get_running(struct kap_tasks *t, struct kap_str id)
 {
     kap_lock(&t->table_lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
     const struct kap_running_task r = e ? e->running : (struct kap_running_task){ 0 };
+    /* The state must agree with the flags that it is going to replace. */
+    assert(r.is_awaiting_state == kap_lifecycle_is_waiting(r.state));
+    assert(r.is_leaving == (r.state == KAP_LIFECYCLE_LEAVING) || r.state >= KAP_LIFECYCLE_FAILED);
+    assert(!kap_lifecycle_is_running(r.state) || !e->error);
+    assert(r.state != KAP_LIFECYCLE_STARTING_IN_BACKGROUND || e->error);
     kap_unlock(&t->table_lock);
     return r;
 }
@@ -182,18 +178,6 @@ int64_t kap_tasks_get_next_run(struct kap_tasks *t, struct kap_str id)
     const int64_t run_ns = e ? e->next_run_ns : 0;
     kap_unlock(&t->table_lock);
     return run_ns;
-}
-
-void kap_tasks_set_replica_status(struct kap_tasks *t, struct kap_str id, bool is_awaiting_state, bool is_leaving)
-{
-    kap_lock(&t->table_lock);
-    struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    if (e) {
-        e->running.wait_run_ns = is_awaiting_state ? e->running.run_ns : 0;
-        e->running.is_awaiting_state = is_awaiting_state;
-        e->running.is_leaving = is_leaving;
-    }
-    kap_unlock(&t->table_lock);
 }
 
 bool kap_tasks_update_waiting(struct kap_tasks *t, const struct kap_definition *def)
