@@ -16,8 +16,8 @@
 static bool should_run_until_transferred(struct kap_tasks *t, const struct kap_definition *def,
                                          const struct kap_running_task *r)
 {
-    return def->enabled && r->run_ns == def->run_ns && !r->is_awaiting_state && t->opt.begin_leaving &&
-           (r->is_leaving ||
+    return def->enabled && r->run_ns == def->run_ns && kap_lifecycle_is_running(r->state) && t->opt.begin_leaving &&
+           (r->state == KAP_LIFECYCLE_LEAVING ||
             (kap_engine_is_executing(t->opt.engine, def->id) && t->opt.begin_leaving(t->opt.cluster_ctx, def->id)));
 }
 
@@ -27,7 +27,7 @@ static bool should_run_until_transferred(struct kap_tasks *t, const struct kap_d
 static bool may_have_newest_state(struct kap_tasks *t, const struct kap_definition *def,
                                   const struct kap_running_task *r)
 {
-    const bool is_already_waiting = r->is_awaiting_state && (r->run_ns == def->run_ns || def->reloading);
+    const bool is_already_waiting = kap_lifecycle_is_waiting(r->state) && (r->run_ns == def->run_ns || def->reloading);
     return def->enabled && t->opt.request_state && (t->is_initial_start || is_already_waiting) &&
            kap_tasks_saved_position(t, def->id);
 }
@@ -47,13 +47,13 @@ static bool should_reload_locally(struct kap_tasks *t, const struct kap_definiti
 static void align_replica(struct kap_tasks *t, struct kap_definition *def)
 {
     const struct kap_running_task r = kap_tasks_get_running(t, def->id);
-    const int64_t running_run_ns = r.run_ns;
+    const bool is_stopped = r.state == KAP_LIFECYCLE_STOPPED;
     const bool should_run = (def->enabled && kap_tasks_is_placed(t, def->id)) || may_have_newest_state(t, def, &r);
-    if (running_run_ns != 0 && !should_run && should_run_until_transferred(t, def, &r)) {
+    if (!should_run && should_run_until_transferred(t, def, &r)) {
         kap_lifecycle_set_leaving(t, def->id, true);
         return;
     }
-    if (r.is_leaving && should_run)
+    if (r.state == KAP_LIFECYCLE_LEAVING && should_run)
         kap_lifecycle_set_leaving(t, def->id, false);
     if (should_run && def->reloading && kap_tasks_update_waiting(t, def))
         return;
@@ -62,17 +62,17 @@ static void align_replica(struct kap_tasks *t, struct kap_definition *def)
         (void)kap_tasks_reload(t, def, def->template_id.n == 0, NULL);
         return;
     }
-    if (running_run_ns != 0 && def->reloading && (!def->enabled || (should_run && running_run_ns != def->run_ns)))
+    if (!is_stopped && def->reloading && (!def->enabled || (should_run && r.run_ns != def->run_ns)))
         kap_tasks_stop_and_save(t, def->id);
-    else if (running_run_ns != 0 && (!def->enabled || (should_run && running_run_ns != def->run_ns)))
+    else if (!is_stopped && (!def->enabled || (should_run && r.run_ns != def->run_ns)))
         /* Keep the state for a moment. The task may even have been enabled again before this member saw it disabled. */
         kap_tasks_park(t, def->id);
-    else if (running_run_ns != 0 && !should_run)
+    else if (!is_stopped && !should_run)
         kap_tasks_stop_discarding(t, def->id, false);
     else if (!def->enabled && !def->reloading)
         /* Otherwise a member with a copy of the checkpoint would continue from it when the task is enabled again. */
         kap_tasks_remove_checkpoint(t, def->id);
-    if (should_run && running_run_ns != def->run_ns)
+    if (should_run && r.run_ns != def->run_ns)
         kap_tasks_start_or_await_state(t, def);
 }
 

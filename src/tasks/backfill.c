@@ -313,16 +313,6 @@ static const struct kap_backfill *find_backfill(const struct kap_backfills *all,
     return f;
 }
 
-bool kap_backfills_has_task(struct kap_backfills *all, struct kap_str id)
-{
-    if (!all)
-        return false;
-    kap_lock(&all->lock);
-    const bool has = find_backfill(all, id) != NULL;
-    kap_unlock(&all->lock);
-    return has;
-}
-
 bool kap_tasks_is_backfill_enabled(const struct kap_tasks *t)
 {
     return t->backfills != NULL;
@@ -438,7 +428,7 @@ static void *reader_main(void *arg)
 static bool is_still_wanted(const struct kap_backfill *f)
 {
     const struct kap_running_task r = kap_tasks_get_running(f->all->tasks, f->def->id);
-    return r.is_awaiting_state && r.run_ns == f->def->run_ns;
+    return kap_lifecycle_is_waiting(r.state) && r.run_ns == f->def->run_ns;
 }
 
 static void note_failure(struct kap_backfills *all, const char *why)

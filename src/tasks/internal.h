@@ -92,7 +92,7 @@ struct kap_task_positions {
     int64_t outputs_ns;   /* The task's outputs for all entries up to this position are stored. */
 };
 
-/* The replica of a task on this member. All fields are reset at each start and stop. */
+/* The replica of a task on this member. All fields but `state` are reset at each start and stop. */
 struct kap_running_task {
     enum kap_lifecycle_state state;
     /* The run that was started here, even if it has failed since. It is 0 if the task is stopped. */
@@ -115,17 +115,12 @@ struct kap_running_task {
     bool is_replayable;
     /* For a waiting task, the run in which the wait began. `run_ns` may advance meanwhile. */
     int64_t wait_run_ns;
-    /* This is a waiting task, which the engine does not execute yet. */
-    bool is_awaiting_state;
-    /* The task is no longer placed here, and runs only until other members have its state. */
-    bool is_leaving;
 };
 
 struct kap_restart {        /* The recent failures of a task, and its next restart (restart.c). */
     unsigned failures;      /* Number of consecutive failures. */
     unsigned crashes;       /* How many of these ended the executing task. The others were failed starts. */
     bool should_drop_state; /* The next restart deletes the checkpoint first. */
-    bool is_quarantined;    /* The task is restarted when its quarantine ends. */
     int64_t due_ns;         /* Monotonic time of the next restart, or 0 if none is scheduled. */
     int64_t started_ns;     /* Monotonic time of the latest successful start, or 0 if the task is not running. */
 };
@@ -146,7 +141,7 @@ struct kap_parked_state {
 struct kap_task_entry {
     struct kap_definition *def;
     struct kap_restart restart;
-    char *error; /* Why the task does not execute on this member, or NULL if nothing is wrong. */
+    char *error; /* The latest failure or quarantine, or NULL. It remains after a stop, until the next start. */
     struct kap_running_task running;
     struct kap_task_positions positions;
     int64_t next_run_ns;             /* During a reload, the run that is about to start. Otherwise 0. */
@@ -311,6 +306,9 @@ struct kap_definition **kap_tasks_list_matching(struct kap_tasks *t, enum kap_de
  * under the table lock. */
 struct kap_definition **kap_tasks_list_filtered(struct kap_tasks *t, bool (*is_wanted)(const struct kap_task_entry *e),
                                                 size_t *ret_n);
+/* Returns why the task does not execute on this member, or NULL if nothing is wrong. The caller holds the table lock,
+ * and the result is valid while it does. */
+const char *kap_task_entry_get_error(const struct kap_task_entry *e);
 /* Returns a copy of the task's error, which the caller frees, or NULL if it has none. */
 char *kap_tasks_get_error(struct kap_tasks *t, struct kap_str id);
 /* Sets the task's error to a copy of `error`. NULL clears it. */
@@ -391,8 +389,6 @@ void kap_backfill_replay_first(struct kap_backfill *f, const struct kap_task_opt
 /* Queues a backfill and consumes the reference `f`. The task becomes a waiting task, until the scheduler thread starts
  * it with kap_tasks_start_waiting(). The caller holds the change lock. */
 void kap_backfill_queue(struct kap_backfills *all, struct kap_backfill *f);
-/* Returns whether the task is waiting for its backfill. `all` may be NULL. */
-bool kap_backfills_has_task(struct kap_backfills *all, struct kap_str id);
 void kap_backfill_unref(struct kap_backfill *f); /* Releases a backfill that will not be queued. Accepts NULL. */
 /* Waits less than a second for the task's backfill to end. The caller must not hold the change lock. */
 void kap_backfills_await(struct kap_backfills *all, struct kap_str id);
@@ -409,7 +405,7 @@ void kap_tasks_expire_parked(struct kap_tasks *t);
 void kap_parked_free(struct kap_parked_state *p); /* Accepts NULL. */
 
 /* --- Restarts after failures (restart.c) --- */
-/* Clears the task's error and cancels its scheduled restart, because it is about to run. */
+/* Records that the nodes of the task are open, which ends the slow part of its start. Cancels a scheduled restart. */
 void kap_tasks_note_starting(struct kap_tasks *t, struct kap_str id);
 /* Records a successful start and clears the task's error, unless the task has already failed again. */
 void kap_tasks_note_started(struct kap_tasks *t, struct kap_str id);

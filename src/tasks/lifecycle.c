@@ -18,9 +18,7 @@ static const unsigned successors[KAP_LIFECYCLE_STATES] = {
     [KAP_LIFECYCLE_STARTING_IN_BACKGROUND] = TO(STARTING) | TO(BACKFILLING) | TO(FAILED),
     [KAP_LIFECYCLE_RUNNING] = TO(LEAVING) | TO(FAILED) | TO(QUARANTINED),
     [KAP_LIFECYCLE_LEAVING] = TO(RUNNING) | TO(FAILED) | TO(QUARANTINED),
-    /* A start also goes on if the replay before its backfill fails, or that of an earlier start. */
-    [KAP_LIFECYCLE_FAILED] = TO(AWAITING_STATE) | TO(STARTING) | TO(QUARANTINED) | TO(STARTING_IN_BACKGROUND) |
-                             TO(BACKFILLING),
+    [KAP_LIFECYCLE_FAILED] = TO(AWAITING_STATE) | TO(STARTING) | TO(QUARANTINED),
     [KAP_LIFECYCLE_QUARANTINED] = TO(AWAITING_STATE) | TO(STARTING),
 };
 
@@ -61,7 +59,6 @@ void kap_lifecycle_reset_replica(struct kap_tasks *t, struct kap_str id, enum ka
     if (e) {
         clear_replica(t, e, run_ns);
         e->running.wait_run_ns = kap_lifecycle_is_waiting(to) ? run_ns : 0;
-        e->running.is_awaiting_state = kap_lifecycle_is_waiting(to);
         kap_lifecycle_change(e, to);
     }
     kap_unlock(&t->table_lock);
@@ -85,8 +82,6 @@ void kap_lifecycle_set_leaving(struct kap_tasks *t, struct kap_str id, bool is_l
     const enum kap_lifecycle_state to = is_leaving ? KAP_LIFECYCLE_LEAVING : KAP_LIFECYCLE_RUNNING;
     kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    if (e)
-        e->running.is_leaving = is_leaving;
     if (e && kap_lifecycle_is_running(e->running.state) && e->running.state != to)
         kap_lifecycle_change(e, to);
     kap_unlock(&t->table_lock);

@@ -50,8 +50,8 @@ void kap_tasks_note_started(struct kap_tasks *t, struct kap_str id)
     const int64_t now_ns = kap_clock_mono(t->opt.clock);
     kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    /* A scheduled restart means that the first points have already made the task fail. */
-    if (e && e->restart.due_ns == 0) {
+    /* The first points may already have made the task fail. */
+    if (e && e->running.state != KAP_LIFECYCLE_FAILED) {
         e->restart.started_ns = now_ns;
         kap_task_entry_set_error(e, NULL);
     }
@@ -84,7 +84,7 @@ void kap_tasks_note_failure(struct kap_tasks *t, struct kap_str id, const char *
         r->started_ns = 0;
         r->due_ns = now_ns + pause_ns;
         kap_task_entry_set_error(e, error);
-        /* A worker reports a failure without the change lock, so the task may be stopped or waiting by now. */
+        /* A task can fail twice in one start: on its first points, and when its source is started. */
         if (kap_lifecycle_allows(e->running.state, KAP_LIFECYCLE_FAILED))
             kap_lifecycle_change(e, KAP_LIFECYCLE_FAILED);
     }
@@ -124,9 +124,9 @@ int64_t kap_tasks_time_until_restart(struct kap_tasks *t)
 static void restart_task(struct kap_tasks *t, struct kap_definition *def, bool without_state)
 {
     const struct kap_running_task r = kap_tasks_get_running(t, def->id);
-    if (!t->is_started || !def->enabled || r.run_ns != def->run_ns || r.is_awaiting_state || r.is_leaving ||
-        !kap_tasks_is_placed(t, def->id) || kap_tasks_has_background_start(t, def->id) ||
-        kap_engine_is_executing(t->opt.engine, def->id))
+    const bool is_down = r.state == KAP_LIFECYCLE_FAILED || r.state == KAP_LIFECYCLE_QUARANTINED;
+    if (!is_down || !t->is_started || !def->enabled || r.run_ns != def->run_ns || !kap_tasks_is_placed(t, def->id) ||
+        kap_tasks_has_background_start(t, def->id) || kap_engine_is_executing(t->opt.engine, def->id))
         return;
     if (t->opt.source_stop)
         t->opt.source_stop(t->opt.source_ctx, def->id);
@@ -138,24 +138,11 @@ static void restart_task(struct kap_tasks *t, struct kap_definition *def, bool w
     kap_tasks_start_or_await_state(t, def);
 }
 
-/* Sets the task's `is_quarantined`, and returns its previous value. */
-static bool set_quarantined(struct kap_tasks *t, struct kap_str id, bool quarantined)
-{
-    kap_lock(&t->table_lock);
-    struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    const bool before = e && e->restart.is_quarantined;
-    if (e)
-        e->restart.is_quarantined = quarantined;
-    kap_unlock(&t->table_lock);
-    return before;
-}
-
 bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id)
 {
     struct kap_error err;
     if (kap_quarantine_check(&(struct kap_work){ KAP_WORK_TASK, { id } }, &err) == KAP_OK)
         return false;
-    (void)set_quarantined(t, id, true);
     kap_lifecycle_enter(t, id, KAP_LIFECYCLE_QUARANTINED);
     kap_tasks_set_error(t, id, err.msg);
     return true;
@@ -164,7 +151,7 @@ bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id)
 void kap_tasks_apply_quarantine(struct kap_tasks *t, struct kap_definition *def)
 {
     if (!kap_is_quarantined(&(struct kap_work){ KAP_WORK_TASK, { def->id } })) {
-        if (set_quarantined(t, def->id, false))
+        if (kap_tasks_get_running(t, def->id).state == KAP_LIFECYCLE_QUARANTINED)
             restart_task(t, def, false);
     } else if (t->opt.engine && kap_engine_is_executing(t->opt.engine, def->id)) {
         if (t->opt.source_stop)

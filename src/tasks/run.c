@@ -29,7 +29,6 @@ static enum kap_status start_task(struct kap_tasks *t, struct kap_definition *de
     struct kap_error local = { 0 };
     struct kap_error *e = err ? err : &local;
     kap_tasks_set_error(t, def->id, NULL);
-    /* The run is recorded even if the start fails, so that restart.c starts the task again. */
     kap_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_STARTING, def->run_ns);
     if (kap_tasks_note_quarantine(t, def->id)) {
         if (from->release)
@@ -157,7 +156,7 @@ void kap_tasks_stop_discarding(struct kap_tasks *t, struct kap_str id, bool sett
         t->opt.source_stop(t->opt.source_ctx, id);
     const bool stopped = t->opt.engine && kap_engine_stop(t->opt.engine, id, settle, NULL) == KAP_OK;
     kap_tasks_remove_checkpoint(t, id);
-    if (stopped || kap_tasks_get_running(t, id).run_ns != 0)
+    if (stopped || kap_tasks_get_running(t, id).state != KAP_LIFECYCLE_STOPPED)
         kap_tasks_note_stopped(t, id);
 }
 
@@ -180,19 +179,12 @@ void kap_tasks_on_failure(void *ctx, struct kap_str id, const char *reason)
 static enum kap_replica_status get_replica_status(struct kap_tasks *t, struct kap_str id,
                                                   const struct kap_running_task *r)
 {
-    if (r->run_ns != 0 && r->is_awaiting_state)
+    if (kap_lifecycle_is_waiting(r->state))
         return KAP_TASK_AWAITING_STATE;
-    /* The engine executes a task a moment before its fingerprint is set. Until then the task is reported as absent and
-     * starting, because other members compare the fingerprint. */
-    if (r->fingerprint == 0 || !t->opt.engine || !kap_engine_is_executing(t->opt.engine, id))
+    /* A stop or a failure ends the task in the engine a moment before its state changes. */
+    if (!kap_lifecycle_is_running(r->state) || !kap_engine_is_executing(t->opt.engine, id))
         return KAP_TASK_ABSENT;
-    return r->is_leaving ? KAP_TASK_LEAVING : KAP_TASK_PRESENT;
-}
-
-static bool has_error(struct kap_tasks *t, struct kap_str id)
-{
-    KAP_AUTO_FREE char *error = kap_tasks_get_error(t, id);
-    return error != NULL;
+    return r->state == KAP_LIFECYCLE_LEAVING ? KAP_TASK_LEAVING : KAP_TASK_PRESENT;
 }
 
 struct kap_task_replica kap_tasks_get_replica(struct kap_tasks *t, struct kap_str id)
@@ -205,8 +197,10 @@ struct kap_task_replica kap_tasks_get_replica(struct kap_tasks *t, struct kap_st
                                         .run_ns = r.run_ns,
                                         .wait_run_ns = r.wait_run_ns,
                                         .fingerprint = r.fingerprint };
-    replica.is_backfilling = replica.status == KAP_TASK_AWAITING_STATE && kap_backfills_has_task(t->backfills, id);
-    replica.is_starting = replica.status == KAP_TASK_ABSENT && r.run_ns != 0 && !has_error(t, id);
+    replica.is_backfilling = r.state == KAP_LIFECYCLE_BACKFILLING;
+    /* A task that is just being stopped may be reloaded with its state, so other members should wait for it too. */
+    replica.is_starting = r.state == KAP_LIFECYCLE_STARTING ||
+                          (kap_lifecycle_is_running(r.state) && replica.status == KAP_TASK_ABSENT);
     return replica;
 }
 
@@ -216,7 +210,7 @@ bool kap_tasks_start_waiting(struct kap_tasks *t, struct kap_str id, int64_t wai
     kap_lock(&t->change_lock);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const struct kap_running_task r = kap_tasks_get_running(t, id);
-    const bool should_start = t->is_started && def && def->enabled && r.is_awaiting_state &&
+    const bool should_start = t->is_started && def && def->enabled && kap_lifecycle_is_waiting(r.state) &&
                               r.wait_run_ns == wait_run_ns && def->run_ns == r.run_ns &&
                               (!from->has_state || from->run_ns == r.run_ns);
     if (should_start)
@@ -232,7 +226,8 @@ void kap_tasks_release_replica(struct kap_tasks *t, struct kap_str id, bool keep
 {
     kap_lock(&t->change_lock);
     const struct kap_running_task r = kap_tasks_get_running(t, id);
-    const bool should_stop = r.is_leaving || (r.is_awaiting_state && !kap_tasks_is_placed(t, id));
+    const bool should_stop = r.state == KAP_LIFECYCLE_LEAVING ||
+                             (kap_lifecycle_is_waiting(r.state) && !kap_tasks_is_placed(t, id));
     if (should_stop && keeps_checkpoint)
         kap_tasks_stop_and_save(t, id);
     else if (should_stop)
@@ -288,7 +283,7 @@ void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const str
 
 static bool is_moving(const struct kap_task_entry *e)
 {
-    return e->running.is_awaiting_state || e->running.is_leaving;
+    return kap_lifecycle_is_waiting(e->running.state) || e->running.state == KAP_LIFECYCLE_LEAVING;
 }
 
 void kap_tasks_each_moving(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx)

@@ -41,11 +41,6 @@
 /* A batch task that moves to this member without a checkpoint repeats the queries of at most this time. */
 #define MAX_REQUERY_NS KAP_MINUTE
 
-/* The error that a task shows during a background start. */
-#define STILL_STARTING \
-    "it is still starting: its script is large, or a file or server that it reads from does not respond; its input " \
-    "is held until then"
-
 /* One attempt to start a task. It belongs to the caller, or to the starter thread once it is in the background. */
 struct start {
     /* Links in the pool's queue and in its list of background starts. */
@@ -264,13 +259,6 @@ static void pass_to_backfill(struct start *s)
         kap_backfill_unref(s->backfill);
 }
 
-/* Returns whether the task's error is only the note that it is still starting. */
-static bool is_shown_as_starting(struct kap_tasks *t, struct kap_str id)
-{
-    KAP_AUTO_FREE char *error = kap_tasks_get_error(t, id);
-    return error && strcmp(error, STILL_STARTING) == 0;
-}
-
 /* Logs and records the result of a background start, whose caller is no longer there to do so. */
 static void report_background_result(const struct start *s)
 {
@@ -326,10 +314,6 @@ static void run_start(struct kap_starter_pool *pool, struct start *s)
     kap_unlock(&pool->lock);
     if (!is_in_background)
         return;
-    /* Clear a leftover STILL_STARTING, as when the task was disabled meanwhile or is being backfilled. Keep it if
-     * another background start of the task is in progress. */
-    if (!kap_tasks_has_background_start(s->tasks, s->def->id) && is_shown_as_starting(s->tasks, s->def->id))
-        kap_tasks_set_error(s->tasks, s->def->id, NULL);
     kap_unlock(&s->tasks->change_lock);
     start_free(s);
 }
@@ -405,7 +389,6 @@ static void continue_in_background(struct start *s)
     if (def->type == KAP_TASK_STREAM && !s->from.buffered.buffer)
         s->input_buffer = kap_engine_buffer_input(t->opt.engine, def->dbrps, def->ndbrps);
     s->generation = kap_tasks_get_running(t, def->id).generation;
-    kap_tasks_set_error(t, def->id, STILL_STARTING);
     kap_lifecycle_enter(t, def->id, KAP_LIFECYCLE_STARTING_IN_BACKGROUND);
     kap_log(KAP_LOG_WARN, "task_store", "task takes long to start and is set aside", kap_kv_n("task", def->id));
 }
@@ -482,8 +465,9 @@ static bool await_background_start(struct kap_starter_pool *pool, struct kap_str
 
 enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
 {
-    if (!t->opt.engine || (!kap_backfills_has_task(t->backfills, id) && !kap_tasks_has_background_start(t, id) &&
-                           kap_engine_await_task(t->opt.engine, id, 0)))
+    const bool is_pending = kap_tasks_get_running(t, id).state == KAP_LIFECYCLE_BACKFILLING ||
+                            kap_tasks_has_background_start(t, id);
+    if (!t->opt.engine || (!is_pending && kap_engine_await_task(t->opt.engine, id, 0)))
         return KAP_OK;
     /* Changes that other threads make while the lock is released must not be attributed to this request. */
     const struct kap_task_request *request = KAP_STEAL(t->request);
@@ -494,8 +478,9 @@ enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, st
                               kap_engine_await_task(t->opt.engine, id, CALLER_WAIT_NS);
     kap_lock(&t->change_lock);
     t->request = request;
-    /* STILL_STARTING is no failure: another request may have started the task again meanwhile. */
-    KAP_AUTO_FREE char *error = has_finished && !is_shown_as_starting(t, id) ? kap_tasks_get_error(t, id) : NULL;
+    /* Another request may have started the task again meanwhile, which is no failure. */
+    const bool is_starting = kap_tasks_get_running(t, id).state == KAP_LIFECYCLE_STARTING_IN_BACKGROUND;
+    KAP_AUTO_FREE char *error = has_finished && !is_starting ? kap_tasks_get_error(t, id) : NULL;
     return error ? kap_fail(err, KAP_EINTERNAL, "%s", error) : KAP_OK;
 }
 

@@ -3,8 +3,6 @@
  * keep a pointer to an entry. internal.h and task.h describe them. */
 #include "tasks/internal.h"
 
-#include <assert.h>
-
 #include "base/mem.h"
 
 static struct kap_map *get_table(const struct kap_tasks *t, enum kap_definition_kind kind)
@@ -124,11 +122,20 @@ struct kap_definition **kap_tasks_list_filtered(struct kap_tasks *t, bool (*is_w
     return list_definitions(t, KAP_DEFINITION_TASK, KAP_STR(""), is_wanted, ret_n);
 }
 
+const char *kap_task_entry_get_error(const struct kap_task_entry *e)
+{
+    if (e->running.state == KAP_LIFECYCLE_STARTING_IN_BACKGROUND)
+        return "it is still starting: its script is large, or a file or server that it reads from does not respond; "
+               "its input is held until then";
+    return e->error;
+}
+
 char *kap_tasks_get_error(struct kap_tasks *t, struct kap_str id)
 {
     kap_lock(&t->table_lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    char *error = e && e->error ? kap_strdup(e->error) : NULL;
+    const char *text = e ? kap_task_entry_get_error(e) : NULL;
+    char *error = text ? kap_strdup(text) : NULL;
     kap_unlock(&t->table_lock);
     return error;
 }
@@ -153,11 +160,6 @@ struct kap_running_task kap_tasks_get_running(struct kap_tasks *t, struct kap_st
     kap_lock(&t->table_lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
     const struct kap_running_task r = e ? e->running : (struct kap_running_task){ 0 };
-    /* The state must agree with the flags that it is going to replace. */
-    assert(r.is_awaiting_state == kap_lifecycle_is_waiting(r.state));
-    assert(r.is_leaving == (r.state == KAP_LIFECYCLE_LEAVING) || r.state >= KAP_LIFECYCLE_FAILED);
-    assert(!kap_lifecycle_is_running(r.state) || !e->error);
-    assert(r.state != KAP_LIFECYCLE_STARTING_IN_BACKGROUND || e->error);
     kap_unlock(&t->table_lock);
     return r;
 }
@@ -184,7 +186,7 @@ bool kap_tasks_update_waiting(struct kap_tasks *t, const struct kap_definition *
 {
     kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, def->id);
-    const bool is_waiting = e && e->running.is_awaiting_state;
+    const bool is_waiting = e && kap_lifecycle_is_waiting(e->running.state);
     if (is_waiting)
         e->running.run_ns = def->run_ns;
     kap_unlock(&t->table_lock);

@@ -128,7 +128,8 @@ void kap_tasks_stop_and_save(struct kap_tasks *t, struct kap_str id)
     const struct kap_running_task r = kap_tasks_get_running(t, id);
     struct kap_error err;
     /* The task has not run yet, so the existing checkpoint is still its newest state. */
-    if (r.is_awaiting_state || kap_tasks_has_background_start(t, id)) {
+    if (kap_lifecycle_is_waiting(r.state) ||
+        (!kap_lifecycle_is_running(r.state) && kap_tasks_has_background_start(t, id))) {
         kap_tasks_note_stopped(t, id);
         return;
     }
@@ -232,9 +233,10 @@ static bool write_pending_checkpoint(struct kap_tasks *t, struct kap_str id, boo
 {
     struct kap_error err;
     *ret = (struct pending_checkpoint){ .id = id, .running = kap_tasks_get_running(t, id) };
-    ret->change_count = ret->running.fingerprint == 0 ? 0 : kap_engine_task_change_count(t->opt.engine, id);
+    const bool is_running = kap_lifecycle_is_running(ret->running.state);
+    ret->change_count = is_running ? kap_engine_task_change_count(t->opt.engine, id) : 0;
     /* The task is still catching up, so try again soon. */
-    if (ret->change_count == 0 && ret->running.fingerprint && kap_engine_is_executing(t->opt.engine, id))
+    if (ret->change_count == 0 && is_running && kap_engine_is_executing(t->opt.engine, id))
         kap_tasks_save_soon(t, id);
     if (ret->change_count == 0 ||
         (ret->change_count == ret->running.saved_change_count && !also_unchanged && !is_always_saved(t, id)))
@@ -377,7 +379,8 @@ enum kap_status kap_tasks_store_checkpoint_copy(struct kap_tasks *t, const struc
                                  &temporary, err));
     kap_lock(&t->change_lock);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
-    const bool wanted = def && def->enabled && def->run_ns == task->run_ns && kap_tasks_get_running(t, id).run_ns == 0;
+    const bool wanted = def && def->enabled && def->run_ns == task->run_ns &&
+                        kap_tasks_get_running(t, id).state == KAP_LIFECYCLE_STOPPED;
     enum kap_status st = wanted ? kap_checkpoint_commit(t->opt.checkpoint_dir, id, temporary, err)
                                 : kap_fail(err, KAP_ESTATE, "the task runs here, or is not enabled in that form");
     if (!wanted)

@@ -488,7 +488,7 @@ static enum kap_status write_list(struct kap_tasks *t, enum kap_definition_kind 
 
 static bool has_error(const struct kap_task_entry *e)
 {
-    return e->error != NULL;
+    return kap_task_entry_get_error(e) != NULL;
 }
 
 void kap_tasks_each_failed(struct kap_tasks *t, void (*fn)(void *ctx, struct kap_str id, const char *error), void *ctx)

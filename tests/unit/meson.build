@@ -300,6 +300,7 @@ unit_tests = {
     ],
     'tasks': [
         'checkpoint',
+        'lifecycle',
         'load',
         'rule_files',
         'saved_files',
