@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/timeouts.h"
+#include "protocol/members/state_source.h"
 #include "protocol/replicated_log/input.h"
 
 /* The server has these times too. */
@@ -15,7 +16,6 @@
 #define CALL_NS (5 * KAP_S)
 #define BRING_NS (2 * KAP_S)
 #define RECENT_NS (2 * KAP_S)
-#define FILLED_NS (35 * KAP_S)
 #define LEAVE_NS (5 * KAP_S)
 #define LAST_WRITES_NS KAP_S
 enum { SLEW = 20 };
@@ -104,11 +104,11 @@ struct input {
         int64_t checkpoint_at, state_ns;
         struct seeking {
             int64_t since, takes_at; /* since is 0 while the replica runs */
-            int64_t yields_since;    /* see struct seeker */
-            size_t held;             /* the points of the log from here on are held for it */
-            int64_t asked_ns;        /* the donor answers when it has reached this position */
-            struct node *donor;      /* of `state` */
-            uint64_t command;        /* the donor answers when this one is executed; 0: it has answered */
+            struct kap_state_wait wait;
+            size_t held;        /* the points of the log from here on are held for it */
+            int64_t asked_ns;   /* the donor answers when it has reached this position */
+            struct node *donor; /* of `state` */
+            uint64_t command;   /* the donor answers when this one is executed; 0: it has answered */
             int64_t position_ns;
             struct replica state;
         } seeking;
@@ -216,13 +216,37 @@ static bool is_in_sync(const struct node *n, const struct node *with)
     return run->merged == run->epoch && !run->is_stopped && (!with || run->members[with->number].in_view);
 }
 
-static struct node *find_donor(struct node *n)
+static enum kap_candidate_status ask_for_status(const struct node *n, const struct node *other)
 {
-    for (struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++)
-        if (n->input->run.members[o->number].is_listed && node_reaches(n, o) && is_in_sync(o, n) &&
-            !o->input->run.seeking.since)
-            return o;
-    return NULL;
+    if (!node_reaches(n, other) || other->input->run.is_stopped)
+        return is_in_sync(n, other) ? KAP_CANDIDATE_SILENT : KAP_CANDIDATE_UNREACHABLE;
+    return other->input->run.seeking.since ? KAP_CANDIDATE_WAITING : KAP_CANDIDATE_RUNNING;
+}
+
+/* Lets the server's own function choose where the replica gets its state. Sets *ret_donor to the donor, or to NULL. */
+static enum kap_state_source choose_source(struct node *n, struct node **ret_donor)
+{
+    struct process *run = &n->input->run;
+    struct kap_state_candidate others[MEMBERS_MAX];
+    struct node *nodes[MEMBERS_MAX];
+    struct kap_state_survey survey = { .task = KAP_STR("task"),
+                                       .self = { n->id, .is_placed = true, .restart_ns = run->state_ns },
+                                       .others = others,
+                                       .wait = run->seeking.wait,
+                                       .now_ns = now(n),
+                                       .have_others_continued = n->input->disk.is_outlived };
+    for (struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++) {
+        if (!run->members[o->number].is_listed || !o->core)
+            continue;
+        nodes[survey.nothers] = o;
+        others[survey.nothers++] = (struct kap_state_candidate){ o->id, ask_for_status(n, o), .is_placed = true,
+                                                                 .is_in_sync = is_in_sync(o, n),
+                                                                 .restart_ns = o->input->run.state_ns };
+    }
+    const struct kap_state_choice choice = kap_choose_state_source(&survey);
+    run->seeking.wait = choice.wait;
+    *ret_donor = choice.donor ? nodes[choice.donor - others] : NULL;
+    return choice.source;
 }
 
 static void seek(struct node *n)
@@ -231,6 +255,7 @@ static void seek(struct node *n)
     struct seeking *s = &n->input->run.seeking;
     const bool is_slow = m->options.slow_states && m->npoints;
     s->since = now(n) + 1;
+    s->wait = (struct kap_state_wait){ .no_donor_since_ns = s->since };
     s->takes_at = now(n) + (is_slow ? 400 + (int64_t)kap_random_below(&m->random, 4000) : 20) * KAP_MS;
     s->held = n->input->disk.n;
     s->asked_ns = 0;
@@ -268,29 +293,6 @@ static void begin_replica(struct node *n, const struct replica *state, size_t fr
     save_checkpoint(n);
 }
 
-/* Of members that all seek, the one with the newest state begins, and the others take its state. */
-static bool is_alone(const struct node *n)
-{
-    struct process *run = &n->input->run;
-    struct seeking *s = &run->seeking;
-    const int64_t waits_ns = now(n) - s->since;
-    bool all_heard = true, yields = false, awaits_backfill = false;
-    for (const struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++) {
-        if (!run->members[o->number].is_listed || !o->core)
-            continue;
-        const struct process *there = &o->input->run;
-        const bool is_first = there->state_ns > run->state_ns || (there->state_ns == run->state_ns && o < n);
-        const bool is_heard = node_reaches(n, o) && !there->is_stopped;
-        all_heard &= is_heard;
-        yields |= is_heard ? !there->seeking.since : is_in_sync(n, o);
-        awaits_backfill |= is_heard && there->seeking.since && is_first;
-    }
-    s->yields_since = !yields ? 0 : s->yields_since ? s->yields_since : now(n);
-    if ((yields && now(n) - s->yields_since < KAP_START_ABSENT_NS) || (awaits_backfill && waits_ns < FILLED_NS))
-        return false;
-    return all_heard || waits_ns > (n->input->disk.is_outlived ? KAP_START_ABSENT_NS : KAP_START_NS);
-}
-
 static void look_for_state(struct node *n)
 {
     struct process *run = &n->input->run;
@@ -298,14 +300,13 @@ static void look_for_state(struct node *n)
     if (s->donor && (!is_in_sync(n, s->donor) || (s->command && !s->donor->core)))
         s->donor = NULL;
     if (!is_in_sync(n, NULL))
-        s->asked_ns = s->yields_since = 0;
+        s->asked_ns = s->wait.deferring_since_ns = 0;
     if (s->since && !n->listed) /* It gets the task when it is added. */
-        s->since = now(n) + 1;
+        s->wait.no_donor_since_ns = now(n) + 1;
     if (!s->since || !n->listed || !is_in_sync(n, NULL))
         return;
-    struct node *donor = s->donor ? NULL : find_donor(n);
-    if (donor)
-        s->yields_since = 0;
+    struct node *donor = NULL;
+    const enum kap_state_source source = s->donor ? KAP_STATE_FROM_REPLICA : choose_source(n, &donor);
     if (!donor || now(n) < s->takes_at || !s->asked_ns)
         s->asked_ns = run->applied_ns;
     if (donor && now(n) >= s->takes_at && donor->input->run.applied_ns >= s->asked_ns) {
@@ -321,7 +322,7 @@ static void look_for_state(struct node *n)
         sim_trace(n->m->sim, "member %d takes the state of %d", n->number, s->donor->number);
         n->m->seen.taken++;
         begin_replica(n, &s->state, s->held, s->position_ns);
-    } else if (!s->donor && !donor && is_alone(n)) {
+    } else if (source == KAP_STATE_FROM_CHECKPOINT) {
         sim_trace(n->m->sim, "member %d continues from its checkpoint", n->number);
         begin_replica(n, &n->input->disk.checkpoint, n->input->disk.checkpoint_n, 0);
     }
@@ -409,7 +410,8 @@ static void take_input(struct node *n, const struct node *from, int64_t first_ns
     merge->has_theirs = true;
     merge->until_ns = theirs->run.applied_ns;
     merge->apart_ns = KAP_MIN(n->input->run.members[from->number].apart_ns, theirs->run.members[n->number].apart_ns);
-    if (!n->input->run.seeking.since && find_donor(n))
+    struct node *donor;
+    if (!n->input->run.seeking.since && choose_source(n, &donor) == KAP_STATE_FROM_REPLICA)
         seek_again(n);
     const int64_t after_ns = KAP_MAX(KAP_MAX(merge->apart_ns, merge->until_ns - MISSED_NS),
                                      n->input->run.known.since_ns);

@@ -228,6 +228,7 @@ unit_tests = {
         'member',
         'placement',
         'rendezvous',
+        'state_source',
     ],
     'server/audit': [
         'difference',

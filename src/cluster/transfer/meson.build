@@ -5,4 +5,5 @@ sources += files(
     'transfer_missed_input.c',
     'transfer_receive.c',
     'transfer_send.c',
+    'transfer_survey.c',
 )

@@ -23,7 +23,8 @@
  *
  * Files:
  *   transfer.c               the thread, and the tasks that leave this member
- *   transfer_receive.c       waiting tasks: finds donors, fetches states, and starts the tasks
+ *   transfer_survey.c        asks the other members about their replicas, to choose the source of each state
+ *   transfer_receive.c       waiting tasks: fetches states, and starts the tasks
  *   transfer_send.c          serves the requests for the status of replicas, for states and for missed input
  *   transfer_checkpoints.c   copies checkpoints to the members that would take a task over
  *   transfer_missed_input.c  tasks that have missed input, after a restart or after joining a view
@@ -36,6 +37,7 @@
 #include "stream/engine/input_buffer.h"
 #include "stream/engine/ordered_input.h"
 #include "inputs/log/feed.h"
+#include "protocol/members/state_source.h"
 #include "tasks/task.h"
 #include "base/lock.h"
 #include <stdatomic.h>
@@ -81,9 +83,6 @@ struct waiting_task {
     /* The current run of the task, and the run with which it began to wait. They differ if the task was changed
      * meanwhile. */
     int64_t run_ns, first_run_ns;
-    /* Since this time no donor has been known. The waits for other members count from here. So the time spent queueing
-     * at one donor does not use up the wait for a member that responds slowly, or is changing the task. */
-    int64_t no_donor_since_ns;
     /* Wall-clock time at which the task's state began. A change of the task keeps it. */
     int64_t state_since_ns;
     /* The input after this position of the input log is buffered. */
@@ -113,19 +112,9 @@ struct waiting_task {
     kap_uuid donor;
     /* A member that is in sync is starting the task, and can be the donor soon. */
     bool has_next_donor;
-    /* The task is not placed here, and another member has a state that is at least as good. So this member need not
-     * start it. */
-    bool is_unneeded;
-    /* The task should not start from the local checkpoint yet: another member runs it, starts it, is about to await it
-     * with a newer checkpoint, or does not respond. */
-    bool is_deferring;
-    /* Since this time `is_deferring` has been set, with this member in sync and without a donor. It is 0 otherwise. */
-    int64_t deferring_since_ns;
-    /* Another member that awaits this task is to start it before this one: it backfills the task, has a newer state, or
-     * wins the tie. Despite the name, this is also set if that start involves no backfill. */
-    bool awaits_backfill;
-    /* The last time at which `awaits_backfill` was set, or 0. */
-    int64_t awaited_backfill_ns;
+    /* The latest choice of where the task gets its state, and how long it has waited for a better source. */
+    enum kap_state_source source;
+    struct kap_state_wait wait;
     struct incoming_state incoming;
     /* The part of the donor's state that has arrived. */
     struct kap_buf state;
@@ -253,30 +242,6 @@ struct replica_report {
  * it has the state of another run. */
 struct replica_report transfer_report_replica(struct kap_task_replica here, int64_t run_ns, uint64_t graph);
 
-/* A member that might start a task that no member runs. */
-struct contender {
-    /* The task is placed on the member. */
-    bool is_placed;
-    /* Position of the member's checkpoint, or 0 if it has none. */
-    int64_t saved_ns;
-};
-
-/* Which of two members is to start such a task. */
-enum transfer_precedence {
-    /* Placement and checkpoints do not decide between the two. */
-    TRANSFER_UNDECIDED,
-    /* This member has precedence, as the other one will stop waiting for the task. */
-    TRANSFER_GOES_FIRST,
-    /* This member stops waiting for the task, and leaves it to the other one. */
-    TRANSFER_GIVES_WAY,
-    /* This member waits, as the other one has the newer checkpoint and is about to await the task too. */
-    TRANSFER_WAITS,
-};
-/* Decides the precedence between this member, which awaits a task, and another one whose replica has the status
- * `other_status`. */
-enum transfer_precedence transfer_decide_precedence(struct contender own, struct contender other,
-                                                    enum kap_replica_status other_status);
-
 /* Asks a member about its replicas of `n` tasks, and sets reports[i] for tasks[i]. Returns false if it does not
  * respond. */
 bool transfer_request_status(struct kap_transfer *h, const char *member, struct waiting_task *const *tasks, size_t n,
@@ -288,9 +253,8 @@ bool transfer_find_replica(struct kap_transfer *h, struct kap_str task, int64_t 
 /* Performs one round for all waiting tasks: finds their donors, fetches states, and starts the tasks that can start.
  * Runs on the transfer thread. */
 void transfer_advance_waiting_tasks(struct kap_transfer *h);
-/* Asks all live members about the tasks, and updates each task's `donor` and the fields that say why it waits. Returns
- * true if all of them have responded. `*nresponded` is the number of those that have. */
-bool transfer_find_donors(struct kap_transfer *h, struct waiting_task **tasks, size_t n, size_t *nresponded);
+/* Asks all live members about the tasks, and updates each task's `source`, `donor`, `has_next_donor` and `wait`. */
+void transfer_choose_sources(struct kap_transfer *h, struct waiting_task *const *tasks, size_t n);
 void transfer_adopt_new_tasks(struct kap_transfer *h); /* Moves the tasks from `new_tasks` to `waiting_tasks`. */
 /* Begins to buffer the input of the waiting tasks, and marks those that no longer wait as done. Returns the others in
  * an array that the caller frees. */

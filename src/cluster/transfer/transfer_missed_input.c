@@ -154,10 +154,9 @@ static void collect_running_task(void *ctx, const struct kap_task_input *in)
 static void stop_replicated_tasks(struct kap_transfer *h)
 {
     struct running_tasks r = { .tasks = h->tasks };
-    size_t nresponded = 0, n = 0;
+    size_t n = 0;
     kap_tasks_each_enabled(h->tasks, collect_running_task, &r);
-    if (r.n > 0)
-        (void)transfer_find_donors(h, r.v, r.n, &nresponded);
+    transfer_choose_sources(h, r.v, r.n);
     for (size_t i = 0; i < r.n; i++) {
         if (r.v[i]->donor[0] || r.v[i]->has_next_donor) {
             kap_tasks_request_state_again(h->tasks, kap_str(r.v[i]->id));

@@ -17,67 +17,13 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "protocol/members/rendezvous.h"
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
-/* How long to wait for a member that backfills a task, or has precedence in starting it. */
-#define BACKFILL_WAIT_NS (35 * KAP_S)
-#define BACKFILL_KNOWN_NS (500 * KAP_MS) /* After this time it is known which member backfills a task. */
-#define START_WAIT_NS (2 * KAP_S)  /* A task that has stopped waiting on another member runs there within this time. */
 #define FETCH_ROUND_NS (1 * KAP_S) /* How long one round fetches states, before the members are asked again. */
 #define NEW_RUN_NS (2 * KAP_S)     /* A task that was enabled less than this long ago has not run anywhere. */
 
-/* Maximum number of tasks in one status request. */
-enum { TASKS_PER_REQUEST = 512 };
-
 /* --- Requests to other members --- */
-
-/* Copies the reports from the response to a status request. One that does not match its task is ignored. */
-static void read_reports(const Kap__Rpc__PeerAnswer *response, struct waiting_task *const *tasks, size_t n,
-                         struct replica_report *reports)
-{
-    for (size_t i = 0; i < n; i++) {
-        const Kap__Rpc__TaskTell *reported = i < response->n_tasks ? response->tasks[i] : NULL;
-        if (reported && kap_str_is(kap_pb_str(reported->id), tasks[i]->id) && reported->presence <= KAP_TASK_LEAVING)
-            reports[i] = (struct replica_report){ (enum kap_replica_status)reported->presence,
-                                                  reported->fills,
-                                                  reported->starts,
-                                                  reported->saved_ns,
-                                                  response->state_ns,
-                                                  response->in_step,
-                                                  response->running_since_ns };
-    }
-}
-
-bool transfer_request_status(struct kap_transfer *h, const char *member, struct waiting_task *const *tasks, size_t n,
-                             int64_t timeout_ns, struct replica_report *reports)
-{
-    for (size_t from = 0; from < n; from += TASKS_PER_REQUEST) {
-        const size_t some = KAP_MIN(n - from, (size_t)TASKS_PER_REQUEST);
-        Kap__Rpc__TaskAsk items[TASKS_PER_REQUEST], *refs[TASKS_PER_REQUEST];
-        for (size_t i = 0; i < some; i++) {
-            const struct waiting_task *s = tasks[from + i];
-            items[i] = (Kap__Rpc__TaskAsk)KAP__RPC__TASK_ASK__INIT;
-            items[i].id = kap_pb(kap_str(s->id));
-            items[i].run_ns = s->run_ns;
-            items[i].graph = s->definition.fingerprint;
-            refs[i] = &items[i];
-            reports[from + i] = (struct replica_report){ 0 };
-        }
-        Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
-        Kap__Rpc__PeerAnswer *response;
-        struct kap_error err;
-        call.kind = KAP__RPC__PEER_CALL__KIND__WHO;
-        call.n_tasks = some;
-        call.tasks = refs;
-        if (kap_peers_call(h->opts.peers, member, &call, timeout_ns, &response, &err) != KAP_OK)
-            return false;
-        read_reports(response, tasks + from, some, reports + from);
-        kap__rpc__peer_answer__free_unpacked(response, NULL);
-    }
-    return true;
-}
 
 enum kap_status transfer_fetch_piece(struct kap_transfer *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
                                      Kap__Rpc__TaskPiece *request, struct kap_buf *bytes, struct kap_error *err)
@@ -126,9 +72,10 @@ bool kap_transfer_request_state(struct kap_transfer *h, struct kap_str id, int64
     if (kap_peers_list(h->opts.peers, peers, 1) == 0)
         return false;
     struct waiting_task *s = KAP_NEW(struct waiting_task);
-    *s = (struct waiting_task){
-        .id = kap_strndup(id.p, id.n), .run_ns = run_ns, .first_run_ns = run_ns, .no_donor_since_ns = transfer_now(h)
-    };
+    *s = (struct waiting_task){ .id = kap_strndup(id.p, id.n),
+                                .run_ns = run_ns,
+                                .first_run_ns = run_ns,
+                                .wait.no_donor_since_ns = transfer_now(h) };
     s->state_since_ns = since_ns;
     s->is_new_run = kap_clock_wall(h->opts.clock) - since_ns < NEW_RUN_NS;
     kap_lock(&h->lock);
@@ -378,153 +325,6 @@ static void start_from_donor(struct kap_transfer *h, struct waiting_task *s)
     kap_unlock(&h->lock);
 }
 
-/* Returns true if the other member, which also awaits the task, is to start it before this one.
- *
- * If no member runs a task, one of those that await it starts it, and the others fetch its state; otherwise the
- * replicas would differ. That is the member that is already backfilling, else the one with the newest state, else the
- * first in the task's rendezvous order. All members must find the same order, or each would wait for another one. So it
- * depends only on what both know, and not on which members are known to be alive, as both may have just started.
- *
- * After a restart, the position of the input decides, so one member starts all tasks and they share one reading of the
- * past. Later the checkpoints decide. */
-static bool other_starts_first(const struct kap_transfer *h, const struct waiting_task *s, const char *member,
-                               const struct replica_report *report)
-{
-    if (report->status != KAP_TASK_AWAITING_STATE)
-        return false;
-    const int64_t state_ns = atomic_load(&h->state_ns);
-    const int64_t own_ns = state_ns ? state_ns : kap_tasks_saved_position(h->tasks, kap_str(s->id));
-    const int64_t other_ns = report->state_ns ? report->state_ns : report->saved_ns;
-    if (report->is_backfilling || other_ns != own_ns)
-        return report->is_backfilling || other_ns > own_ns;
-    return kap_rendezvous_ranks_before(kap_str(state_ns && report->state_ns ? "" : s->id), kap_str(member),
-                                       kap_str(h->opts.self));
-}
-
-/* Extends the range of known outputs back to a member's start. A member has all responses since its process started, so
- * the one that has run longest knows the oldest requests. */
-static void note_known_outputs(struct waiting_task *s, int64_t running_since_ns)
-{
-    if (running_since_ns && (!s->outputs_known_ns || running_since_ns < s->outputs_known_ns))
-        s->outputs_known_ns = running_since_ns;
-}
-
-/* Returns true if `one` leaves the task to `other`. A member on which the task is not placed gives way to a newer
- * checkpoint, and to an equal one on a member where it is placed. */
-static bool gives_way(struct contender one, struct contender other)
-{
-    return !one.is_placed && (other.saved_ns > one.saved_ns || (other.saved_ns == one.saved_ns && other.is_placed));
-}
-
-enum transfer_precedence transfer_decide_precedence(struct contender own, struct contender other,
-                                                    enum kap_replica_status other_status)
-{
-    /* Members notice a failure at different times, so the other one may not know yet that the task is placed on it. */
-    if (other_status == KAP_TASK_ABSENT)
-        return other.is_placed && other.saved_ns > own.saved_ns ? TRANSFER_WAITS : TRANSFER_UNDECIDED;
-    if (other_status != KAP_TASK_AWAITING_STATE)
-        return TRANSFER_UNDECIDED;
-    return gives_way(own, other)   ? TRANSFER_GIVES_WAY
-           : gives_way(other, own) ? TRANSFER_GOES_FIRST
-                                   : TRANSFER_UNDECIDED;
-}
-
-/* Applies the precedence between this member and another one to a waiting task. If this member has precedence, the
- * other's replica is treated as absent. */
-static void compare_checkpoints(struct kap_transfer *h, const struct kap_placement *p, struct waiting_task *s,
-                                const char *member, struct replica_report *report)
-{
-    const struct kap_str id = kap_str(s->id);
-    struct contender own = { .is_placed = kap_placement_is_replica(p, id, kap_str(h->opts.self)) };
-    const struct contender other = { kap_placement_is_replica(p, id, kap_str(member)), report->saved_ns };
-    s->is_unneeded |= !own.is_placed &&
-                      (report->is_starting || report->is_backfilling || report->status >= KAP_TASK_PRESENT);
-    if (report->is_backfilling || (report->status != KAP_TASK_AWAITING_STATE && !report->saved_ns))
-        return;
-    own.saved_ns = kap_tasks_saved_position(h->tasks, id);
-    const enum transfer_precedence precedence = transfer_decide_precedence(own, other, report->status);
-    s->is_deferring |= precedence == TRANSFER_WAITS;
-    s->is_unneeded |= precedence == TRANSFER_GIVES_WAY;
-    if (precedence == TRANSFER_GOES_FIRST)
-        report->status = KAP_TASK_ABSENT;
-}
-
-/* Rates a member that runs the task as a donor; higher is better. A leaving replica is the last choice. The replica
- * that ranks first is the best donor, as it writes the task's points to InfluxDB: any other donor would write its
- * buffered points a second time. */
-static int rate_donor(const struct kap_placement *p, const struct waiting_task *s, const char *member,
-                      const struct replica_report *report)
-{
-    const char *first = kap_placement_first_replica(p, kap_str(s->id));
-    return report->status != KAP_TASK_PRESENT ? 1 : first && strcmp(first, member) == 0 ? 3 : 2;
-}
-
-/* Updates the times since which the task has waited for each reason.
- *
- * The task also defers to a member of the view that does not respond, as that one may run it. If that member stays in
- * the view, no merge follows, and a replica that started here would differ from it permanently. The member soon
- * responds or leaves the view. */
-static void update_wait_times(struct waiting_task *s, bool is_view_silent, int64_t now_ns)
-{
-    s->is_deferring |= is_view_silent;
-    s->deferring_since_ns = !s->is_deferring                        ? 0
-                            : s->deferring_since_ns && !s->donor[0] ? s->deferring_since_ns
-                                                                    : now_ns;
-    if (s->awaits_backfill)
-        s->awaited_backfill_ns = now_ns;
-    if (s->donor[0])
-        s->no_donor_since_ns = now_ns;
-}
-
-bool transfer_find_donors(struct kap_transfer *h, struct waiting_task **tasks, size_t n, size_t *nresponded)
-{
-    struct kap_peer peers[KAP_MEMBERS_MAX];
-    const size_t npeers = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
-    struct replica_report *reports = KAP_ARRAY(struct replica_report, n);
-    const struct kap_placement placement = kap_cluster_get_placement(h->opts.cluster);
-    int *best = KAP_ARRAY(int, n);
-    bool all_responded = true, is_view_silent = false;
-    *nresponded = 0;
-    for (size_t i = 0; i < n; i++) {
-        tasks[i]->donor[0] = '\0';
-        tasks[i]->is_deferring = tasks[i]->awaits_backfill = tasks[i]->has_next_donor = tasks[i]->is_unneeded = false;
-        note_known_outputs(tasks[i], h->opts.feed.first_position(h->opts.feed.ctx));
-    }
-    for (size_t p = 0; p < npeers; p++) {
-        if (!peers[p].is_alive)
-            continue;
-        if (!peers[p].is_linked || !transfer_request_status(h, peers[p].id, tasks, n, TRANSFER_STATUS_NS, reports)) {
-            all_responded = false;
-            is_view_silent |= peers[p].is_linked && h->opts.feed.is_in_sync(h->opts.feed.ctx, kap_str(peers[p].id));
-            continue;
-        }
-        ++*nresponded;
-        for (size_t i = 0; i < n; i++) {
-            compare_checkpoints(h, &placement, tasks[i], peers[p].id, &reports[i]);
-            tasks[i]->is_deferring |= reports[i].is_starting || reports[i].status >= KAP_TASK_PRESENT;
-            tasks[i]->awaits_backfill = tasks[i]->awaits_backfill ||
-                                        other_starts_first(h, tasks[i], peers[p].id, &reports[i]);
-            note_known_outputs(tasks[i], reports[i].is_in_sync ? reports[i].running_since_ns : 0);
-            /* The wait begins anew. That member limits its backfill, but a replay before it may take any time. */
-            if (reports[i].is_backfilling)
-                tasks[i]->no_donor_since_ns = transfer_now(h);
-            tasks[i]->has_next_donor |= reports[i].is_starting && reports[i].is_in_sync;
-            if (reports[i].status < KAP_TASK_PRESENT || !reports[i].is_in_sync)
-                continue;
-            const int rating = rate_donor(&placement, tasks[i], peers[p].id, &reports[i]);
-            if (rating <= best[i])
-                continue;
-            best[i] = rating;
-            memcpy(tasks[i]->donor, peers[p].id, sizeof tasks[i]->donor);
-        }
-    }
-    for (size_t i = 0; i < n; i++)
-        update_wait_times(tasks[i], is_view_silent, transfer_now(h));
-    kap_free(reports);
-    kap_free(best);
-    return all_responded;
-}
-
 /* Frees the tasks that are done. Once no task of the restart is left, the position from before the restart no longer
  * ranks this member. */
 static void drop_done_tasks(struct kap_transfer *h)
@@ -566,22 +366,6 @@ struct waiting_task **transfer_prepare_waiting_tasks(struct kap_transfer *h, siz
     return v;
 }
 
-/* Returns true if the task is to start from the local checkpoint: no other member has its state or has precedence, or
- * the wait for such a member is over. */
-static bool can_start_without_donor(struct kap_transfer *h, const struct waiting_task *s, bool all_responded,
-                                    size_t nresponded)
-{
-    const int64_t waits_ns = transfer_now(h) - s->no_donor_since_ns;
-    if ((s->is_deferring && transfer_now(h) - s->deferring_since_ns < KAP_START_ABSENT_NS) ||
-        (s->awaits_backfill && waits_ns < BACKFILL_WAIT_NS) ||
-        (kap_tasks_is_backfill_enabled(h->tasks) && waits_ns < BACKFILL_KNOWN_NS) ||
-        (s->awaited_backfill_ns && transfer_now(h) - s->awaited_backfill_ns < START_WAIT_NS))
-        return false;
-    if (all_responded && nresponded > 0)
-        return true;
-    return all_responded || waits_ns > (h->others_continued ? KAP_START_ABSENT_NS : KAP_START_NS);
-}
-
 /* Returns true if the placement includes this member. It does not if the member is stopping or being removed, or if the
  * others do not accept it. */
 static bool accepts_tasks(const struct kap_transfer *h)
@@ -605,26 +389,27 @@ static bool is_donor_busy(const struct kap_transfer *h, const char *donor)
 void transfer_advance_waiting_tasks(struct kap_transfer *h)
 {
     const struct kap_transfer_feed *feed = &h->opts.feed;
-    size_t n, nresponded = 0;
+    size_t n;
     struct waiting_task **v = transfer_prepare_waiting_tasks(h, &n);
     const bool was_in_sync = feed->is_in_sync(feed->ctx, KAP_STR(""));
-    const bool all_responded = n > 0 && was_in_sync && transfer_find_donors(h, v, n, &nresponded);
+    if (was_in_sync)
+        transfer_choose_sources(h, v, n);
     const int64_t until_ns = transfer_now(h) + FETCH_ROUND_NS;
     bool has_transfer = false;
     for (const struct waiting_task *s = h->waiting_tasks; s; s = s->next)
         has_transfer |= s->incoming.number != 0;
     for (size_t i = 0; i < n && !was_in_sync; i++)
-        v[i]->deferring_since_ns = 0;
+        v[i]->wait.deferring_since_ns = 0;
     for (size_t i = 0; i < n && was_in_sync && feed->is_in_sync(feed->ctx, KAP_STR("")); i++) {
-        if (v[i]->is_unneeded || !accepts_tasks(h)) {
+        if (v[i]->source == KAP_STATE_NOT_NEEDED || !accepts_tasks(h)) {
             kap_tasks_release_replica(h->tasks, kap_str(v[i]->id), true);
-        } else if (v[i]->donor[0] && v[i]->buffer) {
+        } else if (v[i]->source == KAP_STATE_FROM_REPLICA && v[i]->buffer) {
             const bool has_turn = v[i]->incoming.number ||
                                   (transfer_now(h) < until_ns && !(has_transfer && is_donor_busy(h, v[i]->donor)));
             if (has_turn && get_awaited_run(h, v[i]) == v[i]->run_ns)
                 start_from_donor(h, v[i]);
             has_transfer |= v[i]->incoming.number != 0;
-        } else if (can_start_without_donor(h, v[i], all_responded, nresponded)) {
+        } else if (v[i]->source == KAP_STATE_FROM_CHECKPOINT) {
             start_without_donor(h, v[i]);
         }
     }

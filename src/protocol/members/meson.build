@@ -9,4 +9,5 @@ sources += files(
     'member_seeds.c',
     'placement.c',
     'rendezvous.c',
+    'state_source.c',
 )

@@ -36,29 +36,6 @@ TEST(nobody_waits_for_a_member_without_the_task)
            false);
 }
 
-TEST(a_member_waits_for_a_standby_that_has_not_noticed_the_failure_yet)
-{
-    const struct contender empty = { true, 0 }, older = { true, 1 }, newer = { true, 2 }, not_placed = { false, 2 };
-    assert_int_equal(transfer_decide_precedence(empty, newer, KAP_TASK_ABSENT), TRANSFER_WAITS);
-    assert_int_equal(transfer_decide_precedence(older, newer, KAP_TASK_ABSENT), TRANSFER_WAITS);
-    assert_int_equal(transfer_decide_precedence(newer, older, KAP_TASK_ABSENT), TRANSFER_UNDECIDED);
-    assert_int_equal(transfer_decide_precedence(newer, newer, KAP_TASK_ABSENT), TRANSFER_UNDECIDED);
-    assert_int_equal(transfer_decide_precedence(empty, not_placed, KAP_TASK_ABSENT), TRANSFER_UNDECIDED);
-}
-
-TEST(two_members_that_seek_never_both_give_way)
-{
-    for (unsigned i = 0; i < 16; i++) {
-        const struct contender a = { i & 1, i >> 1 & 1 }, b = { i & 4, i >> 3 };
-        const enum transfer_precedence ab = transfer_decide_precedence(a, b, KAP_TASK_AWAITING_STATE),
-                                       ba = transfer_decide_precedence(b, a, KAP_TASK_AWAITING_STATE);
-        assert_int_equal(ab == TRANSFER_GIVES_WAY, ba == TRANSFER_GOES_FIRST);
-        assert_int_equal(ab == TRANSFER_GIVES_WAY,
-                         !a.is_placed && (b.saved_ns > a.saved_ns || (b.is_placed && b.saved_ns == a.saved_ns)));
-        assert_int_not_equal(ab, TRANSFER_WAITS);
-    }
-}
-
 TEST(a_copy_of_a_checkpoint_fits_an_input_log_only_after_its_merge)
 {
     static const struct {
