@@ -183,8 +183,8 @@ struct kap_tasks {
     struct kap_timer apply_timer;
     /* The server is stopping, so no further restarts or periodic checkpoints begin. */
     _Atomic bool is_shutting_down;
-    /* The threads that start tasks (start.c). */
-    struct kap_starter_pool *starter_pool;
+    /* The starts in progress (start.c). */
+    struct kap_starts *starts;
     /* The API request that is being processed, or NULL. Under the change lock. */
     const struct kap_task_request *request;
     /* The backfills in progress, or NULL if backfilling is off. */
@@ -367,11 +367,11 @@ bool kap_tasks_has_background_start(struct kap_tasks *t, struct kap_str id);
  * error if the start has failed, and KAP_OK if it has succeeded or is still pending. The caller holds the change lock,
  * which is released during the wait. */
 enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, struct kap_error *err);
-/* Creates the pool of threads that run the starts of tasks. It has no threads yet. */
-struct kap_starter_pool *kap_starter_pool_new(void);
-/* Ends the threads and frees the pool. Returns false if a start is still busy after a short wait. Nothing that the
+/* Creates an empty list of the starts in progress. */
+struct kap_starts *kap_starts_new(void);
+/* Frees the list. Returns false if a start is still busy after a short wait. Nothing that the
  * start may use can be freed then. */
-bool kap_starter_pool_free(struct kap_starter_pool *starts);
+bool kap_starts_free(struct kap_starts *starts);
 
 /* --- Backfilling from the input log and InfluxDB (backfill.c) --- */
 /* Starts the scheduler thread, which runs the backfills. Returns NULL if backfilling is off or the thread cannot be

@@ -13,7 +13,7 @@
  * and comes through here again afterwards.
  *
  * internal.h defines the other terms, and declares the functions that start a task, wait for a start, and create and
- * free the pool of starter threads. task.h declares kap_task_restrict_input_buffer(), which limits an input buffer to
+ * free the list of starts. task.h declares kap_task_restrict_input_buffer(), which limits an input buffer to
  * the measurements that a task's graph reads. */
 #include "tasks/internal.h"
 
@@ -21,12 +21,13 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/pool.h"
 
 #include "inputs/backfill/sources.h"
 #include "stream/engine/input_buffer.h"
 #include "stream/engine/recovery.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -43,8 +44,7 @@
 
 /* One attempt to start a task. It belongs to the caller, or to the starter thread once it is in the background. */
 struct start {
-    /* Links in the pool's queue and in its list of background starts. */
-    struct start *next, *next_background;
+    struct start *next_background;
     struct kap_tasks *tasks;
     /* The start owns a reference. */
     struct kap_definition *def;
@@ -65,40 +65,26 @@ struct start {
     /* The result of the start. */
     enum kap_status status;
     struct kap_error err;
-    /* These flags are under the pool's lock. Once `is_past_slow_part` is set, the rest is quick and the start no longer
+    /* These flags are under the lock of the starts. Once `is_past_slow_part` is set, the rest is quick and the start no longer
      * moves to the background. */
     bool is_past_slow_part, is_in_background, is_done;
     /* The starter thread has taken the change lock, which only a background start does. */
     bool holds_change_lock;
 };
 
-/* A starter thread. */
-struct starter {
-    struct starter *next;
-    struct kap_starter_pool *pool;
-    pthread_t thread;
-    /* The thread is running a start. Under the pool's lock. */
-    bool is_busy;
-};
-
-/* The starter threads and their work. A thread is added whenever none is free, so a start never queues behind a slow
- * one. */
-struct kap_starter_pool {
+/* The starts in progress. Each has a thread of the background pool, so a start never queues behind a slow one. */
+struct kap_starts {
     /* Protects all other fields. */
     kap_mutex lock;
-    /* `has_work` wakes idle starters. `progress` is broadcast when a start is done or a starter becomes idle. */
-    pthread_cond_t has_work, progress;
-    /* The starts that no thread has taken yet, oldest first. */
-    struct start *queue, **queue_end;
-    /* Number of queued starts, and of idle threads. */
-    size_t nqueued, nidle;
+    /* Is broadcast when a start is done, and when its job ends. */
+    pthread_cond_t progress;
+    /* Number of jobs that run a start. */
+    size_t njobs;
     /* The background starts in progress. */
     struct start *background;
     size_t nbackground;
-    struct starter *starters;
-    /* `is_stopping` makes idle threads exit. `is_abandoned` is set if the shutdown has given up waiting for busy
-     * ones. */
-    bool is_stopping, is_abandoned;
+    /* The shutdown has given up waiting for the jobs. */
+    bool is_abandoned;
 };
 
 void kap_task_restrict_input_buffer(struct kap_input_buffer *buffer, struct kap_graph *graph)
@@ -120,11 +106,11 @@ void kap_task_restrict_input_buffer(struct kap_input_buffer *buffer, struct kap_
  * here. May be called more than once. */
 static void ensure_change_lock(struct start *s)
 {
-    struct kap_starter_pool *pool = s->tasks->starter_pool;
-    kap_lock(&pool->lock);
+    struct kap_starts *starts = s->tasks->starts;
+    kap_lock(&starts->lock);
     s->is_past_slow_part = true;
-    const bool is_in_background = s->is_in_background, is_abandoned = pool->is_abandoned;
-    kap_unlock(&pool->lock);
+    const bool is_in_background = s->is_in_background, is_abandoned = starts->is_abandoned;
+    kap_unlock(&starts->lock);
     if (is_abandoned) /* The process is exiting and may have freed what this thread would use, so never continue. */
         for (;;)
             pause();
@@ -285,19 +271,19 @@ static void start_free(struct start *s)
     kap_free(s);
 }
 
-/* Unlinks a start from the list of background starts. The caller holds the pool's lock. */
-static void remove_from_background(struct kap_starter_pool *pool, struct start *s)
+/* Unlinks a start from the list of background starts. The caller holds the lock of the starts. */
+static void remove_from_background(struct kap_starts *starts, struct start *s)
 {
-    struct start **at = &pool->background;
+    struct start **at = &starts->background;
     while (*at != s)
         at = &(*at)->next_background;
     *at = s->next_background;
-    pool->nbackground--;
+    starts->nbackground--;
 }
 
 /* Runs a start to its end. Then wakes the waiting caller or, for a background start, reports the result and frees the
  * start. */
-static void run_start(struct kap_starter_pool *pool, struct start *s)
+static void run_start(struct kap_starts *starts, struct start *s)
 {
     s->status = evaluate_and_start(s);
     ensure_change_lock(s);
@@ -306,74 +292,44 @@ static void run_start(struct kap_starter_pool *pool, struct start *s)
     const bool is_in_background = s->holds_change_lock;
     if (is_in_background)
         report_background_result(s);
-    kap_lock(&pool->lock);
+    kap_lock(&starts->lock);
     s->is_done = true;
     if (is_in_background)
-        remove_from_background(pool, s);
-    pthread_cond_broadcast(&pool->progress);
-    kap_unlock(&pool->lock);
+        remove_from_background(starts, s);
+    pthread_cond_broadcast(&starts->progress);
+    kap_unlock(&starts->lock);
     if (!is_in_background)
         return;
     kap_unlock(&s->tasks->change_lock);
     start_free(s);
 }
 
-/* The main function of a starter thread. Runs queued starts until the pool stops. */
-static void *starter_main(void *arg)
+/* The job of a starter thread. */
+static void run_start_job(void *start)
 {
-    struct starter *me = arg;
-    struct kap_starter_pool *pool = me->pool;
-    kap_lock(&pool->lock);
-    for (;;) {
-        while (!pool->queue && !pool->is_stopping)
-            kap_cond_wait(&pool->has_work, &pool->lock);
-        struct start *s = pool->queue;
-        if (!s)
-            break;
-        pool->queue = s->next;
-        if (!pool->queue)
-            pool->queue_end = &pool->queue;
-        pool->nqueued--;
-        pool->nidle--;
-        me->is_busy = true;
-        kap_unlock(&pool->lock);
-        run_start(pool, s);
-        kap_lock(&pool->lock);
-        me->is_busy = false;
-        pool->nidle++;
-        pthread_cond_broadcast(&pool->progress);
-    }
-    kap_unlock(&pool->lock);
-    return NULL;
+    struct start *s = start;
+    struct kap_starts *starts = s->tasks->starts;
+    run_start(starts, s);
+    kap_lock(&starts->lock);
+    assert(starts->njobs > starts->nbackground);
+    starts->njobs--;
+    pthread_cond_broadcast(&starts->progress);
+    kap_unlock(&starts->lock);
 }
 
 /* --- On the caller's thread --- */
 
-/* Adds an idle starter thread. Returns false if it cannot be created. The caller holds the pool's lock. */
-static bool add_starter(struct kap_starter_pool *pool)
+/* Waits until the start is done. Returns false if its slow part takes too long. The caller holds the lock of the starts. */
+static bool wait_for_start(struct kap_starts *starts, struct start *s)
 {
-    struct starter *starter = KAP_NEW(struct starter);
-    *starter = (struct starter){ .next = pool->starters, .pool = pool };
-    if (kap_thread_start(&starter->thread, "starter", starter_main, starter) != 0) {
-        kap_free(starter);
-        return false;
-    }
-    pool->starters = starter;
-    pool->nidle++;
-    return true;
-}
-
-/* Waits until the start is done. Returns false if its slow part takes too long. The caller holds the pool's lock. */
-static bool wait_for_start(struct kap_starter_pool *pool, struct start *s)
-{
-    const int64_t limit_ns = KAP_MAX(CALLER_WAIT_NS >> KAP_MIN(pool->nbackground, (size_t)16), MIN_CALLER_WAIT_NS);
+    const int64_t limit_ns = KAP_MAX(CALLER_WAIT_NS >> KAP_MIN(starts->nbackground, (size_t)16), MIN_CALLER_WAIT_NS);
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + limit_ns;
     while (!s->is_done) {
         const int64_t left_ns = until_ns - kap_clock_mono(&kap_clock_system);
         if (s->is_past_slow_part)
-            kap_cond_wait(&pool->progress, &pool->lock);
+            kap_cond_wait(&starts->progress, &starts->lock);
         else if (left_ns > 0)
-            (void)kap_cond_wait_for(&pool->progress, &pool->lock, left_ns);
+            (void)kap_cond_wait_for(&starts->progress, &starts->lock, left_ns);
         else
             return false;
     }
@@ -397,29 +353,26 @@ enum kap_status kap_tasks_start_instance(struct kap_tasks *t, struct kap_definit
                                          const struct kap_task_start_params *from, bool *ret_is_pending,
                                          struct kap_error *err)
 {
-    struct kap_starter_pool *pool = t->starter_pool;
+    struct kap_starts *starts = t->starts;
     struct start *s = KAP_NEW(struct start);
     *s = (struct start){
         .tasks = t, .def = kap_definition_ref(def), .from = *from, .began_ns = kap_clock_mono(&kap_clock_system)
     };
     *ret_is_pending = false;
-    kap_lock(&pool->lock);
-    if (pool->nidle <= pool->nqueued && !add_starter(pool)) {
-        kap_unlock(&pool->lock);
+    kap_lock(&starts->lock);
+    if (!kap_run_in_background("starter", run_start_job, s)) {
+        kap_unlock(&starts->lock);
         start_free(s);
         return kap_fail(err, KAP_EIO, "cannot start a thread for it");
     }
-    *pool->queue_end = s;
-    pool->queue_end = &s->next;
-    pool->nqueued++;
-    pthread_cond_signal(&pool->has_work);
-    if (!wait_for_start(pool, s)) {
+    starts->njobs++;
+    if (!wait_for_start(starts, s)) {
         s->is_in_background = *ret_is_pending = true;
-        s->next_background = pool->background;
-        pool->background = s;
-        pool->nbackground++;
+        s->next_background = starts->background;
+        starts->background = s;
+        starts->nbackground++;
     }
-    kap_unlock(&pool->lock);
+    kap_unlock(&starts->lock);
     if (*ret_is_pending) {
         continue_in_background(s);
         return KAP_OK;
@@ -432,10 +385,10 @@ enum kap_status kap_tasks_start_instance(struct kap_tasks *t, struct kap_definit
     return st;
 }
 
-/* Returns whether the task has a background start. The caller holds the pool's lock. */
-static bool has_background_start(const struct kap_starter_pool *pool, struct kap_str id)
+/* Returns whether the task has a background start. The caller holds the lock of the starts. */
+static bool has_background_start(const struct kap_starts *starts, struct kap_str id)
 {
-    const struct start *s = pool->background;
+    const struct start *s = starts->background;
     while (s && !kap_str_eq(s->def->id, id))
         s = s->next_background;
     return s != NULL;
@@ -443,23 +396,23 @@ static bool has_background_start(const struct kap_starter_pool *pool, struct kap
 
 bool kap_tasks_has_background_start(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lock(&t->starter_pool->lock);
-    const bool is_found = has_background_start(t->starter_pool, id);
-    kap_unlock(&t->starter_pool->lock);
+    kap_lock(&t->starts->lock);
+    const bool is_found = has_background_start(t->starts, id);
+    kap_unlock(&t->starts->lock);
     return is_found;
 }
 
 /* Waits until the task has no background start. Returns false if that takes longer than REQUEST_WAIT_NS. */
-static bool await_background_start(struct kap_starter_pool *pool, struct kap_str id)
+static bool await_background_start(struct kap_starts *starts, struct kap_str id)
 {
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + REQUEST_WAIT_NS;
     int64_t left_ns = REQUEST_WAIT_NS;
-    kap_lock(&pool->lock);
-    while (has_background_start(pool, id) && left_ns > 0) {
-        (void)kap_cond_wait_for(&pool->progress, &pool->lock, left_ns);
+    kap_lock(&starts->lock);
+    while (has_background_start(starts, id) && left_ns > 0) {
+        (void)kap_cond_wait_for(&starts->progress, &starts->lock, left_ns);
         left_ns = until_ns - kap_clock_mono(&kap_clock_system);
     }
-    kap_unlock(&pool->lock);
+    kap_unlock(&starts->lock);
     return left_ns > 0;
 }
 
@@ -474,7 +427,7 @@ enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, st
     kap_unlock(&t->change_lock);
     kap_backfills_await(t->backfills, id);
     /* After the start, the task also gets a moment to catch up with its buffered input, which may make it fail. */
-    const bool has_finished = await_background_start(t->starter_pool, id) &&
+    const bool has_finished = await_background_start(t->starts, id) &&
                               kap_engine_await_task(t->opt.engine, id, CALLER_WAIT_NS);
     kap_lock(&t->change_lock);
     t->request = request;
@@ -484,49 +437,30 @@ enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, st
     return error ? kap_fail(err, KAP_EINTERNAL, "%s", error) : KAP_OK;
 }
 
-/* --- Creating and freeing the pool --- */
+/* --- Creating and freeing the list of starts --- */
 
-struct kap_starter_pool *kap_starter_pool_new(void)
+struct kap_starts *kap_starts_new(void)
 {
-    struct kap_starter_pool *pool = KAP_NEW(struct kap_starter_pool);
-    pool->queue_end = &pool->queue;
-    kap_mutex_init(&pool->lock, "tasks/start");
-    pthread_cond_init(&pool->has_work, NULL);
-    pthread_cond_init(&pool->progress, NULL);
-    return pool;
+    struct kap_starts *starts = KAP_NEW(struct kap_starts);
+    kap_mutex_init(&starts->lock, "tasks/start");
+    pthread_cond_init(&starts->progress, NULL);
+    return starts;
 }
 
-/* Returns whether any thread is running a start. The caller holds the pool's lock. */
-static bool has_busy_starter(const struct kap_starter_pool *pool)
-{
-    const struct starter *starter = pool->starters;
-    while (starter && !starter->is_busy)
-        starter = starter->next;
-    return starter != NULL;
-}
-
-bool kap_starter_pool_free(struct kap_starter_pool *pool)
+bool kap_starts_free(struct kap_starts *starts)
 {
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + SHUTDOWN_WAIT_NS;
-    kap_lock(&pool->lock);
-    pool->is_stopping = true;
-    pthread_cond_broadcast(&pool->has_work);
-    for (int64_t left_ns = SHUTDOWN_WAIT_NS; has_busy_starter(pool) && left_ns > 0;) {
-        (void)kap_cond_wait_for(&pool->progress, &pool->lock, left_ns);
+    kap_lock(&starts->lock);
+    for (int64_t left_ns = SHUTDOWN_WAIT_NS; starts->njobs > 0 && left_ns > 0;) {
+        (void)kap_cond_wait_for(&starts->progress, &starts->lock, left_ns);
         left_ns = until_ns - kap_clock_mono(&kap_clock_system);
     }
-    pool->is_abandoned = has_busy_starter(pool);
-    kap_unlock(&pool->lock);
-    if (pool->is_abandoned)
+    starts->is_abandoned = starts->njobs > 0;
+    kap_unlock(&starts->lock);
+    if (starts->is_abandoned)
         return false;
-    for (struct starter *starter = pool->starters, *next; starter; starter = next) {
-        next = starter->next;
-        kap_thread_join(starter->thread);
-        kap_free(starter);
-    }
-    kap_mutex_destroy(&pool->lock);
-    pthread_cond_destroy(&pool->has_work);
-    pthread_cond_destroy(&pool->progress);
-    kap_free(pool);
+    kap_mutex_destroy(&starts->lock);
+    pthread_cond_destroy(&starts->progress);
+    kap_free(starts);
     return true;
 }

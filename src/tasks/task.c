@@ -24,7 +24,7 @@ enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct ka
     t->templates = kap_map_new();
     t->save_requests = kap_map_new();
     t->queue_end = &t->queue;
-    t->starter_pool = kap_starter_pool_new();
+    t->starts = kap_starts_new();
     t->backfills = kap_backfills_new(t);
     kap_mutex_init(&t->change_lock, "tasks/task:change");
     kap_mutex_init(&t->table_lock, "tasks/task");
@@ -35,7 +35,7 @@ enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct ka
     if (st != KAP_OK) {
         kap_tasks_unregister(t);
         kap_backfills_free(t->backfills);
-        (void)kap_starter_pool_free(t->starter_pool);
+        (void)kap_starts_free(t->starts);
         free_all(t);
         return st;
     }
@@ -78,7 +78,7 @@ bool kap_tasks_free(struct kap_tasks *t)
     kap_timer_stop(&t->apply_timer);
     (void)kap_tasks_apply_changes(t);
     kap_backfills_free(t->backfills);
-    if (!kap_starter_pool_free(t->starter_pool))
+    if (!kap_starts_free(t->starts))
         return false;
     free_all(t);
     return true;

@@ -5,16 +5,17 @@
  * mailbox) while other recipients got the mail. The event then counts as sent, so that later events of its ID do not
  * have to wait.
  *
- * The mails wait in a queue, which one thread ("mail later") processes with growing pauses. Each also has a file in the
+ * The mails wait in a queue, which one timer ("mail later") processes with growing pauses. Each also has a file in the
  * spool folder (smtp_spool.h), so that it survives a restart. */
 #include "alerts/handlers/smtp_spool.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/files.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/steady_clock.h"
-#include "base/thread.h"
+#include "base/timer.h"
 
 #include <errno.h>
 
@@ -39,13 +40,12 @@ static const int64_t retry_pauses_ns[] = { KAP_S, KAP_MINUTE, 5 * KAP_MINUTE, 20
 
 /* Protects the variables below. */
 static kap_mutex lock = KAP_MUTEX("handlers/smtp_later");
-/* Is signalled when a mail is added to the queue. */
-static pthread_cond_t queue_changed = PTHREAD_COND_INITIALIZER;
 static struct deferred_mail *queue; /* The waiting mails, sorted by the time at which they are due. */
 /* Number of deferred mails, including the one that is being sent. */
 static size_t deferred_count;
-/* The retry thread has been started. */
-static bool has_thread;
+/* Runs when the first mail of the queue is due. It is started for the first mail, and never stopped. */
+static struct kap_timer retry_timer;
+static bool has_timer;
 static char *spool_folder; /* The spool folder. If it is NULL, mails wait only in memory. */
 /* The clock for due times. It survives restarts and never jumps, so setting the system clock neither delays nor expires
  * a mail. */
@@ -59,7 +59,7 @@ static int64_t read_clock(void)
     return kap_steady_now(&steady_clock);
 }
 
-/* Inserts a mail into the queue by its due time, and wakes the thread. The caller holds `lock`. */
+/* Inserts a mail into the queue by its due time, and sets the timer. The caller holds `lock`. */
 static void enqueue(struct deferred_mail *l)
 {
     struct deferred_mail **at = &queue;
@@ -67,7 +67,7 @@ static void enqueue(struct deferred_mail *l)
         at = &(*at)->next;
     l->next = *at;
     *at = l;
-    pthread_cond_signal(&queue_changed);
+    kap_timer_within(&retry_timer, 0);
 }
 
 /* Sets the time of the mail's next attempt, writes its spool file, and queues it. A failure to write is only logged.
@@ -87,18 +87,15 @@ static void schedule_retry(struct deferred_mail *l)
     enqueue(l);
 }
 
-/* Waits until a mail is due, removes it from the queue, and returns it. */
-static struct deferred_mail *await_due_mail(void)
+/* Removes a mail that is due from the queue, and returns it. If there is none, returns NULL and sets *ret_wait_ns to the
+ * delay for the timer. */
+static struct deferred_mail *take_due_mail(int64_t *ret_wait_ns)
 {
     kap_lock(&lock);
-    while (!queue || queue->spooled.due_ns > read_clock()) {
-        if (queue)
-            kap_cond_wait_for(&queue_changed, &lock, queue->spooled.due_ns - read_clock());
-        else
-            kap_cond_wait(&queue_changed, &lock);
-    }
-    struct deferred_mail *l = queue;
-    queue = l->next;
+    *ret_wait_ns = queue ? queue->spooled.due_ns - read_clock() : KAP_TIMER_IDLE;
+    struct deferred_mail *l = *ret_wait_ns <= 0 ? queue : NULL;
+    if (l)
+        queue = l->next;
     kap_unlock(&lock);
     return l;
 }
@@ -117,11 +114,11 @@ static bool attempt_delivery(struct deferred_mail *l)
     return m->tried >= KAP_COUNT(retry_pauses_ns) || (verdict == KAP_SENT ? m->mail.to.n == 0 : verdict != KAP_RETRY);
 }
 
-/* The main function of the retry thread, which never ends. */
-static void *run_retry_thread(void *arg)
+/* The callback of the timer. Makes an attempt for each mail that is due. */
+static int64_t send_due_mails(void *unused)
 {
-    for (;;) {
-        struct deferred_mail *l = await_due_mail();
+    int64_t wait_ns;
+    for (struct deferred_mail *l; (l = take_due_mail(&wait_ns));) {
         const bool done = attempt_delivery(l);
         kap_lock(&lock);
         if (done)
@@ -134,7 +131,7 @@ static void *run_retry_thread(void *arg)
             kap_arena_free(l->arena);
         }
     }
-    return NULL;
+    return wait_ns;
 }
 
 /* Copies the server's settings into the mail's arena. */
@@ -150,16 +147,13 @@ static void copy_server(struct deferred_mail *l, const struct kap_smtp_server *s
         l->server.oauth = kap_oauth_copy_request(&server->oauth, l->arena);
 }
 
-/* Counts one more deferred mail, and starts the retry thread if it is not running. Returns false if the limit is
- * reached or the thread cannot be started. The caller holds `lock`. */
+/* Counts one more deferred mail. Returns false if the limit is reached. The caller holds `lock`. */
 static bool reserve_slot(void)
 {
-    pthread_t thread;
-    if (!has_thread && kap_thread_start(&thread, "mail later", run_retry_thread, NULL) == 0) {
-        pthread_detach(thread);
-        has_thread = true;
-    }
-    const bool fits = has_thread && deferred_count < DEFERRED_MAX;
+    if (!has_timer)
+        kap_timer_start(&retry_timer, "mail later", send_due_mails, NULL, KAP_TIMER_IDLE);
+    has_timer = true;
+    const bool fits = deferred_count < DEFERRED_MAX;
     deferred_count += fits;
     return fits;
 }

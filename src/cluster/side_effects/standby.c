@@ -1,13 +1,15 @@
 /* Makes a cluster write each point to InfluxDB once (standby.h). Points that another replica writes wait in a buffer,
- * as do doubted ones, which were computed without a majority during a partition. One thread reports the points that
+ * as do doubted ones, which were computed without a majority during a partition. A timer reports the points that
  * this member has written to the others, and writes the buffered points that are due. */
 #include "cluster/side_effects/standby.h"
 
 #include "alerts/notify/reachability.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "base/timeouts.h"
+#include "base/timer.h"
 #include "cluster/membership/http_client.h"
 #include "net/influxdb/queues.h"
 #include "net/influxdb/standby.h"
@@ -16,7 +18,7 @@
 
 /* Time beyond the flush interval in which the other member makes its request, and reports it. */
 #define MARGIN_NS (5000 * KAP_MS)
-/* Pause between the rounds of the thread, and between checks whether an endpoint is reachable. */
+/* Pause between the runs of the timer, and between checks whether an endpoint is reachable. */
 #define REPORT_NS (200 * KAP_MS)
 /* Timeout of a report, and of a ping of InfluxDB. */
 #define CALL_NS (1000 * KAP_MS)
@@ -29,25 +31,21 @@ struct kap_standby_service {
     struct kap_standby_service_options opts;
     /* The points that wait for a report or are doubted. The buffer has its own lock. */
     struct kap_standby *buffer;
-    pthread_t thread;
+    struct kap_timer timer;
     bool is_running;
     /* This member has at some time written the first part of a request that has several. */
     atomic_bool has_begun_request;
     _Atomic enum kap_replog_side side;
-    /* Since when InfluxDB has been reachable. Only the thread uses it. */
+    /* Since when InfluxDB has been reachable. Only the timer uses it. */
     struct kap_reachability reachability;
     /* Guards all following fields. */
     kap_mutex lock;
-    /* Signalled when the thread has something to do. */
-    pthread_cond_t has_work;
     /* Hashes of the points that were written, and have not been reported yet. */
     struct kap_buf written;
     /* The longest time that one of these points has waited for InfluxDB. */
     int64_t late_ns;
-    /* - `is_stopping`: the thread is to end.
-     * - `members_changed`: the members have changed since the thread's last round.
-     * - `has_buffered`: the buffer may have points, so the thread has to keep checking. */
-    bool is_stopping, members_changed, has_buffered;
+    /* The members have changed since the timer's last run. */
+    bool members_changed;
 };
 
 static void write_now(void *ctx, const struct kap_influxdb_write *w)
@@ -76,9 +74,10 @@ static void on_write_ended(void *ctx, const struct kap_influxdb_write *w, int64_
 {
     struct kap_standby_service *s = ctx;
     kap_lock(&s->lock);
+    /* The first write waits a moment, so that one message reports more points. */
+    kap_timer_within(&s->timer, s->written.n ? 0 : REPORT_NS);
     kap_standby_hash_lines(w, &s->written);
     s->late_ns = KAP_MAX(s->late_ns, kap_clock_mono(s->opts.clock) - ready_ns);
-    pthread_cond_signal(&s->has_work);
     kap_unlock(&s->lock);
 }
 
@@ -113,7 +112,7 @@ static enum kap_status handle_report(void *ctx, struct kap_str from, const Kap__
     return KAP_OK;
 }
 
-/* --- The thread --- */
+/* --- The timer --- */
 
 /* Pings that InfluxDB, and returns true if it has been reachable for as long as it takes to get contact with the other
  * members. */
@@ -136,34 +135,23 @@ static void check_doubted_points(struct kap_standby_service *s)
         kap_standby_trust_doubted(s->buffer);
 }
 
-static void *run_thread(void *arg)
+/* The callback of the timer. It runs again and again while the buffer has points. */
+static int64_t report_and_write(void *service)
 {
-    struct kap_standby_service *s = arg;
-    KAP_AUTO_BUF struct kap_buf hashes = { 0 };
+    struct kap_standby_service *s = service;
     kap_lock(&s->lock);
-    while (!s->is_stopping) {
-        const struct kap_buf written = s->written;
-        const bool changed = s->members_changed;
-        const int64_t late_ns = s->late_ns;
-        s->late_ns = 0;
-        s->written = hashes;
-        s->members_changed = s->has_buffered = false;
-        hashes = written;
-        kap_unlock(&s->lock);
-        report_written(s, kap_buf_str(&hashes), late_ns);
-        kap_buf_reset(&hashes);
-        check_doubted_points(s);
-        const int64_t next_ns = kap_standby_tick(s->buffer, kap_clock_mono(s->opts.clock),
-                                                 changed ? is_written_here : NULL, s);
-        kap_lock(&s->lock);
-        s->has_buffered |= next_ns != INT64_MAX; /* The flag may have been set meanwhile for new points. */
-        while (!s->is_stopping && !s->has_buffered && !s->written.n && !s->members_changed)
-            kap_cond_wait(&s->has_work, &s->lock);
-        if (!s->is_stopping && !s->members_changed)
-            kap_cond_wait_for(&s->has_work, &s->lock, REPORT_NS); /* The pause lets one message report more points. */
-    }
+    KAP_AUTO_BUF struct kap_buf hashes = s->written;
+    const bool have_members_changed = s->members_changed;
+    const int64_t late_ns = s->late_ns;
+    s->written = (struct kap_buf){ 0 };
+    s->members_changed = false;
+    s->late_ns = 0;
     kap_unlock(&s->lock);
-    return NULL;
+    report_written(s, kap_buf_str(&hashes), late_ns);
+    check_doubted_points(s);
+    const int64_t next_ns = kap_standby_tick(s->buffer, kap_clock_mono(s->opts.clock),
+                                             have_members_changed ? is_written_here : NULL, s);
+    return next_ns == INT64_MAX ? KAP_TIMER_IDLE : REPORT_NS;
 }
 
 /* --- Public functions --- */
@@ -173,12 +161,12 @@ struct kap_standby_service *kap_standby_service_new(const struct kap_standby_ser
     struct kap_standby_service *s = KAP_NEW(struct kap_standby_service);
     s->opts = *opts;
     kap_mutex_init(&s->lock, "once/standby");
-    pthread_cond_init(&s->has_work, NULL);
     s->buffer = kap_standby_new(
         &(struct kap_standby_options){ .write = write_now, .ctx = s, .max_bytes = BUFFER_BYTES });
     kap_influxdb_on_write_end(opts->influxdb, on_write_ended, s);
     kap_peers_serve(opts->peers, KAP__RPC__PEER_CALL__KIND__WRITTEN, handle_report, s);
-    s->is_running = kap_thread_start(&s->thread, "influxdb copies", run_thread, s) == 0;
+    kap_timer_start(&s->timer, "influxdb copies", report_and_write, s, 0);
+    s->is_running = true;
     return s;
 }
 
@@ -186,11 +174,7 @@ void kap_standby_service_stop(struct kap_standby_service *s)
 {
     if (!s || !s->is_running)
         return;
-    kap_lock(&s->lock);
-    s->is_stopping = true;
-    pthread_cond_signal(&s->has_work);
-    kap_unlock(&s->lock);
-    kap_thread_join(s->thread);
+    (void)kap_timer_stop(&s->timer);
     s->is_running = false;
     (void)kap_standby_tick(s->buffer, INT64_MAX, NULL, NULL);
 }
@@ -201,7 +185,6 @@ void kap_standby_service_free(struct kap_standby_service *s)
         return;
     kap_standby_free(s->buffer);
     kap_buf_done(&s->written);
-    pthread_cond_destroy(&s->has_work);
     kap_mutex_destroy(&s->lock);
     kap_free(s);
 }
@@ -254,11 +237,7 @@ enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct 
         kap_standby_buffer_doubted(s->buffer, task, w, until_ns, now_ns + s->opts.doubt_ns);
     else if (w->lines.n)
         kap_standby_buffer(s->buffer, task, w, until_ns);
-    kap_lock(&s->lock);
-    if (!s->has_buffered)
-        pthread_cond_signal(&s->has_work);
-    s->has_buffered = true;
-    kap_unlock(&s->lock);
+    kap_timer_within(&s->timer, REPORT_NS);
     return KAP_OK;
 }
 
@@ -266,8 +245,8 @@ void kap_standby_service_members_changed(struct kap_standby_service *s)
 {
     kap_lock(&s->lock);
     s->members_changed = true;
-    pthread_cond_signal(&s->has_work);
     kap_unlock(&s->lock);
+    kap_timer_within(&s->timer, 0);
 }
 
 /* The thread need not be woken: while it has buffered points, it checks the side periodically. */

@@ -26,10 +26,10 @@ struct kap_standby_service_options {
     int64_t doubt_ns; /* The longest time for which doubted points are buffered. */
 };
 
-/* Creates the service, and starts its thread. Call it before the cluster starts, and before anything is written to
+/* Creates the service, and starts its timer. Call it before the cluster starts, and before anything is written to
  * InfluxDB. */
 struct kap_standby_service *kap_standby_service_new(const struct kap_standby_service_options *opts);
-/* Ends the thread after its RPCs in progress, and writes all buffered points. Any thread but the control loop, while
+/* Stops the timer after its RPCs in progress, and writes all buffered points. Any thread but the control loop, while
  * that loop runs. */
 void kap_standby_service_stop(struct kap_standby_service *s);
 /* Frees the service. Call it after the InfluxDB client is freed. Accepts NULL. */
