@@ -109,6 +109,7 @@ unit_tests = {
         'dedup_restore',
         'dedup_window',
         'skipped',
+        'entries',
     ],
     'cluster/transfer': [
         'replica_status',

@@ -12,8 +12,10 @@
 #include "base/mem.h"
 #include "base/quarantine.h"
 #include "base/thread.h"
+#include "cluster/input/entries.h"
 #include "inputs/log/log.h"
 #include "stream/engine/messages.h"
+#include "stream/nodes/sideload_reload.h"
 
 enum {
     FULL_BYTES = 8 << 20,    /* When this many bytes are queued, the leader is asked to add no more entries. */
@@ -214,12 +216,14 @@ static void note_gap(struct kap_cluster_input *o, struct kap_str bytes, const st
 void cluster_input_apply_entry(struct kap_cluster_input *o, struct kap_str bytes, uint64_t digest,
                                const struct kap_entry_time *at)
 {
-    const int64_t run_ns = cluster_input_read_change(bytes);
+    const struct cluster_input_entry decoded = cluster_input_decode_entry(bytes);
     const struct kap_work entry = cluster_input_describe_work(bytes, digest);
     KAP_WORK_ON(work, entry.kind, { entry.parts[0] }, entry.version);
     note_gap(o, bytes, at);
-    const bool is_control = cluster_input_apply_control_entry(o, bytes, at->clock_ns);
-    struct kap_input *in = run_ns || is_control || is_quarantined(&work) ? NULL : parse_entry(o, bytes);
+    if (decoded.kind == CLUSTER_INPUT_ENTRY_CONTROL)
+        kap_engine_apply_control_entry(o->opts.engine, decoded.control, at->clock_ns);
+    const bool has_points = decoded.kind == CLUSTER_INPUT_ENTRY_POINTS && !is_quarantined(&work);
+    struct kap_input *in = has_points ? parse_entry(o, bytes) : NULL;
     if (in)
         await_engine_space(o, in);
     kap_lock(&o->window_lock);
@@ -230,10 +234,10 @@ void cluster_input_apply_entry(struct kap_cluster_input *o, struct kap_str bytes
     o->clock_ns = at->clock_ns;
     o->window_since_ns = o->window ? kap_dedup_window_since(o->window) : at->position_ns;
     kap_unlock(&o->window_lock);
-    if (run_ns < 0)
-        cluster_input_apply_sideloads(bytes, at);
-    else if (run_ns)
-        kap_transfer_apply_change_entry(o->state_transfer, run_ns);
+    if (decoded.kind == CLUSTER_INPUT_ENTRY_SIDELOAD_RELOAD)
+        kap_sideload_apply_sources(at->clock_ns, decoded.failed_sources);
+    else if (decoded.kind == CLUSTER_INPUT_ENTRY_TASK_CHANGE)
+        kap_transfer_apply_change_entry(o->state_transfer, decoded.run_ns);
 }
 
 static void free_window(struct kap_cluster_input *o)

@@ -21,6 +21,7 @@
  * Files:
  *   cluster_input.c   start and stop, the list of members, and the callbacks of the replicated log
  *   writes.c          encodes writes, proposes them, and reports their results
+ *   entries.c         the format of the entries
  *   dedup_writes.c    chooses the dedup markers for the points of a write
  *   trailers.c        stores these markers at the end of an entry
  *   apply.c           the apply thread and its queue
@@ -56,14 +57,7 @@ enum { CLUSTER_INPUT_PACKED = 1, CLUSTER_INPUT_OWN = 2 };
 
 /* A member that has joined the view resubmits these points from its former view. */
 enum { CLUSTER_INPUT_RESUBMITTED = 16 };
-/* The entry has no points, and marks where all replicas of a task change to the task's next run (its new version). Its
- * time field identifies that run (kap_transfer_apply_change_entry()). A negative time marks a reload of sideload
- * sources instead. */
-enum { CLUSTER_INPUT_CHANGE = 4 };
-/* The entry is a control entry, which announces a condition to all replicas (stream/engine/control_entries.h). Its
- * database field has the subject, and its policy field the kind as a digit. Release 0.3.0 reads it as an empty
- * write. */
-enum { CLUSTER_INPUT_CONTROL = 8 };
+/* The flags 4 and 8 mark entries without points (entries.c). */
 enum {
     /* The entry ends with a trailer (trailers.c). */
     CLUSTER_INPUT_TRAILER = 32,
@@ -383,9 +377,11 @@ size_t cluster_input_copy_view(struct kap_cluster_input *o, kap_uuid ret[static 
 /* Returns true if there is an RPC connection to the member. */
 bool cluster_input_is_linked(struct kap_cluster_input *o, const char *member);
 
-/* --- writes.c: encoding and proposing writes (any thread, unless noted) --- */
+/* --- entries.c: the format of the entries (any thread) --- */
+/* Appends the head of an entry: the flags, and the database, retention policy and time of `w`. */
+void cluster_input_put_head(struct kap_buf *out, unsigned flags, const struct kap_write *w);
 /* Appends the head of an entry for the database and policy of `source`. The caller appends packed points. */
-void cluster_input_put_source(struct kap_buf *out, const struct kap_source *source);
+void cluster_input_put_source(struct kap_buf *out, unsigned flags, const struct kap_source *source);
 /* Decodes an entry. The strings of `ret` point into `bytes`. Returns false if the entry is damaged. */
 bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret);
 /* Returns true if the entry has the flag CLUSTER_INPUT_RESUBMITTED. */
@@ -393,6 +389,8 @@ bool cluster_input_is_resubmitted(struct kap_str bytes);
 /* Returns the description by which crash reports and the quarantine (base/quarantine.h) identify an entry. `digest`,
  * the replicated log's hash of the write, is used only if the entry has no trailer. */
 struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t digest);
+
+/* --- writes.c: proposing writes (any thread, unless noted) --- */
 /* Proposes points that only this member has, during a merge. Takes ownership of `markers`. `done` gets `o` as its
  * context. */
 void cluster_input_resubmit(struct kap_cluster_input *o, const struct kap_line_batch *b,
@@ -405,13 +403,8 @@ bool cluster_input_await_looped(void *cluster_input);
 void cluster_input_propose_tick(void *cluster_input);
 /* Proposes a control entry. */
 void cluster_input_propose_control_entry(void *cluster_input, struct kap_control_entry control);
-/* Passes a control entry with the time `clock_ns` to the engine, on the apply thread. Returns false if `bytes` is
- * another kind of entry. */
-bool cluster_input_apply_control_entry(struct kap_cluster_input *o, struct kap_str bytes, int64_t clock_ns);
 /* Proposes the entry at which the replicas of a task change to the run `run_ns`. */
 void cluster_input_propose_change(void *cluster_input, int64_t run_ns);
-/* Returns the time field of an entry with the flag CLUSTER_INPUT_CHANGE, or 0 for any other entry. */
-int64_t cluster_input_read_change(struct kap_str bytes);
 /* Frees a write that was committed or refused. After the last write of a client, it reports the result to that
  * client. */
 void cluster_input_complete_write(struct kap_cluster_input *o, struct cluster_input_write *w, bool is_committed);
@@ -482,16 +475,13 @@ void cluster_input_response_done(struct cluster_input_response *r);
 
 /* --- sideloads.c: reloading the sources of sideload nodes --- */
 /* Proposes the entry at which all replicas switch to the reloaded values. `failures` lists the sources that keep their
- * old values. The entry has the flag CLUSTER_INPUT_CHANGE and a negative time, so release 0.3.0 ignores it. Defined in
- * writes.c. */
+ * old values. Defined in writes.c. */
 void cluster_input_propose_reload(struct kap_cluster_input *o, struct kap_str failures, kap_write_result_fn done,
                                   void *ctx);
 /* Serves the RPC that makes this member read its sideload sources. The response lists those that failed. */
 enum kap_status cluster_input_read_sideloads(void *cluster_input, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                              struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                              struct kap_error *err);
-/* Applies a reload entry: later input sees the values that were read. Runs on the apply thread. */
-void cluster_input_apply_sideloads(struct kap_str bytes, const struct kap_entry_time *at);
 
 /* --- responses.c: responses to the requests that tasks make, as with httpPost (control loop) --- */
 /* Records in the input log that it will get the responses for all points from this position on. Position 0 withdraws

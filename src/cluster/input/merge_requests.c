@@ -69,7 +69,7 @@ static bool add_points(void *entries, int64_t position_ns, struct kap_line_batch
             return false;
         e->last_ns = position_ns;
         e->source = source;
-        cluster_input_put_source(&e->last, source);
+        cluster_input_put_source(&e->last, 0, source);
     }
     kap_packed_append(&e->body, b, &e->last);
     return true;

@@ -3,8 +3,7 @@
  * between the same two points. A source that one member cannot read keeps its old values on all members.
  *
  * kap_cluster_input_reload_sideloads() (writes.h) runs a reload and waits for it. On each member,
- * cluster_input_read_sideloads() serves its RPC, and cluster_input_apply_sideloads() applies its entry
- * (cluster_input_impl.h). */
+ * cluster_input_read_sideloads() (cluster_input_impl.h) serves its RPC, and apply.c applies its entry. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
@@ -21,13 +20,6 @@ enum kap_status cluster_input_read_sideloads(void *cluster_input, struct kap_str
     kap_sideload_read_sources(((const struct kap_cluster_input *)cluster_input)->opts.services, &failures);
     response->sideload_failures = kap_pb(kap_arena_str(arena, kap_buf_str(&failures)));
     return KAP_OK;
-}
-
-void cluster_input_apply_sideloads(struct kap_str bytes, const struct kap_entry_time *at)
-{
-    struct kap_write w;
-    if (cluster_input_read_write(bytes, &w))
-        kap_sideload_apply_sources(at->clock_ns, w.body);
 }
 
 /* Waits for a member's response, and appends the sources that it could not read to `failures`. Fails if there are any,

@@ -13,7 +13,7 @@
 #include "base/data/packed.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
-#include "base/random.h"
+#include "cluster/input/entries.h"
 
 /* A write is refused if it is not committed in this time, which is longer than it takes to replace a leader that
  * hangs. */
@@ -34,55 +34,6 @@ enum {
     /* Once this many bytes of writes are pending, no more lines are accepted. */
     LINES_BYTES = 64 << 20,
 };
-
-/* --- The format of an entry --- */
-
-/* Appends the head of an entry: flags, database, retention policy and time. */
-static void put_head(struct kap_buf *out, unsigned flags, const struct kap_write *w)
-{
-    char *to = kap_buf_reserve(out, (size_t)4 * KAP_U64_BYTES + w->db.n + w->rp.n);
-    to = kap_put_str(kap_put_str(kap_put_u64(to, flags), w->db), w->rp);
-    out->n = (size_t)(kap_put_i64(to, w->now_ns) - out->p);
-}
-
-static void put_source(struct kap_buf *out, unsigned flags, const struct kap_source *source)
-{
-    put_head(out, CLUSTER_INPUT_PACKED | flags,
-             &(struct kap_write){ .db = kap_sym_str(source->db), .rp = kap_sym_str(source->rp) });
-}
-
-void cluster_input_put_source(struct kap_buf *out, const struct kap_source *source)
-{
-    put_source(out, 0, source);
-}
-
-bool cluster_input_is_resubmitted(struct kap_str bytes)
-{
-    return bytes.n && (bytes.p[0] & CLUSTER_INPUT_RESUBMITTED);
-}
-
-bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret)
-{
-    struct kap_reader in = { .in = kap_strn(bytes.p, bytes.n - cluster_input_read_trailer(bytes).size) };
-    const uint64_t flags = kap_get_u64(&in, "flags");
-    *ret = (struct kap_write){ .packed = flags & CLUSTER_INPUT_PACKED,
-                               .is_own = flags & CLUSTER_INPUT_OWN,
-                               .is_ordered = true };
-    ret->db = kap_get_bytes(&in, "database");
-    ret->rp = kap_get_bytes(&in, "policy");
-    ret->now_ns = kap_get_i64(&in, "time");
-    ret->body = in.in;
-    return !in.bad;
-}
-
-struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t digest)
-{
-    struct kap_write w;
-    const struct cluster_input_trailer trailer = cluster_input_read_trailer(bytes);
-    return (struct kap_work){ KAP_WORK_ENTRY,
-                              { cluster_input_read_write(bytes, &w) ? w.db : KAP_STR("") },
-                              trailer.size ? trailer.content_hash : digest };
-}
 
 /* --- Queueing and completing writes --- */
 
@@ -226,65 +177,45 @@ void cluster_input_propose_tick(void *cluster_input)
     kap_unlock(&o->lock);
 }
 
+/* Returns a new write with an entry that has no points. */
+static struct cluster_input_write *make_write(const struct kap_cluster_input *o, struct cluster_input_entry entry,
+                                              int64_t timeout_ns)
+{
+    struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
+    w->proposal.timeout_ns = timeout_ns;
+    cluster_input_encode_entry(&entry, kap_clock_wall(o->opts.clock), &w->bytes);
+    return w;
+}
+
 void cluster_input_propose_change(void *cluster_input, int64_t run_ns)
 {
     struct kap_cluster_input *o = cluster_input;
-    struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
-    w->proposal.timeout_ns = COMMIT_TIMEOUT_NS;
-    put_head(&w->bytes, CLUSTER_INPUT_CHANGE, &(struct kap_write){ .now_ns = run_ns });
+    const struct cluster_input_entry entry = { CLUSTER_INPUT_ENTRY_TASK_CHANGE, .run_ns = run_ns };
     kap_lock(&o->lock);
-    add_write(o, w);
+    add_write(o, make_write(o, entry, COMMIT_TIMEOUT_NS));
     kap_unlock(&o->lock);
 }
 
 void cluster_input_propose_reload(struct kap_cluster_input *o, struct kap_str failures, kap_write_result_fn done,
                                   void *ctx)
 {
-    struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
-    w->proposal.timeout_ns = COMMIT_TIMEOUT_NS;
+    const struct cluster_input_entry entry = { CLUSTER_INPUT_ENTRY_SIDELOAD_RELOAD, .failed_sources = failures };
+    struct cluster_input_write *w = make_write(o, entry, COMMIT_TIMEOUT_NS);
     w->client = KAP_NEW(struct cluster_input_client);
     *w->client = (struct cluster_input_client){ .done = done, .ctx = ctx, .pending_writes = 1 };
-    put_head(&w->bytes, CLUSTER_INPUT_CHANGE,
-             &(struct kap_write){ .now_ns = (int64_t)kap_random_system_seed() | INT64_MIN });
-    kap_buf_add(&w->bytes, failures);
     kap_lock(&o->lock);
     add_write(o, w);
     kap_unlock(&o->lock);
 }
 
-int64_t cluster_input_read_change(struct kap_str bytes)
-{
-    struct kap_write w;
-    return bytes.n && bytes.p[0] == CLUSTER_INPUT_CHANGE && cluster_input_read_write(bytes, &w) ? w.now_ns : 0;
-}
-
 void cluster_input_propose_control_entry(void *cluster_input, struct kap_control_entry control)
 {
     struct kap_cluster_input *o = cluster_input;
-    const char kind = (char)('0' + control.kind);
-    const struct kap_write head = { .db = control.subject,
-                                    .rp = kap_strn(&kind, 1),
-                                    .now_ns = kap_clock_wall(o->opts.clock) };
+    const struct cluster_input_entry entry = { CLUSTER_INPUT_ENTRY_CONTROL, .control = control };
     kap_lock(&o->lock);
-    if (!o->is_stopping) {
-        struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
-        w->proposal.timeout_ns = CONTROL_TIMEOUT_NS;
-        put_head(&w->bytes, CLUSTER_INPUT_CONTROL, &head);
-        add_write(o, w);
-    }
+    if (!o->is_stopping)
+        add_write(o, make_write(o, entry, CONTROL_TIMEOUT_NS));
     kap_unlock(&o->lock);
-}
-
-bool cluster_input_apply_control_entry(struct kap_cluster_input *o, struct kap_str bytes, int64_t clock_ns)
-{
-    struct kap_write w;
-    if (!bytes.n || bytes.p[0] != CLUSTER_INPUT_CONTROL)
-        return false;
-    const int kind = cluster_input_read_write(bytes, &w) && w.rp.n == 1 ? w.rp.p[0] - '0' : -1;
-    if (kind >= 0 && kind < KAP_CONTROL_ENTRY_KINDS)
-        kap_engine_apply_control_entry(o->opts.engine,
-                                       (struct kap_control_entry){ (enum kap_control_entry_kind)kind, w.db }, clock_ns);
-    return true;
 }
 
 /* --- Writes of parsed points --- */
@@ -297,7 +228,7 @@ static struct cluster_input_write *encode_next_write(struct kap_line_batch *rest
     struct kap_line_batch part = *rest;
     for (part.n = KAP_MIN(rest->n, *points);; *points = part.n /= 2) {
         kap_buf_reset(&w->bytes);
-        put_source(&w->bytes, flags, part.points[0].series->family->source);
+        cluster_input_put_source(&w->bytes, flags, part.points[0].series->family->source);
         kap_packed_write(&part, &w->bytes);
         if (w->bytes.n <= ENTRY_BYTES || part.n == 1)
             break;
@@ -493,7 +424,7 @@ static struct cluster_input_write *get_write_for_lines(struct kap_cluster_input 
     last->proposal.is_looped = w->loop != NULL;
     last->proposal.is_bound_to_view = is_of_side;
     o->looped += w->loop != NULL;
-    put_head(&last->bytes, w->is_own ? CLUSTER_INPUT_OWN : 0, &head);
+    cluster_input_put_head(&last->bytes, w->is_own ? CLUSTER_INPUT_OWN : 0, &head);
     add_write(o, last);
     return last;
 }
