@@ -170,3 +170,11 @@ void kap_lock_order_releasing(const struct kap_lock_rank *lock)
             held[kept++] = held[i];
     nheld = kept;
 }
+
+bool kap_lock_is_held(const kap_mutex *m)
+{
+    for (size_t i = 0; i < nheld; i++)
+        if (held[i] == &m->order)
+            return true;
+    return false;
+}

@@ -7,9 +7,12 @@
  * terms run, reload and waiting task. */
 #include "tasks/internal.h"
 
+#include "base/lock_order.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
+
+#include <assert.h>
 
 /* Returns true if a task that is no longer placed here should keep running until other members have its state. Begins
  * that transfer if necessary. */
@@ -46,6 +49,7 @@ static bool should_reload_locally(struct kap_tasks *t, const struct kap_definiti
 /* Starts, stops or reloads one task so that this member's replica matches its definition and placement. */
 static void align_replica(struct kap_tasks *t, struct kap_definition *def)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     const struct kap_running_task r = kap_tasks_get_running(t, def->id);
     const bool is_stopped = r.state == KAP_LIFECYCLE_STOPPED;
     const bool should_run = (def->enabled && kap_tasks_is_placed(t, def->id)) || may_have_newest_state(t, def, &r);

@@ -17,6 +17,7 @@
 #include "tasks/internal.h"
 
 #include "base/duration.h"
+#include "base/lock_order.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -30,6 +31,7 @@
 #include "stream/runtime/lookback.h"
 #include "tasks/checkpoint.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 
 /* How long a task waits for its backfill, unless the options say otherwise. */
@@ -307,6 +309,7 @@ void kap_backfill_queue(struct kap_backfills *all, struct kap_backfill *f)
 /* Returns the backfill for which the task is still waiting, or NULL. The caller holds the lock. */
 static const struct kap_backfill *find_backfill(const struct kap_backfills *all, struct kap_str id)
 {
+    assert(kap_lock_is_held(&all->lock));
     const struct kap_backfill *f = all->first;
     while (f && (f->step == STEP_STARTED || !kap_str_eq(f->def->id, id)))
         f = f->next;
@@ -459,6 +462,7 @@ static void release_backfill(void *backfill)
  * task is no longer waiting for this start. Called without the lock. */
 static bool start_task_from(struct kap_backfill *f, struct kap_task_start_params from)
 {
+    assert(!kap_lock_is_held(&f->all->lock));
     from.release = release_backfill;
     from.release_ctx = f;
     atomic_fetch_add(&f->refs, 1);
@@ -597,6 +601,7 @@ static void end_read(struct kap_backfills *all)
 /* Starts the reader thread for the next group, if any task is due for a read. */
 static void start_read(struct kap_backfills *all)
 {
+    assert(all->ngroup == 0);
     choose_group(all);
     if (all->ngroup == 0)
         return;

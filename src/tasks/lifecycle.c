@@ -2,6 +2,7 @@
  * states and the functions. */
 #include "tasks/lifecycle.h"
 
+#include "base/lock_order.h"
 #include "tasks/internal.h"
 
 #include <assert.h>
@@ -47,6 +48,7 @@ void kap_lifecycle_enter(struct kap_tasks *t, struct kap_str id, enum kap_lifecy
 /* Resets all fields of the replica but its state, and gives it a new generation. The caller holds the table lock. */
 static void clear_replica(struct kap_tasks *t, struct kap_task_entry *e, int64_t run_ns)
 {
+    assert(kap_lock_is_held(&t->table_lock));
     e->running = (struct kap_running_task){ .state = e->running.state,
                                             .run_ns = run_ns,
                                             .generation = ++t->generation };

@@ -6,7 +6,10 @@
 #include "tasks/internal.h"
 
 #include "base/duration.h"
+#include "base/lock_order.h"
 #include "base/mem.h"
+
+#include <assert.h>
 
 /* How long a parked state is kept. */
 #define PARKED_NS KAP_MINUTE
@@ -34,6 +37,7 @@ static struct kap_parked_state *swap_parked_state(struct kap_tasks *t, struct ka
 
 void kap_tasks_park(struct kap_tasks *t, struct kap_str id)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     if (t->opt.engine && t->opt.checkpoint_dir && kap_engine_is_executing(t->opt.engine, id)) {
         struct kap_parked_state *p = KAP_NEW(struct kap_parked_state);
         p->fingerprint = kap_tasks_get_running(t, id).fingerprint;
@@ -48,6 +52,7 @@ void kap_tasks_park(struct kap_tasks *t, struct kap_str id)
 
 void kap_tasks_unpark(struct kap_tasks *t, const struct kap_definition *def)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     struct kap_parked_state *p = swap_parked_state(t, def->id, NULL);
     struct kap_graph *graph;
     struct kap_error err;

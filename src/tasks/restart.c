@@ -7,9 +7,12 @@
 #include "tasks/internal.h"
 
 #include "base/duration.h"
+#include "base/lock_order.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
+
+#include <assert.h>
 
 #define FIRST_PAUSE_NS KAP_S
 #define LONGEST_PAUSE_NS (5 * KAP_MINUTE)
@@ -99,6 +102,7 @@ void kap_tasks_note_failure(struct kap_tasks *t, struct kap_str id, const char *
 /* Returns the task with the earliest scheduled restart, or NULL if there is none. The caller holds the table lock. */
 static struct kap_task_entry *find_next_restart(struct kap_tasks *t)
 {
+    assert(kap_lock_is_held(&t->table_lock));
     struct kap_task_entry *first = NULL;
     size_t i = 0;
     void *value;
@@ -123,6 +127,7 @@ int64_t kap_tasks_time_until_restart(struct kap_tasks *t)
  * change lock. */
 static void restart_task(struct kap_tasks *t, struct kap_definition *def, bool without_state)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     const struct kap_running_task r = kap_tasks_get_running(t, def->id);
     const bool is_down = r.state == KAP_LIFECYCLE_FAILED || r.state == KAP_LIFECYCLE_QUARANTINED;
     if (!is_down || !t->is_started || !def->enabled || r.run_ns != def->run_ns || !kap_tasks_is_placed(t, def->id) ||

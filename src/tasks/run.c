@@ -6,6 +6,7 @@
  * which those from task.h take themselves if they start or stop a task. */
 #include "tasks/internal.h"
 
+#include "base/lock_order.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/engine/input_buffer.h"
@@ -14,6 +15,7 @@
 #include "tasks/checkpoint.h"
 #include "tasks/outlines.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 
 bool kap_tasks_is_placed(const struct kap_tasks *t, struct kap_str id)
@@ -55,6 +57,7 @@ static void release_recovery(void *recovery)
 
 enum kap_status kap_tasks_start_locally(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     if (t->opt.engine == NULL || !t->is_started)
         return KAP_OK;
     /* Still check the queries, so that the user who enables the task here learns why it fails on other members. */
@@ -91,6 +94,7 @@ static void reload_unref(void *ctx)
 enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def, bool awaits_replicas,
                                  struct kap_error *err)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     if (kap_tasks_update_waiting(t, def))
         return KAP_OK;
     const int64_t old_run_ns = kap_tasks_get_running(t, def->id).run_ns;
@@ -137,6 +141,7 @@ static int64_t get_state_start_time(const struct kap_definition *def)
 
 void kap_tasks_start_or_await_state(struct kap_tasks *t, struct kap_definition *def)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     if (t->opt.request_state && t->opt.engine && t->is_started &&
         (kap_tasks_is_placed(t, def->id) || t->is_initial_start)) {
         kap_tasks_unpark(t, def);

@@ -19,6 +19,7 @@
 
 #include "base/activity.h"
 #include "base/duration.h"
+#include "base/lock_order.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/pool.h"
@@ -125,6 +126,7 @@ static void ensure_change_lock(struct start *s)
  * `s->generation`, because the start itself changes the task's generation, which must not count as a restart. */
 static bool is_still_wanted(const struct start *s)
 {
+    assert(s->is_past_slow_part);
     return !s->holds_change_lock ||
            (s->tasks->is_started && kap_tasks_get_running(s->tasks, s->def->id).generation == s->generation);
 }
@@ -274,6 +276,7 @@ static void start_free(struct start *s)
 /* Unlinks a start from the list of background starts. The caller holds the lock of the starts. */
 static void remove_from_background(struct kap_starts *starts, struct start *s)
 {
+    assert(kap_lock_is_held(&starts->lock) && s->is_in_background);
     struct start **at = &starts->background;
     while (*at != s)
         at = &(*at)->next_background;
@@ -353,6 +356,7 @@ enum kap_status kap_tasks_start_instance(struct kap_tasks *t, struct kap_definit
                                          const struct kap_task_start_params *from, bool *ret_is_pending,
                                          struct kap_error *err)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     struct kap_starts *starts = t->starts;
     struct start *s = KAP_NEW(struct start);
     *s = (struct start){
@@ -418,6 +422,7 @@ static bool await_background_start(struct kap_starts *starts, struct kap_str id)
 
 enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     const bool is_pending = kap_tasks_get_running(t, id).state == KAP_LIFECYCLE_BACKFILLING ||
                             kap_tasks_has_background_start(t, id);
     if (!t->opt.engine || (!is_pending && kap_engine_await_task(t->opt.engine, id, 0)))

@@ -16,6 +16,7 @@
 
 #include "base/duration.h"
 #include "base/files.h"
+#include "base/lock_order.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "inputs/log/log.h"
@@ -23,6 +24,7 @@
 #include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 
 #define GATHER_NS (100 * KAP_MS) /* Delay of a requested checkpoint, so that tasks that start together share a batch. */
@@ -124,6 +126,7 @@ bool kap_tasks_write_checkpoint(struct kap_tasks *t, struct kap_str id, uint64_t
 /* A task that has failed has no state to save. It keeps its latest checkpoint for the next start. */
 void kap_tasks_stop_and_save(struct kap_tasks *t, struct kap_str id)
 {
+    assert(kap_lock_is_held(&t->change_lock));
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     const struct kap_running_task r = kap_tasks_get_running(t, id);
     struct kap_error err;

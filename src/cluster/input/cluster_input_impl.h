@@ -154,6 +154,7 @@ struct cluster_input_write {
     /* A former view has committed this write already, so other members may have its points. */
     bool is_repeated;
 };
+_Static_assert(offsetof(struct cluster_input_write, proposal) == 0, "its address is cast to the struct");
 
 /* An item in the queue from the control loop to the apply thread. */
 struct cluster_input_item {

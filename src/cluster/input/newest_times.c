@@ -4,6 +4,8 @@
 
 #include "base/mem.h"
 
+#include <assert.h>
+
 void kap_newest_times_done(struct kap_newest_times *t)
 {
     kap_free(t->v);
@@ -37,6 +39,7 @@ static size_t find_or_add_series(struct kap_newest_times *t, uint32_t hash)
 {
     uint32_t *slot = find_slot(t, hash);
     if (!*slot) {
+        assert(t->n < t->cap);
         t->v[t->n] = (struct kap_newest_time){ .hash = hash, .newest_ns = INT64_MIN };
         *slot = (uint32_t)++t->n;
     }
@@ -45,6 +48,7 @@ static size_t find_or_add_series(struct kap_newest_times *t, uint32_t hash)
 
 void kap_newest_times_set(struct kap_newest_times *t, const struct kap_newest_time *v, size_t n, size_t cap)
 {
+    assert(n <= cap);
     struct kap_newest_times old = *t;
     *t = (struct kap_newest_times){ .v = KAP_ARRAY(struct kap_newest_time, cap + 1),
                                     .cap = cap,

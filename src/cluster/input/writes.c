@@ -11,9 +11,12 @@
 
 #include "base/data/binary.h"
 #include "base/data/packed.h"
+#include "base/lock_order.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
 #include "cluster/input/entries.h"
+
+#include <assert.h>
 
 /* A write is refused if it is not committed in this time, which is longer than it takes to replace a leader that
  * hangs. */
@@ -139,6 +142,7 @@ void cluster_input_propose_all(void *cluster_input)
 /* Queues a write for the control loop, and takes ownership of it. The caller holds `lock`. */
 static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
+    assert(kap_lock_is_held(&o->lock));
     w->next = NULL;
     *(o->writes ? &o->last_write->next : &o->writes) = w;
     o->last_write = w;

@@ -36,6 +36,7 @@ struct kap_shared_call {
     /* The server has no other members, so the control loop does not know the call. */
     bool is_local;
 };
+_Static_assert(offsetof(struct kap_shared_call, base) == 0, "its address is cast to the struct");
 
 /* --- On the control loop --- */
 

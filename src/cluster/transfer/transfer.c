@@ -9,10 +9,13 @@
  * that log, expressed as a time. A run is one version of an enabled task. */
 #include "cluster/transfer/transfer_impl.h"
 
+#include "base/lock_order.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "net/rpc/wire.h"
+
+#include <assert.h>
 
 /* Pause between the rounds of the thread while tasks wait. Otherwise it is twice as long. */
 #define ROUND_NS (250 * KAP_MS)
@@ -40,6 +43,7 @@ struct leaving_task {
     /* Number of members on which the task is placed, and which run it. */
     size_t successors;
 };
+_Static_assert(offsetof(struct leaving_task, task) == 0, "its address is cast to the struct");
 
 struct leaving_tasks {
     struct leaving_task *v;
@@ -403,6 +407,7 @@ size_t kap_transfer_list_remote_tasks(struct kap_transfer *h, struct kap_arena *
 
 void transfer_wait(struct kap_transfer *h, int64_t ns)
 {
+    assert(kap_lock_is_held(&h->lock));
     (void)kap_cond_wait_for(&h->wakeup, &h->lock, ns);
 }
 

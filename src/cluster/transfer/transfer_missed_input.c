@@ -15,6 +15,8 @@
 #include "net/rpc/wire.h"
 #include "tasks/checkpoint.h"
 
+#include <assert.h>
+
 /* A checkpoint file of this name exists if other members continued at the last stop. */
 #define OTHERS_CONTINUED_NAME KAP_STR("others-went-on")
 /* The checkpoint file of this name begins with the position of the input at the last stop. */
@@ -102,6 +104,7 @@ void transfer_plan_restart(struct kap_transfer *h)
 enum kap_status kap_transfer_fetch_input(struct kap_transfer *h, const char *member, int64_t position_ns,
                                          struct kap_str request, struct kap_buf *ret, struct kap_error *err)
 {
+    assert(ret->n == 0);
     Kap__Rpc__TaskPiece piece = KAP__RPC__TASK_PIECE__INIT;
     piece.position_ns = position_ns;
     piece.data = kap_pb(request);

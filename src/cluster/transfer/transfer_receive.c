@@ -20,6 +20,8 @@
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
+#include <assert.h>
+
 #define FETCH_ROUND_NS (1 * KAP_S) /* How long one round fetches states, before the members are asked again. */
 #define NEW_RUN_NS (2 * KAP_S)     /* A task that was enabled less than this long ago has not run anywhere. */
 
@@ -300,6 +302,7 @@ static enum kap_status fetch_state(struct kap_transfer *h, struct waiting_task *
  * again in a later round. */
 static void start_from_donor(struct kap_transfer *h, struct waiting_task *s)
 {
+    assert(s->donor[0] && s->has_definition);
     struct kap_task_start_params from;
     struct kap_error err;
     if (fetch_state(h, s, &from, &err) != KAP_OK) {

@@ -456,6 +456,7 @@ static enum kap_catch_up_kind choose_queue(const struct kap_lagging_task *b)
 void kap_catch_up_begin(struct kap_task *t, const struct kap_buffered_input *buffered,
                         const struct kap_recovery_sink *sink)
 {
+    assert(t->instance && t->worker);
     struct kap_engine *e = t->worker->engine;
     struct kap_lagging_task *b = KAP_NEW(struct kap_lagging_task);
     *b = (struct kap_lagging_task){ .task = t, .buffered = *buffered, .started_ns = kap_engine_now(e) };

@@ -92,6 +92,7 @@ struct kap_ingress_db {
     struct kap_ingress *first, **last;
     struct kap_ingress_db *next;
 };
+_Static_assert(offsetof(struct kap_ingress_db, source) == 0, "its address is cast to the struct");
 
 /* The message that queues an input for one worker. */
 struct kap_input_msg {

@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "stream/runtime/point_set.h"
 
+#include <assert.h>
+
 /* --- Sets of measurements --- */
 
 static struct kap_str make_key(const struct kap_measurement *m)
@@ -237,6 +239,7 @@ void kap_input_buffer_select(struct kap_input_buffer *h, const struct kap_buffer
 
 void kap_input_buffer_begin(struct kap_input_buffer *h, const struct kap_worker *w)
 {
+    assert(kap_worker_self() == w);
     struct kap_engine *e = h->engine;
     kap_lock(&e->order_lock);
     h->position_ns = KAP_MAX(h->position_ns, atomic_load(&w->logged_ns));

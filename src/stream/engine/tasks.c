@@ -6,6 +6,7 @@
  * that worker. While a task is being opened or stopped, it stays in the engine's map in the state KAP_TASK_STOPPING,
  * which reserves its ID. */
 #include "stream/engine/catch_up.h"
+#include <assert.h>
 #include <stdatomic.h>
 
 #include "base/log.h"
@@ -520,6 +521,7 @@ void kap_task_end_recovery(struct kap_task *t, const struct kap_recovery_sink *s
 
 void kap_worker_end_failed_task(struct kap_worker *w, struct kap_task *t)
 {
+    assert(kap_worker_self() == w);
     struct kap_engine *e = w->engine;
     kap_lock(&e->tasks_lock);
     if (t->state != KAP_TASK_RUNNING) {
@@ -699,6 +701,7 @@ struct task_call {
  * only this worker can remove the task. */
 struct kap_task *kap_worker_find_task(struct kap_worker *w, struct kap_str id, uint64_t seq)
 {
+    assert(kap_worker_self() == w);
     struct kap_engine *e = w->engine;
     kap_lock(&e->tasks_lock);
     struct kap_task *t = (struct kap_task *)kap_map_get(e->tasks, id);

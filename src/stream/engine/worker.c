@@ -21,6 +21,7 @@
 #include "base/problems.h"
 #include "base/thread.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <time.h>
@@ -232,6 +233,7 @@ static void fire_task_timers(struct kap_worker *w, struct kap_task *t, int64_t n
  * points before it, and not on when ticks happen to arrive. */
 void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
 {
+    assert(kap_worker_self() == w);
     const int64_t at_ns = kap_instance_next_timer(t->instance);
     const int64_t now_ns = clock_ns - at_ns > KAP_OVERDUE_NS ? clock_ns : at_ns;
     const int64_t before_ns = kap_pin_time(now_ns);
@@ -241,6 +243,7 @@ void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clo
 
 void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *at)
 {
+    assert(kap_worker_self() == w);
     const int64_t back_ns = (w->at.clock_ns ? w->at.clock_ns : kap_clock_wall(w->engine->clock)) - at->clock_ns;
     if (at->clock_ns && back_ns > ENTRY_SET_BACK_NS)
         set_timers_back(w, back_ns);
@@ -390,6 +393,7 @@ static void make_route(struct kap_worker *w, struct kap_series_route *r, const s
 
 void kap_worker_forget_series(struct kap_worker *w, uint32_t id)
 {
+    assert(kap_worker_self() == w);
     if (id < w->nroutes)
         drop_targets(&w->routes[id]);
 }
@@ -480,6 +484,7 @@ static void count_at_root(struct kap_task *t, const struct kap_line_batch *b)
 
 void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b)
 {
+    assert(kap_worker_self() == w);
     if (t->has_root_stats)
         count_at_root(t, b);
     for (size_t i = 0; i < b->n; i++)
@@ -619,6 +624,7 @@ static void send_wake(void *ctx)
 
 void kap_worker_attach_task(struct kap_task *t)
 {
+    assert(kap_worker_self() == t->worker);
     t->instance->engine_task = t;
     t->instance->admit_group = kap_budget_admit_group;
     t->instance->find_refused_write = kap_task_find_refused_write;
@@ -630,6 +636,7 @@ void kap_worker_attach_task(struct kap_task *t)
 
 void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
 {
+    assert(kap_worker_self() == w);
     for (size_t i = 0; i < t->nbranches; i++)
         kap_index_add(w->index, t->branches[i]);
     follow_clock(w);
@@ -647,6 +654,7 @@ void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
 
 void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t)
 {
+    assert(kap_worker_self() == w);
     for (size_t i = 0; i < t->nbranches; i++) {
         if (t->is_admitted)
             kap_index_remove(w->index, t->branches[i]);
