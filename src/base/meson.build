@@ -47,6 +47,7 @@ sources += files(
     'prom_duration.c',
     'quarantine.c',
     'random.c',
+    'redact.c',
     'shadow.c',
     'size.c',
     'small_alloc.c',

@@ -6,6 +6,7 @@
 #include "base/http.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "base/redact.h"
 
 /* Longest part of a plain-text error response that is quoted in a message. */
 #define MAX_REASON_BYTES ((size_t)200)
@@ -52,6 +53,7 @@ bool kap_input_request_begin(struct kap_input_request *r, const char *url, const
     *r = (struct kap_input_request){ .easy = h };
     if (!h)
         return false;
+    r->url = kap_strdup(url);
     kap_http_url(h, kap_str(url));
     kap_http_follow(h);
     curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
@@ -77,12 +79,17 @@ void kap_input_request_set_login(struct kap_input_request *r, struct kap_str use
 {
     if (username.n == 0)
         return;
+    kap_free(r->username);
+    kap_free(r->password);
+    r->username = kap_strndup(username.p, username.n);
+    r->password = kap_strndup(password.n ? password.p : "", password.n);
     curl_easy_setopt(r->easy, CURLOPT_USERNAME, username.p);
     curl_easy_setopt(r->easy, CURLOPT_PASSWORD, password.p);
 }
 
 void kap_input_request_set_body(struct kap_input_request *r, const char *method, struct kap_str body)
 {
+    r->body = body;
     curl_easy_setopt(r->easy, CURLOPT_POST, 1L);
     curl_easy_setopt(r->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.n);
     curl_easy_setopt(r->easy, CURLOPT_POSTFIELDS, body.n ? body.p : "");
@@ -94,6 +101,9 @@ void kap_input_request_end(struct kap_input_request *r)
     curl_easy_cleanup(r->easy);
     curl_slist_free_all(r->headers);
     curl_slist_free_all(r->connect_to);
+    kap_free(r->url);
+    kap_free(r->username);
+    kap_free(r->password);
     *r = (struct kap_input_request){ 0 };
 }
 
@@ -149,6 +159,23 @@ static enum kap_status fail_with_status(long status, struct kap_str body, struct
     return st;
 }
 
+/* Hides the request's credentials in an error response. The token services of the clouds get them in a form. */
+static void redact_response(const struct kap_input_request *r, struct kap_buf *response)
+{
+    static const char *const fields[] = { "client_secret=", "assertion=", "refresh_token=", "WebIdentityToken=" };
+    kap_redact_headers(response, r->headers);
+    kap_redact_login(response, kap_str(r->username), kap_str(r->password));
+    kap_redact_url_login(response, kap_str(r->url));
+    for (size_t i = 0; i < KAP_COUNT(fields) && r->body.n; i++) {
+        const char *field = memmem(r->body.p, r->body.n, fields[i], strlen(fields[i]));
+        if (!field)
+            continue;
+        const size_t left = r->body.n - (size_t)(field - r->body.p);
+        const char *end = memchr(field, '&', left);
+        kap_redact_form(response, kap_strn(field, end ? (size_t)(end - field) : left));
+    }
+}
+
 enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
                                        long *ret_status, struct kap_buf *ret_body, struct kap_error *err)
 {
@@ -161,6 +188,8 @@ enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t time
     const CURLcode code = kap_http_perform(r->easy, cancel);
     *ret_status = 0;
     curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, ret_status);
+    if (*ret_status >= 300)
+        redact_response(r, ret_body);
     kap_input_request_end(r);
     return code == CURLE_OK ? KAP_OK : kap_fail(err, KAP_EIO, "%s", kap_blocked_error_text(code, why));
 }

@@ -43,6 +43,10 @@ struct kap_input_request {
     CURL *easy;
     /* The lists for CURLOPT_HTTPHEADER and CURLOPT_CONNECT_TO, which the request owns. */
     struct curl_slist *headers, *connect_to;
+    /* Owned copies of the URL and the login, or NULL. They serve to hide credentials that an error response quotes. */
+    char *url, *username, *password;
+    /* The borrowed body of the request, for the same purpose. */
+    struct kap_str body;
 };
 /* Prepares a GET request that follows redirects. Returns false if libcurl cannot create a handle. */
 bool kap_input_request_begin(struct kap_input_request *r, const char *url, const struct kap_input_tls *tls);

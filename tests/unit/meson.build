@@ -83,6 +83,7 @@ unit_tests = {
         'number',
         'problem_list',
         'processors',
+        'redact',
         'size',
         'steady_clock',
         'text',

@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/http.h"
 #include "base/percent.h"
+#include "base/redact.h"
 
 /* Time limit of one HTTP request. */
 #define TIMEOUT_S 10L
@@ -22,9 +23,8 @@ static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
 }
 
 /* Reads the token and its lifetime from the endpoint's response, {"access_token": "..", "expires_in": seconds}. The
- * default lifetime is an hour. Fails if there is no token. */
-static enum kap_status parse_response(struct kap_str body, long status, struct kap_buf *token, int64_t *life_ns,
-                                      struct kap_error *err)
+ * default lifetime is an hour. Returns false if there is no token. */
+static bool parse_response(struct kap_str body, struct kap_buf *token, int64_t *life_ns)
 {
     json_t *tree = json_loadb(body.p, body.n, 0, NULL);
     const char *text = json_string_value(json_object_get(tree, "access_token"));
@@ -33,9 +33,7 @@ static enum kap_status parse_response(struct kap_str body, long status, struct k
     *life_ns = json_is_integer(seconds) ? life_s * KAP_S : KAP_HOUR;
     kap_buf_adds(token, text ? text : "");
     json_decref(tree);
-    return token->n ? KAP_OK
-                    : kap_fail(err, KAP_EIO, "the token endpoint answered %ld: %.*s", status,
-                               (int)KAP_MIN(body.n, (size_t)200), body.p);
+    return token->n > 0;
 }
 
 /* Posts `form` to the endpoint once, and sets `status` to the HTTP status. With `use_basic_auth`, the client's ID and
@@ -64,7 +62,14 @@ static enum kap_status request_token(const struct kap_oauth_request *s, const ch
     curl_easy_cleanup(e);
     if (code != CURLE_OK)
         return kap_fail(err, KAP_EIO, "the token endpoint: %s", kap_blocked_error_text(code, NULL));
-    return parse_response(kap_buf_str(&body), *status, token, life_ns, err);
+    if (parse_response(kap_buf_str(&body), token, life_ns))
+        return KAP_OK;
+    kap_redact_login(&body, s->id, s->secret);
+    kap_redact_form(&body, s->secret); /* The secret is percent-encoded, like a value of the form. */
+    kap_redact_form(&body, s->form);
+    kap_redact_url_login(&body, s->url);
+    return kap_fail(err, KAP_EIO, "the token endpoint answered %ld: %.*s", *status, (int)KAP_MIN(body.n, (size_t)200),
+                    kap_buf_str(&body).p);
 }
 
 /* Tries HTTP Basic first, which every server must support (RFC 6749, 2.3.1). Some still require the credentials in the

@@ -191,7 +191,7 @@ static void report_attempt(struct kap_dispatch *d, const struct job *j, const st
                                             .took_ns = dispatch_now(d) - j->began_ns,
                                             .status = j->http ? j->http->status : 0,
                                             .response = kap_is_shadow() ? KAP_STR(KAP_SHADOW_RESPONSE)
-                                                        : j->http       ? kap_buf_str(&j->http->body)
+                                                        : j->http       ? kap_http_send_show_response(j->http)
                                                                         : KAP_STR(""),
                                             .sent = get_sent_content(j, &to, &text) };
     d->opts.on_attempt(d->opts.ctx, &t);

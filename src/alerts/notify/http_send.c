@@ -14,6 +14,7 @@
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/mem.h"
+#include "base/redact.h"
 #include "base/shadow.h"
 #include "base/timeouts.h"
 #include "base/url.h"
@@ -250,7 +251,7 @@ enum kap_status kap_http_send_new(const struct kap_handler_type *type, const voi
         status = kap_service_choose(type, rendered, &chosen, err);
     if (status == KAP_OK)
         status = build_request(type, rendered, &chosen, ev, s, err);
-    if (status == KAP_OK && env->record_content)
+    if (status == KAP_OK)
         s->secrets = kap_sent_secrets(type, rendered, &chosen, s->arena);
     if (status != KAP_OK) {
         kap_http_send_free(s);
@@ -268,6 +269,7 @@ enum kap_status kap_http_send_new(const struct kap_handler_type *type, const voi
         return kap_fail(err, KAP_EINTERNAL, "cannot start an HTTP request");
     }
     s->env = *env;
+    s->first_url = s->out.url;
     set_transport(s);
     add_idempotency_key(s, ev);
     set_request(s);
@@ -368,9 +370,29 @@ static int64_t get_requested_pause(const struct kap_http_send *s, const struct k
     return (int64_t)(KAP_MIN(longest, 24 * 3600.0) * (double)KAP_S);
 }
 
-/* Appends the service's error message from its JSON response, or else the beginning of the body. */
-static void add_error_message(const struct kap_handler_type *type, const json_t *tree, struct kap_str body,
-                              struct kap_buf *why)
+/* Hides in a text what the service has quoted of the request's secrets. */
+static void redact_response(const struct kap_http_send *s, struct kap_buf *text)
+{
+    kap_sent_redact_request(text, &s->out);
+    if (s->redirects)
+        kap_redact_url(text, s->first_url);
+    kap_sent_redact_error(text, s->secrets);
+}
+
+struct kap_str kap_http_send_show_response(struct kap_http_send *s)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (s->body.n <= strlen("ok")) /* The usual responses need no search. */
+        return kap_buf_str(&s->body);
+    kap_buf_add(&text, kap_sent_cut(kap_buf_str(&s->body)));
+    redact_response(s, &text);
+    return kap_arena_str(s->arena, kap_buf_str(&text));
+}
+
+/* Returns the service's error message from its JSON response, or else the beginning of the body, without secrets. The
+ * result points into the empty buffer `why`. */
+static struct kap_str read_error_message(const struct kap_http_send *s, const struct kap_handler_type *type,
+                                         const json_t *tree, struct kap_buf *why)
 {
     for (const char *p = type->error_member; p && *p;) {
         const size_t n = strcspn(p, ",");
@@ -381,10 +403,12 @@ static void add_error_message(const struct kap_handler_type *type, const json_t 
         add_values(v, why);
         p += n + (p[n] == ',');
     }
-    if (why->n == 0) {
-        body = kap_http_error_text(body);
-        kap_buf_addn(why, body.p, KAP_MIN(body.n, (size_t)256));
-    }
+    const size_t shown_bytes = why->n ? 512 : 256;
+    if (why->n == 0)
+        kap_buf_add(why, kap_http_error_text(kap_buf_str(&s->body)));
+    why->n = kap_sent_cut(kap_buf_str(why)).n;
+    redact_response(s, why);
+    return kap_utf8_cut(kap_buf_str(why), shown_bytes);
 }
 
 /* Returns whether the whole request was sent, and then timed out without a response. */
@@ -417,11 +441,11 @@ enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct ka
     json_t *tree = json_loadb(body.p, body.n, 0, NULL);
     const struct kap_http_rule rule = choose_rule(s, type, tree, body);
     if (rule.verdict != KAP_SENT) {
-        KAP_AUTO_BUF struct kap_buf why = { .max = 512 };
-        add_error_message(type, tree, body, &why);
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        const struct kap_str why = read_error_message(s, type, tree, &text);
         s->pause_ns = rule.verdict == KAP_RETRY ? get_requested_pause(s, type, tree, rule.pause_s) : 0;
         kap_fail(err, KAP_EIO, "%.*s answered %ld%s%.*s", KAP_STR_ARG(host), s->status, why.n ? ": " : "",
-                 KAP_STR_ARG(kap_buf_str(&why)));
+                 KAP_STR_ARG(why));
     }
     json_decref(tree);
     return rule.verdict;
@@ -510,7 +534,16 @@ static enum kap_verdict attempt_without_http(const struct kap_handler_type *type
     if (kap_options_render(type, options, ev, env, arena, &rendered, err) != KAP_OK ||
         kap_service_choose(type, rendered, &chosen, err) != KAP_OK)
         return KAP_GIVE_UP;
-    return type->send(rendered, &chosen, ev, err);
+    struct kap_error failure = { 0 };
+    const enum kap_verdict verdict = type->send(rendered, &chosen, ev, &failure);
+    if (verdict != KAP_SENT) {
+        KAP_AUTO_BUF struct kap_buf why = { 0 };
+        kap_buf_adds(&why, failure.msg);
+        kap_sent_redact_lists(&why, type, rendered);
+        kap_sent_redact_error(&why, kap_sent_secrets(type, rendered, &chosen, arena));
+        kap_fail(err, failure.status, "%.*s", KAP_STR_ARG(kap_buf_str(&why)));
+    }
+    return verdict;
 }
 
 enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const void *options,

@@ -18,6 +18,8 @@ struct kap_http_send {
     CURL *easy;
     /* The request as the handler has built it. */
     struct kap_http_out out;
+    /* The URL before any redirect. */
+    struct kap_str first_url;
     /* Holds what `out` points to. */
     struct kap_arena *arena;
     struct curl_slist *headers;
@@ -33,7 +35,7 @@ struct kap_http_send {
     /* Socket of the connection, or -1 if it is unknown. */
     int fd;
     struct kap_handler_env env;
-    /* Secrets that the request may contain, and that must not appear in the history (alerts/notify/sent_content.h). */
+    /* Secrets that the request may contain, and that must not appear in the history or in errors (alerts/notify/sent_content.h). */
     struct kap_strings secrets;
     /* A shorter body without the event's series data, in case the endpoint rejects the request as too large. Empty for
      * small requests. */
@@ -71,9 +73,11 @@ bool kap_http_send_cancel(const struct kap_http_send *s);
 void kap_http_send_check_late(struct kap_http_send *s);
 void kap_http_send_free(struct kap_http_send *s); /* Accepts NULL. Remove the handle from any multi handle first. */
 /* Returns the verdict on a completed transfer. For all but KAP_SENT, `err` has the reason. Messages name the host but
- * never the path or query, which may contain a token. */
+ * never the path or query, which may contain a token. Secrets that the response quotes are hidden. */
 enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,
                                         struct kap_error *err);
+/* Returns the beginning of the response's body without secrets, for the history. It lives as long as the request. */
+struct kap_str kap_http_send_show_response(struct kap_http_send *s);
 /* Makes one attempt to send an event with any external handler, whether it uses HTTP or not, and blocks until that
  * ends. The dispatcher's pool and test messages use it. */
 enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const void *options,

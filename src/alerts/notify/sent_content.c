@@ -1,22 +1,16 @@
-/* Hides secrets in the texts and URLs of sent notifications before the history stores them (see sent_content.h). Known
- * secrets are searched for literally. Others are recognised by the name before them, or by their look in the path of a
+/* Hides secrets in the texts and URLs of sent notifications, and in the errors about them (see sent_content.h). Known
+ * secrets are searched for (base/redact.h). Others are recognised by the name before them, or by their look in the path of a
  * URL. */
 #include "alerts/notify/sent_content.h"
 
 #include "alerts/notify/action_link.h"
-#include "base/json.h"
 #include "base/mem.h"
-#include "base/percent.h"
+#include "base/redact.h"
 #include "base/url.h"
 
 #include <ctype.h>
 
-#define HIDDEN "***"
-enum {
-    LONGEST_SECRET = 1024, /* This many bytes beyond the cut are searched too, to find a secret that spans it. */
-    SHORT_SECRET = 6,      /* A shorter secret may be part of any word, so it is hidden only where it stands alone. */
-    WORD_MAX = 20,         /* Path segments of this length or more count as keys. */
-};
+enum { LONGEST_SECRET = 1024 }; /* This many bytes beyond the cut are searched too, to find a secret that spans it. */
 
 /* --- Finding secrets --- */
 
@@ -75,44 +69,6 @@ static bool is_part_of_word(char c)
     return isalnum((unsigned char)c) || c == '_';
 }
 
-/* Replaces each occurrence of the secret in the text by HIDDEN. */
-static void hide_secret(struct kap_buf *text, struct kap_str secret)
-{
-    KAP_AUTO_BUF struct kap_buf out = { 0 };
-    size_t from = 0;
-    const char *at;
-    while (secret.n && text->n > from && (at = memmem(text->p + from, text->n - from, secret.p, secret.n))) {
-        const size_t begin = (size_t)(at - text->p), end = begin + secret.n;
-        const bool is_whole_word = (begin == 0 || !is_part_of_word(at[-1])) &&
-                                   (end == text->n || !is_part_of_word(text->p[end]));
-        kap_buf_addn(&out, text->p + from, begin - from);
-        if (secret.n >= SHORT_SECRET || is_whole_word)
-            kap_buf_adds(&out, HIDDEN);
-        else
-            kap_buf_add(&out, secret);
-        from = end;
-    }
-    if (from == 0)
-        return;
-    kap_buf_addn(&out, text->p + from, text->n - from);
-    const struct kap_buf old = *text;
-    *text = out;
-    out = old;
-}
-
-/* Hides the secret in plain form, and as escaped for JSON and for URLs. */
-static void hide_all_forms(struct kap_buf *text, struct kap_str secret)
-{
-    KAP_AUTO_BUF struct kap_buf json = { 0 }, url = { 0 };
-    hide_secret(text, secret);
-    kap_json_escape(&json, secret, true);
-    if (json.n != secret.n + 2) /* The JSON includes two quotes. */
-        hide_secret(text, kap_strn(json.p + 1, json.n - 2));
-    kap_url_escape(&url, secret);
-    if (url.n != secret.n)
-        hide_secret(text, kap_buf_str(&url));
-}
-
 /* Returns the end of the value that begins at `i`: a quoted string, or the text up to the next separator. The quotes
  * themselves are escaped if the value is inside another string. */
 static size_t find_value_end(struct kap_str s, size_t i)
@@ -132,8 +88,8 @@ static size_t find_value_end(struct kap_str s, size_t i)
     return KAP_MIN(i, s.n);
 }
 
-/* This handles forms such as "token": "..", token=.. and Token: .. . */
-void kap_sent_hide_named(struct kap_buf *out, struct kap_str s, const char *separators)
+/* This handles forms such as "token": "..", token=.. and Token: .. . With `is_prose`, a colon counts only before a quoted value, so that "invalid token: expired" stays readable. */
+static void hide_named(struct kap_buf *out, struct kap_str s, const char *separators, bool is_prose)
 {
     size_t from = 0;
     for (size_t i = 0; i < s.n; i++) {
@@ -152,15 +108,22 @@ void kap_sent_hide_named(struct kap_buf *out, struct kap_str s, const char *sepa
         if (value == s.n || s.p[value] == '{' || s.p[value] == '[')
             continue;
         const bool quoted = s.p[value] == '"' || s.p[value] == '\'';
+        if (is_prose && !quoted && s.p[i] == ':')
+            continue;
         const size_t after = find_value_end(s, value);
         if (after > value + quoted) {
             kap_buf_addn(out, s.p + from, value + quoted - from);
-            kap_buf_adds(out, HIDDEN);
+            kap_buf_adds(out, KAP_REDACTED);
             from = after;
         }
         i = KAP_MAX(i, after - 1);
     }
     kap_buf_addn(out, s.p + from, s.n - from);
+}
+
+void kap_sent_hide_named(struct kap_buf *out, struct kap_str text, const char *separators)
+{
+    hide_named(out, text, separators, false);
 }
 
 struct kap_str kap_sent_cut(struct kap_str text)
@@ -174,26 +137,80 @@ void kap_sent_text(struct kap_buf *out, struct kap_str text, struct kap_strings 
     const size_t at = out->n;
     kap_buf_addn(&b, text.p, KAP_MIN(text.n, (size_t)KAP_SENT_BYTES + LONGEST_SECRET));
     for (size_t i = 0; i < secrets.n; i++)
-        hide_all_forms(&b, secrets.v[i]);
+        kap_redact_secret(&b, secrets.v[i]);
     kap_action_link_hide(&b);
     kap_sent_hide_named(out, kap_buf_str(&b), ":=");
     out->n = at + kap_sent_cut(kap_strn(out->p + at, out->n - at)).n;
 }
 
-/* --- Hiding secrets in URLs --- */
+/* --- Hiding secrets in responses and errors --- */
 
-/* Returns whether a path segment looks harmless, like "enqueue", "v2" or "api.php", and unlike "T024BE7LD" or
- * "xoxb-17653672481-19874698323". */
-static bool is_word(struct kap_str s)
+/* Hides the parts of a webhook's secret URL that a service quotes without the host. Its key may look like a word, so
+ * the whole path is hidden, and its last segment. */
+static void redact_secret_url(struct kap_buf *text, struct kap_str url)
 {
-    size_t digits = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        digits += isdigit((unsigned char)s.p[i]) != 0;
-        if (!is_part_of_word(s.p[i]) && s.p[i] != '-' && s.p[i] != '.')
-            return false;
-    }
-    return s.n <= 3 || (s.n < WORD_MAX && (digits == 0 || (digits == s.n && s.n < 8)));
+    const struct kap_str path = kap_url_split(url).path;
+    size_t last = path.n;
+    while (last > 0 && path.p[last - 1] != '/')
+        last--;
+    kap_redact_value(text, path);
+    kap_redact_value(text, kap_strn(path.p + last, path.n - last));
+    kap_redact_url(text, url);
 }
+
+void kap_sent_redact_error(struct kap_buf *text, struct kap_strings secrets)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    if (text->n == 0)
+        return;
+    for (size_t i = 0; i < secrets.n; i++) {
+        kap_redact_secret(text, secrets.v[i]);
+        kap_redact_value(text, secrets.v[i]);
+        if (kap_url_is_http(secrets.v[i]))
+            redact_secret_url(text, secrets.v[i]);
+    }
+    kap_action_link_hide(text);
+    hide_named(&out, kap_buf_str(text), ":=", true);
+    kap_buf_reset(text);
+    kap_buf_add(text, kap_buf_str(&out));
+}
+
+void kap_sent_redact_lists(struct kap_buf *text, const struct kap_handler_type *type, const void *options)
+{
+    for (const struct kap_prop *p = type->props; p && p->kind != KAP_PROP_END; p++) {
+        if (!kap_prop_is_hidden(p) || (p->kind != KAP_PROP_STRINGS && p->kind != KAP_PROP_STRINGS_ADD))
+            continue;
+        const struct kap_strings *list = (const void *)((const char *)options + p->offset);
+        for (size_t i = 0; i < list->n; i++)
+            kap_redact_value(text, list->v[i]);
+    }
+}
+
+/* Hides the tokens that follow `path` in the body of a request. kap_action_link_hide() would miss a token that the
+ * service quotes alone, or after escaped slashes. */
+static void redact_link_tokens(struct kap_buf *text, struct kap_str body, struct kap_str path)
+{
+    for (const char *at; body.n && (at = memmem(body.p, body.n, path.p, path.n));) {
+        body = kap_strn(at + path.n, body.n - (size_t)(at - body.p) - path.n);
+        size_t n = 0;
+        while (n < body.n && (is_part_of_word(body.p[n]) || body.p[n] == '-'))
+            n++;
+        if (n >= KAP_ACTION_LINK_TOKEN_LEN)
+            kap_redact_secret(text, kap_strn(body.p, n));
+    }
+}
+
+void kap_sent_redact_request(struct kap_buf *text, const struct kap_http_out *request)
+{
+    kap_redact_login(text, kap_str(request->username), kap_str(request->password));
+    for (size_t i = 0; request->headers && request->headers[i]; i++)
+        kap_redact_header(text, request->headers[i]);
+    kap_redact_url(text, request->url);
+    redact_link_tokens(text, request->body, KAP_STR(KAP_ACTION_LINK_PATH));
+    redact_link_tokens(text, request->body, KAP_STR("%2Fa%2F"));
+}
+
+/* --- Hiding secrets in URLs --- */
 
 /* Returns whether a path segment contains a secret, or occurs in a secret that is a URL of this host. */
 static bool is_secret_part(struct kap_str s, struct kap_str host, struct kap_strings secrets)
@@ -219,8 +236,10 @@ void kap_sent_url(struct kap_buf *out, struct kap_str url, struct kap_strings se
             end++;
         const struct kap_str part = kap_strn(u.path.p + begin, end - begin);
         kap_buf_addc(out, '/');
-        kap_buf_add(out, is_word(part) && !is_secret_part(part, u.address, secrets) ? part : KAP_STR(HIDDEN));
+        kap_buf_add(out, kap_redact_is_plain_segment(part) && !is_secret_part(part, u.address, secrets)
+                             ? part
+                             : KAP_STR(KAP_REDACTED));
     }
     if (u.path.n < u.rest.n && u.rest.p[u.path.n] == '?')
-        kap_buf_adds(out, "?" HIDDEN);
+        kap_buf_adds(out, "?" KAP_REDACTED);
 }

@@ -1,6 +1,6 @@
 /* Prepares the content of sent notifications for the history, which shows people what was sent and where to. It keeps
  * only the beginning of the text, and replaces secrets by "***". Secrets are the values of options that are marked as
- * secret, the tokens of action links, and values after names such as "token" and "password".
+ * secret, the tokens of action links, and values after names such as "token" and "password". The errors of failed attempts are redacted too, because services quote requests.
  *
  * Ownership: results are written to the caller's buffer or arena. Threads: thread-safe. */
 #ifndef KAP_ALERTS_NOTIFY_SENT_CONTENT_H
@@ -37,5 +37,12 @@ void kap_sent_hide_named(struct kap_buf *out, struct kap_str text, const char *s
 /* Appends the URL without its user, and with its query and all parts of its path that may be keys hidden. Of a URL that
  * is itself a secret, only the scheme and the host remain. */
 void kap_sent_url(struct kap_buf *out, struct kap_str url, struct kap_strings secrets);
+
+/* Hides `secrets` and all other recognisable secrets in the error message `text`. */
+void kap_sent_redact_error(struct kap_buf *text, struct kap_strings secrets);
+/* Hides in `text` the items of the handler's secret lists, such as the arguments of a program. */
+void kap_sent_redact_lists(struct kap_buf *text, const struct kap_handler_type *type, const void *options);
+/* Hides in `text` the request's login, its header values, the keys in its URL, and the tokens of its action links. */
+void kap_sent_redact_request(struct kap_buf *text, const struct kap_http_out *request);
 
 #endif

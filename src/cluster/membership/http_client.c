@@ -5,6 +5,7 @@
 #include "base/blocked_addresses.h"
 #include "base/http.h"
 #include "base/mem.h"
+#include "base/redact.h"
 #include "base/version.h"
 #include <curl/curl.h>
 #include <linux/sockios.h>
@@ -137,6 +138,10 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
         ret->error = "the server is stopping";
     else
         ret->error = kap_arena_strdup(arena, kap_blocked_error_text(code, why));
+    if (status >= 300) {
+        kap_redact_headers(&body, headers);
+        kap_redact_url(&body, req->url);
+    }
     curl_slist_free_all(headers);
     ret->status = (int)status;
     ret->is_cancelled = code == CURLE_ABORTED_BY_CALLBACK;

@@ -11,6 +11,7 @@
 #include "base/http.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "base/redact.h"
 #include "net/influxdb/query.h"
 
 #include <stdio.h>
@@ -132,7 +133,17 @@ void kap_influxdb_begin_call(CURL *h, const struct kap_influxdb_settings *s, con
     }
 }
 
-void kap_influxdb_end_call(CURL *h, CURLcode code, struct kap_influxdb_response *a)
+void kap_influxdb_redact_response(struct kap_buf *body, const struct kap_influxdb_settings *s,
+                                  const struct curl_slist *headers)
+{
+    kap_redact_headers(body, headers);
+    kap_redact_login(body, kap_str(s->username), kap_str(s->password));
+    for (size_t i = 0; i < s->nurls; i++)
+        kap_redact_url_login(body, kap_str(s->urls[i]));
+}
+
+void kap_influxdb_end_call(CURL *h, const struct kap_influxdb_settings *s, CURLcode code,
+                           struct kap_influxdb_response *a)
 {
     curl_off_t retry_after_s = 0;
     kap_http_note_result(h, code);
@@ -143,6 +154,8 @@ void kap_influxdb_end_call(CURL *h, CURLcode code, struct kap_influxdb_response 
     } else if (!a->curl_error[0]) {
         snprintf(a->curl_error, sizeof a->curl_error, "%s", kap_blocked_error_text(code, NULL));
     }
+    if (a->status >= 300)
+        kap_influxdb_redact_response(&a->text, s, a->headers);
     curl_slist_free_all(a->headers);
     a->headers = NULL;
 }
@@ -161,7 +174,7 @@ void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct ka
         kap_influxdb_begin_call(h, s, s->urls[at], c, a);
         kap_influxdb_watch_connection(h);
         kap_http_allow_slow_reader(h, c->body.n);
-        kap_influxdb_end_call(h, kap_http_perform(h, c->cancel), a);
+        kap_influxdb_end_call(h, s, kap_http_perform(h, c->cancel), a);
         if (!kap_influxdb_is_retryable(a->status)) {
             atomic_store(&s->url_index, at);
             return;

@@ -226,7 +226,11 @@ void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct ka
  * and the second fills in the response. The body of `c` and the struct `a` must stay valid in between. */
 void kap_influxdb_begin_call(CURL *h, const struct kap_influxdb_settings *s, const char *url,
                              const struct kap_influxdb_call *c, struct kap_influxdb_response *a);
-void kap_influxdb_end_call(CURL *h, CURLcode code, struct kap_influxdb_response *a);
+void kap_influxdb_end_call(CURL *h, const struct kap_influxdb_settings *s, CURLcode code,
+                           struct kap_influxdb_response *a);
+/* Hides the credentials that the body of an error response quotes. `headers` are those of the request. */
+void kap_influxdb_redact_response(struct kap_buf *body, const struct kap_influxdb_settings *s,
+                                  const struct curl_slist *headers);
 /* Returns true if an HTTP status means a temporary failure: no response (0), 429 or 5xx. */
 bool kap_influxdb_is_retryable(long status);
 /* Sets the options that every request needs, such as TLS and credentials. Also sets `headers`, with any header for the

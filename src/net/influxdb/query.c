@@ -123,6 +123,8 @@ static void query_url(const struct kap_influxdb_settings *s, const char *url, co
         r->outcome = r->has_begun ? KAP_EIO : KAP_ETIMEOUT;
         (void)kap_fail(r->err, KAP_EIO, "%s", kap_blocked_error_text(code, r->curl_error));
     }
+    if (r->error_body.n)
+        kap_influxdb_redact_response(&r->error_body, s, headers);
     curl_slist_free_all(headers);
 }
 

@@ -130,7 +130,7 @@ static void end_request(struct kap_influxdb_sender *s, struct kap_write_target *
 {
     struct kap_influxdb_response *a = &p->response;
     curl_multi_remove_handle(s->multi, p->handle);
-    kap_influxdb_end_call(p->handle, code, a);
+    kap_influxdb_end_call(p->handle, p->settings, code, a);
     const bool has_responded = !kap_influxdb_is_retryable(a->status);
     if (!has_responded && p->urls_tried < p->settings->nurls) {
         try_next_url(s, p);
@@ -326,7 +326,7 @@ static void shut_down_queues(struct kap_influxdb_sender *s, bool all)
         kap_write_queue_stats(p->queue, &st);
         if (p->settings && (all || (st.is_lagging && st.has_spool))) {
             curl_multi_remove_handle(s->multi, p->handle);
-            kap_influxdb_end_call(p->handle, CURLE_ABORTED_BY_CALLBACK, &p->response);
+            kap_influxdb_end_call(p->handle, p->settings, CURLE_ABORTED_BY_CALLBACK, &p->response);
             kap_write_queue_abort(p->queue);
             free_request(p);
         }

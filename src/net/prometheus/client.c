@@ -8,6 +8,7 @@
 #include "base/lock.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "base/redact.h"
 #include "base/size.h"
 #include "base/url.h"
 
@@ -179,6 +180,9 @@ static enum kap_status query_url(struct kap_prometheus *p, struct kap_str url, s
         return kap_fail(err, KAP_EIO, "%s", kap_blocked_error_text(code, r->curl_error));
     if (status == 200)
         return kap_prometheus_read_result(kap_buf_str(r->body), ret, err);
+    kap_redact_headers(r->body, p->headers);
+    kap_redact_login(r->body, p->store->username, p->store->password);
+    kap_redact_url(r->body, url);
     (void)kap_prometheus_read_error(status, kap_buf_str(r->body), err);
     return status == 400 || status == 422 ? KAP_EINVAL : KAP_EIO;
 }

@@ -78,6 +78,16 @@ TEST(urls_are_shown_without_users_queries_and_keys)
     check_url("no URL", "");
 }
 
+TEST(errors_lose_secrets_and_stay_readable)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    KAP_AUTO_FREE char *body = kap_asprintf("{\"url\":\"http://console/a/%060d\"}", 7);
+    kap_buf_addf(&text, "invalid token: expired; POST /services/T0/B0/x {\"password\":\"p\"} \\/a\\/%060d.", 7);
+    kap_sent_redact_request(&text, &(struct kap_http_out){ .url = secret_texts[2], .body = kap_str(body) });
+    kap_sent_redact_error(&text, secrets);
+    assert_string_equal(text.p, "invalid token: expired; POST *** {\"password\":\"***\"} \\/a\\/***.");
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
