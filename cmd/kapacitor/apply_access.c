@@ -16,6 +16,7 @@
 #include "config/definitions/references.h"
 #include "config/definitions/users.h"
 #include "oncall/read.h"
+#include "secrets.h"
 #include "server/registry.h"
 #include "tasks/compare.h"
 
@@ -39,13 +40,6 @@ struct file_kind {
 };
 
 /* --- Comparing --- */
-
-static void write_value(const json_t *v, struct kap_buf *out)
-{
-    char *text = json_dumps(v, JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS);
-    kap_buf_adds(out, text ? text : "(none)");
-    free(text);
-}
 
 /* Sets *ret to the permissions that the server stores for a list of names. Returns false if the list is invalid. */
 static bool parse_permissions(const json_t *names, unsigned *ret)
@@ -82,9 +76,7 @@ static bool describe_difference(const json_t *unresolved, const char *key, const
         return true;
     }
     kap_buf_addf(diff, "      %s: ", key);
-    write_value(current, diff);
-    kap_buf_adds(diff, " -> ");
-    write_value(wanted, diff);
+    secrets_describe_change(key, wanted, current, diff);
     kap_buf_addc(diff, '\n');
     return true;
 }
@@ -104,30 +96,6 @@ static bool is_redacted(const json_t *element, const char *key)
     return false;
 }
 
-/* Returns a new object with the file's options that differ from the server's `element`, and describes them in `diff`.
- * The server only says whether a secret is set, so one that is set counts as equal unless `rewrites_secrets` is
- * true. */
-static json_t *find_changed_options(const struct definition_source *f, const json_t *element, bool rewrites_secrets,
-                                    struct kap_buf *diff)
-{
-    const char *key;
-    json_t *v, *set = json_object();
-    const json_t *current = json_object_get(element, "options");
-    json_object_foreach(f->body, key, v)
-    {
-        const json_t *current_value = json_object_get(current, key);
-        const bool is_secret = is_redacted(element, key);
-        if (is_secret && json_is_true(current_value) && !rewrites_secrets)
-            continue;
-        if (is_secret)
-            kap_buf_addf(diff, "      %s: (secret)\n", key);
-        else if (!describe_difference(f->unresolved, key, v, current_value, diff))
-            continue;
-        json_object_set(set, key, v);
-    }
-    return set;
-}
-
 /* Finds the descriptor of the section that the file is named after, by loading a default configuration. The caller
  * frees `*ret_config`, which owns `*ret`, also after a failure. */
 static enum kap_status find_section(const struct definition_source *f, struct kap_config **ret_config,
@@ -145,6 +113,44 @@ static enum kap_status find_section(const struct definition_source *f, struct ka
         if (kap_str_is(name, (*ret)->name))
             return KAP_OK;
     return kap_fail(err, KAP_EINVAL, "the API can change no section \"%.*s\"", KAP_STR_ARG(name));
+}
+
+/* Returns true if the server shows the option although it may hold credentials, as headers do. */
+static bool is_sensitive(const struct definition_source *f, const char *key)
+{
+    struct kap_config *config = NULL;
+    const struct kap_section *section = NULL;
+    struct kap_error ignored;
+    bool is_hidden = false;
+    if (find_section(f, &config, &section, &ignored) == KAP_OK)
+        for (const struct kap_prop *p = section->props; p->kind != KAP_PROP_END; p++)
+            is_hidden |= p->option && strcasecmp(p->option, key) == 0 && kap_prop_is_hidden(p);
+    kap_config_free(config);
+    return is_hidden;
+}
+
+/* Returns a new object with the file's options that differ from the server's `element`, and describes them in `diff`.
+ * The server only says whether a secret is set, so one that is set counts as equal unless `rewrites_secrets` is
+ * true. */
+static json_t *find_changed_options(const struct definition_source *f, const json_t *element, bool rewrites_secrets,
+                                    struct kap_buf *diff)
+{
+    const char *key;
+    json_t *v, *set = json_object();
+    const json_t *current = json_object_get(element, "options");
+    json_object_foreach(f->body, key, v)
+    {
+        const json_t *current_value = json_object_get(current, key);
+        const bool is_secret = is_redacted(element, key);
+        if (is_secret && json_is_true(current_value) && !rewrites_secrets)
+            continue;
+        if (is_secret || (!are_values_equal(key, v, current_value) && is_sensitive(f, key)))
+            kap_buf_addf(diff, "      %s: (secret)\n", key);
+        else if (!describe_difference(f->unresolved, key, v, current_value, diff))
+            continue;
+        json_object_set(set, key, v);
+    }
+    return set;
 }
 
 /* Fails if the file has an option that the section does not have. */

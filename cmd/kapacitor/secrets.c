@@ -11,6 +11,7 @@
 #include "base/url.h"
 #include "config/definitions/references.h"
 #include "server/audit/hide.h"
+#include "tasks/compare.h"
 
 json_t *secrets_find_part(const struct definition *d)
 {
@@ -43,17 +44,24 @@ void secrets_resolve_all(struct definitions *all)
     }
 }
 
+/* Masks the secrets in two versions of a definition, of which the second may be NULL. */
+static void mask_versions(enum definition_kind kind, json_t *versions[2])
+{
+    if (kind <= DEFINITION_TASK)
+        kap_audit_hide_secrets(NULL, KAP_DEFINITION_TASK, KAP_STR(""), versions);
+    else if (kind == DEFINITION_HANDLER)
+        kap_audit_hide_secrets(NULL, KAP_DEFINITION_HANDLER, KAP_STR(""), versions);
+    else if (kind == DEFINITION_PERSON)
+        kap_audit_hide_secrets(NULL, KAP_DEFINITION_ON_CALL, KAP_STR(""), versions);
+    for (int i = 0; i < 2; i++)
+        if (strstr(kap_json_get_cstr(versions[i], "calendar"), "://"))
+            json_object_set_new(versions[i], "calendar", json_string(KAP_AUDIT_HIDDEN));
+}
+
 json_t *secrets_mask_values(const struct definition *d)
 {
     json_t *versions[2] = { json_deep_copy(d->body), NULL };
-    if (d->kind <= DEFINITION_TASK)
-        kap_audit_hide_secrets(NULL, KAP_DEFINITION_TASK, kap_str(d->id), versions);
-    else if (d->kind == DEFINITION_HANDLER)
-        kap_audit_hide_secrets(NULL, KAP_DEFINITION_HANDLER, kap_str(d->id), versions);
-    else if (d->kind == DEFINITION_PERSON)
-        kap_audit_hide_secrets(NULL, KAP_DEFINITION_ON_CALL, kap_str(d->id), versions);
-    else if (strstr(kap_json_get_cstr(d->body, "calendar"), "://"))
-        json_object_set_new(versions[0], "calendar", json_string(KAP_AUDIT_HIDDEN));
+    mask_versions(d->kind, versions);
     return versions[0];
 }
 
@@ -86,44 +94,123 @@ static void hide_strings(json_t *v, const char *text)
             hide_strings(json_object_iter_value(it), text);
 }
 
-/* Overwrites the secrets in copies of the file's body (`wanted`) and the server's body (`current`). It hides the values
- * for which the file (`unresolved`) has references, and the server's secrets that the file no longer has. `masked` is
- * the masked copy of `current`. A list is hidden as a whole, because its items may have moved. */
-static void hide_secrets(const json_t *unresolved, const json_t *masked, json_t *wanted, json_t *current)
+/* The indexes of the arrays that hold the server's version of something and the file's. */
+enum side { CURRENT, WANTED };
+
+/* One place in both versions of a definition. A value is NULL where a version lacks the place. */
+struct place {
+    json_t *real[2], *masked[2];
+    /* The file's value with its references. */
+    const json_t *unresolved;
+};
+
+static json_t *get_child(const json_t *v, const char *key, size_t index)
 {
-    const char *key;
-    json_t *v;
-    if (kap_is_reference(unresolved) || (json_is_array(unresolved) && kap_has_references(unresolved)) ||
-        (!wanted && (secrets_is_masked(masked) || secrets_is_private_url(current)))) {
-        hide_strings(wanted, json_equal(wanted, current) ? "(secret)" : "(new secret)");
-        hide_strings(current, "(secret)");
-        return;
+    return key ? json_object_get(v, key) : json_array_get(v, index);
+}
+
+/* Returns the place of the member `key`, or of the item `index` if `key` is NULL. */
+static struct place enter_place(const struct place *p, const char *key, size_t index)
+{
+    struct place child = { .unresolved = get_child(p->unresolved, key, index) };
+    for (int side = CURRENT; side <= WANTED; side++) {
+        child.real[side] = get_child(p->real[side], key, index);
+        child.masked[side] = get_child(p->masked[side], key, index);
     }
-    json_object_foreach(wanted, key, v)
-    {
-        hide_secrets(json_object_get(unresolved, key), json_object_get(masked, key), v, json_object_get(current, key));
+    return child;
+}
+
+/* A list with a reference is secret as a whole, because its items may have moved. */
+static bool is_secret_place(const struct place *p)
+{
+    return kap_is_reference(p->unresolved) || (json_is_array(p->unresolved) && kap_has_references(p->unresolved)) ||
+           secrets_is_masked(p->masked[CURRENT]) || secrets_is_masked(p->masked[WANTED]);
+}
+
+/* Returns a copy of one side's value for the report. What is secret on either side is hidden. */
+static json_t *copy_without_secrets(const struct place *p, enum side side)
+{
+    json_t *real = p->real[side];
+    if (is_secret_place(p)) {
+        json_t *hidden = json_is_number(real) ? json_string("") : json_deep_copy(real);
+        hide_strings(hidden, side == CURRENT || json_equal(real, p->real[CURRENT]) ? "(secret)" : "(new secret)");
+        return hidden;
     }
-    json_object_foreach(current, key, v)
-    {
-        if (!json_object_get(wanted, key))
-            hide_secrets(NULL, json_object_get(masked, key), NULL, v);
+    /* Of a script, the masked version lacks the secret strings. */
+    json_t *copy = json_copy(json_is_string(real) ? p->masked[side] : real);
+    for (size_t i = 0; i < json_array_size(copy); i++) {
+        const struct place item = enter_place(p, NULL, i);
+        json_array_set_new(copy, i, copy_without_secrets(&item, side));
     }
+    for (void *it = json_object_iter(copy); it; it = json_object_iter_next(copy, it)) {
+        const struct place member = enter_place(p, json_object_iter_key(it), 0);
+        json_object_iter_set_new(copy, it, copy_without_secrets(&member, side));
+    }
+    return copy;
+}
+
+/* Sets `shown` to new copies of both versions of a definition, with their secrets hidden. */
+static void hide_versions(enum definition_kind kind, json_t *const real[2], const json_t *unresolved, json_t *shown[2])
+{
+    struct place root = { { real[CURRENT], real[WANTED] },
+                          { json_deep_copy(real[CURRENT]), json_deep_copy(real[WANTED]) },
+                          unresolved };
+    mask_versions(kind, root.masked);
+    shown[CURRENT] = copy_without_secrets(&root, CURRENT);
+    shown[WANTED] = copy_without_secrets(&root, WANTED);
+    json_decref(root.masked[CURRENT]);
+    json_decref(root.masked[WANTED]);
+}
+
+/* Returns the number of lines that the file's script adds to the server's, or changes in it. */
+static size_t count_new_lines(json_t *const versions[2])
+{
+    KAP_AUTO_BUF struct kap_buf diff = { 0 };
+    size_t n = 0;
+    (void)kap_field_compare("script", json_object_get(versions[WANTED], "script"),
+                            json_object_get(versions[CURRENT], "script"), "", &diff);
+    for (const char *at = kap_buf_str(&diff).p; (at = strstr(at, "\n  + ")); at++)
+        n++;
+    return n;
 }
 
 bool secrets_compare_definitions(const struct definition *wanted, const struct definition *current, const char *margin,
                                  struct kap_buf *diff)
 {
-    KAP_AUTO_BUF struct kap_buf with_secrets = { 0 };
+    KAP_AUTO_BUF struct kap_buf with_secrets = { 0 }, with_urls = { 0 };
     if (definition_is_same(wanted, current, margin, &with_secrets))
         return true;
+    json_t *real[2] = { current->body, json_copy(wanted->body) }, *shown[2];
+    /* The template's script says which of the task's vars are secret. */
+    if (wanted->template_script)
+        json_object_set_new(real[WANTED], "script", json_deep_copy(wanted->template_script));
+    hide_versions(wanted->kind, real, wanted->unresolved_body, shown);
     struct definition after = *wanted, before = *current;
-    json_t *masked = secrets_mask_values(current);
-    after.body = json_deep_copy(wanted->body);
-    before.body = json_deep_copy(current->body);
-    hide_secrets(wanted->unresolved_body, masked, after.body, before.body);
-    (void)definition_is_same(&after, &before, margin, diff);
-    json_decref(after.body);
-    json_decref(before.body);
-    json_decref(masked);
+    before.body = shown[CURRENT];
+    after.body = shown[WANTED];
+    after.template_script = NULL;
+    (void)definition_is_same(&after, &before, margin, &with_urls);
+    kap_audit_hide_urls(kap_buf_str(&with_urls), diff);
+    if (count_new_lines(real) > count_new_lines(shown))
+        kap_buf_addf(diff, "%sscript: (new secret)\n", margin);
+    json_decref(real[WANTED]);
+    json_decref(shown[CURRENT]);
+    json_decref(shown[WANTED]);
     return false;
+}
+
+void secrets_describe_change(const char *key, const json_t *wanted, const json_t *current, struct kap_buf *out)
+{
+    json_t *real[2] = { json_object(), json_object() }, *shown[2];
+    json_object_set_new(real[CURRENT], key, json_deep_copy(current));
+    json_object_set_new(real[WANTED], key, json_deep_copy(wanted));
+    hide_versions(DEFINITION_PERSON, real, NULL, shown);
+    for (int side = CURRENT; side <= WANTED; side++) {
+        KAP_AUTO_FREE char *text = json_dumps(json_object_get(shown[side], key),
+                                              JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS);
+        kap_buf_adds(out, side == WANTED ? " -> " : "");
+        kap_audit_hide_urls(kap_str(text ? text : "(none)"), out);
+        json_decref(real[side]);
+        json_decref(shown[side]);
+    }
 }

@@ -34,8 +34,7 @@ static size_t find_url_end(struct kap_str text, size_t i)
     return find_word_end(text, url.has_password ? (size_t)(url.address.p - text.p) : i, "'\"`<>)]}\\,");
 }
 
-/* Appends `text` with each URL reduced to its scheme, its host and the parts of its path that cannot be keys. */
-static void hide_urls(struct kap_str text, struct kap_buf *out)
+void kap_audit_hide_urls(struct kap_str text, struct kap_buf *out)
 {
     size_t from = 0;
     for (size_t i = 0; i + 3 < text.n; i++) {
@@ -56,7 +55,7 @@ static void hide_urls(struct kap_str text, struct kap_buf *out)
 void kap_audit_redact(struct kap_str text, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf plain = { 0 };
-    hide_urls(text, &plain);
+    kap_audit_hide_urls(text, &plain);
     kap_sent_hide_named(out, kap_buf_str(&plain), ":=(");
 }
 

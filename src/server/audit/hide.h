@@ -18,5 +18,7 @@ void kap_audit_hide_secrets(const struct kap_config *config, enum kap_definition
 /* Appends `text` without the credentials in its URLs, and without the values that follow names such as "token". This is
  * for text that no property table describes, such as URLs and comments. */
 void kap_audit_redact(struct kap_str text, struct kap_buf *out);
+/* Appends `text` with each URL reduced to its scheme, its host and the parts of its path that cannot be keys. */
+void kap_audit_hide_urls(struct kap_str text, struct kap_buf *out);
 
 #endif
