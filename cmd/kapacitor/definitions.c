@@ -5,6 +5,7 @@
 
 #include "alerts/notify/spec.h"
 #include "api/validation/validation.h"
+#include "base/author.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -748,6 +749,10 @@ bool definition_is_same(const struct definition *wanted, const struct definition
         return is_same_handler(wanted->body, current->body, margin, diff);
     json_object_foreach(wanted->body, key, v)
     {
+        /* The server adds the user who applies a silence to the author that its file names. */
+        if (strcmp(key, "author") == 0 && kap_str_eq(kap_author_find_claimed(kap_json_text(v)),
+                                                     kap_author_find_claimed(kap_json_get_str(current->body, key))))
+            continue;
         same &= kap_field_compare(key, v, json_object_get(current->body, key), margin, diff);
     }
     json_object_foreach(current->body, key, v)

@@ -3,6 +3,7 @@ sources += files(
     'actor.c',
     'address.c',
     'arena.c',
+    'author.c',
     'base64.c',
     'blocked_addresses.c',
     'buf.c',

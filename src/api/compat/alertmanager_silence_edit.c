@@ -4,6 +4,7 @@
  * make in place ends the old silence, and creates one with a new ID. */
 #include "api/compat/alertmanager_silences.h"
 
+#include "api/v1/access.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -219,6 +220,7 @@ static void create_silence(void *ctx, struct kap_request *rq)
     struct kap_str id = kap_strn(json_string_value(replaced), json_string_length(replaced));
     struct existing_silence k = find_silence(api, id, kap_clock_wall(api->clock));
     json_t *given = translate_silence(posted);
+    kap_api_set_author(rq, given, "author", kap_str_is(kap_json_get_str(k.json, "kind"), "on-it"));
     if (id.n && !k.json) {
         kap_alertmanager_refuse(rq, 404, "silence not found");
     } else if (store_silence(api, &k, given, kap_request_arena(rq), &id, &err) != KAP_OK) {

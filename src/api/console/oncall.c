@@ -10,6 +10,7 @@
 
 #include "api/v1/access.h"
 #include "api/v1/validation.h"
+#include "base/author.h"
 #include "oncall/read.h"
 #include "oncall/calendar_source.h"
 #include "api/v1/resource.h"
@@ -136,14 +137,6 @@ static void show_resource(void *ctx, struct kap_request *rq)
     }
 }
 
-/* Records the user who is logged in as the author ("by") of an override, unless the request names one. */
-static void add_author(struct kap_request *rq, json_t *json)
-{
-    const struct kap_str user = kap_request_user(rq);
-    if (user.n && json_is_object(json) && !json_object_get(json, "by"))
-        json_object_set_new(json, "by", json_stringn(user.p, user.n));
-}
-
 /* Stores a definition, and responds with its ID. The response also has the findings of validation for a person or a
  * schedule, and the problems of a schedule. */
 static void store_definition(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, json_t *json)
@@ -151,9 +144,13 @@ static void store_definition(const struct kap_api *api, struct kap_request *rq, 
     KAP_AUTO_BUF struct kap_buf id = { 0 };
     struct kap_error err;
     struct kap_json j;
-    kap_on_call_normalize_keys(json); /* Normalizes the case of the keys, as add_author() looks for "by". */
+    kap_on_call_normalize_keys(json); /* The key "by" may be written in any case. */
     if (kind == KAP_ONCALL_OVERRIDE)
-        add_author(rq, json);
+        kap_api_set_author(rq, json, "by", false);
+    if (kap_json_get_str(json, "by").n > KAP_AUTHOR_BYTES) {
+        kap_reply_error(rq, 400, "\"by\" is too long: at most %d bytes", KAP_AUTHOR_BYTES);
+        return;
+    }
     if (kap_oncall_put(api->oncall, kind, json, kap_api_get_access(api, rq), &id, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;

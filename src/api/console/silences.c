@@ -6,6 +6,7 @@
 #include "alerts/silences/silences.h"
 #include "alerts/state/filter.h"
 #include "api/console/alert_select.h"
+#include "api/v1/access.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -75,14 +76,6 @@ static void list_silences(void *ctx, struct kap_request *rq)
 }
 
 /* --- Creating and deleting --- */
-
-/* Makes the user who is logged in the author, unless the request names one. */
-static void add_author(struct kap_request *rq, json_t *json)
-{
-    const struct kap_str user = kap_request_user(rq);
-    if (user.n && json_is_object(json) && !json_object_get(json, "author"))
-        json_object_set_new(json, "author", json_stringn(user.p, user.n));
-}
 
 /* Returns whether the definition restricts the alerts in any way besides "filter". */
 static bool has_other_condition(const json_t *json)
@@ -161,7 +154,7 @@ static void store_and_reply(const struct kap_api *api, struct kap_request *rq, j
 {
     struct kap_silence s;
     struct kap_error err;
-    add_author(rq, json);
+    kap_api_set_author(rq, json, "author", kap_str_is(kap_json_get_str(json, "kind"), "on-it"));
     const enum kap_status status = make_silence(api, json, kap_request_arena(rq), &s, &err);
     if (status != KAP_OK) {
         kap_reply_failure(rq, status, &err);

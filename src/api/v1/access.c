@@ -3,6 +3,8 @@
 #include "api/v1/access.h"
 
 #include "alerts/state/topics.h"
+#include "base/author.h"
+#include "base/json_member.h"
 #include "config/definitions/users.h"
 
 /* Returns the configuration section of a kind of handler, whose secrets must be guarded. Returns NULL if that kind is
@@ -21,4 +23,14 @@ struct kap_host_access kap_api_get_access(const struct kap_api *api, const struc
                                                                 ? NULL
                                                                 : find_config,
                                      .ctx = api->topics };
+}
+
+void kap_api_set_author(const struct kap_request *rq, json_t *definition, const char *key, bool is_acknowledgement)
+{
+    KAP_AUTO_BUF struct kap_buf author = { 0 };
+    const struct kap_str user = kap_request_user(rq);
+    if (user.n == 0 || (kap_request_is_admin(rq) && json_object_get(definition, key)))
+        return;
+    kap_author_format(&author, user, is_acknowledgement ? user : kap_json_get_str(definition, key));
+    json_object_set_new(definition, key, json_stringn(author.p, author.n));
 }
