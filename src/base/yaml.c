@@ -95,6 +95,8 @@ struct anchor {
     json_t *tree;
     /* Number of values in the tree, counting those that its aliases expand to. */
     size_t values;
+    /* Size of its keys and scalars, counted in the same way. */
+    size_t bytes;
 };
 
 struct reader {
@@ -107,6 +109,8 @@ struct reader {
     size_t values;
     /* How many of those came from aliases. */
     size_t aliased;
+    /* Size of the keys and scalars read so far, counting each expansion of an alias. */
+    size_t bytes;
     /* Maps names to struct anchor. */
     struct kap_map *anchors;
     /* Maps a struct line_key to a line number. If it is NULL, no lines are recorded, and only the first document is
@@ -211,10 +215,23 @@ static enum kap_status check_key_ends(const struct reader *r, const yaml_mark_t 
     return KAP_OK;
 }
 
+/* Fails if what has been read so far is beyond the limits. */
+static enum kap_status check_expanded_size(const struct reader *r)
+{
+    const size_t line = r->parser.mark.line + 1;
+    if (r->values > KAP_YAML_VALUES)
+        return kap_fail(r->err, KAP_ELIMIT, "yaml: line %zu: the file has more than %d values", line, KAP_YAML_VALUES);
+    if (r->bytes > (size_t)KAP_YAML_EXPANDED_MIB << 20)
+        return kap_fail(r->err, KAP_ELIMIT, "yaml: line %zu: aliases expand the file to more than %d MiB", line,
+                        KAP_YAML_EXPANDED_MIB);
+    return KAP_OK;
+}
+
 /* Reads the parser's next event, which the caller deletes. For a syntax error it adds a hint about the likely cause to
  * the message. */
 static enum kap_status next_event(struct reader *r, yaml_event_t *ev)
 {
+    KAP_TRY(check_expanded_size(r));
     if (yaml_parser_parse(&r->parser, ev))
         return KAP_OK;
     if (r->parser.error == YAML_READER_ERROR)
@@ -242,12 +259,12 @@ static void free_anchor(struct anchor *a)
 }
 
 /* Registers a tree under the anchor `name`, unless that is NULL. It replaces an earlier anchor with the same name. */
-static void register_anchor(struct reader *r, const yaml_char_t *name, json_t *tree, size_t values)
+static void register_anchor(struct reader *r, const yaml_char_t *name, json_t *tree, size_t values, size_t bytes)
 {
     if (!name)
         return;
     struct anchor *a = KAP_NEW(struct anchor);
-    *a = (struct anchor){ json_incref(tree), values };
+    *a = (struct anchor){ json_incref(tree), values, bytes };
     free_anchor(kap_map_put(r->anchors, kap_str((const char *)name), a));
 }
 
@@ -259,6 +276,7 @@ static enum kap_status read_alias(struct reader *r, const yaml_event_t *ev, json
     if (!a)
         return fail_at(r, &ev->start_mark, "there is no such anchor before it");
     r->values += a->values;
+    r->bytes += a->bytes;
     r->aliased += a->values;
     if (r->aliased > KAP_YAML_ALIASED)
         return kap_fail(r->err, KAP_ELIMIT, "yaml: line %zu: aliases stand for more than %d values",
@@ -348,6 +366,7 @@ static enum kap_status read_member(struct reader *r, const yaml_event_t *name, i
     const size_t n = name->data.scalar.length;
     yaml_event_t ev;
     json_t *v = NULL;
+    r->bytes += n;
     if (strlen(key) != n)
         /* The JSON reader rejects such keys too. */
         return fail_at(r, &name->start_mark, "a key cannot hold a null character");
@@ -403,7 +422,7 @@ static enum kap_status read_mapping(struct reader *r, int depth, json_t *into, j
  * `is_text` callback. */
 static enum kap_status read_node(struct reader *r, const yaml_event_t *ev, const char *key, int depth, json_t **ret)
 {
-    const size_t before = r->values++;
+    const size_t before = r->values++, bytes_before = r->bytes;
     const yaml_char_t *anchor = NULL;
     enum kap_status st = KAP_OK;
     json_t *v = NULL;
@@ -414,6 +433,7 @@ static enum kap_status read_node(struct reader *r, const yaml_event_t *ev, const
         return read_alias(r, ev, ret);
     if (ev->type == YAML_SCALAR_EVENT) {
         anchor = ev->data.scalar.anchor;
+        r->bytes += ev->data.scalar.length;
         st = read_scalar(r, ev, key, &v);
     } else if (ev->type == YAML_SEQUENCE_START_EVENT) {
         anchor = ev->data.sequence_start.anchor;
@@ -430,7 +450,7 @@ static enum kap_status read_node(struct reader *r, const yaml_event_t *ev, const
         json_decref(v);
         return st;
     }
-    register_anchor(r, anchor, v, r->values - before);
+    register_anchor(r, anchor, v, r->values - before, r->bytes - bytes_before);
     note_line(r, v, NULL, ev->start_mark.line + 1);
     *ret = v;
     return KAP_OK;
@@ -512,12 +532,31 @@ static bool is_misquoted(struct kap_str s)
     return false;
 }
 
+/* Returns the number of values in a JSON text, without building them. An empty list or object counts twice. */
+static size_t count_json_values(struct kap_str text)
+{
+    size_t n = 1;
+    bool is_quoted = false;
+    for (size_t i = 0; i < text.n; i++) {
+        const char c = text.p[i];
+        if (is_quoted && c == '\\')
+            i++;
+        else if (c == '"')
+            is_quoted = !is_quoted;
+        else if (!is_quoted && (c == ',' || c == '[' || c == '{'))
+            n++;
+    }
+    return n;
+}
+
 /* Tries to read the text as JSON. Returns KAP_ENOTFOUND if it is not JSON, but may be YAML. */
 static enum kap_status read_json(struct kap_str text, kap_yaml_is_text_fn is_text, json_t **ret, struct kap_error *err)
 {
     json_t *tree;
     if (!begins_as_json(text))
         return KAP_ENOTFOUND;
+    if (text.n > KAP_YAML_VALUES && count_json_values(text) > KAP_YAML_VALUES)
+        return kap_fail(err, KAP_ELIMIT, "json: the file has more than %d values", KAP_YAML_VALUES);
     const enum kap_status st = kap_json_read(text, &tree, err);
     if (st != KAP_OK)
         return st == KAP_ELIMIT || is_misquoted(text) ? st : KAP_ENOTFOUND;

@@ -11,6 +11,8 @@
 
 #define KAP_YAML_BYTES (16 * 1024 * 1024) /* The maximum size of the input. */
 #define KAP_YAML_ALIASED 400000           /* The most values that all aliases together may expand to. */
+#define KAP_YAML_VALUES 1000000           /* The most values of a text, with those of its aliases. */
+#define KAP_YAML_EXPANDED_MIB 32          /* The size of all keys and scalars, with those of aliases. */
 
 /* Returns true if the value of the member `key` is a string even if it looks like a number or a boolean, as in `id:
  * 0100`. */
@@ -22,7 +24,7 @@ typedef bool (*kap_yaml_is_text_fn)(const char *key);
  * (`<<`) are resolved. `is_text` selects the keys whose values stay strings, and may be NULL.
  *
  * Returns KAP_EINVAL with the line and column of a syntax error, KAP_ELIMIT if the text is too large, is too deeply
- * nested or exceeds KAP_YAML_ALIASED, and KAP_ENOTFOUND if it is empty or has only comments. */
+ * nested or exceeds another limit above, and KAP_ENOTFOUND if it is empty or has only comments. */
 enum kap_status kap_yaml_read(struct kap_str text, kap_yaml_is_text_fn is_text, json_t **ret, struct kap_error *err);
 
 /* Reads a file of Prometheus or Alertmanager, and records line numbers for error messages. *ret gets an array of all

@@ -2,7 +2,11 @@
  * event lacks counts as empty, so a condition that accepts the empty string also matches all events without that tag.
  * Such a silence would suppress nearly all alerts by accident. */
 #include "alerts/silences/silence.h"
+#include "base/author.h"
+#include "base/json_member.h"
 #include "base/mem.h"
+
+enum { COMMENT_BYTES = 64 << 10 }; /* The maximum length of a new comment. Stored ones may be longer. */
 
 static bool matches_empty(struct kap_str glob)
 {
@@ -48,6 +52,10 @@ static void require_tags(struct kap_silence *s)
 enum kap_status kap_silence_make(const json_t *json, int64_t now_ns, struct kap_silence *ret, struct kap_error *err)
 {
     struct kap_silence s;
+    if (kap_json_get_str(json, "comment").n > COMMENT_BYTES)
+        return kap_fail(err, KAP_ELIMIT, "silence: the comment is too long: at most %d bytes", COMMENT_BYTES);
+    if (kap_json_get_str(json, "author").n > KAP_AUTHOR_BYTES)
+        return kap_fail(err, KAP_ELIMIT, "silence: the author is too long: at most %d bytes", KAP_AUTHOR_BYTES);
     KAP_TRY(kap_silence_read(json, now_ns, &s, err));
     require_tags(&s);
     if (!kap_silence_is_too_broad(&s)) {

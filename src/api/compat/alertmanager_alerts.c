@@ -21,6 +21,32 @@
 
 /* --- Labels and annotations --- */
 
+/* The limits of one alert. The bytes include the names. */
+enum { MAX_PAIRS = 1000, MAX_LABEL_BYTES = 128 << 10, MAX_ANNOTATION_BYTES = 1 << 20, MAX_URL_BYTES = 256 << 10 };
+
+/* Fails if the alert's member `key`, its labels or its annotations, is beyond the limits. */
+static enum kap_status check_pairs(const json_t *alert, const char *key, size_t max_bytes, struct kap_error *err)
+{
+    json_t *pairs = json_object_get(alert, key);
+    size_t bytes = 0;
+    if (json_object_size(pairs) > MAX_PAIRS)
+        return kap_fail(err, KAP_ELIMIT, "it has %zu %s: at most %d", json_object_size(pairs), key, MAX_PAIRS);
+    for (void *it = json_object_iter(pairs); it; it = json_object_iter_next(pairs, it))
+        bytes += strlen(json_object_iter_key(it)) + json_string_length(json_object_iter_value(it));
+    return bytes <= max_bytes ? KAP_OK
+                              : kap_fail(err, KAP_ELIMIT, "its %s have %zu bytes: at most %zu", key, bytes, max_bytes);
+}
+
+static enum kap_status check_limits(const json_t *alert, struct kap_error *err)
+{
+    KAP_TRY(check_pairs(alert, "labels", MAX_LABEL_BYTES, err));
+    KAP_TRY(check_pairs(alert, "annotations", MAX_ANNOTATION_BYTES, err));
+    const size_t bytes = kap_json_get_str(alert, "generatorURL").n;
+    return bytes <= MAX_URL_BYTES
+               ? KAP_OK
+               : kap_fail(err, KAP_ELIMIT, "its generatorURL has %zu bytes: at most %d", bytes, MAX_URL_BYTES);
+}
+
 static int compare_names(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
@@ -195,6 +221,8 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
     const struct kap_config_alert *settings = kap_config_section(api->config, "alert");
     KAP_TRY(read_times(alert, now_ns, settings->resolve_timeout_ns, ret, err));
     const struct kap_str alertname = kap_json_get_str(labels, "alertname");
+    if (check_limits(alert, err) != KAP_OK)
+        return kap_wrap(err, "the alert \"%.*s\" is too large", KAP_STR_ARG(kap_utf8_cut(alertname, 100)));
     ev->task = ev->name = kap_arena_str(ev->arena, alertname);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
     ev->category = KAP_STR("");

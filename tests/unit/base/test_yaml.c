@@ -142,6 +142,29 @@ TEST(a_small_text_does_not_become_a_large_tree)
     fails(kap_buf_str(&text).p, KAP_ELIMIT, "yaml: line 17: aliases stand for more than 400000 values");
 }
 
+/* Asserts that `head` with `n` copies of `item` is refused. */
+static void check_limit(const char *head, const char *item, int n, const char *message)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_error err;
+    json_t *tree;
+    kap_buf_adds(&text, head);
+    for (int i = 0; i < n; i++)
+        kap_buf_adds(&text, item);
+    assert_int_equal(kap_yaml_read(kap_buf_str(&text), NULL, &tree, &err), KAP_ELIMIT);
+    assert_non_null(strstr(err.msg, message));
+}
+
+TEST(all_values_and_the_bytes_of_aliases_are_limited)
+{
+    KAP_AUTO_FREE char *value = kap_asprintf("- &a x%0100000d\n", 0),
+                       *key = kap_asprintf("- &a {? x%0100000d : 1}\n", 0);
+    check_limit(value, "- *a\n", 400, "aliases expand the file to more than 32 MiB");
+    check_limit(key, "- <<: *a\n", 400, "aliases expand the file to more than 32 MiB");
+    check_limit("", "-\n", KAP_YAML_VALUES, "the file has more than 1000000 values");
+    check_limit("[", "1,", KAP_YAML_VALUES, "json: the file has more than 1000000 values");
+}
+
 TEST(json_comes_back_from_yaml)
 {
     static const char *const trees[] = {
