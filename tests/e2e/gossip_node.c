@@ -23,7 +23,7 @@ static void on_event(void *ctx, const struct kap_swim_event *ev)
 {
     static const char *const names[] = { "alive",  "updated",     "suspect", "recovered", "leaving",
                                          "left",   "failed",      "reaped",  "refused",   "conflict",
-                                         "joined", "join-failed", "refuted", "keys",      "leave-done" };
+                                         "joined", "join-failed", "refuted", "leave-done" };
     char addr[KAP_SWIM_ADDR_TEXT];
     (void)ctx;
     printf("event %s %s %s %s\n", names[ev->kind], ev->member ? ev->member->name : "-",

@@ -257,20 +257,20 @@ class Interop(unittest.TestCase):
         self.check_calm_cluster(peers)
         agent = peers[1]
         # A query's answers are single datagrams, which may be lost: the operator asks again.
-        for command in (['-install', KEY2], ['-use', KEY2], ['-remove', KEY]):
-            for _ in range(3):
-                done = agent.serf('keys', *command)
-                if 'Successfully' in done.stdout + done.stderr:
-                    break
-            self.assertIn('Successfully', done.stdout + done.stderr, done)
+        def refuses(*command):
+            done = agent.serf('keys', *command)
+            self.assertNotEqual(done.returncode, 0, done)
+            return 'not managed by serf' in done.stdout + done.stderr
+        for command in (['-use', KEY2], ['-remove', KEY], ['-install', KEY2]):
+            self.assertTrue(any(refuses(*command) for _ in range(3)), command)
         for _ in range(3):
             listed = agent.serf('keys', '-list').stdout
             if '[6/6]' in listed:
                 break
-        self.assertRegex(listed, re.escape(KEY2) + r' +\[6/6\]')
-        self.assertNotIn(KEY + ' ', listed)
+        self.assertRegex(listed, re.escape(KEY) + r' +\[6/6\]')
+        self.assertRegex(listed, re.escape(KEY2) + r' +\[[1-3]/6\]')  # Only the agents have it.
         peers[0].wait_probes(5)  # It has then probed each of the others.
-        self.assertTrue(self.all_alive(peers), 'a rotation lost nobody')
+        self.assertTrue(self.all_alive(peers), 'the attempt lost nobody')
 
     def test_uncompressed_agents_and_short_pause(self):
         first = self.node(0)

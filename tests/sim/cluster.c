@@ -42,9 +42,9 @@ static void io_reply(void *ctx, uint64_t conn, struct kap_str bytes)
 
 static void io_event(void *ctx, const struct kap_swim_event *ev)
 {
-    static const char *const names[] = { "alive",   "updated", "suspect",    "recovered", "leaving", "left",
-                                         "failed",  "reaped",  "refused",    "conflict",  "joined",  "join failed",
-                                         "refuted", "keys",    "leave done", "ousted" };
+    static const char *const names[] = { "alive",  "updated",     "suspect", "recovered",  "leaving",
+                                         "left",   "failed",      "reaped",  "refused",    "conflict",
+                                         "joined", "join failed", "refuted", "leave done", "ousted" };
     struct cluster_member *m = ctx;
     m->events[ev->kind]++;
     sim_trace(m->cluster->sim, "%s: %s %s %s", m->name, names[ev->kind], ev->member ? ev->member->name : "", ev->text);

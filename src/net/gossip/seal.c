@@ -60,30 +60,6 @@ enum kap_status kap_seal_add_key(struct kap_seal *s, struct kap_str key, struct 
     return KAP_OK;
 }
 
-enum kap_status kap_seal_use_key(struct kap_seal *s, struct kap_str key, struct kap_error *err)
-{
-    const size_t i = find_key(s, key);
-    if (i == SIZE_MAX)
-        return kap_fail(err, KAP_ENOTFOUND, "requested key is not in the keyring");
-    const struct kap_seal_key chosen = s->keys[i];
-    memmove(&s->keys[1], &s->keys[0], i * sizeof s->keys[0]);
-    s->keys[0] = chosen;
-    return KAP_OK;
-}
-
-enum kap_status kap_seal_remove_key(struct kap_seal *s, struct kap_str key, struct kap_error *err)
-{
-    const size_t i = find_key(s, key);
-    if (i == SIZE_MAX)
-        return KAP_OK;
-    if (i == 0)
-        return kap_fail(err, KAP_ESTATE, "removing the primary key is not allowed");
-    s->n_keys--;
-    memmove(&s->keys[i], &s->keys[i + 1], (s->n_keys - i) * sizeof s->keys[0]);
-    OPENSSL_cleanse(&s->keys[s->n_keys], sizeof s->keys[0]);
-    return KAP_OK;
-}
-
 void kap_seal_set_keys(struct kap_seal *s, const struct kap_seal_key *keys, size_t n)
 {
     OPENSSL_cleanse(s->keys, sizeof s->keys);

@@ -51,10 +51,6 @@ void kap_seal_done(struct kap_seal *s);
 /* Adds a key to the ring, unless it is there already. Returns KAP_EINVAL if it does not have 16, 24 or 32 bytes, and
  * KAP_ELIMIT if the ring is full. */
 enum kap_status kap_seal_add_key(struct kap_seal *s, struct kap_str key, struct kap_error *err);
-/* Moves a key to the front, so that it is used for sealing. Returns KAP_ENOTFOUND if it is not in the ring. */
-enum kap_status kap_seal_use_key(struct kap_seal *s, struct kap_str key, struct kap_error *err);
-/* Removes a key, if it is in the ring. Returns KAP_ESTATE if it is the key that is used for sealing. */
-enum kap_status kap_seal_remove_key(struct kap_seal *s, struct kap_str key, struct kap_error *err);
 
 /* Replaces all keys, without checking their lengths. Keys beyond KAP_SEAL_KEYS are ignored. If `n` is 0, gossip becomes
  * plain text. */

@@ -68,7 +68,6 @@ struct kap_str kap_swim_get_tag(const struct kap_swim_member *m, const char *key
 void kap_swim_config_init(struct kap_swim_config *c)
 {
     *c = (struct kap_swim_config){
-        .allows_key_queries = true,
         .probe_interval_ns = KAP_S,
         .probe_timeout_ns = 500 * KAP_MS,
         .gossip_interval_ns = 200 * KAP_MS,

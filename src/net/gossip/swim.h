@@ -113,8 +113,6 @@ enum kap_swim_event_kind {
     KAP_SWIM_EV_JOIN_FAILED,
     /* This member has refuted a suspicion against itself. `text` names the accuser. */
     KAP_SWIM_EV_REFUTED,
-    /* A Serf key query has changed our key ring. */
-    KAP_SWIM_EV_KEYS_CHANGED,
     /* The leave that kap_swim_leave() began is complete. */
     KAP_SWIM_EV_LEAVE_DONE,
     /* An older process at `addr` has our name and keeps it, so this process must stop using it. */
@@ -162,8 +160,6 @@ struct kap_swim_config {
     uint32_t incarnation;
     /* The initial keys for encryption. */
     struct kap_seal seal;
-    /* The command `serf keys` may list and change the key ring. */
-    bool allows_key_queries;
 
     /* Timing, with defaults from kap_swim_config_init():
      * - `probe_interval_ns`: time between probes.

@@ -4,7 +4,7 @@
  * that is requested. swim_handle_relay() passes on another member's response. swim_impl.h declares both.
  *
  * We also respond to two kinds of Serf's internal queries. Without responses to _serf_conflict, an agent exits after a
- * spurious name conflict. Commands that list or change encryption keys succeed only if every member responds. */
+ * spurious name conflict. Commands about encryption keys wait for every member, so we list our key, and refuse changes. */
 #include "lang/lambda/regex.h"
 #include "net/gossip/swim_impl.h"
 
@@ -172,52 +172,32 @@ static void send_key_response(struct kap_swim *s, const struct kap_serf_query *q
     respond(s, q, 0, kap_buf_str(&b));
 }
 
-/* Responds with all our keys. At most KAP_SEAL_KEYS keys of 44 characters always fit into a response. */
+/* Responds with only the key that encrypts the response, so the reader learns no key. The whole ring would give the next
+ * key to somebody whom a rotation is meant to exclude. */
 static void respond_with_key_list(struct kap_swim *s, const struct kap_serf_query *q)
 {
-    const struct kap_seal *const seal = &s->cfg.seal;
     KAP_AUTO_BUF struct kap_buf text = { 0 }, keys = { 0 };
-    kap_msgpack_put_array(&keys, seal->n_keys);
-    for (size_t i = 0; i < seal->n_keys; i++)
-        kap_msgpack_put_raw(&keys, encode_key(&seal->keys[i], &text));
+    const struct kap_str primary = encode_key(&s->cfg.seal.keys[0], &text);
+    kap_msgpack_put_array(&keys, 1);
+    kap_msgpack_put_raw(&keys, primary);
     const struct kap_serf_key_response response = {
-        .result = true, .message = KAP_STR(""), .keys = kap_buf_str(&keys), .primary = encode_key(&seal->keys[0], &text)
+        .result = true, .message = KAP_STR(""), .keys = kap_buf_str(&keys), .primary = primary
     };
     send_key_response(s, q, &response);
 }
 
-/* Installs, activates or removes the key in the payload, according to the name of the query. */
-static enum kap_status change_key_ring(struct kap_swim *s, const struct kap_serf_query *q, struct kap_error *err)
-{
-    struct kap_serf_key_request request;
-    if (q->payload.n == 0 || q->payload.p[0] != KAP_SERF_KEY_REQUEST ||
-        !KAP_WIRE_GET(kap_strn(q->payload.p + 1, q->payload.n - 1), kap_serf_key_request_desc, &request))
-        return kap_fail(err, KAP_EINVAL, "damaged key request");
-    if (kap_str_is(q->name, "_serf_install-key"))
-        return kap_seal_add_key(&s->cfg.seal, request.key, err);
-    if (kap_str_is(q->name, "_serf_use-key"))
-        return kap_seal_use_key(&s->cfg.seal, request.key, err);
-    return kap_seal_remove_key(&s->cfg.seal, request.key, err);
-}
-
-/* Executes a query that lists or changes keys, if that is allowed, and responds with the result. */
+/* Responds to a query that lists or changes keys. Changes are refused, because the keys come from the configuration or
+ * the catalog, and a member that restarts would not have the agent's key. */
 static void handle_key_query(struct kap_swim *s, const struct kap_serf_query *q)
 {
-    struct kap_error err = { .msg = "" };
-    if (s->cfg.seal.n_keys == 0)
-        kap_fail(&err, KAP_ESTATE, "No keyring to modify (encryption not enabled)");
-    else if (!s->cfg.allows_key_queries)
-        kap_fail(&err, KAP_ESTATE, "keys of this cluster are not managed by serf");
-    else if (kap_str_is(q->name, "_serf_list-keys")) {
+    const bool has_keys = s->cfg.seal.n_keys > 0;
+    if (has_keys && kap_str_is(q->name, "_serf_list-keys")) {
         respond_with_key_list(s, q);
         return;
-    } else if (change_key_ring(s, q, &err) == KAP_OK) {
-        swim_emit_event(s, KAP_SWIM_EV_KEYS_CHANGED, NULL, NULL, "");
-        err.msg[0] = 0;
     }
-    const struct kap_serf_key_response response = { .result = err.msg[0] == 0,
-                                                    .message = kap_str(err.msg),
-                                                    .primary = KAP_STR("") };
+    const char *why = has_keys ? "keys of this cluster are not managed by serf"
+                               : "No keyring to modify (encryption not enabled)";
+    const struct kap_serf_key_response response = { .message = kap_str(why), .primary = KAP_STR("") };
     send_key_response(s, q, &response);
 }
 

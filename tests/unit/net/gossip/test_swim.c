@@ -1109,7 +1109,7 @@ TEST(filters_decide_who_answers)
     rig_free(r);
 }
 
-TEST(key_queries_change_the_ring)
+TEST(a_key_query_does_not_turn_encryption_on)
 {
     struct rig *r = rig_new();
     struct kap_serf_response response;

@@ -502,15 +502,14 @@ TEST(the_ring_rotates)
     struct kap_str got;
     assert_int_equal(kap_seal_add_key(&a, one, NULL), KAP_OK);
     assert_int_equal(kap_seal_add_key(&b, one, NULL), KAP_OK);
-    assert_int_equal(kap_seal_use_key(&a, two, NULL), KAP_ENOTFOUND);
     assert_int_equal(kap_seal_add_key(&a, two, NULL), KAP_OK);
-    assert_int_equal(kap_seal_use_key(&a, two, NULL), KAP_OK);
-    assert_int_equal(kap_seal_remove_key(&a, two, NULL), KAP_ESTATE);
+    const struct kap_seal_key rotated[] = { a.keys[1], a.keys[0] };
+    kap_seal_set_keys(&a, rotated, 2);
     kap_seal_datagram(&a, KAP_STR("x"), &sealed);
     assert_int_equal(kap_open_datagram(&b, kap_buf_str(&sealed), &scratch, &got, NULL), KAP_EINVAL);
     assert_int_equal(kap_seal_add_key(&b, two, NULL), KAP_OK);
     assert_int_equal(kap_open_datagram(&b, kap_buf_str(&sealed), &scratch, &got, NULL), KAP_OK);
-    assert_int_equal(kap_seal_remove_key(&a, one, NULL), KAP_OK);
+    kap_seal_set_keys(&a, rotated, 1);
     assert_int_equal(a.n_keys, 1);
     assert_int_equal(kap_seal_add_key(&a, KAP_STR("short"), NULL), KAP_EINVAL);
 }
