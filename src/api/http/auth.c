@@ -373,6 +373,8 @@ void kap_auth_configure_sso(struct kap_auth *a, const struct kap_config *config)
 {
     a->sso = kap_sso_new(config);
     a->has_sso_admins = kap_config_has_sso_admins(config);
+    if (!a->has_sso_admins)
+        kap_users_protect_last_admin(a->users);
 }
 
 void kap_auth_free(struct kap_auth *a)

@@ -25,7 +25,8 @@ struct kap_auth *kap_auth_new(struct kap_users *users, const struct kap_str *sha
  * be using them. */
 void kap_auth_set_secret(struct kap_auth *a, const struct kap_str *shared_secret);
 void kap_auth_free(struct kap_auth *a); /* Accepts NULL. */
-/* Enables single sign-on if the configuration has it. Call it before the server starts. */
+/* Enables single sign-on if the configuration has it. Unless that provides admins, the last stored admin is
+ * protected from removal. Call it before the server starts. */
 void kap_auth_configure_sso(struct kap_auth *a, const struct kap_config *config);
 /* Makes `a` the access check of the server. Call it before the server starts. */
 void kap_auth_install(struct kap_auth *a, struct kap_httpd *h);

@@ -203,7 +203,7 @@ static void update_from_body(const struct kap_api *api, struct kap_request *rq, 
     if (st == KAP_OK)
         reply_with_user(rq, &u);
     else
-        kap_reply_error(rq, st == KAP_ENOTFOUND || st == KAP_EINVAL ? kap_api_http_status(st) : 500,
+        kap_reply_error(rq, st == KAP_ENOTFOUND || st == KAP_EINVAL || st == KAP_ESTATE ? kap_api_http_status(st) : 500,
                         "failed to update user: %s", err.msg);
 }
 
@@ -226,7 +226,7 @@ static void delete_user(void *ctx, struct kap_request *rq)
     if (kap_users_drop(api->users, kap_request_tail(rq), &err) == KAP_OK)
         kap_reply(rq, 204);
     else
-        kap_reply_error(rq, 500, "failed to delete user: %s", err.msg);
+        kap_reply_error(rq, err.status == KAP_ESTATE ? 409 : 500, "failed to delete user: %s", err.msg);
 }
 
 const struct kap_route kap_routes_users[] = {

@@ -476,9 +476,32 @@ enum kap_status kap_users_create(struct kap_users *u, const struct kap_user *use
     return st;
 }
 
+void kap_users_protect_last_admin(struct kap_users *u)
+{
+    u->protects_last_admin = true;
+}
+
+/* Fails if the user is the only admin and must remain one. Without an admin, any process on a member's machine could make
+ * itself one. The caller holds `change_lock`. */
+static enum kap_status refuse_last_admin(struct kap_users *u, struct kap_str name, struct kap_error *err)
+{
+    void *other;
+    kap_lock(&u->lock);
+    const struct entry *e = users_find(u, name);
+    bool is_last = e && e->admin && u->protects_last_admin;
+    for (size_t i = 0; is_last && kap_map_next(u->entries, &i, NULL, &other);)
+        is_last = other == e || !((const struct entry *)other)->admin;
+    kap_unlock(&u->lock);
+    return is_last ? kap_fail(err, KAP_ESTATE, "%.*s is the only admin: make another user an admin first",
+                              KAP_STR_ARG(name))
+                   : KAP_OK;
+}
+
 static enum kap_status update_user(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
                                    struct kap_error *err)
 {
+    if (change->admin && !*change->admin)
+        KAP_TRY(refuse_last_admin(u, name, err));
     struct entry *e = copy_user_entry(u, name);
     char *hash = NULL;
     if (e == NULL)
@@ -514,7 +537,9 @@ enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const
 enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err)
 {
     kap_lock(&u->change_lock);
-    const enum kap_status st = kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, id, err);
+    enum kap_status st = refuse_last_admin(u, id, err);
+    if (st == KAP_OK)
+        st = kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, id, err);
     if (st == KAP_OK)
         /* The entry may have existed only in memory, in which case the store has not reported a deletion. */
         users_set_in_memory(u, id, NULL);

@@ -50,6 +50,8 @@ struct kap_users {
     struct kap_definitions *definitions;
     /* The bcrypt cost for new passwords. */
     int cost;
+    /* The only admin can be neither deleted nor demoted. It is set before other threads use the object. */
+    bool protects_last_admin;
     /* Serialises the changes of this member. It is held while waiting for the store, and is taken before `lock`. */
     kap_mutex change_lock;
     /* Protects `entries` and their fields. */
