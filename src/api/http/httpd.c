@@ -751,7 +751,8 @@ static void warn_of_open_access(const struct kap_httpd *h)
     if (h->access_check || is_on_loopback(h->listener))
         return;
     static const char text[] = "the API is open to other machines without a password, so they can change all tasks "
-                               "and handlers: set [http] auth-enabled, or a bind-address on 127.0.0.1";
+                               "and handlers: set [http] auth-enabled, or a bind-address on 127.0.0.1. "
+                               "`kapacitord init` writes a secure configuration";
     kap_log(KAP_LOG_WARN, "http", text, kap_kv_s("address", h->address));
     kap_problem_raise(KAP_PROBLEM_API_IS_OPEN, KAP_STR(""), "%s", text);
 }

@@ -8,6 +8,7 @@
 #include "base/json_member.h"
 #include "base/quarantine.h"
 #include "base/shadow.h"
+#include "cluster/membership/open_port.h"
 #include "config/certificates.h"
 #include "inputs/log/log.h"
 #include "net/influxdb/queues.h"
@@ -197,6 +198,7 @@ static void check_server(struct check *c)
         kap_problem_raise(KAP_PROBLEM_DISK_FAILS, KAP_STR(""), "%s", disk.p);
     else if (api->input_log && kap_input_log_get_warning(api->input_log, &input))
         kap_problem_raise(KAP_PROBLEM_INPUT_LOG_INCOMPLETE, KAP_STR(""), "%s", input.p);
+    kap_cluster_check_open_port(api->cluster);
     kap_damage_each(raise_damage, NULL);
     kap_crash_notices_each(raise_crash, NULL);
     kap_certificates_each(api->certificates, check_certificate, c);

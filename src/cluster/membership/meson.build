@@ -10,5 +10,6 @@ sources += files(
     'cluster_status.c',
     'definitions.c',
     'http_client.c',
+    'open_port.c',
     'peers.c',
 )

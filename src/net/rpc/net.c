@@ -12,6 +12,7 @@
 #include "base/timeouts.h"
 #include "base/version.h"
 #include "base/tz.h"
+#include "net/gossip/addr.h"
 #include "net/rpc/tls.h"
 
 /* Interval of the timer, and the backlog of the listening socket. */
@@ -201,6 +202,8 @@ static enum kap_status listen_at(struct kap_rpc_net *net, const char *address, s
         return kap_fail(err, KAP_EIO, "cannot listen on rpc address %s: %s", address, uv_strerror(code));
     int n = sizeof at;
     uv_tcp_getsockname(&net->listener, (struct sockaddr *)&at, &n);
+    const struct kap_swim_addr bound = kap_gossip_addr_from_sockaddr((struct sockaddr *)&at);
+    net->is_on_loopback = kap_gossip_addr_is_loopback(&bound);
     net->port = ntohs(at.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&at)->sin6_port
                                                : ((struct sockaddr_in *)&at)->sin_port);
     return KAP_OK;
@@ -269,6 +272,11 @@ void kap_rpc_net_close(struct kap_rpc_net *net)
 int kap_rpc_net_port(const struct kap_rpc_net *net)
 {
     return net->port;
+}
+
+bool kap_rpc_net_is_on_loopback(const struct kap_rpc_net *net)
+{
+    return net->is_on_loopback;
 }
 
 /* --- Settings, messages and calls --- */

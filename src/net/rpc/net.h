@@ -71,6 +71,8 @@ enum kap_status kap_rpc_net_new(const struct kap_rpc_net_config *config, const s
  * handles. */
 void kap_rpc_net_close(struct kap_rpc_net *net);
 int kap_rpc_net_port(const struct kap_rpc_net *net); /* Returns the port that the service listens on. */
+/* Returns whether the service listens only on a loopback address. Any thread may call it. */
+bool kap_rpc_net_is_on_loopback(const struct kap_rpc_net *net);
 /* Sets the cluster ID in our hello, and sends the hello again on all open connections. */
 void kap_rpc_net_set_cluster_id(struct kap_rpc_net *net, struct kap_str cluster_id);
 
