@@ -12,6 +12,8 @@ static void set_defaults(void *config)
 {
     *(struct kap_config_sso *)config = (struct kap_config_sso){ .secret = KAP_STR(""),
                                                                 .groups_header = KAP_STR(""),
+                                                                .groups_separator = KAP_STR(","),
+                                                                .groups_claim = KAP_STR(""),
                                                                 .max_token_ns = 7 * 24 * KAP_HOUR };
 }
 
@@ -23,10 +25,11 @@ static enum kap_status check_groups(const struct kap_config_sso *c, struct kap_e
     for (size_t i = 0; i < KAP_COUNT(lists); i++) {
         for (size_t k = 0; k < lists[i].n; k++, n++) {
             const struct kap_str group = kap_str_trim(lists[i].v[k]);
-            if (group.n == 0 || memchr(group.p, ',', group.n))
+            const char separator = c->groups_separator.p[0];
+            if (group.n == 0 || (!c->groups_claim.n && memchr(group.p, separator, group.n)))
                 return kap_fail(err, KAP_EINVAL,
-                                "the group \"%.*s\" is empty or has a comma, which separates groups in the header",
-                                KAP_STR_ARG(group));
+                                "the group \"%.*s\" is empty or has %s, which separates groups in the header",
+                                KAP_STR_ARG(group), separator == ',' ? "a comma" : "the groups-separator");
             if (!c->groups_header.n && !kap_str_is(group, "*"))
                 return kap_fail(err, KAP_EINVAL, "the group \"%.*s\" needs groups-header", KAP_STR_ARG(group));
         }
@@ -43,6 +46,10 @@ static enum kap_status check_section(const void *config, struct kap_error *err)
         return kap_fail(err, KAP_EINVAL, "secret needs %d characters or more: openssl rand -hex 32", MIN_SECRET_BYTES);
     if (c->max_token_ns < 0)
         return kap_fail(err, KAP_EINVAL, "max-token-duration must not be negative");
+    if (c->groups_separator.n != 1)
+        return kap_fail(err, KAP_EINVAL, "groups-separator must be one ASCII character, such as \",\" or \"|\"");
+    if (c->groups_claim.n && !c->groups_header.n)
+        return kap_fail(err, KAP_EINVAL, "groups-claim needs groups-header");
     return check_groups(c, err);
 }
 
@@ -58,7 +65,12 @@ static const struct kap_prop props[] = {
     SECRET(STRING, struct kap_config_sso, secret, "secret",
            "The proxy sends it in " KAP_SSO_SECRET_HEADER ", or as the password of basic authentication."),
     KEY(STRING, struct kap_config_sso, groups_header, "groups-header",
-        "Header with the user's groups, separated by commas, such as \"X-Forwarded-Groups\"."),
+        "Header with the user's groups, such as \"X-Forwarded-Groups\"."),
+    KEY(STRING, struct kap_config_sso, groups_separator, "groups-separator",
+        "Character between the groups in that header. authentik uses a vertical bar."),
+    KEY(STRING, struct kap_config_sso, groups_claim, "groups-claim",
+        "If set, that header has the user's ID token, and this claim of it lists the groups. Their names may then have "
+        "any character."),
     KEY(STRINGS, struct kap_config_sso, admin, "admin-groups",
         "Groups of admins. In each list, \"*\" stands for all users."),
     KEY(STRINGS, struct kap_config_sso, api, "api-groups", "Groups with the permission api."),

@@ -12,6 +12,8 @@ struct kap_config_sso {
     bool enabled;
     /* `secret` proves that a request comes from the proxy. `groups_header` names the header with the user's groups. */
     struct kap_str secret, groups_header;
+    /* The header is a list with this separator, or a JSON web token with this claim if that is not empty. */
+    struct kap_str groups_separator, groups_claim;
     /* For each permission, the groups that have it. "*" stands for all users. */
     struct kap_strings admin, api, respond, read, config, write, exec, file;
     /* Longest validity of the API tokens of these users. With 0 they cannot have tokens. */

@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Tokens, own passwords and single sign-on on two members, behind a real nginx with the configuration of the manual.
+The soak runs the same tests with the real oauth2-proxy.
 
 usage: test_accounts.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
 import base64
+import contextlib
 import http.client
 import json
 import os
@@ -16,31 +18,23 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
-from cluster import ROOT, Cluster, free_ports, soak_only, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, free_ports, requires, soak_only, wait_for  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
+from sign_on import MockProxy, RealProxy, make_cookie_header, make_id_token  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SECRET, PROXY = '0123456789abcdef0123', '127.0.0.2'
-ADMIN = {'X-Forwarded-User': 'pat', 'X-Forwarded-Groups': 'platform', 'X-Kapacitor-Proxy-Secret': SECRET}
+ADMIN = {'X-Forwarded-User': 'pat', 'X-Forwarded-Groups': make_id_token('pat'), 'X-Kapacitor-Proxy-Secret': SECRET}
 SCRIPT = """dbrp "d"."r" stream|from()|alert().id('a').crit(lambda: TRUE).topic('t')|httpOut('out')"""
-# The second server responds as oauth2-proxy does: 202 with the user of a known cookie, or 401.
 NGINX = """daemon off; master_process off; user root; pid nginx.pid;
 events {}
 http {
     access_log off;
     client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
-    map $cookie__oauth2_proxy $known_groups { pat platform; ann+ops staff,dev; sam sre; kim support; }
     server {
         listen 127.0.0.1:%(port)d;
         proxy_bind %(address)s;
-        location /oauth2/ { proxy_pass http://127.0.0.1:%(provider)d; proxy_pass_request_body off; proxy_set_header Content-Length ""; }
         %(location)s
-    }
-    server {
-        listen 127.0.0.1:%(provider)d;
-        add_header X-Auth-Request-Email $cookie__oauth2_proxy@example.org always;
-        add_header X-Auth-Request-Groups $known_groups always;
-        location = /oauth2/sign_in { return 200 '{"error": "sign in"}'; }
-        location = /oauth2/auth { if ($cookie__oauth2_proxy = "") { return 401; } return 202; }
     }
 }
 """
@@ -62,6 +56,15 @@ def request(port, method, path, body=None, headers=(), source='127.0.0.1'):
         connection.close()
 
 
+def fetch(url, body=None, headers=()):
+    """Returns the status and the text of the response."""
+    address, path = url.removeprefix('http://').split('/', 1)
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=60)) as connection:
+        connection.request('POST' if body else 'GET', '/' + path, body, dict(headers))
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+
+
 def basic(name, password):
     return {'Authorization': 'Basic ' + base64.b64encode(f'{name}:{password}'.encode()).decode()}
 
@@ -76,9 +79,14 @@ def is_listening(port):
 
 
 class Accounts(unittest.TestCase):
+    proxy_type = MockProxy
+
     @classmethod
     def setUpClass(cls):
         http_section, sso = read_example('toml').split('[sso]')
+        cls.port = free_ports(1)[0]
+        cls.url = f'http://127.0.0.1:{cls.port}'
+        http_section += f'  console-url = "{cls.url}"\n'
         cluster = Cluster(BUILD, ('serverA', 'serverB'), '[auth]\n  bcrypt-cost = 4\n[sso]' + sso)
         cls.addClassCleanup(cluster.__exit__, None, None, None)
         cls.a, cls.b = cluster.members
@@ -88,13 +96,14 @@ class Accounts(unittest.TestCase):
         cluster.start()
         token = cls.administer('POST', '/cluster/join-token', member=cls.b)['join-token']
         cls.administer('POST', '/cluster/members', {'rpc-address': cls.b.rpc_address, 'join-token': token})
-        cls.port, provider = free_ports(2)
-        location = read_example('nginx').replace('http://kapacitor:9092', cls.a.url)
-        (cluster.folder / 'nginx.conf').write_text(NGINX % {'port': cls.port, 'provider': provider, 'address': PROXY, 'location': location})
+        cls.proxy = cls.proxy_type(cluster.folder, read_example('ini').replace('COOKIE_KEY', 'c' * 32))
+        cls.addClassCleanup(cls.proxy.close)
+        location = read_example('nginx').replace('http://kapacitor:9092', cls.a.url).replace(':4180;', f':{cls.proxy.port};')
+        (cluster.folder / 'nginx.conf').write_text(NGINX % {'port': cls.port, 'address': PROXY, 'location': location})
         nginx = subprocess.Popen(['nginx', '-p', cluster.folder, '-c', 'nginx.conf', '-e', 'stderr'])
         cls.addClassCleanup(nginx.wait)
         cls.addClassCleanup(nginx.kill)
-        wait_for('nginx listens', lambda: is_listening(cls.port) and is_listening(provider))
+        wait_for('nginx listens', lambda: is_listening(cls.port) and is_listening(cls.proxy.port))
 
     @classmethod
     def administer(cls, method, path, body=None, member=None):
@@ -106,7 +115,11 @@ class Accounts(unittest.TestCase):
         self.administer('POST', '/users', {'name': name, 'password': 'pw', 'permissions': permissions})
 
     def browse(self, user, method, path, body=None, headers=()):
-        return request(self.port, method, path, body, {'Cookie': f'_oauth2_proxy={user}', **dict(headers)})[:2]
+        return request(self.port, method, path, body, make_cookie_header(self.proxy.sign_in(self.port, user)) | dict(headers))[:2]
+
+    def sign_in_browser(self, browser, user):
+        for name, value in self.proxy.sign_in(self.port, user).items():
+            browser.devtools('Network.setCookie', {'name': name, 'value': value, 'url': self.url})
 
     def run_client(self, login, *args, token='', text='', code=0, program='kapacitor'):
         done = subprocess.run([BUILD / 'cmd' / program, '-url', self.a.url.replace('//', f'//{login}'), *args], input=text, text=True,
@@ -185,7 +198,7 @@ class Accounts(unittest.TestCase):
         self.addCleanup(b.end)
         url = f'http://127.0.0.1:{self.port}'
         b.screen(1440, 900, False)
-        b.devtools('Network.setCookie', {'name': '_oauth2_proxy', 'value': 'kim', 'url': url})
+        self.sign_in_browser(b, 'kim')
         b.open(url + '/silences')
         b.click('a[href="/account"]')
         b.sees('kim@example.org', 'Permissions: respond_api. Signed in by single sign-on')
@@ -203,7 +216,7 @@ class Accounts(unittest.TestCase):
 
         # The proxy's user has no permission, and signs in as a stored user.
         self.add_user('lee', 'read_api')
-        b.devtools('Network.setCookie', {'name': '_oauth2_proxy', 'value': 'guest', 'url': url})
+        self.sign_in_browser(b, 'guest')
         b.open(url + '/account')
         b.sees('guest@example.org has no')
         for field, text in (('username', 'lee'), ('current-password', 'pw\n')):
@@ -231,9 +244,44 @@ class Accounts(unittest.TestCase):
                 self.assertEqual((status, cause in response['error']), (401, True), response)
                 self.assertEqual(request(member.http, 'GET', path, None, headers | basic('writer', 'pw'), source)[0], 403)
         self.assertEqual(request(self.a.http, 'GET', '/users', None, no_secret | basic('pat', SECRET), PROXY)[0], 200)
-        self.assertEqual(self.browse('', 'GET', path, None, ADMIN), (403, {'error': 'sign in'}))
+        status, page = fetch(f'{self.url}/kapacitor/v1{path}', None, ADMIN)
+        self.assertEqual((status, 'Sign In' in page), (403, True))
+        for bypass, headers in ((f'/kapacitor/v1{path}', basic('pat', 'guess')), (f'/kapacitor/v1{path}?u=pat', {})):
+            self.assertEqual(fetch(self.url + bypass, None, ADMIN | headers)[0], 401)
         self.assertIn('guest@example.org does not have', self.browse('guest', 'GET', path, None, ADMIN)[1]['error'])
         self.assertEqual(request(self.a.http, 'POST', '/users', {'name': 'first', 'password': 'pw', 'type': 'admin'})[0], 401)
+
+    def test_groups_arrive_with_their_exact_names(self):
+        for user, rights in ('mallory', ['respond_api']), ('joiner', ['api']):
+            me = self.browse(user, 'GET', '/me')[1]
+            self.assertEqual((me['admin'], me['rights']), (False, rights))
+
+    def test_programs_and_links_pass_the_proxy(self):
+        self.add_user('telegraf', 'write_points')
+        token = self.administer('POST', '/tokens', {'name': 'agent', 'user': 'telegraf'})['token']
+        for path, body, headers in (('/api/v2/write?bucket=other', 'm v=1\n#' + 'x' * (2 << 20), {'Authorization': f'Token {token}'}),
+                                    ('/write?db=other', 'm v=1', basic('telegraf', 'pw')), ('/write?db=other&u=telegraf&p=pw', 'm v=1', {}), ('/ping', None, {})):
+            wait_for(f'{path} is accepted', lambda p=path, b=body, h=headers: fetch(self.url + p, b, h)[0] == 204)
+        messages = []
+        ntfy = Endpoint(lambda sent: messages.append(json.loads(sent.body)) or 200)
+        self.addCleanup(ntfy.close)
+        self.administer('POST', '/config/ntfy/', {'set': {'enabled': True, 'url': ntfy.url}})
+        self.administer('POST', '/alerts/topics/alertmanager/handlers', {'id': 'push', 'kind': 'ntfy', 'options': {'topic': 'ops'}})
+        for path in '/config/ntfy/', '/alerts/topics/alertmanager/handlers/push':
+            wait_for('the other member has it', lambda p=path: request(self.b.http, 'GET', p, None, ADMIN, PROXY)[1] == self.administer('GET', p))
+        prometheus = bearer(self.administer('POST', '/tokens', {'name': 'prometheus', 'permissions': ['api']})['token'])
+        wait_for('the alert is accepted', lambda: fetch(self.url + '/api/v2/alerts', '[{"labels": {"alertname": "Disk"}}]', prometheus)[0] == 200)
+        link = wait_for('the message', lambda: messages)[0]['actions'][0]['url']
+        self.assertTrue(link.startswith(self.url + '/a/'), link)
+        wait_for('its page knows the name', lambda: 'Yolanda' in fetch(link, None, {'Cookie': 'a=b; kapacitor-name=Yolanda'})[1])
+        wait_for('the link acknowledges the alert', lambda: fetch(link, 'by=zoe')[0] == 200)
+        wait_for('it has her name', lambda: 'zoe' in [s.get('author') for s in self.administer('GET', '/alerts/silences')['silences']])
+
+
+@requires('oauth2-proxy')
+@soak_only
+class WithRealProxy(Accounts):
+    proxy_type = RealProxy
 
 
 if __name__ == '__main__':

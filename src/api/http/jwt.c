@@ -121,3 +121,9 @@ enum kap_status kap_jwt_verify(struct kap_str token, struct kap_str secret, int6
     json_decref(t.claims);
     return st;
 }
+
+json_t *kap_jwt_read_unverified(struct kap_str token)
+{
+    const char *first = memchr(token.p, '.', token.n), *last = memrchr(token.p, '.', token.n);
+    return first && last > first ? decode_json(kap_strn(first + 1, (size_t)(last - first - 1))) : NULL;
+}

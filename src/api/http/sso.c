@@ -2,8 +2,10 @@
  * from its headers, and maps the groups to permissions. */
 #include "api/http/sso.h"
 
+#include "api/http/jwt.h"
 #include "api/http/request.h"
 #include "base/cidr.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/section_sso.h"
 
@@ -89,21 +91,58 @@ static bool is_valid_name(struct kap_str name)
     return name.n <= NAME_BYTES;
 }
 
-/* Returns whether the comma-separated `groups` include one of `wanted`, in which "*" matches every user. */
-static bool has_group(struct kap_str groups, struct kap_strings wanted)
+static void add_group(struct kap_strings *groups, struct kap_str name, struct kap_arena *arena)
+{
+    groups->v = KAP_ARENA_GROW(arena, groups->v, groups->n);
+    groups->v[groups->n++] = kap_arena_str(arena, name);
+}
+
+static void split_groups(struct kap_str list, char separator, struct kap_arena *arena, struct kap_strings *ret)
+{
+    for (size_t begin = 0, end = 0; begin < list.n; begin = ++end) {
+        while (end < list.n && list.p[end] != separator)
+            end++;
+        add_group(ret, kap_str_trim(kap_strn(list.p + begin, end - begin)), arena);
+    }
+}
+
+/* Reads the groups from the value of their header. Proxies do not escape the separator, so in a list the one group
+ * "x,admins" looks like two. An ID token has the exact names. The proxy has verified its signature. */
+static enum kap_status read_groups(const struct kap_config_sso *c, struct kap_str value, struct kap_arena *arena,
+                                   struct kap_strings *ret, struct kap_error *err)
+{
+    *ret = (struct kap_strings){ 0 };
+    if (c->groups_claim.n == 0) {
+        split_groups(value, c->groups_separator.p[0], arena, ret);
+        return KAP_OK;
+    }
+    json_t *claims = kap_jwt_read_unverified(value);
+    if (!claims)
+        return kap_fail(err, KAP_EDENIED, "%s has no ID token, which [sso] groups-claim needs", c->groups_header.p);
+    const json_t *claim = json_object_get(claims, c->groups_claim.p);
+    if (json_is_string(claim)) /* Some providers omit the list around a single group. */
+        add_group(ret, kap_json_text(claim), arena);
+    for (size_t i = 0; i < json_array_size(claim); i++)
+        add_group(ret, kap_json_text(json_array_get(claim, i)), arena);
+    json_decref(claims);
+    return KAP_OK;
+}
+
+/* Returns whether `groups` include one of `wanted`, in which "*" matches every user. */
+static bool has_group(struct kap_strings groups, struct kap_strings wanted)
 {
     for (size_t i = 0; i < wanted.n; i++) {
         const struct kap_str group = kap_str_trim(wanted.v[i]);
         if (kap_str_is(group, "*"))
             return true;
-        for (struct kap_str rest = groups; rest.n;)
-            if (kap_str_eq(kap_str_item(&rest), group))
+        for (size_t k = 0; k < groups.n; k++)
+            if (kap_str_eq(groups.v[k], group))
                 return true;
     }
     return false;
 }
 
-static unsigned find_permissions(const struct kap_config_sso *c, struct kap_str groups)
+static unsigned find_permissions(const struct kap_config_sso *c, struct kap_strings groups)
 {
     const struct {
         struct kap_strings groups;
@@ -140,8 +179,10 @@ enum kap_status kap_sso_identify_user(const struct kap_sso *s, struct kap_reques
     if (!is_valid_name(user.value))
         return kap_fail(err, KAP_EDENIED, "%s must have at most %d bytes of UTF-8, without control characters",
                         user.name, NAME_BYTES);
+    struct kap_strings names;
+    KAP_TRY(read_groups(s->config, groups.value, rq->arena, &names, err));
     *ret = (struct kap_user){ .name = kap_arena_str(rq->arena, user.value),
-                              .admin = has_group(groups.value, s->config->admin),
-                              .permissions = find_permissions(s->config, groups.value) };
+                              .admin = has_group(names, s->config->admin),
+                              .permissions = find_permissions(s->config, names) };
     return KAP_OK;
 }
