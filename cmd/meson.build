@@ -1,6 +1,6 @@
 # Each program is one folder of sources; the programs themselves are built here, side by side.
 programs = {
-    'kapacitord': ['main.c'],
+    'kapacitord': ['init.c', 'init_certificates.c', 'main.c'],
     'kapacitor': [
         'apply.c',
         'apply_access.c',

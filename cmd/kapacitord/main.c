@@ -1,6 +1,6 @@
 /* kapacitord: the server program. This file parses the command line, loads the configuration, opens the log, and calls
  * server/daemon.h, which does the work. The command "run", the default, runs the server. "config" prints the effective
- * configuration, and "version" the version.
+ * configuration, and "version" the version. "init" writes a secure configuration (init.h).
  *
  * Three commands change the local data folder of a stopped server. "restore" replaces its definitions by a backup.
  * "accept-loss" lets it start without the definitions that were lost through damage. "import" makes it import the store
@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "config/config.h"
+#include "init.h"
 #include "server/backtest.h"
 #include "server/crash/signals.h"
 #include "server/daemon.h"
@@ -39,6 +40,7 @@ static const char usage[] =
     "kapacitord: processes streams and batches of data, and alerts on them.\n"
     "\n"
     "usage: kapacitord [run] [options]    run the server (the default)\n"
+    "       kapacitord init [options] HOST..   write a secure configuration for a cluster of these machines\n"
     "       kapacitord config [options]   print the effective configuration\n"
     "       kapacitord restore [-config FILE] BACKUP   replace the definitions by a backup\n"
     "       kapacitord accept-loss [-config FILE]      continue without the definitions that damage has cost\n"
@@ -60,6 +62,15 @@ static const char usage[] =
     "  -blacklist-cidrs CIDR,..   addresses that HTTP requests of this server must not reach: 10.0.0.0/8,\n"
     "                    or private\n"
     "  -shadow           run beside a production server: send no notifications and write nothing outside data_dir\n"
+    "options of init, which sets up logins, an admin, a cluster secret and HTTPS, and overwrites nothing:\n"
+    "  -dir FOLDER       the new folder for the files (kapacitor-cluster)\n"
+    "  -admin NAME       the first admin (root)\n"
+    "  -console-url URL  the address of a load balancer, for links in notifications (those of the members)\n"
+    "  -certificate FILE, -key FILE   your own certificate and its key, in place of a new authority; repeat\n"
+    "                    both if the members have different ones\n"
+    "  -from FOLDER      keep the secrets and the authority of an earlier run, to add members or renew certificates\n"
+    "  -config-dir FOLDER, -data-dir FOLDER   where a member has these files (/etc/kapacitor) and its data\n"
+    "                    (/var/lib/kapacitor)\n"
     "options of config:\n"
     "  -config FILE, -hostname NAME, -disable-handlers, -blacklist-cidrs, -shadow as above\n"
     "  -strict           unknown and unused keys are errors\n";
@@ -303,6 +314,8 @@ int main(int argc, char **argv)
     enum kap_status status = KAP_OK;
     if (strcmp(command, "run") == 0)
         status = run_server(argc, argv, &err);
+    else if (strcmp(command, "init") == 0)
+        status = init_run(argv + 1, (size_t)argc - 1, &err);
     else if (strcmp(command, "config") == 0)
         status = print_config(argc, argv, &err);
     else if (strcmp(command, "restore") == 0 || strcmp(command, "import") == 0)

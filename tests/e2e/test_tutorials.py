@@ -10,6 +10,7 @@ import pathlib
 import re
 import shutil
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -17,7 +18,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, Failed, requires, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Failed, Member, requires, wait_for  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 from telegraf import Host  # noqa: E402
 
@@ -111,19 +112,36 @@ class ExampleSite(unittest.TestCase):
             self.assertTrue(script.with_suffix('.test.yaml').exists(), script)
 
     def start_members(self, cluster, services):
-        (cluster.folder / 'root-password').write_text('PASSWORD\n')
-        (cluster.folder / 'cluster-secret').write_text(os.urandom(32).hex() + '\n')
-        shared = re.sub(r'https://(\w+)\.example\.org', rf'{services.url}\1', (SITE / 'kapacitor.conf').read_text())
-        self.assertNotIn('https://', shared)
-        shared = shared.replace('[pagerduty2]\n', f'[pagerduty2]\nurl = "{services.url}pagerduty"\n').replace('/etc/kapacitor', str(cluster.folder))
+        """Uses the files that `kapacitord init` has written, with the example's services, and with local paths and ports."""
+        example = (SITE / 'kapacitor.conf').read_text()
+        appended = re.sub(r'https://(\w+)\.example\.org', rf'{services.url}\1', example[example.index('[heartbeat]'):])
+        self.assertNotIn('https://', appended)
+        appended = appended.replace('[pagerduty2]\n', f'[pagerduty2]\nurl = "{services.url}pagerduty"\n')
         for member in cluster.members:
-            shared = shared.replace(f'{member.hostname}:9091', member.rpc_address)
-        for member in cluster.members:
-            text = shared.replace('/var/lib/kapacitor', f'{member.folder}/data') + '[rpc]\n'
-            for section, port in ('http', member.http), ('cluster', member.gossip), ('rpc', member.rpc):
-                text = text.replace(f'[{section}]\n', f'[{section}]\nbind-address = "127.0.0.1:{port}"\n')
-            member.config.write_text(text)
+            files = cluster.folder / 'cluster' / member.hostname
+            text = (files / 'kapacitor.conf').read_text().replace('/etc/kapacitor', str(files)).replace('/var/lib/kapacitor', f'{member.folder}/data')
+            for other in cluster.members:
+                text = text.replace(f'{other.hostname}:9091', other.rpc_address)
+            for usual, port in (9092, member.http), (9090, member.gossip), (9091, member.rpc):
+                text = text.replace(f'":{usual}"', f'"127.0.0.1:{port}"')
+            member.config.write_text(text.replace(f'"{member.hostname}"', '"localhost"') + appended)
+            member.tls = ssl.create_default_context(cafile=files / 'ca.pem')
         cluster.start()
+
+    def start_balancer(self, cluster):
+        """Runs nginx with HTTPS as the manual says. The result only serves to make requests."""
+        balancer = Member(BUILD, cluster.folder, 'balancer')
+        plain, https = re.findall(r'(?s)```nginx\n(.*?)```', (ROOT / 'docs/operation/balancer.md').read_text())
+        https = https.replace('443', f'127.0.0.1:{balancer.http}').replace('/etc/nginx', f'{cluster.folder}/cluster/serverA')
+        text = plain.replace('listen 9092;', https).replace('http://members', 'https://members')
+        for member in cluster.members:
+            text = text.replace(f'{member.hostname}:9092', f'127.0.0.1:{member.http}')
+        folders = ''.join(f'{name}_temp_path tmp;' for name in ('client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'))
+        balancer.config.write_text(f'daemon off; master_process off; user root; pid pid; events {{}} http {{ access_log off; {folders} {text} }}')
+        balancer.command = lambda: ['nginx', '-p', balancer.folder, '-c', balancer.config, '-e', 'stderr']
+        balancer.tls = cluster.members[0].tls
+        self.addCleanup(balancer.stop)
+        return balancer.start()
 
     def test_a_dead_host_pages_its_team(self):
         received = []
@@ -131,13 +149,17 @@ class ExampleSite(unittest.TestCase):
         self.addCleanup(services.close)
         cluster = self.enterContext(Cluster(BUILD))
         cluster.ends_by_kill = True
-        self.start_members(cluster, services)
         member = cluster.members[0]
         repository = shutil.copytree(SITE, cluster.folder / 'site')
         pages = ''.join((ROOT / f'docs/guides/{name}.md').read_text() for name in ('production', 'routing'))
-        login, status, *commands = re.findall(r'(?m)^\$ (.*)', pages.replace('serverA:9092', f'127.0.0.1:{member.http}'))
+        init, login, status, *commands = re.findall(r'(?m)^\$ (.*)', pages.replace('serverA:9092', f'127.0.0.1:{member.http}'))
+        printed = subprocess.check_output(f'{BUILD}/cmd/{init}', shell=True, cwd=repository, text=True)
+        login = login.replace('PASSWORD', re.search(r'password: (\w+)', printed)[1])
+        self.start_members(cluster, services)
 
         def run_command(command):
+            if command.startswith('kapacitor apply'):  # CI runs these.
+                command = f'KAPACITOR_URL={member.url} KAPACITOR_TOKEN=$(<../cluster/ci.token) {command}'
             return subprocess.run(['bash', '-c', f'PATH={BUILD}/cmd; {login}; {command}'], cwd=repository, input='PASSWORD\n', text=True,
                                   capture_output=True, timeout=60)
 
@@ -146,12 +168,14 @@ class ExampleSite(unittest.TestCase):
         quick.write_text((SITE / 'tasks/host_silent.tick').read_text().replace('2m)', '1s, lambda: isPresent("host"))'))
         for command in *commands, f'kapacitor define host_silent -tick {quick}':
             done = run_command(command)
-            self.assertEqual((done.returncode, done.stderr), (0, ''), f'{command}\n{done.stdout}')
+            warnings = re.sub('The token is shown only now.*\n', '', done.stderr)
+            self.assertEqual((done.returncode, warnings), (0, ''), f'{command}\n{done.stdout}')
 
         expected = {'db1': {'hooks/db', 'ntfy'}, 'web1': {'hooks/web', 'pagerduty'}, 'stray1': {'pagerduty'}}
         lines = ''.join(host.collect(time.time()) for host in (Host('db1', team='db'), Host('web1', team='web'), Host('stray1')))
-        token = {'Authorization': 'Token telegraf:PASSWORD'}
-        wait_for('the write is accepted', lambda: member.request('POST', '/api/v2/write?bucket=telegraf/autogen', lines, token)[0] == 204)
+        token = {'Authorization': 'Token ' + (cluster.folder / 'cluster/telegraf.token').read_text().strip()}
+        balancer = self.start_balancer(cluster)
+        wait_for('the write is accepted', lambda: balancer.request('POST', '/api/v2/write?bucket=telegraf/autogen', lines, token)[0] == 204)
 
         def list_receivers(host):
             """The mock's paths name the services, except that ntfy posts to the root."""
