@@ -131,7 +131,7 @@ static bool is_secret_place(const struct place *p)
 static json_t *copy_without_secrets(const struct place *p, enum side side)
 {
     json_t *real = p->real[side];
-    if (is_secret_place(p)) {
+    if (is_secret_place(p) || secrets_is_private_url(real)) {
         json_t *hidden = json_is_number(real) ? json_string("") : json_deep_copy(real);
         hide_strings(hidden, side == CURRENT || json_equal(real, p->real[CURRENT]) ? "(secret)" : "(new secret)");
         return hidden;

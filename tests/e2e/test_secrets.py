@@ -47,6 +47,7 @@ SECTIONS = {
     'snmptrap': {'addr': '$CLOSED'},
     'sso': {'enabled': False},
     'telegram': {'chat-id': '1'},
+    'twilio': {'account-sid': 'AC1', 'from': '+12025550100'},
 }
 OPTIONS = {
     'exec': {'prog': '/bin/ls'},
@@ -54,6 +55,7 @@ OPTIONS = {
     'mqtt': {'topic': 't'},
     'post': {'endpoint': 'e'},
     'snmptrap': {'trap-oid': '1.3.6.1'},
+    'twilio': {'to': '+12025550111'},
 }
 DISCOVERERS = ('azure', 'consul', 'ec2', 'kubernetes', 'marathon')
 TASKS = {
@@ -247,15 +249,17 @@ class Secrets(unittest.TestCase):
         """Scripts get secrets only now, because readers and exports have the whole script."""
         for version in 'second', 'third':
             header, key, url = (self.plant(f'{version} script', name) for name in ('header', 'key', 'url'))
+            url = url.replace('hooks/', '{{ .Name }}?tags=a,b&sig=')
             handlers = self.write_site(version, {
                 'tasks/inline.tick': f"dbrp \"d\".\"r\"\nstream|from()|httpPost('{url}').header('Signature', '{header}')",
                 'templates/paged.tick': 'dbrp "d"."r"\nvar key string\nstream|from()|alert().crit(lambda: FALSE).pagerDuty2().routingKey(key)',
                 'tasks/paged.json': {'template-id': 'paged', 'vars': {'key': {'type': 'string', 'value': key}}},
                 'config/httppost@e.json': {name: self.plant(f'{version} httppost', name) for name in ('headers', 'url')},
+                'handlers/url.json': {'topic': 'other', 'id': 'url', 'kind': 'post', 'options': {'url': url}},
                 'config/ntfy.json': {'topic': self.plant(f'{version} section', 'topic')}})
         self.run_client('apply', 'second')
         plan = self.run_client('apply', '-plan', 'third')
-        self.assertIn(f'{sum(name.endswith("-own") for name in handlers) + 6} to be changed', plan)
+        self.assertIn(f'{sum(name.endswith("-own") for name in handlers) + 7} to be changed', plan)
         self.assertIn('script: (new secret)', plan)
         self.assertIn('"routing-key": "(new secret)"', plan)
         self.run_client('audit')

@@ -34,6 +34,15 @@ static size_t find_url_end(struct kap_str text, size_t i)
     return find_word_end(text, url.has_password ? (size_t)(url.address.p - text.p) : i, "'\"`<>)]}\\,");
 }
 
+/* Returns the index after a URL that begins a string of a script, or the value in KEY=VALUE. Its key may follow a comma or a template action, as in
+ * 'https://host/{{ .ID }}?key=K', so only the quote or a blank outside an action ends it. */
+static size_t find_url_value_end(struct kap_str text, size_t i)
+{
+    for (bool is_in_action = false; i < text.n && !strchr("'\n", text.p[i]) && (is_in_action || text.p[i] != ' '); i++)
+        is_in_action = text.p[i] == '{' || (is_in_action && text.p[i] != '}');
+    return i;
+}
+
 void kap_audit_hide_urls(struct kap_str text, struct kap_buf *out)
 {
     size_t from = 0;
@@ -43,7 +52,8 @@ void kap_audit_hide_urls(struct kap_str text, struct kap_buf *out)
         size_t begin = i;
         while (begin > from && text.p[begin - 1] >= 'a' && text.p[begin - 1] <= 'z')
             begin--;
-        const size_t end = find_url_end(text, i);
+        const size_t end = begin && strchr("'=", text.p[begin - 1]) ? find_url_value_end(text, i)
+                                                                    : find_url_end(text, i);
         kap_buf_addn(out, text.p + from, begin - from);
         kap_sent_url(out, kap_strn(text.p + begin, end - begin), (struct kap_strings){ 0 });
         from = end;
