@@ -3563,6 +3563,7 @@ paths:
                           description: Problems of the member, a sentence each.
                           items: {type: string}
                         warnings: {type: array, items: {type: string}}
+                        advice: {type: object, additionalProperties: {type: string}, description: What to do about each of the problems and warnings.}
                         definitions-behind: {type: integer, description: 'Number of changed definitions that the member has not confirmed to the answering one.'}
                         reaches:
                           type: array
@@ -5539,6 +5540,7 @@ components:
               severity: {type: string, enum: [warning, error, critical]}
               since: {type: string, format: date-time}
               text: {type: string}
+              advice: {type: string, description: What to do.}
               members: {type: array, items: {type: string}, description: API addresses of those that report it.}
     MemberRef:
       type: object

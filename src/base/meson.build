@@ -43,6 +43,7 @@ sources += files(
     'pool.c',
     'power.c',
     'printable.c',
+    'problem_texts.c',
     'problems.c',
     'processors.c',
     'prom_duration.c',

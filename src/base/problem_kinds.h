@@ -3,7 +3,8 @@
  * which names the affected thing.
  *
  * This file is an X macro: base/problems.h and base/problems.c include it with different definitions of KIND(). Each
- * kind also needs a row in docs/operation/monitoring.md, and a case in tests/e2e/problem_cases.py. The columns are:
+ * kind also needs a case in tests/e2e/problem_cases.py. `make docs` writes docs/operation/problems.md from this table.
+ * The columns are:
  *
  * constant  The kind is KAP_PROBLEM_<constant> in the code.
  * name      The `alertname` of the problem's alert, and its name in the API and the metrics. It must never change.
@@ -18,82 +19,261 @@
  * lasts     With 0, the problem lasts until the code ends it. With a positive number, it also ends that many
  *           seconds after it was last raised, which suits momentary faults such as lost data. `show` and `alert`
  *           are then compared with the time from the first raise to the last one. With POLLED, the periodic checks
- *           of api/v1/problem_checks.h raise the problem, and end it whenever they do not find it. */
+ *           of api/v1/problem_checks.h raise the problem, and end it whenever they do not find it.
+ * title     The headline of a notification. {subject} and {host} stand for the subject and, with the scope MEMBER, the
+ *           member. Of "[is/was]", an open problem has the first form and a recovery the second.
+ * meaning   What has happened, in Markdown. Only the manual has it, because a notification has the problem's own text.
+ * advice    What to do, in Markdown. Notifications, `kapacitor-ctl status` and the console have it without the links. */
 
 /* clang-format off */
-/*   constant, name, tag, scope, severity, show, alert, lasts */
+/*   constant, name, tag, scope, severity, show, alert, lasts, title, meaning, advice */
 
 /* Members of the cluster. */
-KIND(MEMBER_DOWN, "MemberDown", "member", CLUSTER, CRITICAL, 4, 24, POLLED)
-KIND(MEMBER_STOPPED, "MemberStopped", "member", CLUSTER, ERROR, 0, 300, POLLED)
-KIND(MEMBER_DEGRADED, "MemberDegraded", "member", CLUSTER, ERROR, 10, 45, POLLED)
-KIND(MEMBER_NOT_READY, "MemberNotReady", "member", CLUSTER, CRITICAL, 10, 60, POLLED)
-KIND(CLOCKS_DIFFER, "ClocksDiffer", "member", CLUSTER, ERROR, 4, 60, POLLED)
-KIND(ZONES_DIFFER, "ZonesDiffer", "", CLUSTER, ERROR, 0, 60, POLLED)
-KIND(JOIN_FAILS, "JoinFails", "", CLUSTER, ERROR, 10, 120, POLLED)
-
+KIND(MEMBER_DOWN, "MemberDown", "member", CLUSTER, CRITICAL, 4, 24, POLLED,
+     "{subject} [is/was] down",
+     "The member does not answer, refuses the connection, or runs an [incompatible version](upgrade.md). It takes "
+     "about 6 s to notice that. In a network partition, each side reports the other.",
+     "Start the member, or [replace it](repair.md). If it is running, check the network between the members.")
+KIND(MEMBER_STOPPED, "MemberStopped", "member", CLUSTER, ERROR, 0, 300, POLLED,
+     "{subject} [is/was] stopped",
+     "The member was shut down normally, and has not come back.",
+     "Start the member, or remove it with `kapacitor-ctl member remove`.")
+KIND(MEMBER_DEGRADED, "MemberDegraded", "member", CLUSTER, ERROR, 10, 45, POLLED,
+     "{subject} [is/was] degraded",
+     "Gossip or definitions do not reach the member, or its `[[kafka-input]]` sections differ from those of the "
+     "others.",
+     "Check the member's [ports](cluster.md#ports) and its disk, and compare its configuration with that of the "
+     "others.")
+KIND(MEMBER_NOT_READY, "MemberNotReady", "member", CLUSTER, CRITICAL, 10, 60, POLLED,
+     "{subject} [is/was] not ready",
+     "The member runs, but its [`/ready`](monitoring.md#health-checks) fails.",
+     "Look for the cause in the member's log. Stop no other member until this one is ready.")
+KIND(CLOCKS_DIFFER, "ClocksDiffer", "member", CLUSTER, ERROR, 4, 60, POLLED,
+     "The clocks of the members [differ/differed]",
+     "The clock of a member is more than 10 s ahead of the others, or behind them.",
+     "Correct the wrong clock, and check that NTP runs on all members.")
+KIND(ZONES_DIFFER, "ZonesDiffer", "", CLUSTER, ERROR, 0, 60, POLLED,
+     "The time zones of the members [differ/differed]",
+     "The replicas of a task disagree about `hour()` and `cron()`.",
+     "Give all members the same `TZ`, and restart those that you have changed.")
+KIND(JOIN_FAILS, "JoinFails", "", CLUSTER, ERROR, 10, 120, POLLED,
+     "A server [is/was] outside the cluster",
+     "A server that `join` or `gossip-join` names is not a member, so it would repeat every alert.",
+     "[Add the server to the cluster](cluster.md#forming-a-cluster-by-configuration), or remove it from the "
+     "configuration.")
 
 /* Incoming writes and other inputs. */
-KIND(LINES_WITHOUT_TIME, "LinesWithoutTime", "database", CLUSTER, WARNING, 0, NEVER, 3600)
-KIND(WRITES_REFUSED, "WritesRefused", "database", CLUSTER, CRITICAL, 0, 60, 30)
-KIND(INPUT_BEHIND, "InputBehind", "input", CLUSTER, CRITICAL, 10, 60, 0)
-KIND(OFFSETS_UNCOMMITTED, "OffsetsUncommitted", "input", CLUSTER, ERROR, 20, 120, 0)
-KIND(MESSAGES_SKIPPED, "MessagesSkipped", "input", CLUSTER, WARNING, 0, 60, 60)
-KIND(MESSAGES_LOST, "MessagesLost", "input", CLUSTER, CRITICAL, 0, 0, 300)
-KIND(DEADMAN_SUSPENDED, "DeadmanSuspended", "task", CLUSTER, WARNING, 0, 120, 0)
+KIND(LINES_WITHOUT_TIME, "LinesWithoutTime", "database", CLUSTER, WARNING, 0, NEVER, 3600,
+     "Lines for the database {subject} may [count/have counted] twice",
+     "In the last hour, equal lines without a timestamp have reached several members, and each of them has counted.",
+     "Say whether such lines are copies, with [`kapacitor-ctl equal-points`](../concepts/cluster.md#equal-points).")
+KIND(WRITES_REFUSED, "WritesRefused", "database", CLUSTER, CRITICAL, 0, 60, 30,
+     "Writes to the database {subject} [are/were] refused",
+     "More points arrive than the tasks can process, so [writers get the status 503](../guides/writers.md).",
+     "Find the costly task with `kapacitor top`, or add processors.")
+KIND(INPUT_BEHIND, "InputBehind", "input", CLUSTER, CRITICAL, 10, 60, 0,
+     "The Kafka input {subject} [is/was] behind",
+     "A partition of [Kafka](../guides/inputs.md#kafka) is unreachable, or the tasks do not keep up with it.",
+     "Check the brokers. If they work, find the costly task with `kapacitor top`.")
+KIND(OFFSETS_UNCOMMITTED, "OffsetsUncommitted", "input", CLUSTER, ERROR, 20, 120, 0,
+     "The Kafka input {subject} [cannot/could not] commit its offsets",
+     "The input log cannot be synced, or the brokers refuse the commit.",
+     "Check the disk of `data_dir`, and the permissions of the consumer group.")
+KIND(MESSAGES_SKIPPED, "MessagesSkipped", "input", CLUSTER, WARNING, 0, 60, 60,
+     "The Kafka input {subject} [skips/skipped] messages",
+     "Some messages are not valid line protocol.",
+     "Find the messages in the server's log, and correct their producer.")
+KIND(MESSAGES_LOST, "MessagesLost", "input", CLUSTER, CRITICAL, 0, 0, 300,
+     "The Kafka input {subject} [has/had] lost messages",
+     "Kafka has deleted unread messages, and reading continues at the oldest one. Or a partition has become shorter, "
+     "and reading continues at its end.",
+     "Check whether alerts were missed in that time. Keep messages in Kafka for longer than an outage can last.")
+KIND(DEADMAN_SUSPENDED, "DeadmanSuspended", "task", CLUSTER, WARNING, 0, 120, 0,
+     "The task {subject} [does/did] not report silent hosts",
+     "Its `deadman` has left out silent groups, because writes were refused or a Kafka input was behind in the "
+     "latest interval.",
+     "Solve the problem `WritesRefused` or `InputBehind`. The `deadman` then continues by itself.")
 
 /* Crash recovery and state transfer. */
-KIND(INPUT_LOG_SHORT, "InputLogShort", "", MEMBER, WARNING, 0, NEVER, 0)
-KIND(SERVER_KILLED, "ServerKilled", "", MEMBER, WARNING, 0, NEVER, 300)
-KIND(REPLAY_SKIPPED, "ReplaySkipped", "", MEMBER, ERROR, 0, 0, 300)
-KIND(TASKS_LACK_POINTS, "TasksLackPoints", "", MEMBER, WARNING, 0, 0, 300)
+KIND(INPUT_LOG_SHORT, "InputLogShort", "", MEMBER, WARNING, 0, NEVER, 0,
+     "The input log of {host} [is/was] too small",
+     "The input log holds less time than the longest window of a task.",
+     "Raise `[input] size`.")
+KIND(SERVER_KILLED, "ServerKilled", "", MEMBER, WARNING, 0, NEVER, 300,
+     "The server on {host} was killed",
+     "The previous process was killed, or its machine has failed. This is shown for 5 minutes after the start.",
+     "Check in the kernel's log whether the machine ran out of memory.")
+KIND(REPLAY_SKIPPED, "ReplaySkipped", "", MEMBER, ERROR, 0, 0, 300,
+     "{host} [has/had] started without its latest points",
+     "Two starts in a row were killed while they restored large states, so this one has not replayed the input log. "
+     "After three, the largest checkpoints are discarded too.",
+     "Give the server more memory, or reduce the state of the named task.")
+KIND(TASKS_LACK_POINTS, "TasksLackPoints", "", MEMBER, WARNING, 0, 0, 300,
+     "Tasks on {host} [lack/lacked] points",
+     "In the last 5 minutes, tasks have started with a [gap in their "
+     "input](../internals/tasks.md#outputs-after-a-crash).",
+     "Find the tasks in the server's log, and check whether they have missed an alert.")
 
 /* Tasks. */
-KIND(TASK_FAILS, "TaskFails", "task", CLUSTER, CRITICAL, 0, VARIES, POLLED)
-KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED)
-KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, POLLED)
-KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, POLLED)
-KIND(LOAD_FAILS, "LoadFails", "", CLUSTER, ERROR, 0, 60, 0)
-KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, POLLED)
+KIND(TASK_FAILS, "TaskFails", "task", CLUSTER, CRITICAL, 0, VARIES, POLLED,
+     "The task {subject} [is/was] failing",
+     "The task [cannot run, or its points fail](../internals/tasks.md#restarts-after-a-failure), so it misses "
+     "alerts.",
+     "Run `kapacitor explain` for the task, and correct its script or its data.")
+KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED,
+     "Data [have/had] stopped arriving",
+     "Stream tasks have had no points for [twice their usual interval](../internals/tasks.md#data-that-stop).",
+     "[Check the writers](../guides/troubleshooting.md), such as Telegraf. If the data are rare by nature, mark them "
+     "with [`from().rare()`](../nodes/from.md).")
+KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, POLLED,
+     "Tasks [have/had] received no data",
+     "Stream tasks have had no points since their start, for 75 s.",
+     "Compare the database and measurement of the tasks with what is written. If the data are rare by nature, mark "
+     "them with [`from().rare()`](../nodes/from.md).")
+KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, POLLED,
+     "The task {subject} [keeps/kept] groups without data",
+     "The task uses more and more memory for groups that get no data any more.",
+     "Set `[task] forget-groups-after`.")
+KIND(LOAD_FAILS, "LoadFails", "", CLUSTER, ERROR, 0, 60, 0,
+     "Files of the load directory [are/were] refused",
+     "A file of the [load directory](../guides/definitions.md#the-load-directory) cannot be loaded. Its former "
+     "definitions stay in effect.",
+     "Correct the file that the server's log names, and send the server SIGHUP.")
+KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, POLLED,
+     "InfluxDB {subject} [accepts/accepted] no points",
+     "Points of `influxDBOut` have waited for a minute.",
+     "Check InfluxDB. Meanwhile the points wait in [queues](../guides/influxdb.md#writing-back), which "
+     "`kapacitor-ctl queue list` shows.")
 
 /* Memory. */
-KIND(MEMORY_LOW, "MemoryLow", "", MEMBER, WARNING, 0, 120, 0)
-KIND(GROUPS_REFUSED, "GroupsRefused", "task", CLUSTER, CRITICAL, 0, 0, 150)
+KIND(MEMORY_LOW, "MemoryLow", "", MEMBER, WARNING, 0, 120, 0,
+     "{host} [is/was] low on memory",
+     "The server uses 70 % of its [memory](server.md#memory).",
+     "Give the server more memory, or shorten the windows of the largest tasks in `kapacitor top`.")
+KIND(GROUPS_REFUSED, "GroupsRefused", "task", CLUSTER, CRITICAL, 0, 0, 150,
+     "The task {subject} [refuses/refused] new groups",
+     "The task has no [memory](server.md#memory) for new groups, so it does not watch them.",
+     "Remove the named tag from the data, or from the task's `groupBy`.")
 
 /* Queries and scrapes. */
-KIND(STORE_FAILS, "StoreFails", "store", CLUSTER, CRITICAL, 3, 30, 0)
-KIND(SCRAPER_FAILS, "ScraperFails", "scraper", CLUSTER, CRITICAL, 0, 30, 0)
-KIND(SCRAPER_LATE, "ScraperLate", "scraper", MEMBER, ERROR, 5, 30, 60)
-KIND(DISCOVERY_FAILS, "DiscoveryFails", "discovery", CLUSTER, ERROR, 0, 30, 0)
+KIND(STORE_FAILS, "StoreFails", "store", CLUSTER, CRITICAL, 3, 30, 0,
+     "Queries to {subject} [are/were] failing",
+     "The [queries](../guides/influxdb.md#queries) to a store fail, or are two intervals behind. Its tasks have no "
+     "alerts of their own for that.",
+     "Check that the store is running, reachable and not overloaded.")
+KIND(SCRAPER_FAILS, "ScraperFails", "scraper", CLUSTER, CRITICAL, 0, 30, 0,
+     "The scraper {subject} [reaches/reached] no target",
+     "None of its targets answers, or its discovery section is missing.",
+     "Check the targets, and the scraper's `discoverer-id` and `discoverer-service`.")
+KIND(SCRAPER_LATE, "ScraperLate", "scraper", MEMBER, ERROR, 5, 30, 60,
+     "The scraper {subject} on {host} [is/was] late",
+     "The server is too busy to keep the scraper's interval.",
+     "Raise `scrape-interval`, or add processors.")
+KIND(DISCOVERY_FAILS, "DiscoveryFails", "discovery", CLUSTER, ERROR, 0, 30, 0,
+     "The discovery {subject} [is/was] failing",
+     "The discovery fails, or has hung for a minute. The previous targets are still scraped.",
+     "Check the service that it asks, and the address and credentials in its section.")
 
 /* Requests of tasks, user-defined functions (UDFs) and sideloads. */
-KIND(REQUESTS_FAIL, "RequestsFail", "destination", CLUSTER, ERROR, 5, 60, 600)
-KIND(QUEUE_OVERFLOWS, "QueueOverflows", "task", CLUSTER, CRITICAL, 0, 0, 60)
-KIND(UDF_UNREACHABLE, "UDFUnreachable", "socket", CLUSTER, CRITICAL, 3, 30, 30)
-KIND(SIDELOAD_FAILS, "SideloadFails", "source", CLUSTER, ERROR, 0, 0, 0)
+KIND(REQUESTS_FAIL, "RequestsFail", "destination", CLUSTER, ERROR, 5, 60, 600,
+     "Requests to {subject} [are/were] failing",
+     "Requests of `httpPost` or an autoscaler fail, or wait for more than 30 s.",
+     "Check that the endpoint is running, and accepts the task's requests.")
+KIND(QUEUE_OVERFLOWS, "QueueOverflows", "task", CLUSTER, CRITICAL, 0, 0, 60,
+     "The task {subject} [drops/dropped] points",
+     "The task has dropped points in the last minute, because an endpoint or a user-defined function is too slow.",
+     "Make the receiver faster, or send it batches or fewer points.")
+KIND(UDF_UNREACHABLE, "UDFUnreachable", "socket", CLUSTER, CRITICAL, 3, 30, 30,
+     "The user-defined function at {subject} [is/was] unreachable",
+     "Tasks cannot connect to the socket of their [function](../guides/udf.md).",
+     "Start the program that listens on the socket.")
+KIND(SIDELOAD_FAILS, "SideloadFails", "source", CLUSTER, ERROR, 0, 0, 0,
+     "The sideload source {subject} [is/was] faulty",
+     "Its reload has failed, and the previous values apply. Or a point has met a value of the wrong type, and the "
+     "default applies.",
+     "Correct the source, and reload it.")
 
 /* Alert handlers and on-call schedules. */
-KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, POLLED)
-KIND(TEXT_FAILS, "TextFails", "of/handler", CLUSTER, WARNING, 0, 0, 3600)
-KIND(NOBODY_REACHED, "NobodyReached", "of/schedule", CLUSTER, CRITICAL, 0, VARIES, POLLED)
-KIND(ALERTS_FILTERED, "AlertsFiltered", "of", CLUSTER, WARNING, 0, NEVER, POLLED)
-KIND(CALENDAR_FAILS, "CalendarFails", "schedule", CLUSTER, ERROR, 0, 120, 0)
-KIND(NOT_MONITORED, "NotMonitored", "", CLUSTER, WARNING, 0, NEVER, POLLED)
-
+KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, POLLED,
+     "The handler {subject} [is/was] failing",
+     "The handler's service accepts nothing, or has refused an open alert. More than three handlers with the same "
+     "error are one problem.",
+     "Check the service, and the handler's URL and credentials. Then send its [dead "
+     "letters](../concepts/alerts.md#dead-letters) with `kapacitor dead-letters replay`.")
+KIND(TEXT_FAILS, "TextFails", "of/handler", CLUSTER, WARNING, 0, 0, 3600,
+     "A template of the handler {subject} [is/was] failing",
+     "The handler's [`title` or `text`](../guides/groups.md#title-and-text) has failed, so it has sent a default "
+     "text.",
+     "Correct the template.")
+KIND(NOBODY_REACHED, "NobodyReached", "of/schedule", CLUSTER, CRITICAL, 0, VARIES, POLLED,
+     "An alert of {subject} [has/had] reached nobody",
+     "The [escalation](../guides/oncall.md#escalation) of an open alert has reached nobody, or its schedule does not "
+     "exist. Or no handler has the alert, because a [`match`](../guides/routing.md#selecting-events) needs a tag "
+     "that it lacks, or the handler was defined later. The problem alerts at once, and lasts until the alert is "
+     "sent. After `kapacitor alerts end`, the task raises the alert anew.",
+     "Attend to the alert yourself. Then correct the schedule or the `match`, or add a fallback handler.")
+KIND(ALERTS_FILTERED, "AlertsFiltered", "of", CLUSTER, WARNING, 0, NEVER, POLLED,
+     "No handler of the topic {subject} [matches/matched] an alert",
+     "The `match` of every handler is false for an open alert.",
+     "If that is not intended, correct a `match`, or add a [fallback "
+     "handler](../guides/routing.md#3-catch-the-rest).")
+KIND(CALENDAR_FAILS, "CalendarFails", "schedule", CLUSTER, ERROR, 0, 120, 0,
+     "The calendar of the schedule {subject} [is/was] unreadable",
+     "The schedule's [calendar](../reference/calendars.md#calendars) cannot be read. Its last copy is used, if there "
+     "is one.",
+     "Check the calendar's URL and its provider.")
+KIND(NOT_MONITORED, "NotMonitored", "", CLUSTER, WARNING, 0, NEVER, POLLED,
+     "Nobody [is/was] told about the server's problems",
+     "The topic `kapacitor` has no handler.",
+     "[Define a handler](monitoring.md#alerts-about-the-server) for the topic `kapacitor`.")
 
 /* The server process and its files. */
-KIND(SERVER_CRASHED, "ServerCrashed", "", MEMBER, ERROR, 0, 0, POLLED)
-KIND(QUARANTINED, "Quarantined", "work", CLUSTER, CRITICAL, 0, 0, POLLED)
-KIND(DISK_FAILS, "DiskFails", "", MEMBER, CRITICAL, 0, 30, POLLED)
-KIND(SYNC_FAILED, "SyncFailed", "", MEMBER, ERROR, 0, 0, 300)
-KIND(FILE_DAMAGED, "FileDamaged", "file", MEMBER, ERROR, 0, 30, POLLED)
-KIND(INPUT_LOG_INCOMPLETE, "InputLogIncomplete", "", MEMBER, WARNING, 0, 300, POLLED)
-KIND(LOG_LINES_DROPPED, "LogLinesDropped", "", MEMBER, WARNING, 0, 0, 60)
-KIND(SHADOW_MODE, "ShadowMode", "", MEMBER, ERROR, 0, NEVER, POLLED)
+KIND(SERVER_CRASHED, "ServerCrashed", "", MEMBER, ERROR, 0, 0, POLLED,
+     "The server on {host} [has/had] crashed",
+     "The server has started again after a crash. This is shown for an hour.",
+     "Report the crash, with the [stack from the server's log](crashes.md).")
+KIND(QUARANTINED, "Quarantined", "work", CLUSTER, CRITICAL, 0, 0, POLLED,
+     "{subject} [is/was] quarantined",
+     "This work has caused two crashes, so the server no longer does it.",
+     "Change it, and [retry it](crashes.md#quarantine). `kapacitor-ctl crash list` shows the crashes.")
+KIND(DISK_FAILS, "DiskFails", "", MEMBER, CRITICAL, 0, 30, POLLED,
+     "{host} [cannot/could not] write to its disk",
+     "Nothing can be written to `data_dir`. Alerting continues in memory.",
+     "[Make room](server.md#a-full-disk) in `data_dir`, or repair the disk.")
+KIND(SYNC_FAILED, "SyncFailed", "", MEMBER, ERROR, 0, 0, 300,
+     "The disk of {host} [has/had] lost a write",
+     "The disk has reported a lost write in the last 5 minutes.",
+     "Look for errors of the disk in the kernel's log.")
+KIND(FILE_DAMAGED, "FileDamaged", "file", MEMBER, ERROR, 0, 30, POLLED,
+     "The file {subject} on {host} [is/was] damaged",
+     "The server has found a damaged file in `data_dir`, and has written a report about it.",
+     "Check the disk. Then delete the [report of the damage](../reference/data-dir.md#damaged-files), which ends "
+     "this problem.")
+KIND(INPUT_LOG_INCOMPLETE, "InputLogIncomplete", "", MEMBER, WARNING, 0, 300, POLLED,
+     "The input log of {host} [is/was] incomplete",
+     "The [input log](../reference/data-dir.md#the-input-log) leaves out points.",
+     "Check that the disk has room, and is fast enough for the rate of writes.")
+KIND(LOG_LINES_DROPPED, "LogLinesDropped", "", MEMBER, WARNING, 0, 0, 60,
+     "{host} [drops/dropped] lines of its log",
+     "In the last minute, lines could not be written to [the log](monitoring.md#the-log).",
+     "Check the program that reads the log, or the disk of the log file.")
+KIND(SHADOW_MODE, "ShadowMode", "", MEMBER, ERROR, 0, NEVER, POLLED,
+     "{host} [is/was] in shadow mode",
+     "The server sends nothing during a [trial](../start/migration.md#a-trial-beside-production).",
+     "Start the server without shadow mode when the trial is over.")
 
 /* Certificates and access control. */
-KIND(CERTIFICATE_EXPIRES, "CertificateExpires", "key", MEMBER, WARNING, 0, 60, POLLED)
-KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, POLLED)
-KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0)
+KIND(CERTIFICATE_EXPIRES, "CertificateExpires", "key", MEMBER, WARNING, 0, 60, POLLED,
+     "The certificate {subject} of {host} [is/was] about to expire",
+     "The certificate expires within 14 days.",
+     "[Replace the certificate](repair.md#keys), and send the server SIGHUP.")
+KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, POLLED,
+     "The certificate {subject} of {host} [has/had] expired",
+     "Peers that verify the certificate refuse new connections.",
+     "[Replace the certificate](repair.md#keys), and send the server SIGHUP.")
+KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0,
+     "The API of {host} [needs/needed] no password",
+     "Other machines can use the API without a password.",
+     "Set `[http] auth-enabled`, or bind the API to `127.0.0.1`.")
 
 /* clang-format on */

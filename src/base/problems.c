@@ -17,8 +17,8 @@
 enum { NEVER = INT_MAX, VARIES = INT_MAX, POLLED = KAP_PROBLEM_POLLED };
 
 const struct kap_problem_type kap_problem_types[KAP_PROBLEM_KINDS] = {
-#define KIND(constant, name, tag, scope, severity, show, alert, lasts) \
-    { name, tag, KAP_SCOPE_##scope, KAP_SEVERITY_##severity, show, alert, lasts },
+#define KIND(constant, name, tag, scope, severity, show, alert, lasts, title, meaning, advice) \
+    { name, tag, KAP_SCOPE_##scope, KAP_SEVERITY_##severity, show, alert, lasts, title, advice },
 #include "base/problem_kinds.h"
 #undef KIND
 };

@@ -67,6 +67,8 @@ struct kap_problem_type {
     /* Seconds until a problem is shown, until it causes an alert, and (if positive) until it expires after its last
      * raise. */
     int show_s, alert_s, lasts_s;
+    /* The pattern of the headline, and the advice in Markdown. base/problem_texts.h makes plain texts of them. */
+    const char *title, *advice;
 };
 enum { KAP_PROBLEM_POLLED = -1 }; /* The `lasts_s` of a kind that periodic checks raise and end. */
 extern const struct kap_problem_type kap_problem_types[KAP_PROBLEM_KINDS];

@@ -98,6 +98,23 @@ static void print_problems(const json_t *status, const char *key, const char *la
     }
 }
 
+/* Appends what to do, once for each kind of problem in the status. Servers of release 0.4.0 send no advice. */
+static void print_advice(const json_t *status, struct kap_buf *out)
+{
+    const json_t *problems = get_array(status, "problem-list");
+    json_t *printed = json_object();
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const json_t *problem = json_array_get(problems, i);
+        const char *name = kap_json_get_cstr(problem, "name"), *advice = kap_json_get_cstr(problem, "advice");
+        if (!advice[0] || json_object_get(printed, name))
+            continue;
+        KAP_AUTO_FREE char *with_name = kap_asprintf("%s [%s]", advice, name);
+        add_line(out, "What to do", with_name);
+        json_object_set_new(printed, name, json_true());
+    }
+    json_decref(printed);
+}
+
 void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
 {
     static const struct kap_text_column columns[] = {
@@ -130,6 +147,7 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
     print_and_free_table(t, out);
     print_problems(status, "problems", "Problem", out);
     print_problems(status, "warnings", "Warning", out);
+    print_advice(status, out);
 }
 
 /* Appends a table with one row for each topic or task in `items`: its name (under `key`), and its members (under

@@ -15,5 +15,6 @@ docs_permissions = executable('docs_permissions', 'docs_permissions.c', dependen
 test('docs/permissions', docs_permissions, args: [meson.project_source_root() / 'docs/reference/permissions.md', '--check'], suite: 'docs')
 test('docs/commands', find_program('../../scripts/help-pages'), suite: 'docs', timeout: 60, depends: user_programs,
      args: ['check', meson.project_build_root() / 'cmd', meson.project_source_root() / 'docs/reference/commands.md'])
+test('docs/problems', find_program('../../scripts/problems-page'), args: ['--check'], suite: 'docs')
 test('docs/links', find_program('links.py'), suite: 'docs')
 test('docs/names', find_program('names.py'), suite: 'docs')

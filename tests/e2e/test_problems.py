@@ -31,7 +31,7 @@ class Kind(NamedTuple):
 
 
 def read_kinds():
-    lines = re.findall(r'^KIND\((.*?)\)', (ROOT / 'src/base/problem_kinds.h').read_text(), re.M)
+    lines = re.findall(r'^KIND\((.*),$', (ROOT / 'src/base/problem_kinds.h').read_text(), re.M)
     rows = [[cell.strip(' "') for cell in line.split(',')] for line in lines]
     return {name: Kind(severity, alert, lasts) for _, name, _, _, severity, _, alert, lasts in rows}
 
@@ -42,9 +42,9 @@ KINDS = read_kinds()
 class Kinds(unittest.TestCase):
     tests_per_part = 1 if SOAK else 2
 
-    def test_each_kind_has_a_case_and_a_row_in_the_manual(self):
-        rows = re.findall(r'^\| `([A-Z]\w+)` \|', (ROOT / 'docs/operation/monitoring.md').read_text(), re.M)
-        self.assertCountEqual(rows, KINDS, 'rows of the manual')
+    def test_each_kind_has_a_case_and_a_section_in_the_manual(self):
+        sections = re.findall(r'^### (\w+)$', (ROOT / 'docs/operation/problems.md').read_text(), re.M)
+        self.assertCountEqual(sections, KINDS, 'sections of the manual')
         self.assertCountEqual(CASES, KINDS, f'cases of {problem_cases.__name__}.py')
 
     def check_views(self, scene, name):
@@ -54,6 +54,7 @@ class Kinds(unittest.TestCase):
         code, text = first.client('kapacitor-ctl', 'status', check=False)
         label = 'Warning' if kind.severity == 'WARNING' else 'Problem'
         self.assertRegex(text, rf'\n{label}: .* \[{name}\]\n')
+        self.assertEqual(text.count(f'\nWhat to do: {problem["advice"]} [{name}]\n'), 1)
         self.assertEqual(code, 5 if '\nProblem: ' in text else 0)
         reporter = next(m for m in scene.members if problem['members'][0].endswith(f':{m.http}'))
         wait_for('the metric', lambda: re.search(rf'^kapacitor_problems_open{{.*problem="{name}".*}} [1-9]',
@@ -76,6 +77,28 @@ class Kinds(unittest.TestCase):
                 wait_for('the recovery', lambda: 'OK' in scene.list_levels(name, tags), kind.seconds)
             wait_for('it has left status', lambda: not scene.list_problems(name), kind.seconds, every=1)
             self.assertEqual(scene.list_levels(name, tags), [] if kind.alert == 'NEVER' else [level, 'OK'])
+
+
+class Messages(unittest.TestCase):
+    def test_a_chat_is_told_what_has_failed_and_what_to_do(self):
+        def find_text(title):
+            return next((text for text in texts if title in text.splitlines()[0]), None)
+        texts = []
+        with Scene(BUILD, 1) as scene:
+            chat = Endpoint(lambda request: texts.append(json.loads(request.body)['attachments'][0]['text']) or 200)
+            scene.callback(chat.close)
+            scene.first.config.write_text(f'{scene.first.config.read_text()}\n[[slack]]\nenabled = true\nurl = "{chat.url}"\n')
+            scene.start()
+            scene.first.post('/alerts/topics/kapacitor/handlers', {'id': 'chat', 'kind': 'slack'})
+            scene.first.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'night'}})
+            scene.define('t', problem_cases.RULE)
+            scene.first.write('m v=2')
+            text = wait_for('the alert', lambda: find_text('CRITICAL: An alert of t/night has reached nobody'), MARGIN_S)
+            self.assertIn('correct the schedule', text)
+            self.assertIn('docs/operation/problems.md#nobodyreached', text)
+            scene.first.write('m v=0')
+            text = wait_for('the recovery', lambda: find_text('Resolved: An alert of t/night had reached nobody'), MARGIN_S)
+            self.assertNotIn('correct the schedule', text)
 
 
 class OneCause(unittest.TestCase):

@@ -20,6 +20,7 @@ unit_tests = {
         'dispatch',
         'failing_events',
         'group_texts',
+        'problem_report',
         'sent_content',
         'spec',
     ],

@@ -20,6 +20,7 @@ sources += files(
     'http_send.c',
     'link.c',
     'match.c',
+    'problem_report.c',
     'report.c',
     'retired_handlers.c',
     'sent_content.c',

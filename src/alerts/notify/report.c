@@ -5,6 +5,7 @@
 #include "alerts/notify/report.h"
 
 #include "alerts/notify/group_data.h"
+#include "alerts/notify/problem_report.h"
 #include "base/gotime.h"
 #include "base/html.h"
 #include "base/mem.h"
@@ -158,6 +159,13 @@ static void describe_labelled(struct builder *m)
         r->description = kap_str_trim(ev->details);
     else if (ev->details.n > LINE_BYTES)
         r->description = ev->details; /* The title has only the beginning of such a long message. */
+    struct kap_problem_report problem;
+    if (kap_problem_report_make(ev, m->arena, &problem)) {
+        r->headline = problem.headline;
+        r->description = problem.advice;
+        add_row(m, &r->facts, KAP_STR("Cause"), problem.cause);
+        add_row(m, &r->facts, KAP_STR("Manual"), problem.manual);
+    }
     add_times(m);
     add_row(m, &r->tags, KAP_STR("alertname"), *kap_event_get_alertname(ev));
     for (size_t i = 0; i < ev->nfields; i++) {

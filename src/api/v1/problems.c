@@ -6,6 +6,7 @@
 #include "api/v1/fan_out.h"
 #include "api/v1/problem_checks.h"
 #include "base/json_member.h"
+#include "base/problem_texts.h"
 #include "base/thread.h"
 #include "cluster/alerts/alerts_api.h"
 #include "config/certificates.h"
@@ -46,10 +47,11 @@ static json_t *list_own_problems(bool has_settled)
         const struct kap_listed_problem *p = &all.v[i];
         const struct kap_problem_type *type = &kap_problem_types[p->kind];
         if ((p->is_shown || (has_settled && type->lasts_s == KAP_PROBLEM_POLLED)) && counts[p->kind]++ < LISTED_MAX)
-            json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:o, s:o}", "name", type->name, "subject",
+            json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:o, s:o, s:s}", "name", type->name, "subject",
                                                   kap_json_tree_str(p->subject), "severity", severities[type->severity],
                                                   "since", format_time(p->since_ns / KAP_S), "text",
-                                                  kap_json_tree_str(p->text)));
+                                                  kap_json_tree_str(p->text), "advice",
+                                                  kap_problem_make_advice(type, arena).p));
     }
     return list;
 }
@@ -71,7 +73,13 @@ static void set_sentences(json_t *object, const json_t *list)
 void kap_problems_set_sentences(json_t *object)
 {
     json_t *list = list_own_problems(false);
+    json_t *advice = json_object();
     set_sentences(object, list);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *problem = json_array_get(list, i);
+        json_object_set(advice, kap_json_get_cstr(problem, "text"), json_object_get(problem, "advice"));
+    }
+    json_object_set_new(object, "advice", advice);
     json_decref(list);
 }
 
@@ -143,10 +151,7 @@ struct merged_reports {
 /* Returns the type with the problem's name, or NULL if only another release has that name. */
 static const struct kap_problem_type *find_type(const json_t *problem)
 {
-    for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++)
-        if (kap_str_is(kap_json_get_str(problem, "name"), kap_problem_types[kind].name))
-            return &kap_problem_types[kind];
-    return NULL;
+    return kap_problem_find_type(kap_json_get_str(problem, "name"));
 }
 
 /* Adds a problem unless an equal one is there, and adds `member` to the entry's "members". Cluster-wide problems with a

@@ -17,7 +17,8 @@
  * It waits a few seconds for problems that may be transient, such as a task that is fetching its state. A request from
  * another member gets only this member's problems and handlers, without that wait. */
 json_t *kap_problems_gather(const struct kap_api *api, struct kap_request *rq);
-/* Sets "problems" and "warnings" of `object` to the sentences of this member's current problems. Runs no check. */
+/* Sets "problems" and "warnings" of `object` to the sentences of this member's current problems, and "advice" to
+ * an object with the advice for each sentence. Runs no check. */
 void kap_problems_set_sentences(json_t *object);
 /* Writes one statistic for each kind of problem that this member shows at present, with their number. */
 void kap_problems_write_stats(struct kap_stat_writer *w);

@@ -16,7 +16,7 @@ const nameIn = (members: Member[], id: unknown): string => {
   return m ? nameOf(m) : String(id)
 }
 
-const NAMES = ['member', 'task', 'topic', 'handler', 'template', 'id'] // what an entry is about; the log has the rest
+const NAMES = ['problem', 'member', 'task', 'topic', 'handler', 'template', 'id'] // what an entry is about; the log has the rest
 const MANY = 6 // members: the table is turned
 
 function verdict(members: Member[]): string {
@@ -139,6 +139,11 @@ const Head = ({ m }: { m: Member }) => (
   </th>
 )
 
+function describeDefinitions(m: Member): string {
+  if (m['definitions-behind']) return `${count(m['definitions-behind'], 'change')} behind`
+  return m.answers ? 'up to date' : 'not known'
+}
+
 export function Cluster() {
   place.use()
   const answer = useAnswer<{ members: Member[] } & Missing>('/cluster/figures', 'members', 5000)
@@ -148,10 +153,12 @@ export function Cluster() {
   const members = answer.value?.members ?? []
   // The same problem at several members is one; IDs say little to people.
   const problems = new Map<string, string[]>()
+  const advice = new Map<string, string>()
   for (const m of members)
     for (const p of [...(m.problems ?? []), ...(m.warnings ?? [])]) {
       const text = members.reduce((t, o) => t.replaceAll(o.id, nameOf(o)), p)
       problems.set(text, [...(problems.get(text) ?? []), nameOf(m)])
+      if (m.advice?.[p]) advice.set(text, m.advice[p])
     }
   useTitle('Cluster')
   const add = async () => {
@@ -223,7 +230,7 @@ export function Cluster() {
                     <tr>
                       <th scope="row">Definitions</th>
                       {members.map((m) => (
-                        <td key={m.id}>{m['definitions-behind'] ? `${count(m['definitions-behind'], 'change')} behind` : 'up to date'}</td>
+                        <td key={m.id}>{describeDefinitions(m)}</td>
                       ))}
                     </tr>
                   )}
@@ -264,6 +271,8 @@ export function Cluster() {
             {[...problems].map(([text, at]) => (
               <p key={text} class="look">
                 {text} <span class="muted">({list(at)})</span>
+                <br />
+                {advice.get(text)}
               </p>
             ))}
           </div>
