@@ -179,7 +179,7 @@ class ExampleSite(unittest.TestCase):
 
         def list_receivers(host):
             """The mock's paths name the services, except that ntfy posts to the root."""
-            return {request.path.strip('/') or 'ntfy' for request in received if f'{host}: sends no data'.encode() in request.body}
+            return {request.path.strip('/') or 'ntfy' for request in received if f'host_silent:{host}'.encode() in request.body}
 
         wait_for('the teams are notified', lambda: all(list_receivers(host) >= expected[host] for host in expected), 30)
         self.assertEqual({host: list_receivers(host) for host in expected}, expected)

@@ -12,8 +12,8 @@ cases:
     advance 90s
   expect:
     alerts: |
-      2027-01-04T09:04:00Z CRITICAL test:db1: db1: sends no data
-      2027-01-04T09:06:00Z OK test:db1: db1: sends data again
+      2027-01-04T09:04:00Z CRITICAL test:db1: test:db1 is dead: 0.000 points/2m0s.
+      2027-01-04T09:06:00Z OK test:db1: test:db1 is alive: 1.000 points/2m0s.
 
 - name: no host has sent anything
   start: 2027-01-04T09:00:00Z
@@ -21,4 +21,4 @@ cases:
     advance 5m
   expect:
     alerts: |
-      2027-01-04T09:04:00Z CRITICAL test:all: Telegraf: sends no data
+      2027-01-04T09:04:00Z CRITICAL test:all: test:all is dead: 0.000 points/2m0s.

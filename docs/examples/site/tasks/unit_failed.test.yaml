@@ -1,13 +1,20 @@
 script: unit_failed.tick
 
 cases:
-- name: the alert ends although the tags change
+- name: a unit that fails after each start pages once
   start: 2027-01-04T09:00:00Z
   data: |
-    systemd_units,host=db1,team=db,name=postgresql.service,load=loaded,active=active,sub=running active_code=0i +0m
-    systemd_units,host=db1,team=db,name=postgresql.service,load=loaded,active=failed,sub=failed active_code=3i +1m
-    systemd_units,host=db1,team=db,name=postgresql.service,load=loaded,active=active,sub=running active_code=0i +2m
+    systemd_units,host=db1,team=db,name=backup.service,active=inactive load_code=0i +0m
+    systemd_units,host=db1,team=db,name=backup.service,active=failed load_code=0i +3m
+    systemd_units,host=db1,team=db,name=backup.service,active=activating load_code=0i +6m
+    systemd_units,host=db1,team=db,name=backup.service,active=failed load_code=0i +9m
+    systemd_units,host=db1,team=db,name=backup.service,active=active load_code=0i +12m
+    systemd_units,host=db1,team=db,name=backup.service,active=failed load_code=0i +15m
+    systemd_units,host=db1,team=db,name=backup.service,active=activating load_code=0i +18m
+    systemd_units,host=db1,team=db,name=backup.service,active=inactive load_code=0i +21m
+    systemd_units,host=db1,team=db,name=backup.service,active=inactive load_code=0i +24m
+    systemd_units,host=db1,team=db,name=backup.service,active=inactive load_code=0i +27m
   expect:
     alerts: |
-      2027-01-04T09:01:00Z CRITICAL test:db1:postgresql.service: db1: postgresql.service is failed
-      2027-01-04T09:02:00Z OK test:db1:postgresql.service: db1: postgresql.service is active
+      2027-01-04T09:03:00Z CRITICAL test:db1:backup.service: test:db1:backup.service is CRITICAL
+      2027-01-04T09:27:00Z OK test:db1:backup.service: test:db1:backup.service is OK
