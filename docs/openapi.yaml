@@ -2159,6 +2159,29 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/oncall/preview:
+    post:
+      operationId: previewSchedule
+      tags: [on call]
+      summary: Show who is on call before and after a change of a schedule. Nothing is stored.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, description: 'The schedule, as it would be defined.'}
+      responses:
+        '200':
+          description: '`before` is absent for a new schedule, and `after` if the schedule has a calendar at a new address.'
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  before: {$ref: '#/components/schemas/WhoIsOnCall'}
+                  after: {$ref: '#/components/schemas/WhoIsOnCall'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/oncall/overrides:
     post:
       operationId: defineOverride
@@ -5542,6 +5565,13 @@ components:
               text: {type: string}
               advice: {type: string, description: What to do.}
               members: {type: array, items: {type: string}, description: API addresses of those that report it.}
+    WhoIsOnCall:
+      type: object
+      required: [on-call, next]
+      properties:
+        on-call: {type: array, items: {type: string}}
+        next: {type: array, items: {type: string}}
+        until: {type: string, format: date-time, description: When the next shift begins.}
     MemberRef:
       type: object
       required: [id]

@@ -411,6 +411,43 @@ static void add_problems(const json_t *response, struct kap_buf *out)
         kap_buf_addf(out, "      problem: %s\n", json_string_value(problem));
 }
 
+/* Appends the people under `key` of one side of a preview. `side` is NULL if a new calendar decides. */
+static void add_people(const json_t *side, const char *key, struct kap_buf *out)
+{
+    const json_t *people = json_object_get(side, key);
+    for (size_t i = 0; i < json_array_size(people); i++)
+        kap_buf_addf(out, "%s%s", i ? ", " : "", json_string_value(json_array_get(people, i)));
+    if (json_array_size(people) == 0)
+        kap_buf_adds(out, side ? "nobody" : "whom the new calendar names");
+}
+
+/* Appends a line such as "on call now: ann -> ben". */
+static void add_shift_change(const json_t *preview, const char *key, const char *label, struct kap_buf *out)
+{
+    const json_t *before = json_object_get(preview, "before"), *after = json_object_get(preview, "after");
+    const bool stays = json_equal(json_object_get(before, key), json_object_get(after, key));
+    kap_buf_addf(out, "      %s: ", label);
+    add_people(before, key, out);
+    kap_buf_adds(out, stays ? " (unchanged)" : " -> ");
+    if (!stays)
+        add_people(after, key, out);
+    kap_buf_addc(out, '\n');
+}
+
+/* Appends who is on call before and after a schedule is replaced. A failure appends nothing: servers up to 0.4.0 have no
+ * preview, and an invalid schedule is reported when it is validated or stored. */
+static void add_preview(struct kap_client *c, const json_t *schedule, struct kap_buf *out)
+{
+    json_t *preview = NULL;
+    struct kap_error err;
+    if (kap_client_call_json(c, "POST", "/oncall/preview", schedule, &preview, &err) == KAP_OK &&
+        json_object_get(preview, "before")) {
+        add_shift_change(preview, "on-call", "on call now", out);
+        add_shift_change(preview, "next", "on call next", out);
+    }
+    json_decref(preview);
+}
+
 /* Creates or replaces a person or a schedule if its file differs from the server's. `folder` is "people" or
  * "schedules". */
 static enum kap_status apply_on_call(struct kap_client *c, const char *folder, const struct definition_source *f,
@@ -434,6 +471,8 @@ static enum kap_status apply_on_call(struct kap_client *c, const char *folder, c
         json_object_foreach(wanted, key, v)
             changes |= !is_new && describe_difference(unresolved, key, v, json_object_get(current, key), &diff);
         json_object_foreach(current, key, v) changes |= !json_object_get(wanted, key);
+        if (changes && !is_new && strcmp(folder, "schedules") == 0)
+            add_preview(c, wanted, &diff);
         st = changes && !r->is_plan ? kap_client_call_json(c, "POST", collection.p, wanted, &response, err) : KAP_OK;
         if (st == KAP_OK)
             add_problems(response, &diff);

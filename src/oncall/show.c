@@ -4,7 +4,7 @@
  *
  * oncall.h declares the exported functions. kap_oncall_json() writes the overview of all people and schedules, and
  * kap_oncall_problems_json() the problems of one schedule. kap_oncall_shifts_json() and kap_oncall_write_feed() write
- * its shifts.
+ * its shifts, and kap_oncall_write_preview() the effect of a change.
  *
  * A "plan" is a schedule together with its loaded calendar (impl.h). Its "roster" lists the duties from that calendar,
  * where a "duty" is one person with a range of time. An "override" puts a person on call for a limited time.
@@ -201,21 +201,27 @@ static void write_steps(const struct plan *p, int64_t now_ns, struct kap_json *j
     kap_steps_free(resolved);
 }
 
-static void write_schedule(const struct kap_oncall *o, const struct plan *p, int64_t now_ns, struct kap_json *j)
+/* Writes the keys "on-call" and "next", and "until" if somebody is next. */
+static void write_who_is_on_call(const struct plan *p, struct kap_duties overrides, int64_t now_ns, struct kap_json *j)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    const struct kap_duties overrides = oncall_list_overrides(o, p->schedule->id, arena);
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     int64_t from_ns = 0;
-    kap_json_object(j);
-    kap_json_member_str(j, "id", p->schedule->id);
-    kap_json_member_str(j, "zone", p->schedule->zone.n ? p->schedule->zone : KAP_STR("UTC"));
     size_t n = kap_schedule_at(p->schedule, oncall_get_calendar_duties(p), overrides, now_ns, people);
     write_people(j, "on-call", people, n);
     n = oncall_find_next_on_call(p, overrides, now_ns, &from_ns, people);
     write_people(j, "next", people, n);
     if (n)
         kap_json_member_time(j, "until", from_ns);
+}
+
+static void write_schedule(const struct kap_oncall *o, const struct plan *p, int64_t now_ns, struct kap_json *j)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_duties overrides = oncall_list_overrides(o, p->schedule->id, arena);
+    kap_json_object(j);
+    kap_json_member_str(j, "id", p->schedule->id);
+    kap_json_member_str(j, "zone", p->schedule->zone.n ? p->schedule->zone : KAP_STR("UTC"));
+    write_who_is_on_call(p, overrides, now_ns, j);
     write_steps(p, now_ns, j);
     write_overrides(o, p->schedule->id, now_ns, j);
     write_problems(o, p, overrides, now_ns, j);
@@ -298,6 +304,33 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
     kap_unlock(&o->lock);
     write_handler_problems(o, j);
     kap_json_object_end(j);
+}
+
+/* --- The effect of a change --- */
+
+static void write_preview_side(const char *key, const struct plan *p, int64_t now_ns, struct kap_json *j)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    kap_json_key(j, key);
+    kap_json_object(j);
+    write_who_is_on_call(p, oncall_list_overrides(p->owner, p->schedule->id, arena), now_ns, j);
+    kap_json_object_end(j);
+}
+
+void kap_oncall_write_preview(struct kap_oncall *o, struct kap_schedule *proposed, struct kap_json *j)
+{
+    const int64_t now_ns = kap_clock_wall(o->opts.clock);
+    kap_lock(&o->lock);
+    const struct plan *stored = kap_map_get(o->schedules, proposed->id);
+    const bool keeps_calendar = stored && kap_str_eq(stored->schedule->calendar, proposed->calendar);
+    const struct plan changed = { .owner = o,
+                                  .schedule = proposed,
+                                  .calendar = keeps_calendar ? stored->calendar : NULL };
+    if (stored)
+        write_preview_side("before", stored, now_ns, j);
+    if (keeps_calendar || proposed->calendar.n == 0)
+        write_preview_side("after", &changed, now_ns, j);
+    kap_unlock(&o->lock);
 }
 
 /* --- Shifts --- */

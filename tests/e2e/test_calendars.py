@@ -147,6 +147,27 @@ class Calendars(unittest.TestCase):
         left = self.a.get('/oncall')
         self.assertEqual([x['id'] for x in left['people'] + left['schedules']], ['ann', 'eva', '007'])
 
+    def test_the_plan_says_who_is_on_call_before_and_after(self):
+        def apply(people, *flags, more=''):
+            """Today is in the middle of the third shift."""
+            file.write_text(f"rotations: [{{people: [{people}], change: '00:00', every: 10, from: {at(-25, '%Y-%m-%d')}}}]\n{more}")
+            return self.a.client('kapacitor', 'apply', *flags, str(file.parents[1]))[1]
+        file = self.cluster.folder / 'repository/schedules/db.yaml'
+        file.parent.mkdir(parents=True)
+        apply('ann, ben')
+        self.assertRegex(apply('ann, ben, eva', '-plan'), r'on call now: ann -> eva\n +on call next: ben -> ann\n')
+        self.assertIn('on call now: ann (unchanged)', apply('ann, eva', '-plan'))
+        calendar = f'calendar: {self.provider.url}/ben.ics'
+        self.assertIn('on call now: ann -> whom the new calendar names', apply('ann, ben', '-plan', more=calendar))
+        self.assertEqual(self.provider.paths, [])
+        self.assertIn('on call now: ann -> eva', apply('ann, ben, eva'))
+        apply('ann, ben, eva', more=calendar)
+        wait_for('the calendar applies', lambda: self.a.get('/oncall')['schedules'][0]['on-call'] == ['ben'])
+        self.assertIn('on call now: ben (unchanged)', apply('ann', '-plan', more=calendar))
+        self.assertIn('on call now: ben -> ann', apply('ann', '-plan'))
+        self.a.post('/oncall/overrides', {'schedule': 'db', 'person': 'eva', 'to': at(1)})
+        self.assertIn('on call now: eva (unchanged)', apply('ann', '-plan'))
+
     def test_a_person_whom_a_schedule_names_is_not_pruned(self):
         folder = self.cluster.folder / 'export'
         self.a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann', 'ben'], 'from': '2020-01-06', 'change': '09:00'}]})

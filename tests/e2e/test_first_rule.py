@@ -369,6 +369,18 @@ class Receivers(Page):
         self.member.post('/alerts/topics/disk/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'ops'}})
         self.member.post('/tasks', {'id': 'disks', 'type': 'stream', 'script': TASK, 'status': 'enabled'})
 
+    def test_the_form_of_a_schedule_says_who_will_be_on_call(self):
+        self.define_escalation()
+        self.open('/oncall', 'is on call')
+        self.click('Change the schedule ops')
+        self.b.sees('ann stays on call')
+        self.fill('people', 'ben')
+        self.b.sees('ben takes over from ann at once')
+        self.assertEqual(self.member.get('/oncall')['schedules'][0]['on-call'], ['ann'])
+        self.shown('schedule-preview')
+        self.click('Save')
+        self.b.sees('ops is saved. ben takes over from ann at once')
+
     def test_an_alert_is_escalated_and_handed_over(self):
         self.define_escalation()
         self.member.write(f'disk,host=db-1 used=99 {time.time_ns()}', db='telegraf')

@@ -48,6 +48,7 @@ export type Why = Schemas['Why']
 export type Explanation = Responses['explainTask']
 
 export type Figures = Schemas['Figures']
+export type SchedulePreview = Responses['previewSchedule']
 export type Member = Item<Responses['showFigures']['members']>
 export type LogEntry = Item<Responses['showClusterLog']['entries']>
 export type Me = Schemas['Me']

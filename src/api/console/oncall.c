@@ -13,6 +13,7 @@
 #include "base/author.h"
 #include "oncall/read.h"
 #include "oncall/calendar_source.h"
+#include "oncall/schedule.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
 #include "base/duration.h"
@@ -213,6 +214,33 @@ static void handle_define(void *ctx, struct kap_request *rq)
         define_from_body(ctx, rq, kind);
 }
 
+/* Handles POST /oncall/preview, which says who would be on call with the schedule in the body, and stores nothing. */
+static void preview_schedule(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_schedule *proposed = NULL;
+    struct kap_error err;
+    struct kap_json j;
+    json_t *json;
+    if (kap_json_read(kap_request_body(rq), &json, &err) != KAP_OK) {
+        kap_reply_error(rq, 400, "invalid json: %s", err.msg);
+        return;
+    }
+    kap_on_call_normalize_keys(json);
+    const enum kap_status st = kap_schedule_read(json, &proposed, &err);
+    json_decref(json);
+    if (st != KAP_OK) {
+        kap_reply_failure(rq, st, &err);
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_oncall_write_preview(api->oncall, proposed, &j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+    kap_schedule_free(proposed);
+}
+
 /* Handles DELETE /oncall/KIND/ID. */
 static void handle_delete(void *ctx, struct kap_request *rq)
 {
@@ -287,6 +315,7 @@ const struct kap_route kap_routes_oncall[] = {
     { "GET", "/oncall", show_overview, KAP_FOR_API, 0 },
     { "GET", "/oncall/", show_resource, KAP_FOR_API, 0, "from to" },
     { "POST", "/oncall/test/", test_contacts, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "POST", "/oncall/preview", preview_schedule, KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT, 0 },
     { "POST", "/oncall/", handle_define, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "DELETE", "/oncall/", handle_delete, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "force" },
     { "POST", "/oncall/overrides", define_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },

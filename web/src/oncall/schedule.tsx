@@ -13,6 +13,7 @@ import { path } from '../route'
 import { call, drop } from '../server'
 import type { OnCallAnswer, Schedule } from '../types'
 import { type Draft, listPeople, namesPeople, STEP_NAMES, writeSchedule } from './definition'
+import { describeHandover, fetchPreview, Preview } from './preview'
 import { findOwnZone, zoneOf } from './zone'
 
 const DEFAULT_STEPS = [{ notify: 'on-call' }, { notify: 'next', after: '5m' }, { notify: 'everybody', after: '10m' }]
@@ -136,8 +137,9 @@ export function ScheduleDialog({ of, all, close }: { of: Schedule | undefined; a
     if (!of && latest.schedules.some((s) => s.id === id)) throw new Error(`There is a schedule ${id} already.`)
     const unknown = listPeople(draft).filter((name) => !latest.people.some((p) => p.id.toLowerCase() === name.toLowerCase()))
     if (unknown.length) throw new Error(`There is no person ${list(unknown)}. Add the people first.`)
+    const effect = of ? describeHandover(await fetchPreview(draft)) : 'Rules and handlers can notify it now.'
     await call('POST', '/oncall/schedules', writeSchedule(draft))
-    say(`${id} is saved.${of ? '' : ' Rules and handlers can notify it now.'}`)
+    say(`${id} is saved. ${effect}`.trim())
     close()
   }
   const remove = async (s: Schedule) => {
@@ -155,6 +157,7 @@ export function ScheduleDialog({ of, all, close }: { of: Schedule | undefined; a
         <>
           <Refusal error={error ?? stored.error} />
           <div class="acts">
+            {of && isReady && <Preview draft={draft} />}
             <button class="b main" type="submit" disabled={!isReady}>
               Save
             </button>
