@@ -149,6 +149,7 @@ def list_remaining_steps(b: Builds, seed: int) -> list[Step]:
             Step('golden.timed', Load.ALONE, f'scripts/run-golden {b.debug} --timed yes', (DEBUG,)),
             Step('compare', Load.COMPUTES, f'{PYTHON} tests/compare/test_differences.py'),
             Step('sim/sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=5 {b.debug}/tests/sim/sim_delivery random_runs', (DEBUG,)),
+            Step('judges/year.verdict', Load.COMPUTES, f'{PYTHON} tests/judges/test_year.py'),
             Step('checks', Load.COMPUTES, f'{PYTHON} tests/test_checks.py'),
             Step('instructions', Load.COMPUTES, f'bench/check {b.release}', (RELEASE,), features=('the reference toolchain',)),
             Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving', (DEBUG,)),
