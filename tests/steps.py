@@ -29,7 +29,7 @@ JUDGED = {'rig.balancer': '1 --untimed', 'rig.subscription': '4 --untimed', 'rig
           'twin.telegraf': '7 --untimed', 'twin.subscription': '8 --untimed --without redundancy',
           'twin.unplugged': 'unplugged --untimed', 'twin.backup': 'backup --untimed',
           'night.oncall': '100', 'night.restarts': '101 --without oncall',
-          'site': 'short --hosts 60 --behind 200 --untimed'}
+          'site': 'short --hosts 60 --behind 200 --untimed', 'year': '1 --weeks 4'}
 # This case runs by itself, because it fails if a pause is longer than the manual promises.
 TIMED = {'rig.failover': 'failover'}
 QUIET_FILES = ('scenarios',)  # They use only the build without sanitizers.
@@ -196,6 +196,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
     judged = {'twin.two': 'all --members 2', 'twin.three': 'all',
               'site.kafka': 'kafka --hosts 60',
+              'year.single': f'{seed}..{seed + 4}', 'year.cluster': f'{seed}..{seed + 1} --weeks 13 --members 3',
               'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',
               # A task changes while it moves, and beside a broken connection; a batch task continues without a state; a member
