@@ -1558,6 +1558,7 @@ paths:
                   level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
                   level-since: {type: string, format: date-time}
                   held-by: {type: string, description: Its silences and acknowledgements.}
+                  end-held-by: {type: string, description: Why a Prometheus rule keeps the alert open without seeing its series.}
                   receivers:
                     type: array
                     items:

@@ -192,6 +192,8 @@ static int explain_notifications(struct kap_client *c, const struct kap_command 
     kap_buf_addf(&out, "%s since %s%s%s\n", kap_json_get_cstr(response, "level"),
                  kap_command_shorten_time(kap_json_get_cstr(response, "level-since"), &when),
                  *muted_by ? ", held back by " : "", muted_by);
+    if (*kap_json_get_cstr(response, "end-held-by"))
+        kap_buf_addf(&out, "Its end is held back: %s\n", kap_json_get_cstr(response, "end-held-by"));
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(response, "receivers"), i, receiver)
     {

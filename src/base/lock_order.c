@@ -124,6 +124,7 @@ static const char *const order[] = {
     "influxdb/write_entry",
     "notify/http_send",
     "prometheus",
+    "state/evaluations",
     "state/event_pool",
     "template",
     "base/timer",

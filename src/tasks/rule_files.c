@@ -178,9 +178,6 @@ static enum kap_status check_expression(const struct reader *r, const char *s)
 {
     KAP_AUTO_BUF struct kap_buf expected = { 0 };
     bool reads_alerts = false;
-    if (kap_str_is(kap_str_trim(kap_str(s)), "vector(1)"))
-        add_warning(r, "expr: this alert also fires while the store is down; for a dead man's switch, use [heartbeat]",
-                    true);
     for (size_t n; *s; s += n) {
         n = measure_token(s);
         if (n == 0)
@@ -296,7 +293,7 @@ static enum kap_status check_group_settings(struct reader *r, const json_t *grou
         return kap_fail(r->err, KAP_EINVAL, "limit must be a whole number");
     KAP_TRY(read_text(r, group, "partial_response_strategy", &text));
     if (text.n && !kap_str_is_nocase(text, "abort"))
-        add_warning(r, "partial_response_strategy is always abort: a partial response changes no alert", false);
+        add_warning(r, "partial_response_strategy is always abort: Thanos is asked for complete responses", false);
     return check_templates(r, group, "labels", kap_json_get_str(group, "name"));
 }
 

@@ -19,6 +19,7 @@
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/encoding.h"
+#include "alerts/state/evaluations.h"
 #include "alerts/state/groups.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -585,7 +586,7 @@ static void repeat_if_due(struct kap_reconcile *v, struct kap_nflog_entry *r, st
     if (!r->queued_ns)
         r->queued_ns = v->now_ns;
     if (v->now_ns - r->queued_ns >= h->rules.repeat_ns) {
-        if (kap_due_matches(v, h, KAP_LEVEL_OK))
+        if (kap_due_matches(v, h, KAP_LEVEL_OK) && !kap_evaluations_have_expired(v->alert, kap_reconcile_get_latest(v)))
             kap_due_send(v, r, h, KAP_LEVEL_OK);
         r->queued_ns = v->now_ns;
     }

@@ -12,6 +12,7 @@
  *   date. */
 #include "alerts/state/groups.h"
 
+#include "alerts/state/evaluations.h"
 #include "base/mem.h"
 
 /* How a member appears in the message. */
@@ -40,6 +41,8 @@ struct flush {
     bool is_pinned, is_on, has_news;
     /* The destination regards one of the withheld alerts as open. */
     bool has_withheld_open;
+    /* A firing alert is still being evaluated, so the message may be repeated (evaluations.h). */
+    bool may_repeat;
     /* Level of the message, and the highest level that the destination was sent before. */
     enum kap_level level, previous;
 };
@@ -117,6 +120,8 @@ static void assign_role(struct flush *f, size_t i)
     struct kap_reconcile v = { .ts = f->g->ts, .alert = m->alert, .now_ns = f->g->now_ns };
     const enum role role = m->alert->level != KAP_LEVEL_OK ? find_open_role(f, &v) : find_ended_role(f, &v, m->entry);
     const enum kap_level level = m->alert->level, sent = m->entry->level;
+    if (role == FIRING && !f->may_repeat)
+        f->may_repeat = !kap_evaluations_have_expired(m->alert, kap_reconcile_get_representative(&v));
     kap_reconcile_done(&v);
     f->roles[i] = role;
     f->counts[role]++;
@@ -135,7 +140,7 @@ static void assign_role(struct flush *f, size_t i)
 static bool needs_message(const struct flush *f, bool repeats)
 {
     if (f->counts[FIRING])
-        return f->has_news || f->counts[BRIEF] || repeats;
+        return f->has_news || f->counts[BRIEF] || (repeats && f->may_repeat);
     if (f->is_pinned)
         return f->has_news && !f->has_withheld_open;
     return f->has_news || (f->counts[BRIEF] && f->has_withheld_open);

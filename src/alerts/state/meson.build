@@ -8,6 +8,7 @@ sources += files(
     'details.c',
     'due_notifications.c',
     'escalation.c',
+    'evaluations.c',
     'evaluators.c',
     'event.c',
     'event_pool.c',

@@ -3,6 +3,7 @@
  * instead. alert_explain.h declares what the two files share. */
 #include "api/console/alert_explain.h"
 
+#include "api/v1/problem_checks.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
 #include "base/gotime.h"
@@ -11,6 +12,9 @@
 #include "api/console/alert_select.h"
 #include "api/console/routes.h"
 #include "config/definitions/silences.h"
+#include "stream/engine/engine.h"
+#include "stream/nodes/rule.h"
+#include "stream/runtime/instance.h"
 
 /* The state while the response is written. */
 struct response {
@@ -105,6 +109,53 @@ static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
     kap_alert_explain_receiver(&a->j, kap_sym_str(a->topic), r, result ? &notified : NULL, kap_buf_str(a->silences));
 }
 
+/* The question to a task why its alert does not end, and the text that it appends. */
+struct delayed_end {
+    const struct kap_listed_alert *alert;
+    struct kap_buf *reason;
+};
+
+static bool is_rule_of(const struct kap_graph_node *node, const struct kap_listed_alert *alert)
+{
+    return node->type == &kap_node_rule &&
+           kap_str_eq(((const struct kap_rule_config *)node->config)->name, alert->name);
+}
+
+/* Returns whether the alert comes from a Prometheus rule that runs on this member. Does not wait for the task. */
+static bool has_running_rule(const struct kap_api *api, const struct kap_listed_alert *alert)
+{
+    struct kap_task_stats stats;
+    struct kap_graph *graph;
+    bool has_rule = false;
+    if (!api->engine || kap_engine_task_stats(api->engine, alert->task, &stats, &graph, NULL) != KAP_OK)
+        return false;
+    for (size_t i = 0; i < graph->n; i++)
+        has_rule |= is_rule_of(graph->nodes[i], alert);
+    kap_task_stats_done(&stats);
+    kap_graph_unref(graph);
+    return has_rule;
+}
+
+static void ask_rule(struct kap_instance *s, void *ctx)
+{
+    const struct delayed_end *d = ctx;
+    for (size_t i = 0; i < s->n; i++)
+        if (is_rule_of(s->nodes[i].gn, d->alert))
+            kap_rule_explain_delayed_end(&s->nodes[i], d->alert->tags, d->reason);
+}
+
+/* Writes the member "end-held-by" if a Prometheus rule keeps the alert open without seeing its series. */
+static void write_delayed_end(struct response *a)
+{
+    KAP_AUTO_BUF struct kap_buf reason = { 0 };
+    if (a->alert->level == KAP_LEVEL_OK || !has_running_rule(a->api, a->alert))
+        return;
+    (void)kap_engine_with_task(a->api->engine, a->alert->task, ask_rule, &(struct delayed_end){ a->alert, &reason },
+                               NULL);
+    if (reason.n || kap_problems_get_task_error(a->alert->task, &reason))
+        kap_json_member_str(&a->j, "end-held-by", kap_buf_str(&reason));
+}
+
 /* Responds with the explanation of a listed alert. */
 static void reply_explanation(struct kap_request *rq, const struct kap_api *api, const struct kap_listed_alert *alert,
                               int64_t now_ns)
@@ -119,6 +170,7 @@ static void reply_explanation(struct kap_request *rq, const struct kap_api *api,
     kap_json_member_time(&a.j, "level-since", alert->level_ns);
     if (silences.n)
         kap_json_member_str(&a.j, "held-by", kap_buf_str(&silences));
+    write_delayed_end(&a);
     kap_json_key(&a.j, "receivers");
     kap_json_array(&a.j);
     for (size_t i = 0; i < alert->ntopics; i++) {

@@ -5,6 +5,7 @@
  * selects the fraction. */
 #include "inputs/batch/impl.h"
 
+#include "alerts/state/evaluations.h"
 #include "base/gotime.h"
 #include "base/mem.h"
 #include "stream/engine/ordered_input.h"
@@ -15,9 +16,6 @@
 
 /* Upper limit of the shift, so that a daily task stays near the hour at which it was enabled. */
 #define SPREAD_MAX_NS (5 * KAP_MINUTE)
-/* Shortest downtime that counts as a possible outage of the store. A store that was down for less has lost only a few
- * scrapes. */
-#define DOWNTIME_NS (30 * KAP_S)
 /* Number of different shifts. Tasks with the same shift share wake-ups, cluster messages and disk syncs. */
 enum { SPREAD_STEPS = 50 };
 
@@ -53,6 +51,8 @@ static void stop_scheduled_queries(struct scheduled_query *first)
     for (struct scheduled_query *a = first; a; a = a->next) {
         atomic_store(&a->is_stopped, true);
         batch_cancel_tick(a);
+        batch_note_partial_response(a, "");
+        kap_evaluations_forget(kap_str(a->task));
         if (a->query)
             batch_dispatch_query(a->query);
         a->owner->stats.scheduled--;
@@ -200,6 +200,7 @@ static enum kap_status add_task(struct kap_batches *b, struct scheduled_query *f
         a->set_backs = b->set_backs;
         b->stats.scheduled++;
         batch_plan_tick(a, after_ns);
+        batch_renew_rules(a);
         a->follows_downtime = past.is_restart && now_ns - a->tick_ns > DOWNTIME_NS;
     }
     b->highest_ns = KAP_MAX(b->highest_ns, now_ns);

@@ -1,5 +1,5 @@
 /* Internal header of the module that runs the queries of live batch tasks (batch.h). batch.c starts and stops tasks,
- * schedule.c decides when their queries run, query.c runs one query, and progress.c records which queries have
+ * schedule.c decides when their queries run, query.c runs one query, outages.c protects alerting rules from the failures of their store, and progress.c records which queries have
  * completed, so that the server can continue there after a restart.
  *
  * Terms:
@@ -24,6 +24,9 @@
 
 /* A completed tick that lies more than this in the future is assumed to come from a wrong clock. */
 #define MAX_AHEAD_NS KAP_MINUTE
+/* Shortest downtime that counts as a possible outage of the store. A store that was down for less has lost only a few
+ * scrapes. */
+#define DOWNTIME_NS (30 * KAP_S)
 
 /* A server that is queried, with the queries that wait for it. */
 struct store {
@@ -40,6 +43,9 @@ struct store {
     struct kap_prometheus *prometheus;
     /* End of the latest outage, or 0 if there was none. */
     int64_t recovered_ns;
+    /* Number of scheduled queries that keep getting partial responses, and the reason in the latest of these. */
+    size_t npartial;
+    char *partial_reason;
     /* Numbers of queries whose tick has passed, and of those among them that are late, as counted by the latest
      * check_stores(). */
     size_t waiting, late;
@@ -83,6 +89,13 @@ struct scheduled_query {
     bool depends_on_past;
     /* The next query is the first since the cluster was down for a while. The store may have been down too. */
     bool follows_downtime;
+    /* The latest query has failed, whether by its own fault or the store's. */
+    bool has_failed;
+    /* When a query was last begun after a failed one, and after a long time without a response. They are 0 if that has
+     * not happened. */
+    int64_t retried_ns, resumed_ns;
+    /* Number of partial responses in a row. */
+    unsigned partial_responses;
     /* The task is being stopped. This cancels the query in progress. */
     _Atomic bool is_stopped;
     /* Head and link of the list of the task's scheduled queries, which are stopped together. */
@@ -134,9 +147,8 @@ struct batch_query {
     int64_t tick_ns;
     /* Number of ticks before this one that were skipped as too old. */
     uint64_t skipped_ticks;
-    /* Up to this time of the data, responses may lack series because the store has had an outage. It is 0 if that does
-     * not apply. */
-    int64_t incomplete_until_ns;
+    /* How far rules can rely on the response, if the store is a Prometheus. */
+    struct kap_batch_reliability reliability;
     /* A failure is attributed to the query, and not to the store. */
     bool is_at_fault;
     /* The shared call, or NULL if each replica queries for itself. */
@@ -173,6 +185,15 @@ void batch_dispatch_query(void *query);
  * others. */
 void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns,
                        void (*fn)(const struct scheduled_query *a, void *ctx), void *ctx);
+
+/* --- outages.c (the lock must be held) --- */
+
+/* Sets `q->reliability` for a query that begins at `now_ns`. */
+void batch_assess_query(struct batch_query *q, int64_t now_ns);
+/* Records that a response was partial for this reason, or that it was complete if the reason is empty. */
+void batch_note_partial_response(struct scheduled_query *a, const char *reason);
+/* Lets the alerts of the node's rules be repeated for some more intervals. Does nothing for other nodes. */
+void batch_renew_rules(const struct scheduled_query *a);
 
 /* --- progress.c (the lock must be held, unless noted) --- */
 

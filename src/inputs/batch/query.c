@@ -93,8 +93,9 @@ static void complete_response(struct kap_instance *s, struct response *d)
     const struct kap_progress p = { .time_ns = kap_batch_source_progress(a->source, a->anchor_ns, d->tick_ns) };
     struct kap_node *node = find_node(s, a);
     s->tick_ns = d->tick_ns;
-    s->incomplete_until_ns = KAP_MAX(s->incomplete_until_ns, d->query->incomplete_until_ns);
-    kap_instance_end_response(s, node, kap_batch_source_time(a->source, d->tick_ns));
+    s->incomplete_until_ns = KAP_MAX(s->incomplete_until_ns, d->query->reliability.incomplete_until_ns);
+    if (!d->query->reliability.is_in_outage)
+        kap_instance_end_response(s, node, kap_batch_source_time(a->source, d->tick_ns));
     kap_instance_progress(s, node, &p);
     s->tick_ns = 0;
     d->wants_checkpoint = s->needs_checkpoint;
@@ -170,7 +171,7 @@ static bool query_store(void *ctx, struct kap_shared_call_result *ret)
     struct kap_batch_request request = { .cancel = &a->is_stopped,
                                          .copy = ret ? &ret->data : NULL,
                                          .prometheus = a->store->prometheus,
-                                         .incomplete_until_ns = q->incomplete_until_ns };
+                                         .reliability = &q->reliability };
     d->is_in_memory = request.prometheus != NULL;
     log_query(a, q->tick_ns);
     q->status = kap_batch_source_run_query(a->source, a->owner->opt.influxdb, q->tick_ns, &request, on_block, d,
@@ -215,8 +216,8 @@ static void fetch_response(struct response *d)
                                                   : (query_store(d, NULL), KAP_SHARED_CALL_RAN);
     if (end == KAP_SHARED_CALL_KNOWN) {
         d->is_in_memory = true;
-        q->status = kap_batch_source_read_response(a->source, q->tick_ns, kap_buf_str(&result.data),
-                                                   &q->incomplete_until_ns, on_block, d, &q->err);
+        q->status = kap_batch_source_read_response(a->source, q->tick_ns, kap_buf_str(&result.data), &q->reliability,
+                                                   on_block, d, &q->err);
         q->outcome = KAP_STORE_RESPONDED_ELSEWHERE;
     }
     if (end == KAP_SHARED_CALL_CANCELLED || (q->status != KAP_OK && atomic_load(&a->is_stopped))) {

@@ -191,7 +191,7 @@ static void count_waiting(const struct scheduled_query *a, void *now_ns)
         s->oldest = a;
 }
 
-/* Raises or ends the problem (a fault that the server reports about itself) that a store fails or is too slow. */
+/* Raises or ends the problem (a fault that the server reports about itself) that a store fails, is too slow or lacks data. */
 static void report_store(const struct store *s, int64_t now_ns)
 {
     if (s->limiter.failing)
@@ -201,6 +201,10 @@ static void report_store(const struct store *s, int64_t now_ns)
         kap_problem_raise(KAP_PROBLEM_STORE_FAILS, kap_str(s->name),
                           "%s answers queries too slowly (%zu waiting): task %s is %lld s behind", s->name, s->waiting,
                           s->oldest->task, (long long)((now_ns - s->oldest->tick_ns) / KAP_S));
+    else if (s->npartial)
+        kap_problem_raise(KAP_PROBLEM_STORE_FAILS, kap_str(s->name),
+                          "%s sends partial responses, which end no alerts (%zu rules): %s", s->name, s->npartial,
+                          s->partial_reason);
     else
         kap_problem_end(KAP_PROBLEM_STORE_FAILS, kap_str(s->name));
 }
@@ -229,27 +233,14 @@ void batch_dispatch_query(void *query)
         kap_pool_run(q->scheduled->owner->pool, run_query, q);
 }
 
-/* Returns the time up to which the responses of a Prometheus may lack series, or 0. A Prometheus that was down has a
- * gap in its data, and alerts must not recover because of that. If only this query has failed, only its own task gets
- * the time, and remembers it. */
-static int64_t find_incomplete_until(const struct scheduled_query *a)
-{
-    const struct kap_prometheus_store *settings = kap_batch_source_get_prometheus(a->source);
-    const int64_t now_ns = kap_clock_wall(a->owner->opt.clock);
-    const bool follows_outage = a->store->limiter.is_down || a->attempts.failures || a->follows_downtime;
-    const int64_t recovered_ns = follows_outage ? now_ns : a->store->recovered_ns;
-    return settings && recovered_ns ? recovered_ns + settings->settle_ns : 0;
-}
-
 static struct batch_query *new_query(struct scheduled_query *a)
 {
+    const int64_t now_ns = kap_clock_wall(a->owner->opt.clock);
     struct batch_query *q = KAP_NEW(struct batch_query);
     q->scheduled = a;
-    q->incomplete_until_ns = find_incomplete_until(a);
-    a->follows_downtime = false;
     q->is_at_fault = kap_store_is_query_at_fault(&a->attempts);
-    q->tick_ns = kap_batch_source_catch_up(a->source, a->tick_ns, kap_clock_wall(a->owner->opt.clock),
-                                           &q->skipped_ticks);
+    q->tick_ns = kap_batch_source_catch_up(a->source, a->tick_ns, now_ns, &q->skipped_ticks);
+    batch_assess_query(q, now_ns);
     return q;
 }
 
@@ -330,6 +321,11 @@ static void run_query(void *query)
     b->stats.queries++;
     b->stats.failures += q->status != KAP_OK;
     note_outcome(q);
+    a->has_failed = q->status != KAP_OK;
+    if (!a->has_failed && !atomic_load(&a->is_stopped)) {
+        batch_note_partial_response(a, q->reliability.partial_reason);
+        batch_renew_rules(a);
+    }
     begin_queries(b, a->store, mono_ns);
     if (atomic_load(&a->is_stopped))
         pthread_cond_broadcast(&b->query_ended);
@@ -404,6 +400,7 @@ void batch_free_schedule(struct kap_batches *b)
         kap_prometheus_free(s->prometheus);
         kap_free(s->name);
         kap_free(s->last_error);
+        kap_free(s->partial_reason);
         kap_free(s);
     }
     kap_heap_done(&b->schedule);

@@ -9,6 +9,9 @@
 #include "net/influxdb/flux.h"
 #include "stream/nodes/query_flux.h"
 #include "stream/nodes/query_prom.h"
+#include "stream/nodes/rule.h"
+
+#include <stdio.h>
 
 struct kap_batch_source {
     const struct kap_graph_node *node;
@@ -34,6 +37,9 @@ struct range {
 /* A missed tick is skipped if it is older than both LATE_TICKS ticks and LATE_NS. */
 enum { LATE_TICKS = 10, DAY_S = 86400 };
 #define LATE_NS INT64_C(60000000000)
+/* What the other replicas get in place of the response for a tick in an outage. Release 0.4.0 reads it as a response
+ * without series, which changes no alert after an outage. */
+#define OUTAGE_RESPONSE "{\"status\":\"success\",\"outage\":true,\"data\":{\"resultType\":\"vector\",\"result\":[]}}"
 
 /* Returns whether a batch takes its time from its rows instead of from the tick. */
 static bool has_own_times(const struct kap_batch_source *s)
@@ -271,6 +277,14 @@ const struct kap_prometheus_store *kap_batch_source_get_prometheus(const struct 
     return s->prometheus;
 }
 
+bool kap_batch_source_feeds_rules(const struct kap_batch_source *s)
+{
+    for (size_t i = 0; i < s->node->nchildren; i++)
+        if (s->node->children[i]->type != &kap_node_rule)
+            return false;
+    return s->node->nchildren > 0;
+}
+
 bool kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_influxdb *db, struct kap_buf *out)
 {
     if (node->type == &kap_node_query_prom) {
@@ -303,6 +317,17 @@ static enum kap_status pass_series(struct kap_prometheus_result *r, int64_t time
     return st;
 }
 
+/* Records in `r` if the result for a tick is partial. The failed back end may have a gap when it returns, so it gets
+ * the same time to settle as a whole store. */
+static void note_partial_result(const struct kap_batch_source *s, int64_t tick_ns,
+                                const struct kap_prometheus_result *result, struct kap_batch_reliability *r)
+{
+    if (!result->partial_reason)
+        return;
+    snprintf(r->partial_reason, sizeof r->partial_reason, "%s", result->partial_reason);
+    r->incomplete_until_ns = KAP_MAX(r->incomplete_until_ns, tick_ns + s->prometheus->settle_ns);
+}
+
 /* Runs the query of a queryProm node. The copy for other replicas consists of `incomplete_until_ns` and the body of the
  * response. */
 static enum kap_status query_prometheus(struct kap_batch_source *s, int64_t tick_ns, struct kap_batch_request *request,
@@ -311,6 +336,7 @@ static enum kap_status query_prometheus(struct kap_batch_source *s, int64_t tick
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     struct kap_prometheus_query q = { s->prom->text, tick_ns - s->offset_ns, .cancel = request->cancel };
     struct kap_prometheus_result result;
+    q.accepts_partial = request->prometheus && kap_batch_source_feeds_rules(s);
     if (!request->prometheus) {
         s->pages = s->pages ? s->pages : kap_prometheus_pages_new(s->prometheus);
         q.end_ns = request->last_tick_ns - s->offset_ns;
@@ -321,9 +347,15 @@ static enum kap_status query_prometheus(struct kap_batch_source *s, int64_t tick
                                    : kap_prometheus_pages_read_tick(s->pages, &q, &result, err);
     request->is_unavailable = st == KAP_EIO;
     KAP_TRY(st);
-    if (request->copy) {
-        kap_add_i64(request->copy, request->incomplete_until_ns);
-        kap_buf_add(request->copy, kap_buf_str(&body));
+    if (request->prometheus) {
+        struct kap_batch_reliability *r = request->reliability;
+        if (r->is_in_outage)
+            kap_prometheus_result_done(&result);
+        note_partial_result(s, tick_ns, &result, r);
+        if (request->copy) {
+            kap_add_i64(request->copy, r->incomplete_until_ns);
+            kap_buf_add(request->copy, r->is_in_outage ? KAP_STR(OUTAGE_RESPONSE) : kap_buf_str(&body));
+        }
     }
     return pass_series(&result, q.time_ns, fn, ctx, err);
 }
@@ -371,14 +403,16 @@ static enum kap_status read_flux(struct kap_str response, kap_result_fn fn, void
 }
 
 enum kap_status kap_batch_source_read_response(const struct kap_batch_source *s, int64_t tick_ns,
-                                               struct kap_str response, int64_t *ret_incomplete_until_ns,
+                                               struct kap_str response, struct kap_batch_reliability *ret_reliability,
                                                kap_result_fn fn, void *ctx, struct kap_error *err)
 {
     if (s->prom) {
         struct kap_reader copy = { .in = response };
         struct kap_prometheus_result result;
-        *ret_incomplete_until_ns = kap_get_i64(&copy, "time");
+        ret_reliability->incomplete_until_ns = kap_get_i64(&copy, "time");
+        ret_reliability->is_in_outage = kap_str_is(copy.in, OUTAGE_RESPONSE);
         KAP_TRY(kap_prometheus_read_result(copy.in, &result, err));
+        note_partial_result(s, tick_ns, &result, ret_reliability);
         return pass_series(&result, tick_ns - s->offset_ns, fn, ctx, err);
     }
     if (s->flux)

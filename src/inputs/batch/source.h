@@ -67,6 +67,20 @@ bool kap_batch_source_name_store(const struct kap_graph_node *node, struct kap_i
 /* Returns the settings of the node's Prometheus, or NULL if the node queries InfluxDB. */
 const struct kap_prometheus_store *kap_batch_source_get_prometheus(const struct kap_batch_source *s);
 
+/* Returns whether the node is a queryProm whose children are all alerting rules. */
+bool kap_batch_source_feeds_rules(const struct kap_batch_source *s);
+
+/* How far alerting rules can rely on a response of Prometheus. The replica that sends the query decides that for all. */
+struct kap_batch_reliability {
+    /* Up to this time of the data, responses may lack series, so that they must end no alert. It is 0 if there was no
+     * failure. */
+    int64_t incomplete_until_ns;
+    /* The tick lies in an outage of the store, so its response is discarded. */
+    bool is_in_outage;
+    /* Why the store calls the response partial. It is empty if the response is complete. */
+    char partial_reason[256];
+};
+
 /* Options and additional results of kap_batch_source_run_query(). */
 struct kap_batch_request {
     /* The query is cancelled when this flag becomes true. */
@@ -76,10 +90,11 @@ struct kap_batch_request {
     /* Set by the query if the store has failed, so that a retry may succeed. */
     bool is_unavailable;
     /* The remaining fields are for queryProm. A live query passes the client of its store in `prometheus`. It also
-     * passes `incomplete_until_ns`, up to which responses may lack series after an outage; that time is included in
+     * passes `reliability`, which is updated if the response is partial, and is included in
      * `copy`. If `prometheus` is NULL, the ticks up to `last_tick_ns` are fetched together with range queries. */
     struct kap_prometheus *prometheus;
-    int64_t incomplete_until_ns, last_tick_ns;
+    struct kap_batch_reliability *reliability;
+    int64_t last_tick_ns;
 };
 /* Sends the query for a tick, and blocks until the response is complete. `fn` is called with each block and takes
  * ownership of it. */
@@ -87,9 +102,9 @@ enum kap_status kap_batch_source_run_query(struct kap_batch_source *s, struct ka
                                            struct kap_batch_request *request, kap_result_fn fn, void *ctx,
                                            struct kap_error *err);
 /* Parses the `copy` of a response that another replica of the task has received, and calls `fn` with each block. For
- * queryProm it also stores the `incomplete_until_ns` of that replica's request. */
+ * queryProm it also stores the `reliability` of that replica's request. */
 enum kap_status kap_batch_source_read_response(const struct kap_batch_source *s, int64_t tick_ns,
-                                               struct kap_str response, int64_t *ret_incomplete_until_ns,
+                                               struct kap_str response, struct kap_batch_reliability *ret_reliability,
                                                kap_result_fn fn, void *ctx, struct kap_error *err);
 /* Returns the time of the batches of a tick: the end of the queried range, or for Flux the tick itself. */
 int64_t kap_batch_source_time(const struct kap_batch_source *s, int64_t tick_ns);

@@ -1,5 +1,5 @@
 /* Implements the client for the query API of Prometheus (client.h). A query is a blocking POST to /api/v1/query or
- * /api/v1/query_range with a pooled libcurl handle. After a failure of the connection or the server, the next URL of
+ * /api/v1/query_range with a pooled libcurl handle. After any failure or partial response, the next URL of
  * the store is tried. */
 #include "net/prometheus/client.h"
 
@@ -88,6 +88,8 @@ struct request {
     struct kap_buf *body;
     uint64_t max_bytes;
     bool is_too_large;
+    /* The HTTP status of the response. */
+    long status;
     char curl_error[CURL_ERROR_SIZE];
 };
 
@@ -159,32 +161,90 @@ static void set_options(CURL *h, const struct kap_prometheus *p, struct request 
     curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
 }
 
-/* Sends the query to one URL and parses the response. Returns KAP_EIO if another URL is worth trying. */
+/* Sends the query to one URL and parses the response. Returns KAP_EIO if the server is at fault. */
 static enum kap_status query_url(struct kap_prometheus *p, struct kap_str url, struct request *r,
                                  struct kap_prometheus_result *ret, struct kap_error *err)
 {
     CURL *h = take_handle(p);
-    long status = 0;
     if (!h)
         return kap_fail(err, KAP_EIO, "the HTTP client cannot be set up");
     kap_buf_reset(r->body);
     set_options(h, p, r);
     set_url(h, url, r->query->step_ns != 0);
     const CURLcode code = kap_http_perform(h, r->query->cancel);
-    curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &r->status);
     return_handle(p, h);
     if (r->is_too_large)
         return kap_fail(err, KAP_ELIMIT, "the response is larger than max-response-size = \"%.*s\" of [[prometheus]]",
                         KAP_STR_ARG(p->store->max_response_size));
     if (code != CURLE_OK)
         return kap_fail(err, KAP_EIO, "%s", kap_blocked_error_text(code, r->curl_error));
-    if (status == 200)
+    if (r->status == 200)
         return kap_prometheus_read_result(kap_buf_str(r->body), ret, err);
     kap_redact_headers(r->body, p->headers);
     kap_redact_login(r->body, p->store->username, p->store->password);
     kap_redact_url(r->body, url);
-    (void)kap_prometheus_read_error(status, kap_buf_str(r->body), err);
-    return status == 400 || status == 422 ? KAP_EINVAL : KAP_EIO;
+    (void)kap_prometheus_read_error(r->status, kap_buf_str(r->body), err);
+    return r->status == 400 || r->status == 422 ? KAP_EINVAL : KAP_EIO;
+}
+
+/* Returns whether the server at `url` can run a trivial query that reads from all its back ends. */
+static bool can_select(struct kap_prometheus *p, struct kap_str url, const struct kap_prometheus_query *like)
+{
+    KAP_AUTO_BUF struct kap_buf form = { 0 }, body = { 0 };
+    const struct kap_prometheus_query q = { KAP_STR("kapacitor_no_such_metric"), like->time_ns,
+                                            .cancel = like->cancel };
+    struct kap_prometheus_result result = { 0 };
+    struct kap_error ignored;
+    write_form(&q, &form);
+    struct request r = { .query = &q, .form = kap_buf_str(&form), .body = &body, .max_bytes = p->max_bytes };
+    const enum kap_status st = query_url(p, url, &r, &result, &ignored);
+    kap_prometheus_result_done(&result);
+    return st == KAP_OK;
+}
+
+/* --- Choosing among the URLs --- */
+
+/* What one URL has responded. */
+struct attempt {
+    enum kap_status status;
+    struct kap_error err;
+    struct kap_buf body;
+    struct kap_prometheus_result result;
+};
+
+/* How useful an attempt is, from worst to best. */
+enum rank { UNAVAILABLE, REFUSED, PARTIAL, COMPLETE };
+
+static enum rank rank_attempt(const struct attempt *a)
+{
+    if (a->status != KAP_OK)
+        return a->status == KAP_EIO ? UNAVAILABLE : REFUSED;
+    return a->result.partial_reason ? PARTIAL : COMPLETE;
+}
+
+static void release_attempt(struct attempt *a)
+{
+    kap_buf_done(&a->body);
+    kap_prometheus_result_done(&a->result);
+}
+
+/* Runs the query at one URL. The status 422 stands for every error of execution: Thanos sends it for a failed back end,
+ * VictoriaMetrics for a syntax error, and Mimir for an exceeded limit. Their texts have no fixed form, so a trivial
+ * query decides whether the server or the expression is at fault. */
+static struct attempt make_attempt(struct kap_prometheus *p, struct kap_str url, const struct kap_prometheus_query *q,
+                                   struct kap_str form)
+{
+    struct attempt a = { 0 };
+    struct request r = { .query = q, .form = form, .body = &a.body, .max_bytes = p->max_bytes };
+    a.status = query_url(p, url, &r, &a.result, &a.err);
+    if (r.status == 422 && q->step_ns == 0 && !can_select(p, url, q))
+        a.status = KAP_EIO;
+    if (a.result.partial_reason && !q->accepts_partial) {
+        a.status = kap_fail(&a.err, KAP_EIO, "the response is partial: %s", a.result.partial_reason);
+        kap_prometheus_result_done(&a.result);
+    }
+    return a;
 }
 
 enum kap_status kap_prometheus_run_query(struct kap_prometheus *p, const struct kap_prometheus_query *q,
@@ -193,14 +253,22 @@ enum kap_status kap_prometheus_run_query(struct kap_prometheus *p, const struct 
     KAP_AUTO_BUF struct kap_buf form = { 0 };
     const struct kap_strings urls = p->store->urls;
     const size_t first = atomic_load(&p->url_index);
-    enum kap_status st = KAP_EIO;
-    *ret = (struct kap_prometheus_result){ 0 };
+    struct attempt best = { .status = KAP_EIO };
     write_form(q, &form);
-    for (size_t i = 0; i < urls.n && st == KAP_EIO; i++) {
-        struct request r = { .query = q, .form = kap_buf_str(&form), .body = body, .max_bytes = p->max_bytes };
-        st = query_url(p, kap_str_trim(urls.v[(first + i) % urls.n]), &r, ret, err);
-        if (st == KAP_OK && i > 0)
+    /* The size limit is ours, so another replica would only send the same large response again. */
+    for (size_t i = 0; i < urls.n && rank_attempt(&best) != COMPLETE && best.status != KAP_ELIMIT; i++) {
+        struct attempt a = make_attempt(p, kap_str_trim(urls.v[(first + i) % urls.n]), q, kap_buf_str(&form));
+        if (rank_attempt(&a) == COMPLETE && i > 0)
             atomic_store(&p->url_index, (first + i) % urls.n);
+        if (rank_attempt(&a) < rank_attempt(&best)) {
+            release_attempt(&a);
+            continue;
+        }
+        release_attempt(&best);
+        best = a;
     }
-    return st;
+    kap_buf_done(body);
+    *body = best.body;
+    *ret = best.result;
+    return best.status == KAP_OK ? KAP_OK : kap_fail(err, best.status, "%s", best.err.msg);
 }

@@ -1,6 +1,6 @@
 /* A client that runs PromQL queries against one "store": a server with the query API of Prometheus, such as Thanos or
  * VictoriaMetrics, configured in a [[prometheus]] section. Batch tasks with queryProm use it, and so does the API. The
- * client keeps its connections open, and uses one of the store's URLs until that fails. It is thread-safe. */
+ * client keeps its connections open, and prefers the URL that sent the latest complete response. It is thread-safe. */
 #ifndef KAP_NET_PROMETHEUS_CLIENT_H
 #define KAP_NET_PROMETHEUS_CLIENT_H
 
@@ -19,11 +19,13 @@ struct kap_prometheus_query { /* An instant query or a range query. Times are tr
     int64_t time_ns;            /* Time of the evaluation, or of the first one in a range. */
     int64_t end_ns, step_ns;    /* End and step of a range query. A step of 0 means an instant query. */
     const _Atomic bool *cancel; /* Aborts the query when it becomes true. May be NULL. */
+    bool accepts_partial;       /* A partial response is the result if no URL has a complete one. */
 };
 
 /* Runs a query and waits for the whole response, whose text replaces the content of `body`. The caller frees `ret` with
  * kap_prometheus_result_done(). The errors are:
- * - KAP_EIO: all URLs have failed or sent a partial response, or the query was cancelled. It may succeed later.
+ * - KAP_EIO: all URLs have failed or sent a partial response that is not accepted, or the query was cancelled.
+ *   It may succeed later.
  * - KAP_EINVAL: the store refuses the query, or the series in its response cannot be read.
  * - KAP_ELIMIT: the response is too large. */
 enum kap_status kap_prometheus_run_query(struct kap_prometheus *p, const struct kap_prometheus_query *q,

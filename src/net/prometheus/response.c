@@ -1,5 +1,5 @@
 /* Parses the JSON responses of Prometheus' query API into one block of points for each series (response.h). It accepts
- * the result types scalar, vector and matrix, and refuses partial responses. */
+ * the result types scalar, vector and matrix, and recognizes partial responses. */
 #include "net/prometheus/response.h"
 
 #include "base/http.h"
@@ -11,7 +11,7 @@
 #include <math.h>
 
 #define TIME_MAX_S 9e9 /* The largest timestamp in seconds that still fits into 64 bits as nanoseconds. */
-/* How much of an error body that is not JSON is quoted in the message. */
+/* How much of a warning, or of an error body that is not JSON, is quoted in the message. */
 #define REASON_BYTES ((size_t)200)
 
 static bool parse_value(struct kap_str text, double *ret)
@@ -104,19 +104,25 @@ static enum kap_status read_data(const json_t *data, struct kap_prometheus_resul
     return KAP_OK;
 }
 
-/* Fails if the response lacks data. Prometheus and Thanos report a failed data source as a warning, so every warning
- * counts, except for remarks on the expression, which begin with "PromQL". */
-static enum kap_status check_complete(const json_t *response, struct kap_error *err)
+/* Returns whether a warning is only a remark on the expression. Prometheus shortens a long list of them with a last
+ * line such as "2 more warning annotations omitted". */
+static bool is_remark(struct kap_str warning)
+{
+    return kap_str_has_prefix(warning, KAP_STR("PromQL ")) ||
+           kap_str_has_suffix(warning, KAP_STR(" annotations omitted"));
+}
+
+/* Returns why the response may lack series, or NULL if it is complete. The caller frees the text. Prometheus and Thanos
+ * report a failed data source as a warning of no fixed form, and VictoriaMetrics sets a flag. */
+static char *find_partial_reason(const json_t *response)
 {
     const json_t *warnings = json_object_get(response, "warnings");
-    if (json_is_true(json_object_get(response, "isPartial")))
-        return kap_fail(err, KAP_EIO, "the response is partial");
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         const struct kap_str text = kap_json_text(json_array_get(warnings, i));
-        if (!kap_str_has_prefix(text, KAP_STR("PromQL ")))
-            return kap_fail(err, KAP_EIO, "the response is partial: %s", text.p);
+        if (!is_remark(text))
+            return kap_strndup(text.p, kap_utf8_cut(text, REASON_BYTES).n);
     }
-    return KAP_OK;
+    return json_is_true(json_object_get(response, "isPartial")) ? kap_strdup("a storage node is unavailable") : NULL;
 }
 
 enum kap_status kap_prometheus_read_result(struct kap_str body, struct kap_prometheus_result *ret,
@@ -130,12 +136,12 @@ enum kap_status kap_prometheus_read_result(struct kap_str body, struct kap_prome
         (void)kap_wrap(err, "the response is no JSON");
         return KAP_EIO;
     }
-    enum kap_status st = kap_str_is(kap_json_get_str(response, "status"), "success")
-                             ? check_complete(response, err)
-                             : kap_prometheus_read_error(200, body, err);
+    const enum kap_status st = kap_str_is(kap_json_get_str(response, "status"), "success")
+                                   ? read_data(json_object_get(response, "data"), ret, err)
+                                   : kap_prometheus_read_error(200, body, err);
     if (st == KAP_OK)
-        st = read_data(json_object_get(response, "data"), ret, err);
-    if (st != KAP_OK)
+        ret->partial_reason = find_partial_reason(response);
+    else
         kap_prometheus_result_done(ret);
     json_decref(response);
     return st;
@@ -146,6 +152,7 @@ void kap_prometheus_result_done(struct kap_prometheus_result *r)
     for (size_t i = 0; i < r->n; i++)
         kap_block_free(r->series[i]);
     kap_free((void *)r->series);
+    kap_free(r->partial_reason);
     *r = (struct kap_prometheus_result){ 0 };
 }
 

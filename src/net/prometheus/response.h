@@ -16,10 +16,12 @@ struct kap_prometheus_result {
     size_t n;
     /* The series have a range of samples, and not just one. */
     bool is_matrix;
+    /* Why the response may lack series, in the store's words, or NULL if it is complete. The result owns the text. */
+    char *partial_reason;
 };
 
 /* Parses the body of a response with status 200. The caller frees `ret` with kap_prometheus_result_done(). Returns
- * KAP_EIO if the response is partial or is not JSON, and KAP_EINVAL if it contains an error or its series cannot be
+ * KAP_EIO if the response is not JSON, and KAP_EINVAL if it contains an error or its series cannot be
  * read. */
 enum kap_status kap_prometheus_read_result(struct kap_str body, struct kap_prometheus_result *ret,
                                            struct kap_error *err);

@@ -82,7 +82,7 @@ static enum kap_status check_schedule(const struct kap_graph_node *node, struct 
 static const struct kap_prop props[] = {
     KAP_PROP_AT(DURATION, struct kap_query_prom, every_ns, "every", NULL,
                 "The time between queries; by default interval of [[prometheus]]. Missed queries are made later, as "
-                "those of query. A query that the store refuses with status 400 or 422 is not repeated."),
+                "those of query. An expression that a working store refuses is not repeated."),
     KAP_PROP_AT(FLAG, struct kap_query_prom, align, "align", NULL,
                 "Queries at multiples of every. Otherwise they are spread like those of query."),
     { .kind = KAP_PROP_CALL,
@@ -108,8 +108,8 @@ const struct kap_node_type kap_node_query_prom = {
     .kind = "queryProm",
     .doc = "Queries Prometheus, VictoriaMetrics, Mimir or Thanos on a schedule. Each series is a batch with the float "
            "field value: one point, or the samples of a range vector. Its name is that of the metric, or else "
-           "prometheus, and its tags are the labels. The task gets nothing of a response that has failed, is partial "
-           "or exceeds max-response-size. It needs no dbrp.",
+           "prometheus, and its tags are the labels. The task gets nothing of a response that has failed "
+           "or exceeds max-response-size, and only rule gets a partial one. It needs no dbrp.",
     .signature = "(expression string)",
     .below = KAP_BELOW_SOURCE,
     .wants = KAP_EDGE_BATCH,

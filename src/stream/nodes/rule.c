@@ -99,7 +99,7 @@ static enum kap_status check_rule(const struct kap_graph_node *node, struct kap_
 
 static const struct kap_prop props[] = {
     KAP_PROP_AT(DURATION, struct kap_rule_config, for_ns, "for", NULL,
-                "How long an alert is pending before it fires. Queries that have failed or were left out count."),
+                "How long an alert is pending before it fires. The time of an outage of the store does not count."),
     KAP_PROP_AT(DURATION, struct kap_rule_config, keep_firing_ns, "keepFiringFor", NULL,
                 "How long an alert fires after the first response that lacks it."),
     KAP_PROP_AT(INT, struct kap_rule_config, limit, "limit", NULL,
@@ -130,7 +130,7 @@ const struct kap_node_type kap_node_rule = {
            "each response it emits a point for each firing alert, for alert().fromLabels(). The tags are the labels. "
            "The fields are the annotations, generatorURL, _value, _updated (when the annotations have changed) and "
            "_firing, which is false in the last point. Alerts survive restarts, and edits that keep the name and the "
-           "labels. None ends during an outage of the store, or for settle-time after it.",
+           "labels. None ends while the store fails or sends partial responses, or for settle-time afterwards.",
     .signature = "(name string)",
     .wants = KAP_EDGE_BATCH,
     .provides = KAP_EDGE_STREAM,

@@ -39,11 +39,11 @@ struct kap_rule_instance {
     struct kap_point *point;
     /* The latest value of the series. */
     double value;
-    /* Time of the first evaluation that had the series. */
+    /* Time of the first evaluation that had the series, postponed by the time for which it was paused. */
     int64_t active_ns;
     /* Time of the evaluation at which the annotations last changed. */
     int64_t updated_ns;
-    /* If `is_missing`: time of the first evaluation that lacked the series. */
+    /* If `is_missing`: time of the first evaluation that lacked the series, or that an outage has prevented. */
     int64_t missing_ns;
     /* Whether the instance fires instead of being pending, and whether the latest response lacked its series. */
     bool is_firing, is_missing;
@@ -58,5 +58,8 @@ bool kap_rule_reserves_field(struct kap_str name);
  * has been none since the task started. Call it on the task's worker thread. */
 int64_t kap_rule_visit_instances(const struct kap_node *n, void (*fn)(void *ctx, const struct kap_rule_instance *a),
                                  void *ctx);
+/* Appends why the alert with these labels still fires although the latest response lacks its series. Appends nothing in
+ * any other case. Call it on the task's worker thread. */
+void kap_rule_explain_delayed_end(const struct kap_node *n, const struct kap_tags *labels, struct kap_buf *out);
 
 #endif

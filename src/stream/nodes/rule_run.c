@@ -6,12 +6,15 @@
  *   it is pending and missing                   it is forgotten
  *   it fires, and is missing for keepFiringFor  it ends, and its group is deleted
  *
- * For a while after an outage of the queried server, responses may be incomplete. A missing series then changes
- * nothing. */
+ * For a while after an outage of the queried server, and while its responses are partial, a series may be missing by
+ * mistake. A firing instance then stays as it is. A pending one is *paused* from the outage until its series returns:
+ * it is kept, but that time does not count toward `for`. */
 #include "stream/nodes/rule.h"
 
 #include "alerts/state/labels.h"
+#include "base/gotime.h"
 #include "base/mem.h"
+#include "stream/nodes/query_prom.h"
 #include "stream/nodes/rule_texts.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
@@ -31,6 +34,8 @@ struct response {
     int64_t time_ns, nsamples;
     /* An alert ID that two samples have produced, which is an error; or NULL. */
     char *duplicate_id;
+    /* The state's `incomplete_until_ns` before this response. */
+    int64_t was_incomplete_until_ns;
 };
 
 /* The state of the running node. */
@@ -234,13 +239,46 @@ static bool has_lasted(int64_t since_ns, int64_t time_ns, int64_t ns)
     return (uint64_t)time_ns - (uint64_t)since_ns >= (uint64_t)ns;
 }
 
+static bool may_be_incomplete(const struct state *s, int64_t time_ns)
+{
+    return s->incomplete_until_ns && time_ns <= s->incomplete_until_ns;
+}
+
+/* Stops the `for` of a pending instance at `time_ns`, unless it is paused already. */
+static void pause_instance(struct kap_node *n, struct kap_rule_instance *a, int64_t time_ns)
+{
+    if (a->is_firing || a->is_missing)
+        return;
+    a->is_missing = true;
+    a->missing_ns = time_ns;
+    n->instance->needs_checkpoint = true;
+}
+
+/* Pauses the pending instances from the first evaluation that an outage has prevented. */
+static void pause_for_outage(struct kap_node *n, const struct state *s)
+{
+    const int64_t interval_ns = kap_query_prom_get_interval(kap_node_graph(n)->parents[0]);
+    void *instance;
+    for (size_t i = 0; kap_map_next(s->instances, &i, NULL, &instance);) {
+        struct kap_rule_instance *a = instance;
+        const int64_t seen_ns = a->point->time_ns;
+        if (seen_ns < s->response.time_ns && has_lasted(seen_ns + 1, s->response.time_ns, interval_ns))
+            pause_instance(n, a, seen_ns + interval_ns);
+    }
+}
+
 /* Updates an instance whose series the response lacks, and emits its point if it was firing. Returns false if the
- * instance has ended; the caller then frees it. Nothing changes or is emitted while responses may be incomplete. */
+ * instance has ended; the caller then frees it. Nothing is emitted while responses may be incomplete. */
 static bool update_missing_instance(struct kap_node *n, struct state *s, struct kap_rule_instance *a)
 {
     const int64_t time_ns = s->response.time_ns;
-    if (s->incomplete_until_ns && time_ns <= s->incomplete_until_ns)
+    /* If the previous response had the series in spite of the store's trouble, that trouble does not explain why it is
+     * gone. Pausing such an instance would add up separate spikes until they satisfy `for`. */
+    const bool has_ceased = !a->is_firing && !a->is_missing && a->point->time_ns <= s->response.was_incomplete_until_ns;
+    if (may_be_incomplete(s, time_ns) && !has_ceased) {
+        pause_instance(n, a, time_ns);
         return true;
+    }
     /* The minimum is taken because the clock may have been set back. */
     a->missing_ns = a->is_missing ? KAP_MIN(a->missing_ns, time_ns) : time_ns;
     const bool is_kept = a->is_firing && !has_lasted(a->missing_ns, time_ns, s->cfg->keep_firing_ns);
@@ -263,13 +301,24 @@ static bool have_equal_annotations(const struct kap_point *a, const struct kap_p
     return a->nfields == b->nfields;
 }
 
+/* Returns the time from which `for` counts if the instance's series is present at `time_ns`. A pause postpones it. */
+static int64_t find_active_time(const struct kap_rule_instance *a, int64_t time_ns)
+{
+    int64_t paused_ns, active_ns;
+    if (a->is_firing || !a->is_missing || a->missing_ns >= time_ns ||
+        __builtin_sub_overflow(time_ns, a->missing_ns, &paused_ns) ||
+        __builtin_add_overflow(a->active_ns, paused_ns, &active_ns))
+        return a->active_ns;
+    return active_ns;
+}
+
 /* Updates the instance `a`, which comes from the response and replaces `old` (NULL if it is new). Emits its point if it
  * fires. */
 static void update_present_instance(struct kap_node *n, struct state *s, struct kap_rule_instance *a,
                                     const struct kap_rule_instance *old)
 {
     if (old)
-        a->active_ns = KAP_MIN(a->active_ns, old->active_ns);
+        a->active_ns = KAP_MIN(a->active_ns, find_active_time(old, s->response.time_ns));
     if (old && have_equal_annotations(a->point, old->point))
         a->updated_ns = old->updated_ns;
     a->is_firing = (old && old->is_firing) || has_lasted(a->active_ns, s->response.time_ns, s->cfg->for_ns);
@@ -311,9 +360,12 @@ static void end_response(struct kap_node *n, void *state, int64_t time_ns)
         begin_response(n, s, time_ns);
     if (time_ns < s->evaluated_ns) /* The clock was set back, so the stored end of the outage no longer applies. */
         s->incomplete_until_ns = 0;
-    n->instance->needs_checkpoint |= n->instance->incomplete_until_ns > s->incomplete_until_ns &&
-                                     kap_map_len(s->instances);
-    s->incomplete_until_ns = KAP_MAX(s->incomplete_until_ns, n->instance->incomplete_until_ns);
+    s->response.was_incomplete_until_ns = s->incomplete_until_ns;
+    if (n->instance->incomplete_until_ns > s->incomplete_until_ns) {
+        s->incomplete_until_ns = n->instance->incomplete_until_ns;
+        n->instance->needs_checkpoint |= kap_map_len(s->instances) > 0;
+        pause_for_outage(n, s);
+    }
     if (s->response.duplicate_id)
         kap_node_error(n, NULL, "several samples give the same alert: %s", s->response.duplicate_id);
     else if (s->response.nsamples > get_limit(s))
@@ -403,6 +455,24 @@ int64_t kap_rule_visit_instances(const struct kap_node *n, void (*fn)(void *ctx,
     for (size_t i = 0; kap_map_next(s->instances, &i, NULL, &a);)
         fn(ctx, a);
     return s->evaluated_ns;
+}
+
+void kap_rule_explain_delayed_end(const struct kap_node *n, const struct kap_tags *labels, struct kap_buf *out)
+{
+    const struct state *s = n->state;
+    KAP_AUTO_BUF struct kap_buf id = { 0 };
+    kap_labels_write_id(s->cfg->name, labels, KAP_STR(""), &id);
+    const struct kap_rule_instance *a = kap_map_get(s->instances, kap_buf_str(&id));
+    if (!a || !a->is_firing || a->point->time_ns >= s->evaluated_ns)
+        return;
+    if (!may_be_incomplete(s, s->evaluated_ns)) {
+        kap_buf_adds(out, "the series is gone, but keep_firing_for has not passed");
+        return;
+    }
+    kap_buf_adds(
+        out,
+        "the series is gone, but the store has failed or sent a partial response, and its settle-time lasts until ");
+    kap_time_rfc3339nano(out, s->incomplete_until_ns / KAP_S * KAP_S);
 }
 
 const struct kap_node_run kap_rule_run = {

@@ -54,9 +54,7 @@ TEST(what_is_not_carried_over_is_named)
                 "f.A; 7: annotation a: the function query returns no series here");
     expect_file(GROUP "  - {alert: A, expr: count(ALERTS)}\n  - {alert: B, expr: 'MY_ALERTS{a=\"ALERTS\\\"(\"} # )'}\n",
                 "f.A f.B; 4: expr: the series ALERTS exist only for rules that Prometheus evaluates");
-    expect_file(
-        GROUP "  - {alert: A, expr: vector(1)}\n  - {alert: B, expr: up or vector(1)}\n",
-        "f.A f.B; 4: expr: this alert also fires while the store is down; for a dead man's switch, use [heartbeat]");
+    expect_file(GROUP "  - {alert: A, expr: vector(1)}\n", "f.A");
     expect_file(RULE "---\nkind: ConfigMap\n", "f.A; 7: a ConfigMap is not read, only a PrometheusRule");
 }
 

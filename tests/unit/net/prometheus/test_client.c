@@ -73,7 +73,7 @@ TEST(a_failed_partial_or_large_response_has_no_series)
         enum kap_status status;
         const char *error;
     } cases[] = {
-        { { 422, "{\"status\":\"error\",\"error\":\"many-to-many\"}" }, KAP_EINVAL, "HTTP status 422: many-to-many" },
+        { { 400, "{\"status\":\"error\",\"error\":\"parse error\"}" }, KAP_EINVAL, "HTTP status 400: parse error" },
         { { 401, "no org id\n" }, KAP_EIO, "HTTP status 401: no org id" },
         { { 200, "<html><title>Log in</title></html>" }, KAP_EIO, "a web page: Log in" },
         { { 200, "" }, KAP_EIO, "no JSON" },
@@ -93,7 +93,47 @@ TEST(a_failed_partial_or_large_response_has_no_series)
         if (!strstr(err.msg, cases[i].error))
             fail_msg("%s lacks %s", err.msg, cases[i].error);
         assert_int_equal(r.n, 0);
-        assert_int_equal(server_requests(&server), cases[i].status == KAP_EIO ? 2 : 1);
+        assert_int_equal(server_requests(&server), cases[i].status == KAP_ELIMIT ? 1 : 2);
+        kap_prometheus_free(p);
+        server_stop(&server);
+    }
+}
+
+TEST(the_best_response_of_all_urls_counts)
+{
+    const struct server_answer failed = { 422, "{\"status\":\"error\",\"errorType\":\"execution\",\"error\":\"x\"}" },
+                               down = { 503, "" }, empty = { 200, RESPONSE("", "vector", "[]") },
+                               whole = { 200, RESPONSE("", "vector", UP) },
+                               partial = { 200, RESPONSE("\"warnings\":[\"remote_read: EOF\"],", "vector", UP) },
+                               remarks = { 200, RESPONSE("\"warnings\":[\"2 more warning annotations omitted\"],",
+                                                         "vector", UP) };
+    /* The request after a status of 422 is the trivial query. */
+    const struct {
+        struct server_answer answers[4];
+        size_t requests;
+        enum kap_status status;
+        bool is_partial;
+    } cases[] = {
+        { { failed, failed, whole }, 3, KAP_OK },
+        { { failed, failed, failed, failed }, 4, KAP_EIO },
+        { { failed, empty, failed, empty }, 4, KAP_EINVAL },
+        { { failed, empty, down }, 3, KAP_EINVAL },
+        { { partial, whole }, 2, KAP_OK },
+        { { partial, down }, 2, KAP_OK, true },
+        { { remarks }, 1, KAP_OK },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_BUF struct kap_buf body = { 0 };
+        const struct kap_prometheus_store store = start_store(cases[i].answers, cases[i].requests);
+        const struct kap_prometheus_query q = { KAP_STR("up"), KAP_S, .accepts_partial = true };
+        struct kap_prometheus *p = kap_prometheus_new(&store);
+        struct kap_prometheus_result r;
+        struct kap_error err;
+        assert_int_equal(kap_prometheus_run_query(p, &q, &body, &r, &err), cases[i].status);
+        assert_int_equal(r.n, cases[i].status == KAP_OK);
+        assert_int_equal(r.partial_reason != NULL, cases[i].is_partial);
+        assert_int_equal(server_requests(&server), cases[i].requests);
+        kap_prometheus_result_done(&r);
         kap_prometheus_free(p);
         server_stop(&server);
     }
@@ -128,7 +168,8 @@ TEST(a_page_that_is_refused_or_has_other_steps_is_made_smaller)
         { 200, RESPONSE("", "matrix", "[{\"values\":[[10,\"1\"]]}]") },
         { 200, RESPONSE("", "matrix", "[{\"values\":[[5,\"1\"],[25,\"1\"]]}]") },
     };
-    const struct kap_prometheus_store store = start_store(answers, KAP_COUNT(answers));
+    struct kap_prometheus_store store = start_store(answers, KAP_COUNT(answers));
+    store.urls.n = 1;
     struct kap_prometheus_pages *p = kap_prometheus_pages_new(&store);
     for (int64_t i = 0; i < 4; i++) {
         const struct kap_prometheus_query q = { KAP_STR("up"), (5 + 10 * i) * KAP_S, 24 * KAP_HOUR, 10 * KAP_S };

@@ -14,14 +14,15 @@ static struct kap_runner *open_rule(int edit, const char *options)
 }
 
 /* A digit: the value of the series. '.': it is missing. '?': it is missing after an outage. '!': the response has it twice.
- * ' ': the query has failed. */
+ * ' ': there is no response. '+': the series is present after an outage, or in a partial response. */
 static void answer_tick(struct kap_runner *rig, char response, int64_t time_ns)
 {
-    KAP_AUTO_FREE char *line = kap_asprintf("up,job=a value=%d %lld", response - '0', (long long)time_ns);
+    KAP_AUTO_FREE char *line = kap_asprintf("up,job=a value=%d %lld", isdigit(response) ? response - '0' : 1,
+                                            (long long)time_ns);
     struct kap_error err;
-    for (int left = response == '!' ? 2 : isdigit(response) != 0; left > 0; left--)
+    for (int left = response == '!' ? 2 : isdigit(response) || response == '+'; left > 0; left--)
         OK(kap_runner_write_batch(rig, "queryProm1", "up", time_ns, "job", line, &err), &err);
-    if (response == '?')
+    if (response == '?' || response == '+')
         kap_runner_instance(rig)->incomplete_until_ns = time_ns + KAP_MINUTE;
     if (response != ' ')
         kap_runner_end_response(rig, "queryProm1", time_ns);
@@ -65,7 +66,7 @@ TEST(keep_firing_counts_from_the_first_missing_tick)
     assert_events(".for(1m).keepFiringFor(2m)", "1.11", "---F");
 }
 
-TEST(failed_ticks_count_towards_for_and_end_nothing)
+TEST(without_an_outage_unusable_ticks_count_towards_for_and_end_nothing)
 {
     assert_events(".for(3m)", "1 !1 !1.", "---F---E");
 }
@@ -73,7 +74,20 @@ TEST(failed_ticks_count_towards_for_and_end_nothing)
 TEST(nothing_ends_or_restarts_until_the_store_has_settled)
 {
     assert_events("", "1?..", "F--E");
-    assert_events(".for(2m)", "1??1", "---F");
+    assert_events(".for(2m)", "1??11", "----F");
+}
+
+TEST(an_outage_does_not_count_towards_for)
+{
+    assert_events(".for(3m)", "11   +11", "------F-");
+    assert_events(".for(3m)", "11  ?.11", "-------F");
+    assert_events(".for(3m)", "++  ?+1", "------F");
+}
+
+TEST(partial_responses_begin_alerts_but_spikes_do_not_add_up)
+{
+    assert_events(".for(2m)", "+++???", "--F---");
+    assert_events(".for(2m)", "++?++?++?", "---------");
 }
 
 TEST(only_new_annotations_cause_an_event_and_at_most_every_five_minutes)
