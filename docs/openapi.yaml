@@ -4655,6 +4655,7 @@ components:
         match: {type: string, description: A lambda over the event.}
         options: {type: object, nullable: true}
         group: {$ref: '#/components/schemas/HandlerGroup'}
+        receiver: {type: string, description: The name that templates and webhooks get in place of the ID.}
         title: {type: string, description: A template with Alertmanager's data.}
         text: {type: string, description: A template with Alertmanager's data.}
     HandlerGroup:
@@ -4676,6 +4677,7 @@ components:
         always-end: {type: boolean}
         fallback: {type: boolean}
         group: {$ref: '#/components/schemas/HandlerGroup'}
+        receiver: {type: string, description: The name that templates and webhooks get in place of the ID.}
         title: {type: string, description: A template with Alertmanager's data.}
         text: {type: string, description: A template with Alertmanager's data.}
     JsonPatch:

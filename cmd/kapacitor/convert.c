@@ -9,13 +9,16 @@
 #include "base/files.h"
 #include "base/yaml.h"
 #include "commands.h"
+#include "config/definitions/references.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <unistd.h>
 
 /* The first line of each output file, by which a later conversion recognizes the files that it may replace. */
-#define HEADING "# Written by kapacitor convert.\n"
+#define HEADING "# Written by kapacitor convert."
+/* The beginning of the second line of a handler's file, which ends with its `route_key`. */
+#define ROUTE_LINE "# The next conversion recognizes the route by this key: "
 
 /* The folders of the output directory. */
 static const char *const folders[] = { "handlers", "inhibitions", "config" };
@@ -23,9 +26,9 @@ static const char *const folders[] = { "handlers", "inhibitions", "config" };
 /* The general differences from Alertmanager, which every report lists. */
 static const char differences[] =
     "Differences from Alertmanager:\n"
-    "  - Default texts are Kapacitor's, and .Receiver is the ID of the handler.\n"
+    "  - Default titles are Alertmanager's, but the default texts below them are Kapacitor's.\n"
     "  - Pagers get recoveries during a silence or an inhibition, other handlers after it.\n"
-    "  - By default the urgency of a page follows from the label severity.\n"
+    "  - The default receiver also gets the problems of the server, such as a store that is down.\n"
     "  - Incidents get new keys: close those that Alertmanager has opened by hand.\n"
     "  - match reads an annotation if no label has that name.\n"
     "  - A posted label topic selects that topic, if it has handlers.\n"
@@ -78,6 +81,9 @@ static enum kap_status convert_file(struct conversion *cv)
     convert_read_templates(cv);
     validate_named_items(cv);
     convert_routes(cv);
+    convert_name_handlers(cv);
+    convert_accounts(cv);
+    convert_refer_to_secrets(cv);
     convert_inhibitions(cv);
     convert_global(cv);
     for (size_t i = 0; kap_map_next(cv->receivers, &i, &name, &receiver);)
@@ -89,9 +95,25 @@ static enum kap_status convert_file(struct conversion *cv)
 
 /* --- Writing the files --- */
 
-/* Adds the files that an earlier conversion wrote to the folder `name` as keys to `paths`. They must be replaced or
+/* Parses the text of an earlier file. Errors are ignored, as the file is only compared and then replaced. */
+static struct earlier_file *parse_earlier_file(struct conversion *cv, const char *path, struct kap_str text)
+{
+    struct earlier_file *file = KAP_ARENA_NEW(cv->arena, struct earlier_file);
+    const char *line = strstr(text.p, "\n" ROUTE_LINE), *key = line ? line + strlen("\n" ROUTE_LINE) : NULL;
+    struct kap_error ignored;
+    json_t *tree = NULL;
+    if (key)
+        file->route_key = kap_arena_str(cv->arena, kap_strn(key, strcspn(key, " \r\n"))).p;
+    if (kap_yaml_read(text, NULL, &tree, &ignored) != KAP_OK)
+        return file;
+    (void)kap_references_resolve(tree, path, &ignored);
+    file->tree = tree;
+    return file;
+}
+
+/* Adds the files that an earlier conversion wrote to the folder `name` to `cv->earlier`. They must be replaced or
  * removed, because a leftover handler would send alerts twice. */
-static void find_earlier_files(const char *dir, const char *name, json_t *paths)
+static void read_earlier_files(struct conversion *cv, const char *dir, const char *name)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, name);
     DIR *d = opendir(folder);
@@ -103,45 +125,48 @@ static void find_earlier_files(const char *dir, const char *name, json_t *paths)
         struct kap_error ignored;
         if (kap_str_has_extension(kap_str(path), ".yaml") && kap_program_read_file(path, &text, &ignored) == KAP_OK &&
             kap_str_has_prefix(kap_buf_str(&text), KAP_STR(HEADING)))
-            json_object_set_new_nocheck(paths, path, json_true());
+            (void)kap_map_put(cv->earlier, kap_str(path + strlen(dir) + 1),
+                              parse_earlier_file(cv, path, kap_buf_str(&text)));
     }
     closedir(d);
 }
 
-/* Fails if an output file would overwrite a file that `convert` did not write, or if there are `earlier` files and
+/* Fails if an output file would overwrite a file that `convert` did not write, or if there are earlier files and
  * -force is not given. */
-static enum kap_status check_paths(struct conversion *cv, const char *dir, json_t *earlier, struct kap_error *err)
+static enum kap_status check_paths(struct conversion *cv, const char *dir, struct kap_error *err)
 {
     for (void *it = json_object_iter(cv->files); it; it = json_object_iter_next(cv->files, it)) {
         const char *path = kap_arena_printf(cv->arena, "%s/%s", dir, json_object_iter_key(it));
-        if (access(path, F_OK) == 0 && !json_object_get(earlier, path))
+        if (access(path, F_OK) == 0 && !kap_map_get(cv->earlier, kap_str(json_object_iter_key(it))))
             return kap_fail(err, KAP_EEXIST, "%s exists, and convert has not written it: move it away", path);
     }
-    if (json_object_size(earlier) && !options.force)
+    if (kap_map_len(cv->earlier) && !options.force)
         return kap_fail(err, KAP_EEXIST, "%s has files of an earlier conversion: -force replaces them", dir);
     return KAP_OK;
 }
 
-/* Writes the output files below `dir`, and removes the remaining files of an earlier conversion. `earlier` is an empty
- * object in which their paths are collected. */
-static enum kap_status write_files(struct conversion *cv, const char *dir, json_t *earlier, struct kap_error *err)
+/* Writes the output files below `dir`, and removes the remaining files of an earlier conversion. */
+static enum kap_status write_files(struct conversion *cv, const char *dir, struct kap_error *err)
 {
-    for (size_t i = 0; i < KAP_COUNT(folders); i++)
-        find_earlier_files(dir, folders[i], earlier);
-    KAP_TRY(check_paths(cv, dir, earlier, err));
+    struct kap_str name;
+    KAP_TRY(check_paths(cv, dir, err));
     for (size_t i = 0; i < KAP_COUNT(folders); i++)
         KAP_TRY(kap_make_folder(kap_arena_printf(cv->arena, "%s/%s", dir, folders[i]), 0700, err));
     for (void *it = json_object_iter(cv->files); it; it = json_object_iter_next(cv->files, it)) {
         const char *path = kap_arena_printf(cv->arena, "%s/%s", dir, json_object_iter_key(it));
+        const struct planned_handler *h = kap_map_get(cv->handlers_by_path, kap_str(json_object_iter_key(it)));
         KAP_AUTO_BUF struct kap_buf text = { 0 };
-        kap_buf_adds(&text, HEADING);
+        kap_buf_adds(&text, HEADING "\n");
+        if (h)
+            kap_buf_addf(&text, ROUTE_LINE "%s\n", h->route_key);
         KAP_TRY(kap_yaml_write(json_object_iter_value(it), &text, err));
         KAP_TRY(kap_file_replace(path, kap_buf_str(&text), err));
-        json_object_del(earlier, path);
     }
-    for (void *it = json_object_iter(earlier); it; it = json_object_iter_next(earlier, it))
-        if (remove(json_object_iter_key(it)) != 0)
-            return kap_fail(err, KAP_EIO, "cannot remove %s: %s", json_object_iter_key(it), strerror(errno));
+    for (size_t i = 0; kap_map_next(cv->earlier, &i, &name, NULL);) {
+        const char *path = kap_arena_printf(cv->arena, "%s/%.*s", dir, KAP_STR_ARG(name));
+        if (!json_object_getn(cv->files, name.p, name.n) && remove(path) != 0)
+            return kap_fail(err, KAP_EIO, "cannot remove %s: %s", path, strerror(errno));
+    }
     return KAP_OK;
 }
 
@@ -174,6 +199,25 @@ static int print_report(struct conversion *cv, const char *dir)
     return losses ? KAP_EXIT_FAILED : code;
 }
 
+static void release_conversion(struct conversion *cv)
+{
+    void *file;
+    for (size_t i = 0; i < cv->nhandlers; i++) {
+        json_decref(cv->handlers[i].tree);
+        json_decref(cv->handlers[i].section);
+    }
+    for (size_t i = 0; kap_map_next(cv->earlier, &i, NULL, &file);)
+        json_decref(((struct earlier_file *)file)->tree);
+    json_decref(cv->id_numbers);
+    json_decref(cv->secret_files);
+    json_decref(cv->files);
+    json_decref(cv->defines);
+    kap_map_free(cv->handlers_by_path);
+    kap_map_free(cv->earlier);
+    kap_map_free(cv->intervals);
+    kap_map_free(cv->receivers);
+}
+
 static int run_convert(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
@@ -187,18 +231,19 @@ static int run_convert(struct kap_client *c, const struct kap_command *self, cha
                              .receivers = kap_map_new(),
                              .intervals = kap_map_new(),
                              .defines = json_object(),
-                             .files = json_object() };
-    json_t *earlier = json_object();
+                             .files = json_object(),
+                             .earlier = kap_map_new(),
+                             .handlers_by_path = kap_map_new(),
+                             .secret_files = json_object(),
+                             .id_numbers = json_object() };
     int code = KAP_EXIT_USAGE;
-    if (convert_file(&cv) == KAP_OK && write_files(&cv, args[1], earlier, &cv.error) == KAP_OK)
+    for (size_t i = 0; i < KAP_COUNT(folders); i++)
+        read_earlier_files(&cv, args[1], folders[i]);
+    if (convert_file(&cv) == KAP_OK && write_files(&cv, args[1], &cv.error) == KAP_OK)
         code = print_report(&cv, args[1]);
     else
         (void)kap_program_report_error(&cv.error);
-    json_decref(earlier);
-    json_decref(cv.files);
-    json_decref(cv.defines);
-    kap_map_free(cv.intervals);
-    kap_map_free(cv.receivers);
+    release_conversion(&cv);
     return code;
 }
 

@@ -29,7 +29,8 @@ struct node {
     const char *original_key;
     /* The value of a NODE_TEXT, and "" for other kinds. */
     const char *text;
-    size_t line;
+    /* The node's line, and its number in the order of the file. */
+    size_t line, position;
     /* The node's first child, and its next sibling. */
     struct node *first, *next;
     /* The converter has handled the node, so it is not reported at the end. */
@@ -46,21 +47,59 @@ struct remark {
     const char *text;
 };
 
+/* A file that an earlier conversion has written to the output directory. */
+struct earlier_file {
+    /* Its content, in which references are replaced by their secrets. It is NULL if the file cannot be parsed. */
+    json_t *tree;
+    /* The `route_key` of a handler, or NULL if the file has none, as those of release 0.4.0. */
+    const char *route_key;
+};
+
+/* A handler that is converted, but has no ID and no account yet. It owns its JSON values. */
+struct planned_handler {
+    json_t *tree;
+    /* The configuration section with its account. It is NULL or empty if the handler needs none. */
+    json_t *section;
+    /* Its service (convert_services.h), or NULL for a `publish` handler. */
+    const struct service *service;
+    /* Its destination, or else its receiver. */
+    const struct node *node;
+    /* The name of its receiver, and the name from which its ID is made. */
+    const char *receiver, *name;
+    /* A hash of the matchers on the path to its route. Changes of other routes do not affect it. */
+    const char *route_key;
+    /* The handler of the earlier conversion that this one continues, or NULL. */
+    const json_t *former;
+};
+
 /* The state of converting one file. */
 struct conversion {
     const char *path;
     struct kap_arena *arena;
     /* The top of the configuration, and its "global" map, which may be NULL. */
     struct node *root, *global;
-    /* The map of files of the Kubernetes Secret or ConfigMap that contains the configuration, or NULL if it is a plain
-     * file. */
+    /* The map of files of the Kubernetes Secret or ConfigMap that contains the configuration, or the template files of Helm values. It is NULL for a plain file. */
     struct node *embedded_files;
+    /* The configuration is in Helm values, to which the chart adds its defaults. */
+    bool is_from_helm;
     /* The nodes of the receivers and of the time intervals, by name. */
     struct kap_map *receivers, *intervals;
     /* Maps the names of the user's templates to the source text of their definitions. */
     json_t *defines;
     /* The result: maps the relative path of each output file to its content. */
     json_t *files;
+    /* Maps the relative paths of the files of an earlier conversion to their struct earlier_file. */
+    struct kap_map *earlier;
+    /* Maps the relative path of each handler's file to its struct planned_handler, once it has an ID. */
+    struct kap_map *handlers_by_path;
+    struct planned_handler *handlers;
+    size_t nhandlers;
+    /* The numbers of nodes and of routes so far. */
+    size_t nnodes, nroutes;
+    /* Maps each secret that was read from a file to the absolute path of that file. */
+    json_t *secret_files;
+    /* Maps the path that an ID would have without a number to the highest number that convert_make_id() has given it. */
+    json_t *id_numbers;
     struct remark *remarks;
     size_t nremarks;
     /* The current part is only validated, and yields no files and no remarks. */
@@ -85,6 +124,9 @@ void convert_report_loss(struct conversion *cv, const struct node *at, const cha
  * configuration's folder. If nothing matches, as with a path on another machine, ever shorter endings of the path are
  * tried in that folder, and a match adds a note to the report. */
 json_t *convert_find_files(struct conversion *cv, const struct node *path);
+/* Returns `name` with '_' for each character that an ID cannot have. The ID of an element of a configuration section
+ * (`is_element`) must be ASCII without dots. */
+const char *convert_clean_name(struct conversion *cv, const char *name, bool is_element);
 /* Turns `name` into a valid ID that no output file in `folder` has yet. `folder` ends with its separator, as
  * "handlers/" and "config/slack@" do. Returns the ID. */
 const char *convert_make_id(struct conversion *cv, const char *folder, const char *name);
@@ -140,14 +182,33 @@ struct route_info {
     const char *match;       /* The match expression that selects the route's alerts, or "" for all alerts. */
     const char *description; /* Describes those alerts in words, for the report. */
     json_t *settings;        /* The fields that each of the handlers gets: grouping, repetition and hours. */
+    const char *key;         /* The `route_key` of the handlers. */
+    bool is_for_problems;    /* The handlers get the alerts about the server itself, in place of those of a route. */
 };
 
 /* Adds a handler for each destination of the receiver, for the alerts of one route (convert_receivers.c). A destination
  * is one item of a list such as slack_configs. One that cannot be converted is reported as a loss. */
 void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_info *route);
+/* Adds a handler that matches the alerts of the route and sends nothing, so that they do not count as overlooked
+ * (convert_receivers.c). */
+void convert_drop_alerts(struct conversion *cv, struct node *receiver, const struct route_info *route);
 /* Checks the global settings and marks the known ones as used (convert_receivers.c). Call it after all receivers are
  * converted. */
 void convert_global(struct conversion *cv);
+
+/* --- Finishing the planned handlers --- */
+/* Returns the `route_key` for the expression of the matchers on a route's path (convert_ids.c). */
+const char *convert_make_route_key(struct conversion *cv, struct kap_str required);
+/* Gives each planned handler its ID, and adds its file (convert_ids.c). */
+void convert_name_handlers(struct conversion *cv);
+/* Returns whether the handler's account is a workspace, which is one of several named sections (convert_accounts.c). */
+bool convert_has_workspace(const struct planned_handler *h);
+/* Returns the workspace that a handler of the earlier conversion has used, or NULL (convert_accounts.c). It is borrowed. */
+const json_t *convert_find_former_workspace(struct conversion *cv, const json_t *former);
+/* Adds the configuration sections of the named handlers, and points each at its account (convert_accounts.c). */
+void convert_accounts(struct conversion *cv);
+/* Replaces the secrets that came from files by references to these, in all output files (convert_accounts.c). */
+void convert_refer_to_secrets(struct conversion *cv);
 
 /* --- Notification templates (convert_texts.c) --- */
 /* Reads the user's template files, which the key "templates" lists, into `cv->defines`. */

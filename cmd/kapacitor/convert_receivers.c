@@ -2,7 +2,7 @@
  *
  * A "destination" is one item of a receiver's list, such as slack_configs. For each route that uses the receiver, it
  * becomes one handler file. Its account (the service's address and login) becomes a section of the server's
- * configuration. The tables in convert_services.c say where each key goes.
+ * configuration (convert_accounts.c). The tables in convert_services.c say where each key goes.
  *
  * convert.h declares convert_receiver(), which adds the handlers of one receiver for one route, and convert_global(),
  * which checks the "global" settings. convert_services.h declares convert_keys(), which copies the keys that one table
@@ -12,10 +12,12 @@
  * that cannot be converted, and is reported to the user; so is each key that stays unused. */
 #include "convert_services.h"
 
+#include "alerts/notify/group_texts.h"
 #include "alerts/state/event.h"
 #include "api/validation/validation.h"
 #include "base/duration.h"
 #include "base/url.h"
+#include "cluster/alerts/alerts.h"
 #include "config/definitions/files.h"
 
 /* --- Global settings --- */
@@ -154,72 +156,34 @@ void convert_keys(struct destination *d, struct node *from, const struct key_map
     }
 }
 
-/* Gives a handler that has a text but no title Alertmanager's default subject as its title. Otherwise a chat message
- * would not show whether its alerts are firing. */
+/* Gives the handler Alertmanager's default subject, unless it has a title or its service shows none. That subject has
+ * the labels that all alerts share, such as their host. */
 static void add_default_title(struct destination *d, const struct key_mapping *keys)
 {
-    json_t *handler = d->to[TO_HANDLER];
-    for (const struct key_mapping *k = keys; k->source_key && json_object_get(handler, "text"); k++)
-        if (k->target == TO_HANDLER && !json_object_get(handler, k->target_key))
-            json_object_set_new(handler, k->target_key,
-                                convert_text(d->cv, d->node, "{{ template \"__subject\" . }}", false));
-}
-
-/* --- Configuration sections --- */
-
-/* Adds the destination's account as a "workspace", which is a named instance of the service's section, and points the
- * handler at it. Destinations with the same address and login share one. */
-static void add_workspace(struct destination *d, const char *receiver)
-{
-    const char *folder = kap_arena_printf(d->cv->arena, "config/%s@", d->kind), *path;
-    json_t *section = d->to[TO_SECTION], *other;
-    json_object_set_new(section, "default", json_false());
-    json_object_foreach(d->cv->files, path, other)
-    {
-        if (!kap_str_has_prefix(kap_str(path), kap_str(folder)) || !json_equal(other, section))
-            continue;
-        const char *name = path + strlen(folder);
-        json_object_set_new(d->to[TO_OPTIONS], "workspace", json_stringn(name, strlen(name) - strlen(".yaml")));
-        return;
-    }
-    /* The name "default" is avoided, because handlers that name no workspace would use that one. */
-    const char *id = convert_make_id(d->cv, folder, strcmp(receiver, "default") == 0 ? KAP_POSTED_TOPIC : receiver);
-    json_object_set_new(d->to[TO_OPTIONS], "workspace", json_string(id));
-    convert_add_file(d->cv, folder, id, json_incref(section));
-}
-
-/* Adds the section of a service that can have only one account. The first destination defines it, and a later one that
- * differs is reported as a loss. `needed` names a handler option that the section must have too, or is NULL. */
-static void add_section(struct destination *d, const char *needed)
-{
-    const char *path = kap_arena_printf(d->cv->arena, "config/%s.yaml", d->kind);
-    json_t *section = d->to[TO_SECTION], *first = json_object_get(d->cv->files, path);
-    KAP_AUTO_BUF struct kap_buf differing = { 0 };
-    if (needed)
-        json_object_set(section, needed, json_object_get(first ? first : d->to[TO_OPTIONS], needed));
-    if (!first) {
-        convert_add_file(d->cv, "config/", d->kind, json_incref(section));
-        return;
-    }
-    json_t *both = json_copy(first);
-    json_object_update(both, section);
-    for (void *it = json_object_iter(both); it; it = json_object_iter_next(both, it)) {
-        const char *key = json_object_iter_key(it);
-        if (!json_equal(json_object_get(first, key), json_object_get(section, key)))
-            kap_buf_addf(&differing, "%s%s", differing.n ? ", " : "", key);
-    }
-    json_decref(both);
-    if (differing.n)
-        convert_report_loss(
-            d->cv, d->node,
-            "a server has one account of this service; its messages go by that of %s, which differs in %s", path,
-            differing.p);
+    json_t *into = strcmp(d->kind, "smtp") == 0 ? d->to[TO_HANDLER] : NULL;
+    for (const struct key_mapping *k = keys; k->source_key; k++)
+        if (strcmp(k->target_key, "title") == 0)
+            into = d->to[k->target];
+    if (into && !json_object_get(into, "title"))
+        json_object_set_new(into, "title", convert_text(d->cv, d->node, "{{ template \"__subject\" . }}", false));
 }
 
 /* --- Handlers --- */
 
-/* Parses and validates the handler in the same way as `kapacitor check`. */
-static enum kap_status validate_handler(const json_t *handler, struct kap_error *err)
+/* Removes the text `key` from the handler's file if it reads a field that the data of notifications lack. `sample` is
+ * a handler with only that text. */
+static void check_text(const struct destination *d, json_t *handler, const char *key, const struct kap_handler *sample)
+{
+    struct kap_error err;
+    if (!json_object_get(handler, key) || kap_handler_try_texts(sample, &err) == KAP_OK)
+        return;
+    convert_report_loss(d->cv, d->node, "%s; this text is left out, and the default applies", err.msg);
+    json_object_del(handler, key);
+}
+
+/* Parses and validates the handler in the same way as `kapacitor check`. Also removes the texts that the server
+ * would refuse. */
+static enum kap_status validate_handler(const struct destination *d, json_t *handler, struct kap_error *err)
 {
     KAP_AUTO_FREE char *text = json_dumps(handler, 0);
     struct kap_handler_spec spec = { 0 };
@@ -229,18 +193,56 @@ static enum kap_status validate_handler(const json_t *handler, struct kap_error 
     enum kap_status st = kap_handler_spec_read(json_array_get(list, 0), NULL, &spec, err);
     if (st == KAP_OK)
         st = kap_validate_handler(&spec, &made, err);
+    if (st == KAP_OK) {
+        check_text(d, handler, "title",
+                   &(struct kap_handler){ .id = made->id, .type = made->type, .title = made->title });
+        check_text(d, handler, "text", &(struct kap_handler){ .id = made->id, .type = made->type, .text = made->text });
+    }
     kap_handler_unref(made);
     kap_handler_spec_done(&spec);
     json_decref(list);
     return st;
 }
 
-/* Returns the new content of a handler file, on the topic of the alerts that Prometheus posts. If `sends_resolved` is
- * false, the handler gets no recoveries. */
+static const char *get_topic(const struct route_info *route)
+{
+    return route->is_for_problems ? KAP_TASK_ALERTS_TOPIC : KAP_POSTED_TOPIC;
+}
+
+/* Returns the name from which the IDs of the receiver's handlers are made. */
+static const char *make_name(struct conversion *cv, const char *receiver, const struct route_info *route)
+{
+    return convert_clean_name(
+        cv, kap_arena_printf(cv->arena, "%s%s", route->is_for_problems ? "problems-" : "", receiver), false);
+}
+
+static void plan_handler(struct conversion *cv, const struct planned_handler *h)
+{
+    cv->handlers = KAP_ARENA_GROW(cv->arena, cv->handlers, cv->nhandlers);
+    cv->handlers[cv->nhandlers++] = *h;
+}
+
+/* Plans a `publish` handler that passes the route's alerts on to `target`, or to no topic if that is NULL. */
+static void plan_publishing(struct conversion *cv, struct node *receiver, const char *name,
+                            const struct route_info *route, const char *target)
+{
+    const char *id = make_name(cv, name, route);
+    json_t *tree = json_pack("{s:s, s:s, s:s, s:s*, s:{s:[s*]}}", "topic", get_topic(route), "id", id, "kind",
+                             "publish", "match", *route->match ? route->match : NULL, "options", "topics", target);
+    plan_handler(cv, &(struct planned_handler){ tree, NULL, NULL, receiver, name, id, route->key });
+}
+
+void convert_drop_alerts(struct conversion *cv, struct node *receiver, const struct route_info *route)
+{
+    plan_publishing(cv, receiver, kap_arena_printf(cv->arena, "drop-%s", node_take_text(cv, receiver, "name")), route,
+                    NULL);
+}
+
+/* Returns the new content of a handler file. If `sends_resolved` is false, the handler gets no recoveries. */
 static json_t *make_handler(const struct destination *d, const char *id, const struct route_info *route,
                             bool sends_resolved)
 {
-    json_t *handler = json_pack("{s:s, s:s, s:s}", "topic", KAP_POSTED_TOPIC, "id", id, "kind", d->kind);
+    json_t *handler = json_pack("{s:s, s:s, s:s}", "topic", get_topic(route), "id", id, "kind", d->kind);
     if (!sends_resolved) {
         json_object_set_new(handler, "match",
                             json_sprintf("%s%slevel() != OK", route->match, *route->match ? " AND " : ""));
@@ -254,7 +256,7 @@ static json_t *make_handler(const struct destination *d, const char *id, const s
     return handler;
 }
 
-/* Adds the destination's handler file and its section. Returns false, and adds nothing, if the destination is
+/* Plans the destination's handler. Returns false, and plans nothing, if the destination is
  * incomplete or invalid, while receivers are only being validated (`is_dry_run`), and after an error. */
 static bool add_handler(struct destination *d, const struct service *s, const char *receiver,
                         const struct route_info *route)
@@ -263,18 +265,15 @@ static bool add_handler(struct destination *d, const struct service *s, const ch
     struct kap_error err;
     if (d->is_incomplete || d->cv->is_dry_run || d->cv->error.status != KAP_OK)
         return false;
-    const char *id = convert_make_id(d->cv, "handlers/", receiver);
+    const char *id = make_name(d->cv, receiver, route);
     json_t *handler = make_handler(d, id, route, sends_resolved);
-    if (validate_handler(handler, &err) != KAP_OK) {
+    if (validate_handler(d, handler, &err) != KAP_OK) {
         convert_report_loss(d->cv, d->node, "%s", err.msg);
         json_decref(handler);
         return false;
     }
-    if (s->has_workspaces)
-        add_workspace(d, receiver);
-    else if (json_object_size(d->to[TO_SECTION]))
-        add_section(d, s->required_section_option);
-    convert_add_file(d->cv, "handlers/", id, handler);
+    plan_handler(d->cv, &(struct planned_handler){ handler, json_incref(d->to[TO_SECTION]), s, d->node, receiver, id,
+                                                   route->key });
     return true;
 }
 
@@ -288,9 +287,9 @@ static bool convert_destination(struct conversion *cv, const struct service *s, 
         node->kind = NODE_MAP;
     inherit_global(cv, s, node);
     convert_keys(&d, node, s->keys, NULL);
-    add_default_title(&d, s->keys);
     if (s->convert_rest)
         s->convert_rest(&d);
+    add_default_title(&d, s->keys);
     const bool has_handler = add_handler(&d, s, receiver, route);
     for (int i = 0; i < TARGET_COUNT; i++)
         json_decref(d.to[i]);
@@ -327,12 +326,20 @@ void convert_receiver(struct conversion *cv, struct node *receiver, const struct
             lost[nlost++] = s ? n : list;
         }
     }
-    for (size_t i = 0; i < nlost; i++)
+    for (size_t i = 0; i < nlost && !route->is_for_problems; i++)
         convert_report_loss(cv, lost[i], "%s; %s would reach %s",
                             lost[i]->kind == NODE_LIST ? "no such handler" : "no handler is written",
                             route->description,
                             nhandlers ? "only the receiver's other destinations" : "nobody by this route");
-    if (!nlost && !nhandlers)
+    if (nhandlers || cv->is_dry_run)
+        return;
+    if (route->is_for_problems) {
         convert_note(cv, receiver,
-                     "%s has no destination; a critical alert that no handler matches is reported as a problem", name);
+                     "%s notifies nobody, so the problems of the server follow the routes; they have the labels "
+                     "alertname and severity",
+                     name);
+        plan_publishing(cv, receiver, name, route, KAP_POSTED_TOPIC);
+    } else if (!nlost) {
+        convert_drop_alerts(cv, receiver, route);
+    }
 }

@@ -13,8 +13,19 @@
 
 #include "alerts/silences/matcher_list.h"
 #include "base/duration.h"
+#include "convert_patterns.h"
 
 #include <ctype.h>
+
+enum {
+    /* The most routes of a configuration. Each is compared with its earlier siblings. */
+    ROUTES_MAX = 5000,
+    /* A match excludes this many routes by a term each. Further ones share regular expressions, which the server
+     * compiles and runs much faster than a long chain of terms. */
+    SEPARATE_TERMS = 8,
+    /* The size at which such a shared expression is ended. */
+    MERGED_BYTES = 2048,
+};
 
 /* --- Matchers --- */
 
@@ -67,19 +78,25 @@ static void write_pattern(struct kap_buf *out, const struct kap_matcher *m)
     }
 }
 
+static void write_label(struct kap_buf *out, struct kap_str name)
+{
+    kap_buf_addc(out, '"');
+    for (size_t i = 0; i < name.n; i++)
+        kap_buf_addf(out, "%s%c", name.p[i] == '"' ? "\\" : "", name.p[i]);
+    kap_buf_addc(out, '"');
+}
+
 /* Appends the matcher, or its negation, as a TICKscript comparison such as "team" == 'db'. A value with a backslash, a
  * quote or a line break is written as a regular expression, because TICKscript strings cannot hold every text. */
 static void write_comparison(struct kap_buf *out, const struct kap_matcher *m, bool is_negated)
 {
     const char sign = m->is_equal != is_negated ? '=' : '!';
-    kap_buf_addc(out, '"');
-    for (const char *c = m->name.p; *c; c++)
-        kap_buf_addf(out, "%s%c", *c == '"' ? "\\" : "", *c);
+    write_label(out, m->name);
     if (!m->regex && !strpbrk(m->value.p, "\\'\r\n")) {
-        kap_buf_addf(out, "\" %c= '%s'", sign, m->value.p);
+        kap_buf_addf(out, " %c= '%s'", sign, m->value.p);
         return;
     }
-    kap_buf_addf(out, "\" %c~ /^(?:", sign);
+    kap_buf_addf(out, " %c~ /^(?:", sign);
     write_pattern(out, m);
     kap_buf_adds(out, ")$/");
 }
@@ -90,6 +107,8 @@ static void write_comparison(struct kap_buf *out, const struct kap_matcher *m, b
 struct condition {
     struct kap_matcher_list matchers;
     const struct condition *before;
+    /* The affixes of each matcher. */
+    const struct affixes **affixes;
 };
 
 /* The alerts that reach a position in the route tree: those that match all `required` conditions and no `excluded`
@@ -131,6 +150,75 @@ static bool write_exclusion(struct kap_buf *out, const struct kap_matcher_list *
     return n > 0;
 }
 
+/* Returns true if no alert can satisfy both the matchers of `other` and all required ones. */
+static bool is_ruled_out(const struct condition *other, const struct condition *required)
+{
+    for (const struct condition *c = required; c; c = c->before)
+        for (size_t i = 0; i < c->matchers.n; i++)
+            for (size_t k = 0; k < other->matchers.n; k++)
+                if (kap_str_eq(c->matchers.v[i].name, other->matchers.v[k].name) &&
+                    convert_are_disjoint(c->affixes[i], other->affixes[k]))
+                    return true;
+    return false;
+}
+
+/* Returns whether the condition is one matcher that can be an alternative in a larger regular expression. Names of
+ * groups could collide there. */
+static bool can_merge(const struct condition *c, const struct condition *required)
+{
+    const struct kap_matcher *m = c->matchers.v;
+    return c->matchers.n == 1 && m->is_equal && !find_fixed_value(required, m->name) && !strchr(m->value.p, '<');
+}
+
+/* Appends the term that the label matches none of the alternatives in `pattern`, if there are any, and empties that. */
+static void write_merged(struct kap_buf *out, struct kap_str label, struct kap_buf *pattern)
+{
+    if (pattern->n == 0)
+        return;
+    kap_buf_adds(out, out->n ? " AND " : "");
+    write_label(out, label);
+    kap_buf_addf(out, " !~ /^(?:%s)$/", pattern->p);
+    kap_buf_done(pattern);
+}
+
+/* Adds the matcher to the pattern of its label. `patterns` maps labels to their struct kap_buf. */
+static void merge_exclusion(struct conversion *cv, struct kap_buf *out, const struct kap_matcher *m,
+                            struct kap_map *patterns)
+{
+    struct kap_buf *pattern = kap_map_get(patterns, m->name);
+    if (!pattern) {
+        pattern = KAP_ARENA_NEW(cv->arena, struct kap_buf);
+        (void)kap_map_put(patterns, m->name, pattern);
+    }
+    kap_buf_adds(pattern, pattern->n ? "|(?:" : "(?:");
+    write_pattern(pattern, m);
+    kap_buf_addc(pattern, ')');
+    if (pattern->n >= MERGED_BYTES)
+        write_merged(out, m->name, pattern);
+}
+
+/* Appends the negations of the excluded conditions. Returns false if they exclude every alert. */
+static bool write_exclusions(struct conversion *cv, struct kap_buf *out, struct route_filter filter)
+{
+    struct kap_map *patterns = kap_map_new();
+    struct kap_str label;
+    void *pattern;
+    size_t nterms = 0;
+    bool is_reached = true;
+    for (const struct condition *c = filter.excluded; c && is_reached; c = c->before) {
+        if (is_ruled_out(c, filter.required))
+            continue;
+        if (nterms++ >= SEPARATE_TERMS && can_merge(c, filter.required))
+            merge_exclusion(cv, out, c->matchers.v, patterns);
+        else
+            is_reached = write_exclusion(out, &c->matchers, filter.required);
+    }
+    for (size_t i = 0; kap_map_next(patterns, &i, &label, &pattern);)
+        write_merged(out, label, pattern);
+    kap_map_free(patterns);
+    return is_reached;
+}
+
 /* Appends the matchers of the list `c`, from the root route downwards, joined by AND. `all` is the whole list. Returns
  * false if the matchers contradict each other. */
 static bool write_required(struct kap_buf *out, const struct condition *c, const struct condition *all)
@@ -145,7 +233,7 @@ static bool write_required(struct kap_buf *out, const struct condition *c, const
     return is_possible;
 }
 
-/* Sets the match expression and the description in `*ret` for the alerts that `filter` selects. Returns false if no
+/* Sets the match expression, the description and the key in `*ret` for the alerts that `filter` selects. Returns false if no
  * alert can match. */
 static bool build_match(struct conversion *cv, struct route_filter filter, struct route_info *ret)
 {
@@ -154,8 +242,8 @@ static bool build_match(struct conversion *cv, struct route_filter filter, struc
     ret->description = match.n           ? kap_arena_printf(cv->arena, "alerts with %s", match.p)
                        : filter.excluded ? "alerts of no other route"
                                          : "all alerts";
-    for (const struct condition *c = filter.excluded; c && is_reached; c = c->before)
-        is_reached = write_exclusion(&match, &c->matchers, filter.required);
+    ret->key = convert_make_route_key(cv, kap_buf_str(&match));
+    is_reached = is_reached && write_exclusions(cv, &match, filter);
     ret->match = kap_arena_str(cv->arena, kap_buf_str(&match)).p;
     return is_reached;
 }
@@ -165,7 +253,9 @@ static const struct condition *add_condition(struct conversion *cv, const struct
                                              struct kap_matcher_list matchers)
 {
     struct condition *c = KAP_ARENA_NEW(cv->arena, struct condition);
-    *c = (struct condition){ matchers, before };
+    *c = (struct condition){ matchers, before, KAP_ARENA_ARRAY(cv->arena, const struct affixes *, matchers.n + 1) };
+    for (size_t i = 0; i < matchers.n; i++)
+        c->affixes[i] = convert_find_affixes(&matchers.v[i], cv->arena);
     return c;
 }
 
@@ -197,6 +287,8 @@ static void take_settings(struct conversion *cv, struct node *route, struct rout
     const struct node *group_by = node_take(cv, route, "group_by", NODE_LIST);
     if (*name)
         s->receiver = kap_map_get(cv->receivers, kap_str(name));
+    else if (!s->receiver && cv->is_from_helm) /* This is the default of the chart kube-prometheus-stack. */
+        s->receiver = kap_map_get(cv->receivers, KAP_STR("null"));
     if (*name && !s->receiver)
         convert_report_error(cv, node_find(route, "receiver"), "there is no receiver \"%s\"", name);
     if (!s->receiver)
@@ -210,7 +302,8 @@ static void take_settings(struct conversion *cv, struct node *route, struct rout
     s->repeat_ns = take_interval(cv, route, "repeat_interval", s->repeat_ns);
 }
 
-/* Adds the handlers for the alerts that end at this route, or a note if it never sends any. */
+/* Adds the handlers for the alerts that end at this route, or a note if it never sends any. The receiver of the
+ * root also gets the problems of the server. */
 static void add_handlers(struct conversion *cv, struct node *route, struct route_filter filter,
                          const struct route_settings *s)
 {
@@ -219,12 +312,18 @@ static void add_handlers(struct conversion *cv, struct node *route, struct route
                                                      convert_duration_to_json(s->wait_ns), "interval",
                                                      convert_duration_to_json(s->interval_ns), "repeat",
                                                      convert_duration_to_json(s->repeat_ns)) };
-    if (!convert_hours(cv, route, info.settings))
-        convert_note(cv, route, "this route is muted at all times, so it has no handler");
-    else if (!build_match(cv, filter, &info))
+    const bool is_active = convert_hours(cv, route, info.settings), is_reached = build_match(cv, filter, &info);
+    if (!is_reached) {
         convert_note(cv, route, "no alert ends at this route, so it has no handler");
-    else if (cv->error.status == KAP_OK)
+    } else if (!is_active) {
+        convert_note(cv, route, "this route is muted at all times, so its alerts are dropped");
+        convert_drop_alerts(cv, s->receiver, &info);
+    } else if (cv->error.status == KAP_OK) {
         convert_receiver(cv, s->receiver, &info);
+    }
+    if (!filter.required && cv->error.status == KAP_OK)
+        convert_receiver(cv, s->receiver,
+                         &(struct route_info){ "", "the problems of the server", info.settings, info.key, true });
     json_decref(info.settings);
 }
 
@@ -247,6 +346,10 @@ static void convert_route(struct conversion *cv, struct node *route, struct rout
     const struct condition *earlier = filter.excluded, *all = filter.excluded;
     take_settings(cv, route, &settings);
     for (struct node *child = node_take_first(cv, route, "routes", NODE_LIST); child; child = child->next) {
+        if (++cv->nroutes > ROUTES_MAX) {
+            convert_report_error(cv, child, "a configuration can have at most %d routes", ROUTES_MAX);
+            break;
+        }
         const struct kap_matcher_list matchers = take_route_matchers(cv, child);
         convert_route(cv, child, (struct route_filter){ add_condition(cv, filter.required, matchers), earlier },
                       settings);
@@ -295,6 +398,23 @@ static bool has_unused_key(const struct node *rule)
     return false;
 }
 
+/* Returns the ID of an inhibit rule that has no name: the one that it had in the earlier conversion, or else a number
+ * that no earlier rule has. If the numbers shifted, `apply` would remove each rule for a moment, and alerts that it
+ * inhibits could be sent. */
+static const char *name_inhibition(struct conversion *cv, const json_t *tree, size_t number)
+{
+    const struct kap_str folder = KAP_STR("inhibitions/");
+    struct kap_str path;
+    void *file;
+    for (size_t i = 0; kap_map_next(cv->earlier, &i, &path, &file);)
+        if (kap_str_has_prefix(path, KAP_STR("inhibitions/rule-")) &&
+            json_equal(((struct earlier_file *)file)->tree, tree) && !json_object_getn(cv->files, path.p, path.n))
+            return kap_arena_str(cv->arena, kap_strn(path.p + folder.n, path.n - folder.n - strlen(".yaml"))).p;
+    while (kap_map_get(cv->earlier, kap_str(kap_arena_printf(cv->arena, "%srule-%zu.yaml", folder.p, number))))
+        number++;
+    return kap_arena_printf(cv->arena, "rule-%zu", number);
+}
+
 void convert_inhibitions(struct conversion *cv)
 {
     size_t number = 1;
@@ -303,15 +423,15 @@ void convert_inhibitions(struct conversion *cv)
         if (!node_use(cv, rule, NODE_MAP))
             continue;
         const char *name = node_take_text(cv, rule, "name");
-        const char *id = convert_make_id(cv, "inhibitions/",
-                                         *name ? name : kap_arena_printf(cv->arena, "rule-%zu", number));
         json_t *tree = json_pack("{s:o, s:o, s:o}", "source", take_rule_matchers(cv, rule, "source_"), "target",
                                  take_rule_matchers(cv, rule, "target_"), "equal",
                                  take_labels(cv, node_take(cv, rule, "equal", NODE_LIST)));
         if (has_unused_key(rule))
             convert_report_loss(cv, rule, "this rule has an unknown key, so it is left out and inhibits nothing");
         else
-            convert_add_file(cv, "inhibitions/", id, json_incref(tree));
+            convert_add_file(cv, "inhibitions/",
+                             convert_make_id(cv, "inhibitions/", *name ? name : name_inhibition(cv, tree, number)),
+                             json_incref(tree));
         json_decref(tree);
     }
 }

@@ -24,6 +24,13 @@ static void set_text(json_t *object, const char *key, const char *text)
     json_object_set_new(object, key, json_string(text));
 }
 
+/* Sets the handler's option to Alertmanager's default, unless the destination has set it. */
+static void set_default(struct destination *d, const char *option, const char *text)
+{
+    if (!json_object_get(d->to[TO_OPTIONS], option))
+        set_text(d->to[TO_OPTIONS], option, text);
+}
+
 /* Appends `item` to the array under `key`, which is created if needed. Takes ownership of `item`. */
 static void append_item(json_t *object, const char *key, json_t *item)
 {
@@ -106,7 +113,8 @@ static const struct key_mapping webhook_keys[] = {
     { 0 },
 };
 
-/* Adds the Authorization header for basic authentication or a token, if the destination has either. */
+/* Adds the Authorization header for basic authentication or a token, if the destination has either. A secret from
+ * a file gets an option of its own instead, because only a whole value can be a reference. */
 static void add_authorization(struct destination *d, json_t *headers)
 {
     struct node *basic = node_take(d->cv, take_http_config(d), "basic_auth", NODE_MAP);
@@ -115,13 +123,21 @@ static void add_authorization(struct destination *d, json_t *headers)
     KAP_AUTO_BUF struct kap_buf value = { 0 };
     if (basic && *token)
         convert_report_error(d->cv, basic, "only one of it and a token can be set");
-    if (basic) {
+    const char *username = take_secret(d, basic, "username"), *password = take_secret(d, basic, "password");
+    const bool is_from_file = json_object_get(d->cv->secret_files, basic ? password : token) != NULL;
+    if (is_from_file && *username) {
+        set_text(d->to[TO_OPTIONS], "username", username);
+        set_text(d->to[TO_OPTIONS], "password", password);
+    } else if (basic) {
         kap_buf_adds(&value, "Basic ");
-        kap_base64(&value, kap_str(kap_arena_printf(d->cv->arena, "%s:%s", take_secret(d, basic, "username"),
-                                                    take_secret(d, basic, "password"))));
+        kap_base64(&value, kap_str(kap_arena_printf(d->cv->arena, "%s:%s", username, password)));
+    } else if (is_from_file && (!*type || strcasecmp(type, "Bearer") == 0)) {
+        set_text(d->to[TO_OPTIONS], "bearer-token", token);
     } else if (*token) {
         kap_buf_addf(&value, "%s %s", *type ? type : "Bearer", token);
     }
+    if (value.n && is_from_file)
+        convert_note(d->cv, d->node, "the secret is only a part of a header, so it is copied from its file");
     if (value.n)
         set_text(headers, "Authorization", value.p);
 }
@@ -392,6 +408,7 @@ static void convert_pagerduty_payload(struct destination *d)
     };
     json_t *details = json_object();
     convert_keys(d, d->node, keys, NULL);
+    set_default(d, "severity", "error");
     for (struct node *n = node_take_first(d->cv, d->node, "details", NODE_MAP); n; n = n->next) {
         node_use_all(n);
         if (n->kind > NODE_TEXT)
@@ -434,6 +451,7 @@ static const struct key_mapping opsgenie_keys[] = {
     { "api_key", TO_SECTION, "api-key", REQUIRED_SECRET },
     { "message", TO_HANDLER, "title", KEY_TEMPLATE, "opsgenie.default.message" },
     { "description", TO_HANDLER, "text", KEY_TEMPLATE, "opsgenie.default.description" },
+    { "priority", TO_OPTIONS, "priority", KEY_TEMPLATE },
     { 0 },
 };
 
@@ -441,6 +459,7 @@ static const struct key_mapping opsgenie_keys[] = {
 static void convert_opsgenie(struct destination *d)
 {
     extend_url(d, "/v2/alerts");
+    set_default(d, "priority", "P3"); /* Alertmanager sends none, and this is the default of OpsGenie. */
     set_text(d->to[TO_OPTIONS], "recovery_action", "close");
     json_object_set_new(d->to[TO_OPTIONS], "details", json_true());
     for (struct node *n = node_take_first(d->cv, d->node, "responders", NODE_LIST); n; n = n->next) {
@@ -463,8 +482,14 @@ static const struct key_mapping victorops_keys[] = {
     { "api_key", TO_SECTION, "api-key", REQUIRED_SECRET },
     { "routing_key", TO_OPTIONS, "routing-key", KEY_TEMPLATE | KEY_REQUIRED },
     { "state_message", TO_HANDLER, "text", KEY_TEMPLATE, "victorops.default.state_message" },
+    { "message_type", TO_OPTIONS, "message-type", KEY_TEMPLATE },
     { 0 },
 };
+
+static void convert_victorops(struct destination *d)
+{
+    set_default(d, "message-type", "CRITICAL");
+}
 
 static const struct key_mapping pushover_keys[] = {
     { "token", TO_SECTION, "token", REQUIRED_SECRET },
@@ -475,15 +500,17 @@ static const struct key_mapping pushover_keys[] = {
     { "url_title", TO_OPTIONS, "url-title", KEY_TEMPLATE },
     { "device", TO_OPTIONS, "device", KEY_TEMPLATE },
     { "sound", TO_OPTIONS, "sound", KEY_TEMPLATE },
+    { "priority", TO_OPTIONS, "priority", KEY_TEMPLATE },
+    { "html", TO_OPTIONS, "html", KEY_BOOL },
     { "retry", TO_OPTIONS, "retry", KEY_DURATION },
     { "expire", TO_OPTIONS, "expire", KEY_DURATION },
     { 0 },
 };
 
-/* Sends messages as emergencies unless the destination sets a priority, because that is Alertmanager's default. */
+/* Sends firing alerts as emergencies unless the destination sets a priority, because that is Alertmanager's default. */
 static void convert_pushover(struct destination *d)
 {
-    json_object_set_new(d->to[TO_OPTIONS], "emergency", json_boolean(!node_find(d->node, "priority")));
+    set_default(d, "priority", "{{ if .Alerts.Firing }}2{{ else }}0{{ end }}");
 }
 
 const struct service convert_services[] = {
@@ -497,7 +524,7 @@ const struct service convert_services[] = {
     { "mattermost_configs", "mattermost", "mattermost_", mattermost_keys },
     { "pagerduty_configs", "pagerduty2", "pagerduty_", pagerduty_keys, convert_pagerduty },
     { "opsgenie_configs", "opsgenie2", "opsgenie_", opsgenie_keys, convert_opsgenie },
-    { "victorops_configs", "victorops", "victorops_", victorops_keys },
+    { "victorops_configs", "victorops", "victorops_", victorops_keys, convert_victorops },
     { "pushover_configs", "pushover", NULL, pushover_keys, convert_pushover, .required_section_option = "user-key" },
     { 0 },
 };

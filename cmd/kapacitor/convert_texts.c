@@ -109,10 +109,21 @@ static size_t read_files(struct conversion *cv, const struct node *pattern)
     return n;
 }
 
+/* Returns whether the pattern is for the folder in which the operator mounts the Secret that is being converted. If it
+ * matches nothing here, Alertmanager has no such files either. */
+static bool names_embedded_files(const struct conversion *cv, const struct node *pattern)
+{
+    return (cv->is_from_helm || cv->embedded_files) && strcmp(pattern->text, "/etc/alertmanager/config/*.tmpl") == 0;
+}
+
 void convert_read_templates(struct conversion *cv)
 {
+    /* The charts list their template files by default. */
+    if (cv->is_from_helm && !node_find(cv->root, "templates"))
+        (void)read_embedded(cv, &(struct node){ .text = "*.tmpl" });
     for (struct node *n = node_take_first(cv, cv->root, "templates", NODE_LIST); n; n = n->next)
-        if (node_use(cv, n, NODE_TEXT) && *n->text && !read_embedded(cv, n) && !read_files(cv, n))
+        if (node_use(cv, n, NODE_TEXT) && *n->text && !read_embedded(cv, n) && !read_files(cv, n) &&
+            !names_embedded_files(cv, n))
             convert_report_loss(
                 cv, n, "there is no file %s; if the site has some, put them beside this file, and convert again",
                 n->text);

@@ -9,15 +9,20 @@
 
 #include "base/base64.h"
 #include "base/duration.h"
+#include "base/gzip.h"
 #include "base/prom_duration.h"
 #include "base/yaml.h"
 #include "client/program.h"
 #include "config/definitions/definitions.h"
 
 #include <glob.h>
+#include <limits.h>
+#include <unistd.h>
 
 /* The longest name from which an ID is made. IDs become part of file names, which have at most 255 bytes. */
 enum { MAX_ID_BYTES = 120 };
+/* The largest size of a compressed file in a Secret after unpacking. */
+enum { MAX_UNPACKED_BYTES = 16 << 20 };
 
 /* --- Errors and remarks --- */
 
@@ -175,6 +180,7 @@ static struct node *make_node(struct conversion *cv, const struct kap_map *lines
     n->key = n->original_key = kap_arena_strdup(cv->arena, key);
     n->text = kap_arena_str(cv->arena, kap_json_text(v)).p;
     n->line = line;
+    n->position = cv->nnodes++;
     if (strlen(n->text) != json_string_length(v))
         convert_report_error(cv, n, "it has a null character");
     for (void *it = json_object_iter(v); it; it = json_object_iter_next(v, it), end = &(*end)->next) {
@@ -206,53 +212,135 @@ static struct node *read_documents(struct conversion *cv, struct kap_str text)
     return all->first;
 }
 
-/* Decodes the base64 text of each file in a Kubernetes Secret. */
+/* Decodes the base64 text of each file in a Kubernetes Secret. The Prometheus operator also compresses the
+ * configuration. */
 static void decode_secret(struct conversion *cv, const struct node *data)
 {
     for (struct node *file = data->first; file; file = file->next) {
-        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        KAP_AUTO_BUF struct kap_buf text = { 0 }, unpacked = { 0 };
+        const bool is_packed = kap_str_has_extension(kap_str(file->key), ".gz");
         if (!kap_base64_decode(&text, kap_str_trim(kap_str(file->text))))
             convert_report_error(cv, file, "the data of a Secret must be in base64");
-        file->text = kap_arena_str(cv->arena, kap_buf_str(&text)).p;
+        else if (is_packed && !kap_gunzip(kap_buf_str(&text), MAX_UNPACKED_BYTES, &unpacked))
+            convert_report_error(cv, file, "it is no gzip file, or has more than %d MiB", MAX_UNPACKED_BYTES >> 20);
+        file->text = kap_arena_str(cv->arena, kap_buf_str(is_packed ? &unpacked : &text)).p;
     }
 }
 
-/* Parses the configuration inside a Kubernetes Secret or ConfigMap whose files are under `key`. Returns its first
- * document, or NULL if there is none. Empty lines are put in front of it, so that its line numbers continue from the
- * line of its key in the outer file. */
-static struct node *read_embedded(struct conversion *cv, const struct node *document, const char *key)
+/* Parses a configuration that is the text of a node, and returns its first document or NULL. Empty lines are put in
+ * front of it, so that its line numbers continue from the line of its key in the outer file. */
+static struct node *read_text_node(struct conversion *cv, const struct node *file)
 {
-    static const char *const names[] = { "alertmanager.yaml", "alertmanager.yml", "config.yml" };
-    struct node *data = node_find(document, key);
-    const struct node *kind = node_find(document, "kind"), *file = NULL;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    for (size_t i = 0; !file && i < KAP_COUNT(names); i++)
-        file = node_find(data, names[i]);
-    if (!kind || !file)
-        return NULL;
-    if (strcmp(kind->text, "Secret") == 0 && strcmp(key, "data") == 0)
-        decode_secret(cv, data);
-    cv->embedded_files = data;
     for (size_t i = 0; i < file->line; i++)
         kap_buf_addc(&text, '\n');
     kap_buf_adds(&text, file->text + kap_utf8_bom_length(kap_str(file->text)));
     return cv->error.status == KAP_OK ? read_documents(cv, kap_buf_str(&text)) : NULL;
 }
 
-/* Sets `cv->root` to the first document with a "route", which may be inside a Kubernetes resource, and reports the
- * documents that are left out. */
+static const char *get_kind(const struct node *document)
+{
+    const struct node *kind = node_find(document, "kind");
+    return kind ? kind->text : "";
+}
+
+/* Parses the configuration inside a Kubernetes Secret or ConfigMap. Returns its first document, or NULL if there is
+ * none. */
+static struct node *read_embedded(struct conversion *cv, const struct node *document)
+{
+    static const char *const names[] = { "alertmanager.yaml", "alertmanager.yml", "alertmanager.yaml.gz",
+                                         "config.yml" };
+    struct node *data = node_find(document, node_find(document, "stringData") ? "stringData" : "data");
+    const struct node *file = NULL;
+    for (size_t i = 0; !file && i < KAP_COUNT(names); i++)
+        file = node_find(data, names[i]);
+    if (!file || !data)
+        return NULL;
+    if (strcmp(get_kind(document), "Secret") == 0 && strcmp(data->key, "data") == 0)
+        decode_secret(cv, data);
+    cv->embedded_files = data;
+    return read_text_node(cv, file);
+}
+
+/* How to get the complete configuration of a site on Kubernetes. */
+#define GENERATED_SECRET \
+    "convert the Secret that the operator generates: kubectl get secret alertmanager-NAME-generated -o yaml"
+
+/* Returns the configuration in the Helm values of Alertmanager itself, or NULL if they have none. */
+static struct node *read_chart_values(struct conversion *cv, struct node *values)
+{
+    struct node *config = node_find(values, "stringConfig");
+    if (!config || !*config->text)
+        config = node_find(values, node_find(values, "config") ? "config" : "alertmanager.yml");
+    if (config && node_take_bool(cv, values, "tplConfig", false))
+        convert_report_error(cv, config, "Helm has to expand it first; " GENERATED_SECRET);
+    if (config && config->kind == NODE_TEXT)
+        config = read_text_node(cv, config);
+    if (!node_find(config, "route"))
+        return NULL;
+    cv->embedded_files = node_find(values, node_find(values, "templateFiles") ? "templateFiles" : "templates");
+    cv->is_from_helm = true;
+    node_use_all(node_find(config, "enabled"));
+    convert_note(cv, config,
+                 "the defaults of the chart, such as its inhibit_rules, are not in these values; to have "
+                 "them, " GENERATED_SECRET);
+    return config;
+}
+
+/* Searches Helm values for the configuration. They may be nested in those of a parent chart, or in a resource such as
+ * a HelmRelease. Returns NULL if there is none. */
+static struct node *find_helm_config(struct conversion *cv, struct node *values)
+{
+    const bool is_own = kap_str_has_prefix(kap_str(values->key), KAP_STR("alertmanager")) ||
+                        node_find(node_find(values, "config"), "receivers");
+    struct node *config = is_own ? read_chart_values(cv, values) : NULL;
+    for (struct node *child = values->first; child && !config; child = child->next)
+        config = find_helm_config(cv, child);
+    return config;
+}
+
+/* Returns the configuration that a document is or has as Helm values, or NULL. */
+static struct node *find_config(struct conversion *cv, struct node *document)
+{
+    /* The chart of Alertmanager has a key "route" of its own, for the Gateway API. */
+    if (node_find(document, "route") && !node_find(node_find(document, "config"), "route"))
+        return document;
+    return find_helm_config(cv, document);
+}
+
+/* Sets `cv->root` to the first configuration, which may be inside a Kubernetes resource, and reports the documents that
+ * are left out. */
 static void choose_document(struct conversion *cv, struct node *first)
 {
     for (struct node *document = first; document; document = document->next) {
-        if (!cv->root && node_find(document, "route")) {
-            cv->root = document;
-        } else if (cv->root && cv->embedded_files && node_find(document, "kind")) {
+        const struct node *items = *get_kind(document) ? node_find(document, "items") : NULL;
+        struct node *config = cv->root ? NULL : find_config(cv, document);
+        if (config)
+            cv->root = config;
+        else if (cv->root && (cv->embedded_files || cv->is_from_helm) && *get_kind(document))
             convert_note(cv, document, "this resource is not read");
-        } else if (cv->root || !node_find(document, "kind")) {
+        else if (cv->root || !*get_kind(document))
             convert_report_loss(cv, document, "this document is left out: a configuration is one document");
-        } else {
-            choose_document(cv, read_embedded(cv, document, node_find(document, "stringData") ? "stringData" : "data"));
-        }
+        else
+            choose_document(cv, items ? items->first : read_embedded(cv, document));
+    }
+}
+
+/* Explains each AlertmanagerConfig among the documents. It is an error if there is no configuration beside it. */
+static void report_partial_configs(struct conversion *cv, const struct node *first)
+{
+    static const char message[] =
+        "an AlertmanagerConfig is only a part of a configuration, and lacks its secrets; " GENERATED_SECRET;
+    for (const struct node *document = first; document; document = document->next) {
+        const struct node *items = node_find(document, "items");
+        if (items)
+            report_partial_configs(cv, items->first);
+        if (!kap_str_has_suffix(kap_str(get_kind(document)), KAP_STR("AlertmanagerConfig")))
+            continue;
+        if (cv->root)
+            convert_note(cv, document, "%s", message);
+        else
+            convert_report_error(cv, document, "%s", message);
     }
 }
 
@@ -263,6 +351,9 @@ void convert_read_file(struct conversion *cv)
         return;
     struct node *first = read_documents(cv, kap_buf_str(&text));
     choose_document(cv, first);
+    report_partial_configs(cv, first);
+    if (!cv->root && node_find(first, "alertmanager"))
+        convert_report_error(cv, first, "these Helm values have no alertmanager.config.route; " GENERATED_SECRET);
     if (!node_use(cv, cv->root, NODE_MAP))
         convert_report_error(cv, first, "it has no key \"route\", so it is no configuration of Alertmanager");
 }
@@ -299,6 +390,16 @@ json_t *convert_find_files(struct conversion *cv, const struct node *path)
     return paths;
 }
 
+/* Records the file from which a secret was read. Symbolic links stay in its path, because Kubernetes points them at a
+ * new file when the secret changes. */
+static void note_secret_file(struct conversion *cv, struct kap_str secret, const char *path)
+{
+    char folder[PATH_MAX];
+    const bool is_relative = *path != '/' && getcwd(folder, sizeof folder);
+    json_object_setn_new(cv->secret_files, secret.p, secret.n,
+                         is_relative ? json_sprintf("%s/%s", folder, path) : json_string(path));
+}
+
 /* Returns the trimmed content of the file that the node names, or NULL after reporting a loss. */
 static const char *read_named_file(struct conversion *cv, const struct node *path)
 {
@@ -311,6 +412,8 @@ static const char *read_named_file(struct conversion *cv, const struct node *pat
     const struct kap_str value = kap_str_trim(kap_buf_str(&text));
     if (st == KAP_OK && value.n == 0)
         st = kap_fail(&err, KAP_EINVAL, "%s is empty", first);
+    if (st == KAP_OK && first)
+        note_secret_file(cv, value, first);
     json_decref(found);
     if (st == KAP_OK)
         return kap_arena_str(cv->arena, value).p;
@@ -331,11 +434,9 @@ const char *node_take_secret(struct conversion *cv, struct node *map, const char
 
 /* --- Output files --- */
 
-const char *convert_make_id(struct conversion *cv, const char *folder, const char *name)
+const char *convert_clean_name(struct conversion *cv, const char *name, bool is_element)
 {
     KAP_AUTO_BUF struct kap_buf stem = { 0 };
-    /* With '@', the ID names an instance of a configuration section, and must be ASCII without dots. */
-    const bool is_element = strchr(folder, '@') != NULL;
     const struct kap_str cut = kap_utf8_cut(kap_str(name), MAX_ID_BYTES);
     for (size_t at = 0, n; at < cut.n; at += n) {
         uint32_t rune = 0;
@@ -345,9 +446,18 @@ const char *convert_make_id(struct conversion *cv, const char *folder, const cha
         const bool fits = rune == '.' ? at && !is_element : n == 1 || !is_element;
         kap_buf_add(&stem, fits && kap_id_valid(one) ? one : KAP_STR("_"));
     }
-    const char *id = kap_arena_str(cv->arena, kap_buf_str(&stem)).p;
-    for (size_t n = 2; json_object_get(cv->files, kap_arena_printf(cv->arena, "%s%s.yaml", folder, id)); n++)
-        id = kap_arena_printf(cv->arena, "%s%c%zu", kap_buf_str(&stem).p, is_element ? '-' : '.', n);
+    return kap_arena_str(cv->arena, kap_buf_str(&stem)).p;
+}
+
+const char *convert_make_id(struct conversion *cv, const char *folder, const char *name)
+{
+    const bool is_element = strchr(folder, '@') != NULL;
+    const char *stem = convert_clean_name(cv, name, is_element), *id = stem;
+    const char *key = kap_arena_printf(cv->arena, "%s%s", folder, stem);
+    long long number = KAP_MAX(json_integer_value(json_object_get(cv->id_numbers, key)), 1);
+    while (json_object_get(cv->files, kap_arena_printf(cv->arena, "%s%s.yaml", folder, id)))
+        id = kap_arena_printf(cv->arena, "%s%c%lld", stem, is_element ? '-' : '.', ++number);
+    json_object_set_new(cv->id_numbers, key, json_integer(number));
     return id;
 }
 

@@ -541,6 +541,7 @@ static void add_handler_settings(const json_t *handler, struct kap_buf *out)
                                                { "concurrency", "Concurrency" },
                                                { "rate-limit", "Rate limit" },
                                                { "group", "Group" },
+                                               { "receiver", "Receiver" },
                                                { "title", "Title" },
                                                { "text", "Text" } };
     for (size_t i = 0; i < KAP_COUNT(settings); i++) {

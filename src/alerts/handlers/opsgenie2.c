@@ -24,6 +24,8 @@ const struct kap_prop kap_opsgenie_props[] = {
     KAP_OPTION(STRING, recovery_action, "recoveryAction", "recovery_action",
                "close: close the alert on recovery; notes: add a note."),
     KAP_OPTION(FLAG, details, "details", "details", "Send the event's details as the description."),
+    KAP_OPTION(STRING, priority, NULL, "priority", "P1 to P5. Default: P1 for CRITICAL, P3 for WARNING, P5 for INFO."),
+    KAP_ACCOUNT_OPTIONS("api-key"),
     KAP_PROPS_END,
 };
 
@@ -85,7 +87,7 @@ static enum kap_status build_recovery(const struct kap_opsgenie_options *o, cons
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "note", kap_cut(ev->message, NOTE_CHARS, arena));
-    const struct kap_str url = kap_url_join(arena, c->url, alias);
+    const struct kap_str url = kap_url_join(arena, kap_account_choose(o->account, c->api_key, c->url).url, alias);
     const char *full = kap_arena_printf(arena, "%s/%s?identifierType=alias", url.p, action.p);
     return kap_body_make_request(&body, arena, kap_str(full), ret);
 }
@@ -146,6 +148,13 @@ static void write_responders(struct kap_json *j, struct kap_strings teams, struc
     kap_json_array_end(j);
 }
 
+/* Returns the priority of an alert. An invalid one is replaced, because the service would refuse the alert. */
+static struct kap_str choose_priority(struct kap_str own, enum kap_level level)
+{
+    static const char *const by_level[] = { "", "P5", "P3", "P1" };
+    return own.n == 2 && own.p[0] == 'P' && own.p[1] >= '1' && own.p[1] <= '5' ? own : kap_str(by_level[level]);
+}
+
 /* Builds the request that creates an alert. Its description is the event's details if the option `details` or the
  * handler's own `text` calls for them, and otherwise the event's data as JSON. */
 static enum kap_status build_alert(const struct kap_opsgenie_options *o, const struct kap_handler_env *env,
@@ -154,7 +163,6 @@ static enum kap_status build_alert(const struct kap_opsgenie_options *o, const s
 {
     const struct kap_opsgenie_config *c = env->config;
     const struct kap_links links = kap_alert_links(env, ev, arena);
-    static const char *const priorities[] = { "", "P5", "P3", "P1" };
     const bool has_text = ev->group_data && !ev->has_default_details;
     const struct kap_str details = o->details || c->details || has_text ? kap_event_get_details(ev, arena)
                                                                         : KAP_STR("");
@@ -167,9 +175,9 @@ static enum kap_status build_alert(const struct kap_opsgenie_options *o, const s
     kap_json_member_str(j, "entity", kap_cut(ev->id, KEY_CHARS, arena));
     kap_json_member_str(j, "message", kap_cut(ev->message, MESSAGE_CHARS, arena));
     kap_json_member_str(j, "note", KAP_STR(""));
-    kap_json_member_str(j, "priority", kap_str(priorities[ev->level]));
+    kap_json_member_str(j, "priority", choose_priority(kap_str_trim(o->priority), ev->level));
     write_responders(j, o->teams.n ? o->teams : c->teams, o->recipients.n ? o->recipients : c->recipients);
-    return kap_body_make_request(&body, arena, c->url, ret);
+    return kap_body_make_request(&body, arena, kap_account_choose(o->account, c->api_key, c->url).url, ret);
 }
 
 enum kap_status kap_opsgenie_build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
@@ -180,7 +188,8 @@ enum kap_status kap_opsgenie_build(const void *options, const struct kap_handler
     const struct kap_str alias = kap_cut_key(encode_base64url(ev->id, arena), KEY_CHARS, arena);
     KAP_TRY(ev->level == KAP_LEVEL_OK ? build_recovery(o, c, ev, alias, arena, ret)
                                       : build_alert(o, env, ev, alias, arena, ret));
-    ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: GenieKey %s", c->api_key.p));
+    ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: GenieKey %s",
+                                                            kap_account_choose(o->account, c->api_key, c->url).key.p));
     return KAP_OK;
 }
 

@@ -4,7 +4,7 @@
 #ifndef KAP_ALERTS_HANDLERS_OPSGENIE2_H
 #define KAP_ALERTS_HANDLERS_OPSGENIE2_H
 
-#include "alerts/handlers/util.h"
+#include "alerts/handlers/account.h"
 
 /* The options of one handler. Options that are not set fall back to the configuration. */
 struct kap_opsgenie_options {
@@ -14,6 +14,9 @@ struct kap_opsgenie_options {
     struct kap_str recovery_action;
     /* Send the event's details as the description, instead of its data. */
     bool details;
+    /* "P1" to "P5". With any other text, the priority follows from the level. */
+    struct kap_str priority;
+    struct kap_account account;
 };
 
 /* The [opsgenie2] or [jsm] section of the configuration. `kap_opsgenie_config_props` describes its keys. */

@@ -20,6 +20,7 @@ struct options {
     /* The handler is defined in a TICKscript, which changes some error messages. */
     bool is_in_script;
     int64_t timeout_ns, max_alerts;
+    struct kap_str username, password, bearer_token;
 };
 
 static void init_options(void *options)
@@ -134,6 +135,9 @@ static const char **make_headers(const struct options *o, const struct kap_httpp
     struct kap_headers all = { 0 };
     /* Names the cluster member that sends. */
     kap_headers_set(&all, arena, KAP_STR("X-Kapacitor-Member"), env->hostname);
+    if (o->bearer_token.n)
+        kap_headers_set(&all, arena, KAP_STR("Authorization"),
+                        kap_str(kap_arena_printf(arena, "Bearer %.*s", KAP_STR_ARG(o->bearer_token))));
     for (size_t i = 0; e && i < e->nheaders; i++)
         kap_headers_set(&all, arena, e->headers[i].name, e->headers[i].value);
     for (size_t i = 0; i < o->headers.n; i++) {
@@ -172,6 +176,10 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     ret->headers = make_headers(o, e, ev, env, is_json, arena);
     ret->timeout_ns = o->timeout_ns;
     ret->skip_verify = o->skip_verify;
+    if (o->username.n) {
+        ret->username = kap_cstr(arena, o->username);
+        ret->password = o->password.n ? kap_cstr(arena, o->password) : "";
+    }
     return KAP_OK;
 }
 
@@ -188,6 +196,9 @@ static const struct kap_prop props[] = {
       .doc = "Sets a header of the request; its value is a template." },
     KAP_PROP_AT(FLAG, struct options, capture_response, "captureResponse", "capture-response",
                 "Accepted, without effect: the beginning of a response other than 2xx is always logged."),
+    KAP_OPTION(STRING, username, NULL, "username", "User for basic authentication."),
+    KAP_SENSITIVE_OPTION(password, NULL, "password", "Password of that user."),
+    KAP_SENSITIVE_OPTION(bearer_token, NULL, "bearer-token", "Token for the header Authorization."),
     KAP_PROP_AT(DURATION, struct options, timeout_ns, "timeout", "timeout", "Time limit of a request."),
     KAP_PROP_AT(FLAG, struct options, skip_verify, "skipSSLVerification", "skip-ssl-verification",
                 "Accept any certificate."),

@@ -31,7 +31,8 @@ static int64_t publish_event(const void *options, void *state, const struct kap_
 }
 
 static const struct kap_prop props[] = {
-    KAP_PROP_AT(STRINGS, struct options, topics, NULL, "topics", "The topics that the events go to."),
+    KAP_PROP_AT(STRINGS, struct options, topics, NULL, "topics",
+                "The topics that the events go to. With none, the handler drops its alerts on purpose."),
     { .kind = KAP_PROP_END },
 };
 

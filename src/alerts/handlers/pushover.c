@@ -4,6 +4,7 @@
  * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
  * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
  * retries it if needed. */
+#include "alerts/notify/escape_data.h"
 #include "base/duration.h"
 #include "base/percent.h"
 #include "base/text.h"
@@ -14,11 +15,16 @@
 
 /* Pushover's length limits, in characters. */
 enum { TEXT_CHARS = 1024, TITLE_CHARS = 250, URL_CHARS = 512, URL_TITLE_CHARS = 100 };
+/* The priority of a message that sounds until it is confirmed. */
+enum { EMERGENCY = 2 };
+
+/* What is escaped in the values of an HTML message. */
+static const struct kap_markup_escape html_escapes[] = { { "<", "&lt;" }, { 0 } };
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
-    struct kap_str user_key, device, title, url, url_title, sound;
-    bool emergency;
+    struct kap_str user_key, device, title, url, url_title, sound, priority, app_token;
+    bool emergency, html;
     int64_t retry_ns, expire_ns;
 };
 
@@ -38,6 +44,10 @@ static const struct kap_prop props[] = {
     KAP_OPTION(FLAG, emergency, "emergency", "emergency", "CRITICAL events sound again until a user confirms them."),
     KAP_OPTION(DURATION, retry_ns, "retry", "retry", "Time between these sounds, at least 30s. Default: 1m."),
     KAP_OPTION(DURATION, expire_ns, "expire", "expire", "Duration of the repetition, at most 3h. Default: 1h."),
+    KAP_OPTION(STRING, priority, NULL, "priority",
+               "A text from \"-2\" to \"2\"; 2 is an emergency. Default: by the level."),
+    KAP_OPTION(FLAG, html, NULL, "html", "The message has HTML tags."),
+    KAP_SENSITIVE_OPTION(app_token, NULL, "app-token", "Token of the application. Default: that of the configuration."),
     KAP_PROPS_END,
 };
 
@@ -62,12 +72,15 @@ static void init_config(void *config)
     ((struct config *)config)->url = KAP_STR("https://api.pushover.net/1/messages.json");
 }
 
-/* Returns Pushover's priority for a level. The scale goes from -2 (no notification) to 2 (repeated until confirmed),
- * which only add_emergency() uses. */
-static const char *get_priority(enum kap_level l)
+/* Returns Pushover's priority, from -2 (no notification) to EMERGENCY. An invalid option is ignored, because Pushover
+ * would refuse the message. */
+static int choose_priority(const struct options *o, enum kap_level level)
 {
-    static const char *const priorities[] = { "-2", "-1", "0", "1" };
-    return priorities[l];
+    static const int by_level[] = { -2, -1, 0, 1 };
+    int64_t own;
+    if (kap_str_to_i64(kap_str_trim(o->priority), &own) && own >= -2 && own <= EMERGENCY)
+        return (int)own;
+    return o->emergency && level == KAP_LEVEL_CRITICAL ? EMERGENCY : by_level[level];
 }
 
 /* Appends a field to the form, unless its value is empty. Invalid UTF-8 is replaced. */
@@ -97,17 +110,21 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     const struct kap_links links = kap_alert_links(env, ev, arena);
     const struct kap_str url = kap_or(o->url, links.single_url);
     const struct kap_str url_title = kap_or(o->url_title, o->url.n || !links.n ? KAP_STR("") : KAP_STR("Open"));
-    const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, NULL, TEXT_CHARS, arena).whole;
+    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, o->html ? html_escapes : NULL,
+                                                         TEXT_CHARS, arena);
+    const int priority = choose_priority(o, ev->level);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     add_form_field(&b, "device", o->device);
-    add_form_field(&b, "message", kap_cut(message, TEXT_CHARS, arena));
-    if (o->emergency && ev->level == KAP_LEVEL_CRITICAL)
+    if (o->html && !text.is_report)
+        add_form_field(&b, "html", KAP_STR("1"));
+    add_form_field(&b, "message", kap_cut(text.whole, TEXT_CHARS, arena));
+    if (priority == EMERGENCY)
         add_emergency(&b, o);
     else
-        add_form_field(&b, "priority", kap_str(get_priority(ev->level)));
+        add_form_field(&b, "priority", kap_str(kap_arena_printf(arena, "%d", priority)));
     add_form_field(&b, "sound", o->sound);
     add_form_field(&b, "title", kap_cut(o->title, TITLE_CHARS, arena));
-    add_form_field(&b, "token", c->token);
+    add_form_field(&b, "token", kap_or(o->app_token, c->token));
     if (url.n <= URL_CHARS) /* A longer URL is omitted, because a cut one would not work. */
         add_form_field(&b, "url", url);
     add_form_field(&b, "url_title", kap_cut(url_title, URL_TITLE_CHARS, arena));

@@ -25,6 +25,7 @@
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
+    struct kap_str from, username, password;
     struct kap_strings to, to_templates;
 };
 
@@ -47,6 +48,9 @@ static const struct kap_prop props[] = {
     KAP_OPTION(STRINGS_ADD, to, "to", "to", "Recipients, templates. Default: that of the configuration."),
     KAP_TEMPLATE(STRINGS_ADD, to_templates, "toTemplates", "to-templates", "Templates of further recipients."),
     KAP_TEMPLATE(STRINGS_ADD, to_templates, NULL, "to-field", "The same, in the spelling of the stock server."),
+    KAP_OPTION(STRING, from, NULL, "from", "Sender. Default: that of the configuration."),
+    KAP_OPTION(STRING, username, NULL, "username", "Another user of the configured mail server."),
+    KAP_SENSITIVE_OPTION(password, NULL, "password", "Password of that user."),
     KAP_PROPS_END,
 };
 
@@ -92,6 +96,21 @@ static void init_config(void *config)
     c->host = KAP_STR("localhost");
     c->port = 25;
     c->idle_timeout_ns = 30 * KAP_S;
+}
+
+/* Returns the configuration with the handler's own sender and login. A sender with a line break is ignored, because it
+ * may come from a tag, and would add a header. */
+static struct config choose_account(const struct options *o, const struct config *c)
+{
+    struct config own = *c;
+    if (o->from.n && !memchr(o->from.p, '\n', o->from.n) && !memchr(o->from.p, '\r', o->from.n))
+        own.from = o->from;
+    if (o->username.n) {
+        own.username = o->username;
+        own.password = o->password;
+        own.oauth.id = KAP_STR("");
+    }
+    return own;
 }
 
 /* Checks that the OAuth settings are either all absent or complete. */
@@ -266,7 +285,7 @@ static enum kap_verdict send_mail(const void *options, const struct kap_handler_
                                   struct kap_error *err)
 {
     enum { TOO_LARGE = 552, SHORT_CHARS = 5000 };
-    const struct config *c = env->config;
+    const struct config account = choose_account(options, env->config), *c = &account;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_strings to = { 0 };
     if (find_recipients(options, c, ev, env, arena, &to, err) != KAP_OK)

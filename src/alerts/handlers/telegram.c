@@ -5,6 +5,7 @@
  * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
  * retries it if needed. */
 #include "alerts/notify/escape_data.h"
+#include "alerts/handlers/account.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/report_text.h"
@@ -21,6 +22,7 @@
 struct options {
     struct kap_str chat_id, thread_id, parse_mode;
     bool disable_preview, disable_notification;
+    struct kap_account account;
 };
 
 /* The [telegram] section of the configuration. The table `config_props` describes its keys. */
@@ -37,6 +39,7 @@ static const struct kap_prop props[] = {
     KAP_OPTION(FLAG, disable_preview, "disableWebPagePreview", "disable-web-page-preview",
                "Do not show previews of links."),
     KAP_OPTION(FLAG, disable_notification, "disableNotification", "disable-notification", "Send without a sound."),
+    KAP_ACCOUNT_OPTIONS("bot-token"),
     KAP_PROPS_END,
 };
 
@@ -139,7 +142,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_member_str(j, "text",
                         text.is_report ? kap_cut(text.whole, TEXT_CHARS, arena)
                                        : kap_cut_markup(text.whole, TEXT_CHARS, markup, arena));
-    const char *url = kap_arena_printf(arena, "%.*s%.*s", KAP_STR_ARG(c->url), KAP_STR_ARG(c->token));
+    const struct kap_account bot = kap_account_choose(o->account, c->token, c->url);
+    const char *url = kap_arena_printf(arena, "%.*s%.*s", KAP_STR_ARG(bot.url), KAP_STR_ARG(bot.key));
     return kap_body_make_request(&body, arena, kap_url_join(arena, kap_str(url), KAP_STR("sendMessage")), ret);
 }
 

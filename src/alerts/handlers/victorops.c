@@ -4,13 +4,15 @@
  * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
  * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
  * retries it if needed. */
+#include "alerts/handlers/account.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
-    struct kap_str routing_key;
+    struct kap_str routing_key, message_type;
+    struct kap_account account;
 };
 
 /* The [victorops] section of the configuration. The table `config_props` describes its keys. */
@@ -21,6 +23,9 @@ struct config {
 
 static const struct kap_prop props[] = {
     KAP_SENSITIVE_OPTION(routing_key, "routingKey", "routing-key", "Routing key. Default: that of the configuration."),
+    KAP_OPTION(STRING, message_type, NULL, "message-type",
+               "INFO, WARNING or CRITICAL; any other text counts as CRITICAL. Default: the level."),
+    KAP_ACCOUNT_OPTIONS("api-key"),
     KAP_PROPS_END,
 };
 
@@ -45,6 +50,15 @@ static void init_config(void *config)
     ((struct config *)config)->url = KAP_STR("https://alert.victorops.com/integrations/generic/20131114/alert");
 }
 
+static struct kap_str choose_message_type(struct kap_str own, enum kap_level level)
+{
+    if (level == KAP_LEVEL_OK)
+        return KAP_STR("RECOVERY");
+    if (own.n == 0)
+        return kap_str(kap_level_name(level));
+    return kap_str_is(own, "INFO") || kap_str_is(own, "WARNING") ? own : KAP_STR("CRITICAL");
+}
+
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -61,14 +75,14 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     else
         kap_json_str(j, data);
     kap_json_member_str(j, "entity_id", ev->id);
-    kap_json_member_str(j, "message_type",
-                        ev->level == KAP_LEVEL_OK ? KAP_STR("RECOVERY") : kap_str(kap_level_name(ev->level)));
+    kap_json_member_str(j, "message_type", choose_message_type(o->message_type, ev->level));
     kap_json_member_str(j, "monitoring_tool", KAP_STR("kapacitor"));
     kap_json_member_str(j, "state_message", ev->message);
     kap_json_member_i64(j, "timestamp", second);
     if (links.n) /* VictorOps shows this link as an annotation of the incident. */
         kap_json_member_str(j, "vo_annotate.u.Kapacitor", links.page);
-    const struct kap_str url = kap_url_join(arena, c->url, c->api_key);
+    const struct kap_account account = kap_account_choose(o->account, c->api_key, c->url);
+    const struct kap_str url = kap_url_join(arena, account.url, account.key);
     return kap_body_make_request(&body, arena, kap_url_join(arena, url, kap_or(o->routing_key, c->routing_key)), ret);
 }
 

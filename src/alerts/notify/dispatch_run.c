@@ -49,6 +49,7 @@ static void set_env(const struct kap_dispatch *d, struct job *j, struct kap_hand
     env->attempt = j;
     env->must_verify_connection = j->needs_new_connection;
     env->links.handler = j->handler->id;
+    env->receiver = j->handler->rules.receiver ? kap_sym_str(j->handler->rules.receiver) : KAP_STR("");
     env->links.is_summary = j->n > 1;
     env->is_stopping = &d->stop_flag;
 }

@@ -159,7 +159,7 @@ static const struct kap_tstruct *make_dot(struct builder *b, const struct kap_ev
         alerts[i] = make_alert(b, &a);
     }
     struct kap_tvalue values[TEMPLATE_FIELDS] = {
-        [RECEIVER] = kap_t_str(kap_arena_str(b->arena, env->links.handler)),
+        [RECEIVER] = kap_t_str(kap_arena_str(b->arena, env->receiver.n ? env->receiver : env->links.handler)),
         [STATUS] = make_status(group->level),
         [GROUP_LABELS] = make_labels(b, group->tags),
         [EXTERNAL_URL] = kap_t_str(kap_arena_str(b->arena, env->console_url)),

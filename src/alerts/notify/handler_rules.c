@@ -83,6 +83,16 @@ static enum kap_status read_fallback(struct kap_handler_rules *r, const json_t *
     return read_flag("fallback", v, &r->is_fallback, err);
 }
 
+static enum kap_status read_receiver(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    enum { RECEIVER_BYTES = 1024 };
+    if (!json_is_string(v) || json_string_length(v) > RECEIVER_BYTES)
+        return kap_fail(err, KAP_EINVAL, "handler spec: \"receiver\" must be a text of at most %d bytes",
+                        RECEIVER_BYTES);
+    r->receiver = json_string_length(v) ? kap_sym(kap_json_text(v)) : NULL;
+    return KAP_OK;
+}
+
 static enum kap_status read_group_labels(struct kap_grouping *g, const json_t *v, struct kap_error *err)
 {
     if (!json_is_array(v) || json_array_size(v) > KAP_GROUP_LABELS)
@@ -142,15 +152,15 @@ static enum kap_status read_group(struct kap_handler_rules *r, const json_t *v, 
     return KAP_OK;
 }
 
-const char *const kap_handler_rule_names[] = { "deliver",    "hours",    "zone",  "repeat", "ignore-silences",
-                                               "always-end", "fallback", "group", NULL };
+const char *const kap_handler_rule_names[] = { "deliver",    "hours",    "zone",  "repeat",   "ignore-silences",
+                                               "always-end", "fallback", "group", "receiver", NULL };
 
 bool kap_handler_rule_read(struct kap_handler_rules *r, const char *key, const json_t *v, enum kap_status *status,
                            struct kap_error *err)
 {
     static enum kap_status (*const readers[])(struct kap_handler_rules *, const json_t *, struct kap_error *) = {
-        read_deliver,         read_hours,      read_zone,     read_repeat,
-        read_ignore_silences, read_always_end, read_fallback, read_group
+        read_deliver,    read_hours,    read_zone,  read_repeat,  read_ignore_silences,
+        read_always_end, read_fallback, read_group, read_receiver
     };
     for (size_t i = 0; kap_handler_rule_names[i]; i++)
         if (strcasecmp(key, kap_handler_rule_names[i]) == 0) {
@@ -200,6 +210,8 @@ void kap_handler_rules_json(const struct kap_handler_rules *r, struct kap_json *
         kap_json_member_i64(j, "repeat", r->repeat_ns);
     if (r->group.interval_ns)
         write_group(&r->group, j);
+    if (r->receiver)
+        kap_json_member_str(j, "receiver", kap_sym_str(r->receiver));
     if (r->ignores_silences)
         kap_json_member_bool(j, "ignore-silences", true);
     if (r->is_fallback)

@@ -1,7 +1,7 @@
 /* The settings in an alert handler's definition that say which states of alerts it gets, and when. They are the same
  * for all kinds of handlers:
  *     {"deliver": "newest", "hours": ["mon-fri 08:00-18:00"], "zone": "Europe/Berlin", "repeat": "4h",
- *      "ignore-silences": true, "always-end": true, "fallback": true,
+ *      "ignore-silences": true, "always-end": true, "fallback": true, "receiver": "ops/chat",
  *      "group": {"by": ["alertname"], "wait": "30s", "interval": "5m"}}
  * This module only reads and writes them, for spec.c. The alert table (alerts/state) applies them.
  *
@@ -41,6 +41,8 @@ struct kap_handler_rules {
     /* An alert that stays open is sent again at this interval. 0 means never. */
     int64_t repeat_ns;
     struct kap_grouping group;
+    /* The name that templates and webhooks get as Alertmanager's receiver. If it is NULL, they get the handler's ID. */
+    const struct kap_sym *receiver;
     bool ignores_silences;
     /* The handler gets only alerts that no other handler of its topic matches. */
     bool is_fallback;

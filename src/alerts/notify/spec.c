@@ -62,7 +62,7 @@ static enum kap_status read_member(struct kap_handler_spec *s, const char *key, 
 {
     static const char *const known[] = { "id",      "topic",           "kind",       "match",    "title", "text",
                                          "options", "concurrency",     "rate-limit", "deliver",  "hours", "zone",
-                                         "repeat",  "ignore-silences", "always-end", "fallback", "group" };
+                                         "repeat",  "ignore-silences", "always-end", "fallback", "group", "receiver" };
     char **const texts[] = { &s->id, &s->topic, &s->kind, &s->match, &s->title, &s->text };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         if (strcasecmp(key, known[i]) == 0)

@@ -26,6 +26,12 @@ static bool is_responsible(const struct kap_handler *h, const struct kap_event *
     return !h->disabled && would_match(h, &first);
 }
 
+/* Returns whether the handler publishes to no topic, which is how alerts are dropped on purpose. */
+static bool drops_alerts(const struct kap_handler *h)
+{
+    return strcmp(h->type->kind, "publish") == 0 && kap_handler_get_targets(h).n == 0;
+}
+
 /* --- Fallback handlers --- */
 
 /* Returns the first handler of the topic that is responsible for the event and is not a fallback, or NULL. */
@@ -74,7 +80,7 @@ static bool was_sent(const struct kap_active_alert *o)
 bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_active_alert *o)
 {
     bool has_entry = false;
-    if (o->state->level == KAP_LEVEL_OK || o->is_nflog_assumed || h->disabled || h->type->escalates)
+    if (o->state->level == KAP_LEVEL_OK || o->is_nflog_assumed || h->disabled || h->type->escalates || drops_alerts(h))
         return false;
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
@@ -105,7 +111,7 @@ static bool has_receiver(const struct kap_active_alert *o, const struct kap_even
     later.duration_ns = worse.duration_ns = INT64_MAX;
     worse.level = KAP_LEVEL_CRITICAL;
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
-        if ((counts_publish || !h->type->passes_states) &&
+        if ((counts_publish || !h->type->passes_states || drops_alerts(h)) &&
             (is_responsible(h, ev) ? ev->is_quiet || !came_too_late(h, o)
                                    : is_responsible(h, &later) || is_responsible(h, &worse)))
             return true;
@@ -217,6 +223,8 @@ static bool explain_obstacle(const struct route *r, const struct kap_handler *h,
     kap_topics_get_env(r->ts, h->type, &env);
     if (h->disabled)
         kap_buf_adds(out, "disable-handlers contains its kind");
+    else if (drops_alerts(h))
+        kap_buf_adds(out, "it drops the alert on purpose");
     else if (kap_service_choose(h->type, h->options, &env, &err) != KAP_OK)
         kap_buf_adds(out, err.msg);
     else if (!kap_handler_is_in_hours(h, r->wall_ns))

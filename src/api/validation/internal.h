@@ -49,6 +49,8 @@ struct known_topic {
     /* The proposed alert nodes that publish to the topic. */
     struct known_alert *alerts;
     size_t nhandlers, nalerts;
+    /* The stored handlers have been added to `handlers`. */
+    bool has_stored_handlers;
 };
 
 /* The state of one validation. */

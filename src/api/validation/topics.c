@@ -31,7 +31,7 @@ static void copy_match(void *ctx, const struct kap_handler_spec *spec)
     json_object_set_new(ctx, spec->id, json_string(spec->match));
 }
 
-/* Returns the entry of a topic. A new entry starts with the stored handlers that the proposal keeps. */
+/* Returns the entry of a topic, which is created if it is new. */
 static struct known_topic *get_topic(struct validation *v, struct kap_str name)
 {
     struct known_topic *t = kap_map_get(v->topics, name);
@@ -39,6 +39,17 @@ static struct known_topic *get_topic(struct validation *v, struct kap_str name)
         return t;
     t = KAP_ARENA_NEW(v->arena, struct known_topic);
     kap_map_put(v->topics, name, t);
+    return t;
+}
+
+/* Returns the entry of a topic, including the stored handlers that the proposal keeps. Checking one handler does not
+ * need these, and parsing them each time would make the cost of defining many handlers quadratic. */
+static struct known_topic *get_whole_topic(struct validation *v, struct kap_str name)
+{
+    struct known_topic *t = get_topic(v, name);
+    if (t->has_stored_handlers)
+        return t;
+    t->has_stored_handlers = true;
     json_t *stored = json_object(), *match;
     const char *id;
     if (v->site->topics)
@@ -61,7 +72,8 @@ void validation_add_handler(struct validation *v, const json_t *body)
 
 void validation_require_handler(struct validation *v, struct kap_str topic)
 {
-    if ((v->site->topics || validation_is_listed(v, "complete", "handlers")) && get_topic(v, topic)->nhandlers == 0)
+    if ((v->site->topics || validation_is_listed(v, "complete", "handlers")) &&
+        get_whole_topic(v, topic)->nhandlers == 0)
         validation_warn(v, "no-handler", "the topic %.*s has no handler, so nobody is notified", KAP_STR_ARG(topic));
 }
 
@@ -114,7 +126,7 @@ void validation_add_alerts(struct validation *v, const struct kap_graph *g)
     v->outlines[v->noutlines++] = outline;
     for (size_t i = 0; outline && i < outline->n; i++) {
         struct known_alert own = { v->subject.id, &outline->v[i] };
-        struct known_topic *t = get_topic(v, own.outline->topic);
+        struct known_topic *t = get_whole_topic(v, own.outline->topic);
         json_t *reported = json_object();
         v->subject.line = own.outline->line;
         v->subject.character = own.outline->character;

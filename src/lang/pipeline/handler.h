@@ -102,6 +102,8 @@ struct kap_handler_env {
     struct kap_str api_url;
     /* URL of the web console, for {{ .Link }} in templates. */
     struct kap_str console_url;
+    /* The setting "receiver" of the handler. It is empty if the handler has none. */
+    struct kap_str receiver;
     struct kap_link_env links;
     /* The alert topics that the handler is registered with. NULL while the handler is being tested. */
     struct kap_topics *topics;
