@@ -465,3 +465,173 @@ bool kap_time_zone_known(struct kap_str name)
     kap_tz_free(tz);
     return known;
 }
+
+/* --- Parsing by a layout --- */
+
+/* A text that is being parsed, and the fields that it has had so far. */
+struct layout_reader {
+    struct kap_str rest;
+    struct kap_civil c;
+    int ahead_s;
+    enum { NO_HALF, MORNING, AFTERNOON } half;
+    /* The text does not fit. Later reads do no harm, so this is checked only at the end. */
+    bool is_bad;
+};
+
+static void skip_bytes(struct kap_str *s, size_t n)
+{
+    *s = kap_strn(s->p + n, s->n - n);
+}
+
+/* Removes the character from the start of `s`. Returns false if it is not there. */
+static bool skip_character(struct kap_str *s, char c)
+{
+    const bool is_there = s->n && s->p[0] == c;
+    skip_bytes(s, is_there);
+    return is_there;
+}
+
+static bool has_digit_at(struct kap_str s, size_t i)
+{
+    return i < s.n && s.p[i] >= '0' && s.p[i] <= '9';
+}
+
+/* Reads a number of `least` to `most` digits that lies between `min` and `max`. */
+static int read_layout_number(struct layout_reader *r, size_t least, size_t most, int min, int max)
+{
+    int value = 0;
+    size_t n = 0;
+    for (; n < most && has_digit_at(r->rest, n); n++)
+        value = value * 10 + r->rest.p[n] - '0';
+    skip_bytes(&r->rest, n);
+    r->is_bad |= n < least || value < min || value > max;
+    return value;
+}
+
+/* Reads one of the `n` names in any case, cut to `length` letters, and returns its index. */
+static int read_layout_name(struct layout_reader *r, const char *const *names, size_t n, size_t length)
+{
+    for (size_t i = 0; i < n; i++) {
+        const size_t used = KAP_MIN(strlen(names[i]), length);
+        if (used <= r->rest.n && strncasecmp(r->rest.p, names[i], used) == 0) {
+            skip_bytes(&r->rest, used);
+            return (int)i;
+        }
+    }
+    r->is_bad = true;
+    return 0;
+}
+
+/* Reads a fraction of a second if there is one, and returns its number of digits. */
+static size_t read_layout_fraction(struct layout_reader *r)
+{
+    size_t n = 0;
+    if (!has_digit_at(r->rest, 1) || !(skip_character(&r->rest, '.') || skip_character(&r->rest, ',')))
+        return 0;
+    r->c.nsec = 0;
+    for (int unit = 100000000; has_digit_at(r->rest, n); n++, unit /= 10)
+        r->c.nsec += (r->rest.p[n] - '0') * unit;
+    skip_bytes(&r->rest, n);
+    return n;
+}
+
+/* Reads an offset from UTC that has the form of the layout element `form`, such as "Z07:00". */
+static void read_layout_offset(struct layout_reader *r, const char *form)
+{
+    r->ahead_s = 0;
+    if (*form++ == 'Z' && skip_character(&r->rest, 'Z'))
+        return;
+    const bool is_west = skip_character(&r->rest, '-');
+    r->is_bad |= !is_west && !skip_character(&r->rest, '+');
+    for (int unit_s = 3600; *form; form += 2, unit_s /= 60) {
+        if (*form == ':')
+            r->is_bad |= !skip_character(&r->rest, *form++);
+        r->ahead_s += (is_west ? -unit_s : unit_s) * read_layout_number(r, 2, 2, 0, unit_s == 3600 ? 24 : 60);
+    }
+}
+
+static void skip_zone_name(struct layout_reader *r)
+{
+    size_t n = 0;
+    while (n < r->rest.n && r->rest.p[n] >= 'A' && r->rest.p[n] <= 'Z')
+        n++;
+    skip_bytes(&r->rest, n);
+    r->is_bad |= n < 3 || n > 5;
+}
+
+/* Reads the field that a layout element stands for. `form` is the element's text. */
+static void read_chunk(struct layout_reader *r, enum chunk chunk, const char *form)
+{
+    static const char *const halves[] = { "AM", "PM" };
+    const size_t least = *form == '0' ? strlen(form) : 1, letters = strlen(form) == 3 ? 3 : SIZE_MAX;
+    for (const char *c = form; *c == '_'; c++)
+        (void)skip_character(&r->rest, ' ');
+    switch (chunk) {
+    case C_LONG_MONTH:
+    case C_MONTH: r->c.month = 1 + read_layout_name(r, months, KAP_COUNT(months), letters); break;
+    case C_NUM_MONTH:
+    case C_ZERO_MONTH: r->c.month = read_layout_number(r, least, 2, 1, 12); break;
+    case C_LONG_WEEKDAY:
+    case C_WEEKDAY: (void)read_layout_name(r, weekdays, KAP_COUNT(weekdays), letters); break;
+    case C_DAY:
+    case C_UNDER_DAY:
+    case C_ZERO_DAY: r->c.day = read_layout_number(r, least, 2, 1, 31); break;
+    case C_UNDER_YDAY:
+    case C_ZERO_YDAY: r->c.yday = read_layout_number(r, least, 3, 1, 366); break;
+    case C_HOUR: r->c.hour = read_layout_number(r, 1, 2, 0, 23); break;
+    case C_HOUR12:
+    case C_ZERO_HOUR12: r->c.hour = read_layout_number(r, least, 2, 0, 12); break;
+    case C_MINUTE:
+    case C_ZERO_MINUTE: r->c.minute = read_layout_number(r, least, 2, 0, 59); break;
+    case C_SECOND:
+    case C_ZERO_SECOND: r->c.second = read_layout_number(r, least, 2, 0, 59); break;
+    case C_LONG_YEAR: r->c.year = read_layout_number(r, 4, 4, 1678, 2261); break;
+    case C_YEAR: r->c.year = 1969 + (read_layout_number(r, 2, 2, 0, 99) + 31) % 100; break;
+    case C_PM:
+    case C_PM_LOWER: r->half = read_layout_name(r, halves, KAP_COUNT(halves), 2) ? AFTERNOON : MORNING; break;
+    case C_TZ: skip_zone_name(r); break;
+    default: read_layout_offset(r, form); break;
+    }
+}
+
+/* Reads what the start of the layout stands for, and removes that from the layout. */
+static void read_layout_part(struct layout_reader *r, struct kap_str *layout)
+{
+    const size_t digits = match_fraction(*layout);
+    const int i = match_chunk(*layout);
+    if (digits) {
+        r->is_bad |= read_layout_fraction(r) != digits && layout->p[1] == '0';
+        skip_bytes(layout, digits + 1);
+    } else if (i >= 0) {
+        read_chunk(r, chunks[i].chunk, chunks[i].text);
+        skip_bytes(layout, strlen(chunks[i].text));
+        if ((chunks[i].chunk == C_SECOND || chunks[i].chunk == C_ZERO_SECOND) && !match_fraction(*layout))
+            (void)read_layout_fraction(r);
+    } else {
+        const char literal = layout->p[0];
+        r->is_bad |= !skip_character(&r->rest, literal);
+        skip_bytes(layout, 1);
+        while (literal == ' ' && (skip_character(layout, ' ') || skip_character(&r->rest, ' ')))
+            continue;
+    }
+}
+
+bool kap_time_parse_layout(struct kap_str layout, struct kap_str text, int64_t *ret_ns, int *ret_ahead_s)
+{
+    struct layout_reader r = { text.n ? text : KAP_STR(""), { .year = 2000, .month = 1, .day = 1 } };
+    while (layout.n && !r.is_bad)
+        read_layout_part(&r, &layout);
+    if (r.is_bad || r.rest.n)
+        return false;
+    if (r.half != NO_HALF && r.c.hour <= 12)
+        r.c.hour = r.c.hour % 12 + (r.half == AFTERNOON ? 12 : 0);
+    if (r.c.yday) {
+        r.c.month = 1;
+        r.c.day = r.c.yday;
+    }
+    const int64_t local_ns = kap_civil_ns(&r.c);
+    const struct kap_civil normal = kap_civil(local_ns);
+    *ret_ns = local_ns - r.ahead_s * KAP_S;
+    *ret_ahead_s = r.ahead_s;
+    return (r.c.yday ? normal.yday : normal.day) == r.c.day;
+}

@@ -30,16 +30,14 @@ enum {
     FIELDS
 };
 
-/* Templates get only this many fields. The rest is for the webhook. */
-enum { TEMPLATE_FIELDS = VERSION };
-static const char *const data_names[FIELDS] = { "Receiver",       "Status",       "Alerts",
-                                                "GroupLabels",    "CommonLabels", "CommonAnnotations",
-                                                "ExternalURL",    "Version",      "GroupKey",
-                                                "TruncatedAlerts" };
-static const char *const data_keys[FIELDS] = { "receiver",       "status",       "alerts",
-                                               "groupLabels",    "commonLabels", "commonAnnotations",
-                                               "externalURL",    "version",      "groupKey",
-                                               "truncatedAlerts" };
+/* Templates and the webhook share the first fields. Templates have two others in place of the rest. */
+enum { SHARED_FIELDS = VERSION, REASON = SHARED_FIELDS, ROUTE_LABELS, TEMPLATE_FIELDS };
+#define SHARED_NAMES "Receiver", "Status", "Alerts", "GroupLabels", "CommonLabels", "CommonAnnotations", "ExternalURL"
+#define SHARED_KEYS "receiver", "status", "alerts", "groupLabels", "commonLabels", "commonAnnotations", "externalURL"
+static const char *const template_names[TEMPLATE_FIELDS] = { SHARED_NAMES, "NotificationReason", "RouteLabels" };
+static const char *const template_keys[TEMPLATE_FIELDS] = { SHARED_KEYS, "notification_reason", "routeLabels" };
+static const char *const data_names[FIELDS] = { SHARED_NAMES, "Version", "GroupKey", "TruncatedAlerts" };
+static const char *const data_keys[FIELDS] = { SHARED_KEYS, "version", "groupKey", "truncatedAlerts" };
 
 struct builder {
     struct kap_arena *arena;
@@ -149,6 +147,15 @@ static void set_alerts(struct kap_tvalue *values, const struct kap_tvalue *alert
     values[COMMON_ANNOTATIONS] = find_common(alerts, n, ANNOTATIONS, arena);
 }
 
+/* Returns why the message is sent. Only the events of a handler with `group` record that. */
+static struct kap_str find_reason(const struct kap_event *group)
+{
+    for (size_t i = 0; i < group->nfields; i++)
+        if (group->fields[i].v.type == KAP_STRING && kap_str_is(kap_sym_str(group->fields[i].key), KAP_GROUP_REASON))
+            return group->fields[i].v.s;
+    return group->level == KAP_LEVEL_OK ? KAP_STR("all alerts resolved") : KAP_STR("unknown");
+}
+
 /* Returns the root object of templates for the event of a group. */
 static const struct kap_tstruct *make_dot(struct builder *b, const struct kap_event *group,
                                           const struct kap_handler_env *env)
@@ -163,10 +170,12 @@ static const struct kap_tstruct *make_dot(struct builder *b, const struct kap_ev
         [STATUS] = make_status(group->level),
         [GROUP_LABELS] = make_labels(b, group->tags),
         [EXTERNAL_URL] = kap_t_str(kap_arena_str(b->arena, env->console_url)),
+        [REASON] = kap_t_str(kap_arena_str(b->arena, find_reason(group))),
+        [ROUTE_LABELS] = make_labels(b, kap_tags_empty),
     };
     set_alerts(values, alerts, group->nrows, b->arena);
-    const struct kap_tstruct like = { .type = "*template.Data", .n = TEMPLATE_FIELDS, .json = data_keys };
-    return make_struct(like, data_names, values, b->arena).st;
+    const struct kap_tstruct like = { .type = "*template.Data", .n = TEMPLATE_FIELDS, .json = template_keys };
+    return make_struct(like, template_names, values, b->arena).st;
 }
 
 /* Returns the event of a group that consists of these alerts. The group of a single alert has all its labels, and any
@@ -222,7 +231,7 @@ struct kap_str kap_group_data_write_webhook(const struct kap_group_data *data, s
         [KEY] = kap_t_str(data->key),
         [TRUNCATED] = kap_t_i64((int64_t)(data->nomitted + alerts->n - n)),
     };
-    for (size_t i = 0; i < TEMPLATE_FIELDS; i++)
+    for (size_t i = 0; i < SHARED_FIELDS; i++)
         values[i] = data->dot->v[i].v;
     if (n < alerts->n)
         set_alerts(values, alerts->v, n, arena);

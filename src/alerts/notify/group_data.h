@@ -10,6 +10,9 @@
 #include "lang/pipeline/handler.h"
 #include "lang/template/template.h"
 
+/* The field of a group's event that says why it is sent. Templates get it as .NotificationReason. */
+#define KAP_GROUP_REASON "reason"
+
 struct kap_group_data {
     /* The root object of templates, with .Receiver, .Status, .Alerts and so on. */
     const struct kap_tstruct *dot;

@@ -12,6 +12,7 @@
  *   date. */
 #include "alerts/state/groups.h"
 
+#include "alerts/notify/group_data.h"
 #include "alerts/state/evaluations.h"
 #include "base/mem.h"
 
@@ -190,6 +191,25 @@ static struct kap_event *make_event(const struct flush *f, const struct kap_grou
     return kap_group_finish_event(&b, f->counts[FIRING], n - b.ev->nrows);
 }
 
+/* Returns why the message is sent, in the words of Alertmanager. */
+static const char *find_reason(const struct flush *f)
+{
+    if (!f->counts[FIRING])
+        return "all alerts resolved";
+    for (size_t i = 0; i < f->g->n; i++)
+        if (f->roles[i] == FIRING && kap_group_member_has_news(&f->g->members[i]))
+            return f->previous == KAP_LEVEL_OK ? "first notification" : "new alerts added";
+    return f->counts[ENDED] || f->counts[BRIEF] ? "some alerts resolved" : "repeat interval elapsed";
+}
+
+static void add_reason(const struct flush *f, struct kap_event *ev)
+{
+    struct kap_field *fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, ev->nfields + 1);
+    memcpy(fields, ev->fields, ev->nfields * sizeof *fields);
+    fields[ev->nfields++] = (struct kap_field){ kap_sym_c(KAP_GROUP_REASON), kap_value_s(kap_str(find_reason(f))) };
+    ev->fields = fields;
+}
+
 /* Records that the destination is up to date with the member's level. */
 static void mark_up_to_date(const struct kap_group_member *m)
 {
@@ -219,6 +239,7 @@ static void send_message(const struct flush *f)
     KAP_AUTO_BUF struct kap_buf handler = { 0 };
     KAP_AUTO_FREE struct kap_group_member *listed = KAP_ARRAY(struct kap_group_member, g->n);
     struct kap_event *ev = make_event(f, listed, list_members(f, listed));
+    add_reason(f, ev);
     for (size_t i = 0; i < ev->nrows; i++)
         record_sent(g, &listed[i], ev);
     if (g->h)

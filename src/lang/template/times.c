@@ -28,6 +28,12 @@ static struct kap_local_zone find_zone(struct kap_tvalue time)
         return zone;
     if (strcmp(time.zone, "Local") == 0)
         return kap_local_zone(time.i);
+    int64_t fixed_s;
+    if (kap_str_to_i64(kap_str(time.zone), &fixed_s)) {
+        zone.ahead_s = (int)fixed_s;
+        (void)snprintf(zone.name, sizeof zone.name, "%+05d", zone.ahead_s / 3600 * 100 + zone.ahead_s / 60 % 60);
+        return zone;
+    }
     struct kap_tz *tz = load_zone(time.zone);
     zone.ahead_s = (int)kap_tz_ahead_s(tz, kap_instant_ns(time.i / KAP_S));
     (void)snprintf(zone.name, sizeof zone.name, "%s", kap_tz_find_abbreviation(tz, zone.ahead_s));
@@ -78,6 +84,9 @@ int64_t kap_t_subtract_times(int64_t a_ns, int64_t b_ns)
 
 int64_t kap_t_convert_to_utc(int64_t local_ns, const char *zone)
 {
+    int64_t fixed_s;
+    if (kap_str_to_i64(kap_str(zone), &fixed_s))
+        return (int64_t)((uint64_t)local_ns - (uint64_t)(fixed_s * KAP_S));
     if (!zone)
         return local_ns;
     const bool is_local = strcmp(zone, "Local") == 0;

@@ -1,6 +1,8 @@
 /* The templates of Prometheus and Alertmanager. */
-#include "test.h"
+#include "seeded.h"
 
+#include "base/duration.h"
+#include "base/gotime.h"
 #include "base/mem.h"
 #include "lang/template/alertmanager.h"
 #include "lang/template/prometheus.h"
@@ -100,6 +102,69 @@ TEST(times_have_zones_and_a_zero)
                  "0001-01-01 00:00:00 +0000 UTC true -62135596800 \"0001-01-01T08:00:00Z\"");
     expect_group(0, "{{ .EndsAt.Sub .StartsAt }} {{ gt (since .StartsAt).Hours 1.0 }}",
                  "-2562047h47m16.854775808s true");
+}
+
+TEST(templates_build_lists_and_maps)
+{
+    expect_group(0,
+                 "{{ $l := list }}{{ range .Alerts }}{{ $l = append $l (dict \"s\" .Status) }}{{ end }}{{ toJson $l }}",
+                 "[{\"s\":\"firing\"},{\"s\":\"resolved\"},{\"s\":\"firing\"}]");
+    expect_group(
+        0, "{{ (dict \"a\" 1 \"a\" (list 2 \"b\")).a }} {{ dict }} {{ .Labels.Names.Join \"+\" }} {{ .Labels.String }}",
+        "[2 b] map[] alertname+a+job alertname=Down, a=1, job=<b>d&b</b>");
+    expect_group(0, "{{ base64encode \"???a\" }} {{ base64decode \"Pz8_YQ==\" }}", "Pz8_YQ== ???a");
+}
+
+TEST(wrong_arguments_and_endless_values_are_errors)
+{
+    static const char *const cases[][2] = {
+        { "{{ dict 1 }}", "even number" },
+        { "{{ dict 1 2 }}", "must be strings" },
+        { "{{ append 1 2 }}", "wrong type" },
+        { "{{ base64decode \"a\" }}", "illegal base64" },
+        { "{{ mustToDate \"2006\" \"x\" }}", "cannot parse" },
+        { "{{ define \"a\" }}{{ template \"a\" list . }}{{ end }}{{ template \"a\" 1 }}", "in 16 levels" },
+        { "{{ define \"a\" }}{{ template \"a\" list . . . . . . }}{{ end }}{{ template \"a\" 1 }}", "10000 items" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
+        KAP_AUTO_BUF struct kap_buf out = { 0 };
+        struct kap_template *t;
+        struct kap_error err;
+        OK(kap_template_new("text", kap_str(cases[i][0]), KAP_TEMPLATE_ALERTMANAGER, &t, &err), &err);
+        assert_int_not_equal(kap_template_render(t, kap_t_str(KAP_STR("")), a, &out, &err), KAP_OK);
+        if (!strstr(err.msg, cases[i][1]))
+            fail_msg("%s lacks %s", err.msg, cases[i][1]);
+        kap_template_free(t);
+    }
+}
+
+static void check_random_date(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    KAP_AUTO_FREE char *layout = kap_asprintf(
+        "%s %s%s %s", ONE_OF(r, "2006-01-02", "Mon Jan _2 06", "Monday, 2 January 2006", "2006 002", "1/2/06"),
+        ONE_OF(r, "15:04:05", "PM 3:4:5", "pm 030405"), ONE_OF(r, ".000", ".999999", ",000000"),
+        ONE_OF(r, "Z07:00", "-0700 MST", "-07:00:00"));
+    const int64_t local_ns = (int64_t)kap_random_below(r, UINT64_C(3000000000000)) * KAP_MS;
+    const struct kap_local_zone zone = { ((int)kap_random_below(r, 49) - 24) * 1800, "CEST" };
+    int64_t time_ns = 0;
+    int ahead_s = 0;
+    kap_civil_format(&text, kap_civil(local_ns), kap_str(layout), &zone);
+    assert_true(kap_time_parse_layout(kap_str(layout), kap_buf_str(&text), &time_ns, &ahead_s));
+    assert_int_equal(time_ns, local_ns - zone.ahead_s * KAP_S);
+    assert_int_equal(ahead_s, zone.ahead_s);
+    assert_false(
+        kap_time_parse_layout(kap_str(layout), kap_strn(text.p, kap_random_below(r, text.n - 1)), &time_ns, &ahead_s));
+}
+
+TEST(dates_are_parsed_by_their_layout)
+{
+    expect_group(
+        0, "{{ $t := toDate \"2006-01-02T15:04:05Z07:00\" \"2024-02-29T10:00:01.5+05:30\" }}{{ $t }} {{ $t.UTC }}",
+        "2024-02-29 10:00:01.5 +0530 +0530 2024-02-29 04:30:01.5 +0000 UTC");
+    expect_group(0, "{{ (toDate \"2006-01-02\" \"2023-02-29\").IsZero }}", "true");
+    for_seeds(500, check_random_date);
 }
 
 TEST(html_is_escaped_unless_declared_safe)
