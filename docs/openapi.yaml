@@ -687,7 +687,8 @@ paths:
                 inhibitions: {type: object}
                 people: {type: object}
                 schedules: {type: object}
-                expressions: {type: object, description: PromQL by the IDs of tasks. The default store checks it; this needs the permission api.}
+                expressions: {type: object, description: PromQL by the IDs of tasks. Its store checks it; this needs the permission api.}
+                stores: {type: object, description: The names of stores by the IDs of those tasks that do not use the default store.}
                 complete: {type: array, items: {type: string}, description: Kinds of which no other definitions will exist.}
                 configures: {type: array, items: {type: string}, description: Sections of the configuration that will change.}
                 force: {type: boolean, description: 'The removal of a person whom a schedule or an override still names is a warning, not an error.'}

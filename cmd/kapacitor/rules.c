@@ -117,29 +117,37 @@ void rules_shorten_findings(const struct definitions *all, json_t *findings)
 
 /* --- Checking PromQL --- */
 
-/* Returns the PromQL expression of a generated task as a JSON string, which the caller owns. Returns NULL if `d` is
- * NULL or not a rule. */
-static json_t *copy_expression(const struct definition *d)
+/* Returns the query of a generated task as {"expr": .., "store": ..}, which the caller owns. "store" is missing for the
+ * default store. Returns NULL if `d` is NULL or not a rule. */
+static json_t *copy_query(const struct definition *d)
 {
     json_t *rule = d ? kap_rule_script_read(kap_json_get_str(d->body, "script"), &kap_client_registry) : NULL;
-    json_t *text = json_incref(json_object_get(json_object_get(rule, "rule"), "expr"));
+    json_t *query = rule ? json_pack("{s:O, s:O*}", "expr", json_object_get(json_object_get(rule, "rule"), "expr"),
+                                     "store", json_object_get(rule, "store"))
+                         : NULL;
     json_decref(rule);
-    return text;
+    return query;
 }
 
 json_t *rules_check_expressions(struct kap_client *c, const struct definitions *all, const struct definitions *server)
 {
-    json_t *expressions = json_object(), *proposal = json_pack("{s:o}", "expressions", expressions);
+    json_t *expressions = json_object(), *stores = json_object();
+    json_t *proposal = json_pack("{s:o}", "expressions", expressions);
     for (size_t i = 0; i < all->n; i++) {
         const struct definition *d = &all->v[i];
         if (!d->is_rule || d->error)
             continue;
-        json_t *text = copy_expression(d), *former = copy_expression(definitions_find(server, d->kind, d->id));
-        if (text && !json_equal(text, former))
-            json_object_set(expressions, d->id, text);
-        json_decref(text);
+        json_t *query = copy_query(d), *former = copy_query(definitions_find(server, d->kind, d->id));
+        if (query && !json_equal(query, former))
+            json_object_set(expressions, d->id, json_object_get(query, "expr"));
+        if (json_object_get(query, "store"))
+            json_object_set(stores, d->id, json_object_get(query, "store"));
+        json_decref(query);
         json_decref(former);
     }
+    if (json_object_size(stores))
+        json_object_set(proposal, "stores", stores);
+    json_decref(stores);
     json_t *findings = json_object_size(expressions) ? findings_fetch(c, proposal) : NULL;
     json_decref(proposal);
     return findings;
@@ -166,6 +174,9 @@ static enum kap_status write_groups(json_t *rules, struct kap_buf *out, struct k
         }
         json_array_append(json_object_get(group, "rules"), json_object_get(one, "rule"));
     }
+    const char *store = kap_json_get_cstr(json_object_iter_value(json_object_iter(rules)), "store");
+    if (*store)
+        kap_buf_addf(out, "# " KAP_RULES_STORE_KEY ": %s\n", store);
     const enum kap_status st = kap_yaml_write(file, out, err);
     json_decref(by_name);
     json_decref(file);

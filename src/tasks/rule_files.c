@@ -19,11 +19,15 @@
 /* The first two limit the parts of a task's ID, which must fit into a file name. RECORDS_NAMED is how many recording
  * rules a warning names. */
 enum { ID_PART_BYTES = 80, SEVERITY_BYTES = 20, RECORDS_NAMED = 3 };
+/* The keys of a rule that affect only the diagnostics of vmalert. */
+#define VMALERT_RULE_KEYS "debug", "update_entries_limit"
 
 /* The state while one file is read. */
 struct reader {
     /* The file's name without folders. */
     const char *name;
+    /* The [[prometheus]] section that the file has chosen, or "". */
+    const char *store;
     /* The line numbers of the parsed values, for kap_yaml_find_line(). */
     struct kap_map *lines;
     /* The current line, which errors and warnings name. */
@@ -214,7 +218,7 @@ static enum kap_status add_task(struct reader *r, const json_t *group, const jso
     struct kap_rule_file *f = r->file;
     KAP_AUTO_BUF struct kap_buf script = { 0 };
     (void)visit_value(r, rule, NULL);
-    kap_rule_script_write(r->name, group, rule, &script);
+    kap_rule_script_write(r->name, r->store, group, rule, &script);
     if (script.n > KAP_TICK_SCRIPT_BYTES)
         return kap_fail(r->err, KAP_ELIMIT, "the rule is larger than %d bytes", KAP_TICK_SCRIPT_BYTES);
     json_t *labels = kap_rule_merge_labels(group, rule);
@@ -238,7 +242,7 @@ static enum kap_status add_task(struct reader *r, const json_t *group, const jso
 /* Checks a recording rule, which makes no task, and notes it for warn_of_recording_rules(). */
 static enum kap_status skip_recording_rule(struct reader *r, const json_t *rule)
 {
-    static const char *const keys[] = { "record", "expr", "labels" };
+    static const char *const keys[] = { "record", "expr", "labels", VMALERT_RULE_KEYS };
     struct kap_str text;
     KAP_TRY(check_keys(r, rule, "a recording rule", keys, KAP_COUNT(keys)));
     KAP_TRY(require_text(r, rule, "expr", &text));
@@ -262,7 +266,8 @@ static void warn_of_recording_rules(struct reader *r)
 
 static enum kap_status read_rule(struct reader *r, const json_t *group, const json_t *rule)
 {
-    static const char *const keys[] = { "alert", "expr", "for", "keep_firing_for", "labels", "annotations", "record" };
+    static const char *const keys[] = { "alert",  "expr",        "for",    "keep_firing_for",
+                                        "labels", "annotations", "record", VMALERT_RULE_KEYS };
     struct kap_str alert, expression;
     if (kap_json_get_str(rule, "record").n)
         return skip_recording_rule(r, rule);
@@ -297,10 +302,45 @@ static enum kap_status check_group_settings(struct reader *r, const json_t *grou
     return check_templates(r, group, "labels", kap_json_get_str(group, "name"));
 }
 
+/* Checks the keys by which a group of vmalert or Mimir changes its queries. Those that select other data are refused,
+ * unless the file has chosen a store, which can have the same effect. */
+static enum kap_status check_query_settings(struct reader *r, const json_t *group)
+{
+    static const char *const selecting[] = { "params", "headers", "tenant", "source_tenants", "extra_filter_labels" };
+    struct kap_str text;
+    KAP_TRY(read_text(r, group, "type", &text));
+    if (text.n && !kap_str_is(text, "prometheus"))
+        return kap_fail(r->err, KAP_EINVAL, "type: only the rules of the type prometheus can be evaluated, not %s",
+                        text.p);
+    KAP_TRY(check_duration(r, group, "eval_delay"));
+    if (visit_value(r, group, "eval_offset"))
+        add_warning(r, "eval_offset is ignored: the rules are spread over their interval", false);
+    for (size_t i = 0; i < KAP_COUNT(selecting); i++) {
+        const json_t *value = visit_value(r, group, selecting[i]);
+        const size_t harmless = json_object_get(value, "nocache") != NULL;
+        if (json_object_size(value) + json_array_size(value) + json_string_length(value) == harmless)
+            continue;
+        if (!*r->store)
+            return kap_fail(r->err, KAP_EINVAL,
+                            "%s belongs in the urls or headers of a [[prometheus]] section; choose that with the line "
+                            "\"# " KAP_RULES_STORE_KEY ": NAME\"",
+                            selecting[i]);
+        add_warning(r,
+                    kap_arena_printf(r->file->arena, "%s is ignored: the urls and headers of the store %s apply",
+                                     selecting[i], r->store),
+                    true);
+    }
+    return KAP_OK;
+}
+
 static enum kap_status read_groups(struct reader *r, const json_t *groups)
 {
-    static const char *const keys[] = { "name",   "rules",        "interval",         "limit",
-                                        "labels", "query_offset", "evaluation_delay", "partial_response_strategy" };
+    static const char *const keys[] = { "name", "rules", "interval", "limit", "labels", "query_offset",
+                                        "evaluation_delay", "partial_response_strategy", "type", "params", "headers",
+                                        "tenant", "source_tenants", "extra_filter_labels", "eval_delay", "eval_offset",
+                                        /* These change no result. */
+                                        "concurrency", "debug", "eval_alignment", "notifier_headers",
+                                        "align_evaluation_time_on_interval" };
     struct kap_names names = { 0 };
     for (size_t i = 0; i < json_array_size(groups); i++) {
         const json_t *group = json_array_get(groups, i), *rules;
@@ -310,6 +350,7 @@ static enum kap_status read_groups(struct reader *r, const json_t *groups)
         if (kap_names_add(&names, r->file->arena, name) != i)
             return kap_fail(r->err, KAP_EINVAL, "two groups have the name \"%s\"", name.p);
         KAP_TRY(check_group_settings(r, group));
+        KAP_TRY(check_query_settings(r, group));
         KAP_TRY(read_list(r, group, "rules", &rules));
         for (size_t k = 0; k < json_array_size(rules); k++)
             KAP_TRY(read_rule(r, group, json_array_get(rules, k)));
@@ -327,7 +368,31 @@ static enum kap_status read_spec(struct reader *r, const json_t *spec, const cha
     return read_groups(r, groups);
 }
 
-/* Reads `value`, which is a rule file, a Kubernetes resource, or a list of these or of groups. */
+/* Reads the "groups" of a map, if it has any, and ignores its other keys. */
+static enum kap_status read_any_groups(struct reader *r, const json_t *map)
+{
+    const json_t *groups;
+    KAP_TRY(read_list(r, map, "groups", &groups));
+    return read_groups(r, groups);
+}
+
+/* Reads the rules in the Helm values of the charts kube-prometheus-stack and prometheus. Each of their keys has a map or
+ * a list of rule files. Sets `*ret_found` if there is such a key. */
+static enum kap_status read_helm_values(struct reader *r, const json_t *values, bool *ret_found)
+{
+    static const char *const keys[] = { "additionalPrometheusRulesMap", "additionalPrometheusRules", "serverFiles" };
+    for (size_t i = 0; i < KAP_COUNT(keys); i++) {
+        json_t *files = json_object_get(values, keys[i]);
+        *ret_found |= files != NULL;
+        for (void *it = json_object_iter(files); it; it = json_object_iter_next(files, it))
+            KAP_TRY(read_any_groups(r, json_object_iter_value(it)));
+        for (size_t k = 0; k < json_array_size(files); k++)
+            KAP_TRY(read_any_groups(r, json_array_get(files, k)));
+    }
+    return KAP_OK;
+}
+
+/* Reads `value`, which is a rule file, a Kubernetes resource, Helm values, or a list of these or of groups. */
 static enum kap_status read_document(struct reader *r, const json_t *value)
 {
     if (json_object_get(json_array_get(value, 0), "rules"))
@@ -336,6 +401,11 @@ static enum kap_status read_document(struct reader *r, const json_t *value)
         KAP_TRY(read_document(r, json_array_get(value, i)));
     if (json_is_array(value) || (json_object_get(value, "rule_files") && json_object_get(value, "tests")))
         /* An array was read above. Files for `promtool test rules` are skipped, as they often lie beside the rules. */
+        return KAP_OK;
+    bool is_from_helm = false;
+    if (!json_object_get(value, "groups"))
+        KAP_TRY(read_helm_values(r, value, &is_from_helm));
+    if (is_from_helm)
         return KAP_OK;
     const struct kap_str kind = kap_json_text(visit_value(r, value, "kind"));
     if (kap_str_is(kind, "PrometheusRule") || json_object_get(json_object_get(value, "spec"), "groups"))
@@ -378,11 +448,40 @@ static bool separate_ids(struct kap_rule_file *f, enum suffix suffix)
     return ids.n < f->ntasks;
 }
 
+/* Reads one line of the file, and sets `r->store` if it is the comment that chooses the store. */
+static enum kap_status read_store_line(struct reader *r, struct kap_str line)
+{
+    const char *colon = line.n && line.p[0] == '#' ? memchr(line.p, ':', line.n) : NULL;
+    if (!colon ||
+        !kap_str_is_nocase(kap_str_trim(kap_strn(line.p + 1, (size_t)(colon - line.p) - 1)), KAP_RULES_STORE_KEY))
+        return KAP_OK;
+    struct kap_str name = kap_str_trim(kap_strn(colon + 1, (size_t)(line.p + line.n - colon) - 1));
+    if (name.n >= 2 && (name.p[0] == '"' || name.p[0] == '\'') && name.p[name.n - 1] == name.p[0])
+        name = kap_strn(name.p + 1, name.n - 2);
+    if (name.n == 0 || (*r->store && !kap_str_is(name, r->store)))
+        return kap_fail(r->err, KAP_EINVAL,
+                        KAP_RULES_STORE_KEY " must name one [[prometheus]] section for the whole file");
+    r->store = kap_arena_str(r->file->arena, name).p;
+    return KAP_OK;
+}
+
+static enum kap_status read_store(struct reader *r, struct kap_str text)
+{
+    for (size_t at = kap_utf8_bom_length(text); at < text.n; r->line++) {
+        const char *end = memchr(text.p + at, '\n', text.n - at);
+        const size_t n = end ? (size_t)(end - text.p) - at : text.n - at;
+        KAP_TRY(read_store_line(r, kap_str_trim(kap_strn(text.p + at, n))));
+        at += n + 1;
+    }
+    r->line = 1;
+    return KAP_OK;
+}
+
 enum kap_status kap_rule_file_read(const char *path, struct kap_str text, struct kap_rule_file *ret,
                                    struct kap_error *err)
 {
     const char *slash = strrchr(path, '/');
-    struct reader r = { .line = 1, .file = ret, .err = err };
+    struct reader r = { .store = "", .line = 1, .file = ret, .err = err };
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     json_t *documents;
     *ret = (struct kap_rule_file){ 0 };
@@ -391,7 +490,9 @@ enum kap_status kap_rule_file_read(const char *path, struct kap_str text, struct
     kap_text_add_valid(&name, kap_str(slash ? slash + 1 : path));
     r.name = kap_buf_str(&name).p;
     ret->arena = kap_arena_new();
-    enum kap_status st = read_document(&r, documents);
+    enum kap_status st = read_store(&r, text);
+    if (st == KAP_OK)
+        st = read_document(&r, documents);
     if (st == KAP_OK) {
         warn_of_recording_rules(&r);
         for (enum suffix suffix = SEVERITY; separate_ids(ret, suffix);)

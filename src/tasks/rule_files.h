@@ -14,6 +14,9 @@
 /* The folder of the load directory that has rule files. */
 #define KAP_RULES_FOLDER "rules"
 #define KAP_RULES_EXTENSION ".rules" /* Accepted besides .yml, .yaml and .json. */
+/* The key of the comment "# kapacitor-store: NAME", by which a file chooses its [[prometheus]] section. As a comment
+ * it leaves the file valid for Prometheus. */
+#define KAP_RULES_STORE_KEY "kapacitor-store"
 
 struct kap_registry;
 
@@ -54,12 +57,13 @@ bool kap_rule_file_has_extension(const char *path);
 /* Returns a new JSON object with the labels of the group and of the rule. Those of the rule take precedence. */
 json_t *kap_rule_merge_labels(const json_t *group, const json_t *rule);
 /* Appends the TICKscript for a valid rule of a group. All scalars in `group` and `rule` must be strings. `file` is the
- * file's name without folders. */
-void kap_rule_script_write(const char *file, const json_t *group, const json_t *rule, struct kap_buf *out);
+ * file's name without folders, and `store` the name of a [[prometheus]] section, or "" for the default one. */
+void kap_rule_script_write(const char *file, const char *store, const json_t *group, const json_t *rule,
+                           struct kap_buf *out);
 /* Returns whether the script begins like one from kap_rule_script_write(). */
 bool kap_rule_script_is_generated(struct kap_str script);
 /* Converts a generated script back to {"file": NAME, "group": the group without its rules, "rule": ..}, which the
- * caller owns. Returns NULL if the script is not a generated one. The result is incomplete if somebody has edited the
+ * caller owns. It also has "store" if the script names one. Returns NULL if the script is not a generated one. The result is incomplete if somebody has edited the
  * script. */
 json_t *kap_rule_script_read(struct kap_str script, const struct kap_registry *registry);
 

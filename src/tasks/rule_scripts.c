@@ -4,6 +4,7 @@
 #include "tasks/rule_files.h"
 
 #include "base/json_member.h"
+#include "base/mem.h"
 #include "base/prom_duration.h"
 #include "lang/tick/tick.h"
 #include "stream/nodes/query_prom.h"
@@ -75,16 +76,31 @@ static void write_duration(struct kap_buf *out, const char *property, struct kap
     kap_buf_adds(out, ")\n");
 }
 
-void kap_rule_script_write(const char *file, const json_t *group, const json_t *rule, struct kap_buf *out)
+/* Returns the group's offset under the name that Prometheus, Mimir or vmalert has for it, or an empty text. */
+static struct kap_str find_offset(const json_t *group)
 {
-    const struct kap_str offset = kap_json_get_str(group, "query_offset");
+    static const char *const keys[] = { "query_offset", "evaluation_delay", "eval_delay" };
+    struct kap_str offset = KAP_STR("");
+    for (size_t i = 0; i < KAP_COUNT(keys) && offset.n == 0; i++)
+        offset = kap_json_get_str(group, keys[i]);
+    return offset;
+}
+
+void kap_rule_script_write(const char *file, const char *store, const json_t *group, const json_t *rule,
+                           struct kap_buf *out)
+{
     json_t *labels = kap_rule_merge_labels(group, rule);
     int64_t limit;
     kap_buf_adds(out, FIRST_LINE "batch\n    |queryProm(");
     write_string(out, kap_str_trim(kap_json_get_str(rule, "expr")));
     kap_buf_adds(out, ")\n");
+    if (*store) {
+        kap_buf_adds(out, "        .cluster(");
+        write_string(out, kap_str(store));
+        kap_buf_adds(out, ")\n");
+    }
     write_duration(out, "every", kap_json_get_str(group, "interval"), false);
-    write_duration(out, "offset", offset.n ? offset : kap_json_get_str(group, "evaluation_delay"), true);
+    write_duration(out, "offset", find_offset(group), true);
     kap_buf_adds(out, "    |rule(");
     write_string(out, kap_json_get_str(rule, "alert"));
     kap_buf_adds(out, ")\n");
@@ -131,6 +147,8 @@ static json_t *describe_rule(const struct kap_query_prom *query, const struct ka
 {
     json_t *group = json_object(), *rule = json_object(), *all = json_pack("{s:o, s:o}", "group", group, "rule", rule);
     set_text(all, "file", c->file);
+    if (query->cluster.n)
+        set_text(all, "store", query->cluster);
     set_text(group, "name", c->group);
     set_duration(group, "interval", query->every_ns, false);
     set_duration(group, "query_offset", query->offset_ns, query->has_offset);

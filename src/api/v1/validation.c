@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "config/definitions/overrides.h"
 #include "net/prometheus/client.h"
+#include "tasks/rule_files.h"
 #include "tasks/task.h"
 
 #define MAX_BODY_BYTES (32 << 20) /* This is enough for 10,000 tasks with scripts of 3 KB. */
@@ -77,11 +78,10 @@ static void add_store_finding(json_t *findings, const char *id, bool is_error, c
 }
 
 /* Tries each of the `expressions`, which are keyed by task ID, and adds findings. A refusal counts as an error of the
- * expression only if the store accepts the trivial query "up". Any other failure ends the check with a warning. */
+ * expression only if the store accepts the trivial query "up". Any other failure, or the monotonic time `end_ns`, ends the check with a warning. */
 static void check_expressions(const struct kap_api *api, struct kap_prometheus_store store, json_t *expressions,
-                              json_t *findings)
+                              int64_t end_ns, json_t *findings)
 {
-    const int64_t end_ns = kap_clock_mono(api->clock) + ALL_QUERIES_NS;
     const json_t *text;
     const char *id;
     store.timeout_ns = KAP_MIN(store.timeout_ns, QUERY_TIMEOUT_NS);
@@ -113,6 +113,48 @@ static const struct kap_prometheus_store *find_default_store(const struct kap_ap
     return NULL;
 }
 
+/* Returns a new object with the expressions of the proposal whose tasks name this store. */
+static json_t *select_expressions(const json_t *proposal, struct kap_str store)
+{
+    json_t *selected = json_object(), *text;
+    const char *id;
+    json_object_foreach(json_object_get(proposal, "expressions"), id, text)
+    {
+        if (kap_str_eq(kap_json_get_str(json_object_get(proposal, "stores"), id), store))
+            json_object_set(selected, id, text);
+    }
+    return selected;
+}
+
+/* Tries each expression at its own store. Warns if there are several stores and a rule has chosen none, because it
+ * would never fire at the wrong one. */
+static void check_at_each_store(const struct kap_api *api, const struct kap_prometheus_store *first,
+                                const json_t *proposal, json_t *findings)
+{
+    const struct kap_node_defaults *d = &kap_tasks_registry(api->tasks)->defaults;
+    const int64_t end_ns = kap_clock_mono(api->clock) + ALL_QUERIES_NS;
+    json_t *unassigned = select_expressions(proposal, KAP_STR(""));
+    bool has_others = false;
+    for (const struct kap_prometheus_store *store = first; store < d->prometheus + d->nprometheus; store++) {
+        if (!store->enabled)
+            continue;
+        json_t *own = select_expressions(proposal, store->name);
+        if (store == first)
+            json_object_update(own, unassigned);
+        has_others |= store != first;
+        check_expressions(api, *store, own, end_ns, findings);
+        json_decref(own);
+    }
+    if (has_others && json_object_size(unassigned))
+        json_array_append_new(findings, json_pack("{s:s, s:s, s:s, s:s, s:o}", "kind", "task", "id",
+                                                  json_object_iter_key(json_object_iter(unassigned)), "severity",
+                                                  "warning", "check", "invalid", "message",
+                                                  json_sprintf("rule files without the line \"# " KAP_RULES_STORE_KEY
+                                                               ": NAME\" query the store %s",
+                                                               first->name.p)));
+    json_decref(unassigned);
+}
+
 /* Validates a proposal, and tries its PromQL expressions at the store. Users with only read access get a warning
  * instead of the latter, because they must not run their own queries with the store's credentials. */
 static json_t *validate_with_store(const struct kap_api *api, const struct kap_request *rq, const json_t *proposal)
@@ -123,7 +165,7 @@ static json_t *validate_with_store(const struct kap_api *api, const struct kap_r
         add_store_finding(findings, json_object_iter_key(json_object_iter(expressions)), false,
                           "that needs the permission api");
     else if (store)
-        check_expressions(api, *store, expressions, findings);
+        check_at_each_store(api, store, proposal, findings);
     return findings;
 }
 
@@ -131,8 +173,8 @@ static json_t *validate_with_store(const struct kap_api *api, const struct kap_r
 
 static void check_definitions(void *ctx, struct kap_request *rq)
 {
-    static const char *const kinds[] = { "templates", "tasks",       "handlers",   "people",
-                                         "schedules", "inhibitions", "expressions" };
+    static const char *const kinds[] = { "templates", "tasks",       "handlers",    "people",
+                                         "schedules", "inhibitions", "expressions", "stores" };
     json_t *proposal = kap_body_object(rq);
     if (!proposal)
         return;
@@ -155,6 +197,6 @@ static void check_definitions(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_validation[] = {
     { "POST", "/definitions/check", check_definitions,
       KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL,
-      "templates tasks handlers people schedules inhibitions expressions complete configures force" },
+      "templates tasks handlers people schedules inhibitions expressions stores complete configures force" },
     { 0 },
 };

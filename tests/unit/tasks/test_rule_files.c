@@ -104,7 +104,7 @@ static void check_quoting(struct kap_random *r)
     const char *s = text.p;
     json_t *all = json_pack("{s:s, s:{s:s}, s:{s:s, s:s++, s:{s:s}, s:{s:s}}}", "file", s, "group", "name", s, "rule",
                             "alert", s, "expr", "a", s, "\\", "labels", s, s, "annotations", s, s);
-    kap_rule_script_write(s, json_object_get(all, "group"), json_object_get(all, "rule"), &script);
+    kap_rule_script_write(s, "", json_object_get(all, "group"), json_object_get(all, "rule"), &script);
     struct kap_tick_script *parsed;
     struct kap_error err;
     OK(kap_tick_parse(kap_buf_str(&script), &parsed, &err), &err);
@@ -122,6 +122,40 @@ static void check_quoting(struct kap_random *r)
 TEST(any_text_survives_quoting_and_formatting)
 {
     for_seeds(500, check_quoting);
+}
+
+#define GROUP_WITH(keys) "groups: [{name: g, rules: [{alert: A, expr: up, debug: true}], " keys "}]\n"
+
+TEST(the_keys_of_vmalert_are_ignored_unless_they_select_other_data)
+{
+    expect_file(GROUP_WITH("concurrency: 2, params: {}, headers: [], type: prometheus, eval_alignment: false"), "f.A");
+    expect_file(GROUP_WITH("params: {nocache: ['1']}"), "f.A");
+    expect_file(GROUP_WITH("type: vlogs"),
+                "d/f.yml:1: type: only the rules of the type prometheus can be evaluated, not vlogs");
+    expect_file(GROUP_WITH("tenant: '7'"), "d/f.yml:1: tenant belongs in the urls or headers of a [[prometheus]] "
+                                           "section; choose that with the line \"# kapacitor-store: NAME\"");
+    expect_file("# kapacitor-store: b\n" GROUP_WITH("tenant: '7'"),
+                "f.A; 2: tenant is ignored: the urls and headers of the store b apply");
+}
+
+TEST(helm_values_have_rules)
+{
+    expect_file("grafana: {}\nadditionalPrometheusRulesMap:\n  own:\n    " GROUP_WITH("limit: 1"), "f.A");
+    expect_file("additionalPrometheusRules:\n- name: own\n  " GROUP_WITH("limit: 1"), "f.A");
+    expect_file("serverFiles:\n  prometheus.yml: {}\n  alerting_rules.yml:\n    " GROUP_WITH("limit: 1"), "f.A");
+}
+
+TEST(a_comment_chooses_the_store)
+{
+    struct kap_rule_file f;
+    struct kap_error err;
+    OK(kap_rule_file_read("f.yml", KAP_STR("\xef\xbb\xbf#Kapacitor-Store : 'ams' \r\n" GROUP_WITH("eval_delay: 1m")),
+                          &f, &err),
+       &err);
+    assert_non_null(strstr(f.tasks[0].script.p, ".cluster('ams')\n        .offset(1m)"));
+    kap_rule_file_done(&f);
+    expect_file("# kapacitor-store: a\n# kapacitor-store: b\n" GROUP_WITH("limit: 1"),
+                "d/f.yml:2: kapacitor-store must name one [[prometheus]] section for the whole file");
 }
 
 int main(void)
