@@ -1,4 +1,4 @@
-"""Debian's Prometheus, VictoriaMetrics and Alertmanager for tests, and an exporter whose series a test sets."""
+"""Debian's Prometheus, VictoriaMetrics and Alertmanager for tests, an exporter whose series a test sets, and a mock store."""
 import json
 import pathlib
 import signal
@@ -16,6 +16,22 @@ class Exporter(Endpoint):
     def __init__(self):
         self.series = {}
         super().__init__(lambda _: (200, ''.join(f'{name} {value}\n' for name, value in dict(self.series).items()).encode()))
+
+
+class MockStore(Endpoint):
+    """The query API of Prometheus. `evaluate(expression, time)` returns the labels of each series, or a whole response as a tuple."""
+
+    def __init__(self, evaluate, host='127.0.0.1'):
+        self.evaluate, self.warnings = evaluate, []
+        super().__init__(self.query, host)
+
+    def query(self, request):
+        form, warnings = dict(urllib.parse.parse_qsl(request.body.decode())), self.warnings
+        found = self.evaluate(form['query'], float(form['time']))
+        if isinstance(found, tuple):
+            return found
+        result = [{'metric': labels, 'value': [float(form['time']), '1']} for labels in found]
+        return 200, json.dumps({'status': 'success', 'warnings': warnings, 'data': {'resultType': 'vector', 'result': result}}).encode()
 
 
 class Server:
@@ -47,7 +63,7 @@ class Server:
 class Prometheus(Server):
     """Scrapes the exporter, and evaluates its rules, once a second. It posts alerts to the address `alertmanager`."""
 
-    def __init__(self, folder, exporter, alertmanager=None, rules=(), external_labels=None):
+    def __init__(self, folder, exporter, alertmanager=None, rules=(), external_labels=None, remote_read=None):
         super().__init__(folder)
         config = {'global': {'scrape_interval': '1s'},
                   'scrape_configs': [{'job_name': 'test', 'static_configs': [
@@ -55,6 +71,8 @@ class Prometheus(Server):
         if alertmanager:
             config['global'] |= {'evaluation_interval': '1s', 'external_labels': external_labels or {}}
             config |= {'rule_files': ['rules.yml'], 'alerting': {'alertmanagers': [{'static_configs': [{'targets': [alertmanager]}]}]}}
+        if remote_read:
+            config['remote_read'] = [{'url': f'{remote_read.url}/api/v1/read', 'read_recent': True}]
         self.config.write_text(json.dumps(config))
         self.set_rules(rules)
 

@@ -8,6 +8,7 @@ KAP_SEED repeats a run. CONFIGURATIONS names a folder with further NAME/alertman
 import base64
 import email
 import email.policy
+import gzip
 import json
 import os
 import pathlib
@@ -155,9 +156,10 @@ class Files(Converting):
             '''), 3)
         for line in ('1 resolve_timeout: .*"1h0m0s"', '1 proxy_url: .*https_proxy', '2 templates: there is no file', '4 months: .*mutes nothing',
                      '6 wechat_configs: .*cn.* would reach nobody', '8 url_file: there is no file', '8 webhook_configs: .*other destinations',
-                     '10 message: no file defines', '11 telegram_configs: .*differs in token', '13 this document'):
+                     '10 message: no file defines', '13 this document'):
             self.assertRegex(output, '! am.yml:' + line)
         self.assertNotIn('hours', self.read_site()['handlers/a'])
+        self.assertEqual(self.read_site()['handlers/a.2']['options']['bot-token'], 'b')
 
     def test_an_invalid_file_is_refused_with_its_line(self):
         in_route = [('routes: [{receiver: b}]', 'no receiver "b"'), ('group_wait: 5', 'no duration'), ('group_interval: 0s', 'zero'),
@@ -175,16 +177,139 @@ class Files(Converting):
         (self.site / 'handlers/own.yaml').write_text('id: own')
         self.assertIn('-force', self.run_client('convert', 'am.yml', 'site')[1])
         self.convert({'kind': 'Secret', 'data': {'alertmanager.yaml': base64.b64encode(SMALL.encode()).decode()}})
-        self.assertEqual(set(self.read_site()), {'handlers/a', 'handlers/own'})
+        self.assertEqual(set(self.read_site()), {'handlers/a', 'handlers/problems-a', 'handlers/own'})
         self.assertIn('! am.yml:12 x:', self.convert('kind: Service\n---\nkind: Secret\nstringData:\n  alertmanager.yaml: |\n'
                                                      + textwrap.indent(SMALL + 'x: y', '    '), 3))
         self.assertIn('own.yaml exists', self.convert(SMALL.replace(': a', ': own'), 1))
 
 
+def make_site(receivers, routes=(), **more):
+    """The first receiver is the default one."""
+    return {'route': {'receiver': next(iter(receivers)), 'group_by': ['alertname'], 'group_wait': '0s', 'group_interval': '1s', 'routes': list(routes)},
+            'receivers': [{'name': name, **destinations} for name, destinations in receivers.items()], **more}
+
+
+class Forms(Converting):
+    def test_the_files_of_kubernetes_are_read_or_explained(self):
+        config = yaml.safe_load(SMALL)
+        secret = {'kind': 'Secret', 'data': {'alertmanager.yaml.gz': base64.b64encode(gzip.compress(SMALL.encode())).decode()}}
+        for document in (secret, {'kind': 'List', 'items': [secret]}, {'grafana': {}, 'alertmanager': {'config': config}},
+                         {'route': {'main': {}}, 'config': config | {'enabled': True}},
+                         {'kind': 'HelmRelease', 'spec': {'values': {'alertmanager': {'stringConfig': SMALL}}}}):
+            self.assertIn('2 files written', self.convert(document))
+        self.convert({'alertmanager': {'config': make_site({'a': {'slack_configs': [{'api_url': URL}]}}), 'templateFiles': {'own.tmpl': TEXTS}}})
+        self.assertIn('toUpper', self.read_site()['handlers/a']['text'])
+        for document in {'kind': 'AlertmanagerConfig', 'spec': config}, {'alertmanager': {'tplConfig': True, 'config': config}}:
+            self.assertIn('kubectl get secret alertmanager-NAME-generated', self.convert(document, 1))
+        self.assertIn('no gzip file', self.convert({'kind': 'Secret', 'data': {'alertmanager.yaml.gz': 'AAAA'}}, 1))
+
+    def test_an_edit_leaves_the_ids_of_other_routes_alone(self):
+        """Each route has a group_by of its own, by which the test recognizes it. Release 0.4.0 wrote no key of the route."""
+        receivers = {name: {'slack_configs': [{'api_url': URL, 'channel': c} for c in 'xy'], 'pagerduty_configs': [{'routing_key': name}]} for name in 'ab'}
+
+        def make_route(n):
+            return {'receiver': self.random.choice('ab'), 'group_by': [f'r{n}'], 'continue': self.random.random() < 0.3, 'routes': [],
+                    'matchers': [f'l{n}{self.random.choice(["=", "=~", "!="])}v']}
+
+        def list_ids():
+            rules = [{'source_matchers': route['matchers'], 'equal': route['group_by']} for route in routes]
+            self.convert(make_site(receivers, routes, inhibit_rules=rules))
+            site = self.read_site()
+            return {(h['topic'], *h['group']['by'], h['options'].get('channel')): (h['id'], h['options'].get('workspace'))
+                    for h in site.values() if 'group' in h} | {rule['equal'][0]: path for path, rule in site.items() if 'equal' in rule}
+        routes = [make_route(n) for n in range(5)]
+        before = list_ids()
+        for path in self.site.glob('handlers/*'):
+            path.write_text(re.sub(r'(?m)^(# The next conversion|receiver:).*\n', '', path.read_text()))
+        for n in range(5, 105 if SOAK else 11, 2):
+            routes.pop(self.random.randrange(len(routes)))
+            routes.insert(0, make_route(n))
+            self.random.choice(routes)['routes'].append(make_route(n + 1))
+            after = list_ids()
+            self.assertGreater(len(before.keys() & after), 20)
+            self.assertEqual({key: after[key] for key in before if key in after}, {key: before[key] for key in before if key in after})
+            before = after
+
+    def test_routes_that_cannot_overlap_do_not_name_each_other(self):
+        forms, receivers = ('team%d-.*', '^(a|b)-x%d$'), {'a': {'webhook_configs': [{'url': URL}]}}
+        for form in forms:
+            self.convert(make_site(receivers, [{'match_re': {'namespace': form % n}} for n in range(40)]))
+            self.assertEqual(sum('!~' in h.get('match', '') for h in self.read_site().values()), 1)
+        self.assertIn('at most 5000 routes', self.convert(json.dumps(make_site({'a': {}}, [{}] * 5001)), 1))
+
+    def test_a_text_that_the_server_would_refuse_is_a_loss(self):
+        output = self.convert(make_site({'a': {'slack_configs': [{'api_url': URL, 'text': '{{ .Nothing }}'}]}}), 3)
+        self.assertRegex(output, 'Nothing.*this text is left out')
+
+
+class Pages(Converting):
+    def setUp(self):
+        super().setUp()
+        self.requests = []
+        self.endpoint = Endpoint(lambda request: self.requests.append(request) or (200, b'{}'))
+        self.addCleanup(self.endpoint.close)
+        self.url = self.endpoint.url
+        (self.member,) = self.enterContext(Cluster(BUILD, ('server',), f'[pushover]\nurl = "{self.url}push"')).start().members
+
+    def move_in(self, *args):
+        self.convert(make_site(*args))
+        self.member.client('kapacitor', 'apply', '-prune', '-secrets', self.site)
+
+    def post(self, name, **labels):
+        call(self.member.url + '/api/v2/alerts', [{'labels': {'alertname': name, **labels}}])
+
+    def wait_request(self, path, text=''):
+        return wait_for(f'a request to {path}', lambda: [r for r in self.requests if r.path.startswith(path) and text.encode() in r.body])[0]
+
+    def test_each_receiver_keeps_its_name_account_and_urgency(self):
+        def make_destinations(key, **pushover):
+            (self.folder / key).write_text(f'secret-{key}\n')
+            return {'pagerduty_configs': [{'url': self.url + 'pd', 'routing_key_file': key}],
+                    'opsgenie_configs': [{'api_url': self.url + key, 'api_key_file': key, 'description': '{{ .NotificationReason }}'}],
+                    'victorops_configs': [{'api_url': self.url + 'vo', 'api_key_file': key, 'routing_key': 'r'}],
+                    'telegram_configs': [{'api_url': self.url, 'bot_token_file': key, 'chat_id': 1}],
+                    'pushover_configs': [{'token_file': key, 'user_key': 'u', **pushover}],
+                    'webhook_configs': [{'url': f'{self.url}hook/{key}', 'http_config': {'authorization': {'credentials_file': key}}}]}
+        self.move_in({'null': {}, 'ops/one': make_destinations('one'), 'ops/two': make_destinations('two', html=True, priority='-1', message='<b>x</b>')},
+                     [{'receiver': name, 'matchers': ['host=web7'], 'continue': True} for name in ('ops/two', 'ops/one')])
+        self.assertNotRegex(json.dumps(self.read_site()), 'secret-(one|two)')
+        self.assertEqual(self.member.get('/config/pushover/')['options']['url'], self.url + 'push')
+        self.post('Old', host='web7', severity='ticket')
+        title = '[FIRING:1] Old (web7 ticket)'
+        for key, urgency in ('one', ('2', None)), ('two', ('-1', '1')):
+            secret = f'secret-{key}'
+            page = json.loads(self.wait_request('/pd', secret).body)['payload']
+            self.assertEqual((page['summary'], page['severity']), (title, 'error'))
+            genie, hook = self.wait_request(f'/{key}/v2/alerts'), self.wait_request(f'/hook/{key}')
+            self.assertEqual([r.headers['Authorization'] for r in (genie, hook)], ['GenieKey ' + secret, 'Bearer ' + secret])
+            self.assertEqual([json.loads(genie.body)[k] for k in ('message', 'priority', 'description')], [title, 'P3', 'first notification'])
+            self.assertEqual(json.loads(hook.body)['receiver'], f'ops/{key}')
+            self.assertEqual(json.loads(self.wait_request(f'/vo/{secret}/r').body)['message_type'], 'CRITICAL')
+            self.wait_request(f'/bot{secret}/sendMessage')
+            push = dict(urllib.parse.parse_qsl(self.wait_request('/push', secret).body.decode()))
+            self.assertEqual((push['title'], push['priority'], push.get('html')), (title, *urgency))
+
+    def test_a_new_route_pages_nobody_again_and_dropping_is_healthy(self):
+        receivers = {'pager': {'pagerduty_configs': [{'url': self.url, 'routing_key': 'k'}]}, 'null': {}}
+        routes = [{'matchers': ['alertname=TestDb']}, {'matchers': ['alertname=TestDropped'], 'receiver': 'null'}]
+        self.move_in(receivers, routes)
+        self.post('TestDropped', severity='critical')
+        for name in 'TestDb', 'TestOther':
+            self.post(name)
+            self.wait_request('/', name)
+        self.move_in(receivers, [{'matchers': ['alertname=TestNew'], 'group_wait': '3s'}, *routes])
+        self.post('TestNew')
+        self.wait_request('/', 'TestNew')
+        self.assertEqual(sum(b'] Test' in r.body for r in self.requests), 3)
+        self.assertNotIn('TestDropped', self.member.client('kapacitor-ctl', 'status', check=False)[1])
+        self.assertIn('it drops the alert on purpose', json.dumps(self.member.get('/alerts/route/alertmanager?label=alertname=TestDropped')))
+        self.assertTrue(self.member.get('/alerts/route/kapacitor?label=alertname=StoreFails')['reaches-somebody'])
+
+
 # --- beside Alertmanager ---
 
 LABELS = {'alertname': ['Up', 'UpDown', 'Disk'], 'severity': ['critical', 'warning'], 'team': ['db', 'db/x', "o'ä"], 'path': ['C:\\', 'a, "b"', '1']}
-PATTERNS = ['.*', '.+', 'Up|Disk', 'db.*', '.*/x', r'\w+', '(?i)CRITICAL', r'C:\\', 'db|', r'db\/x']
+PATTERNS = ['.*', '.+', 'Up|Disk', 'db.*', '.*/x', r'\w+', '(?i)CRITICAL', r'C:\\', 'db|', r'db\/x', '^(Up|db)$', 'UpD?.*', '.*k', 'Up[|D]own']
 TEXTS = '''{{ define "line" }}{{ .Labels.host | toUpper }}: {{ .Annotations.summary }}{{ end }}
 {{ define "slack.default.text" -}}
   {{ range .Alerts }}{{ template "line" . }}{{ end }} {{ template "__text_alert_list" .Alerts }}.
@@ -279,6 +404,13 @@ class Peer(Converting):
                 self.apply()
                 sets = list_route_labels(yaml.safe_load(file.read_text())['route'], {'a': 'b'})
                 self.compare_routes(file, sets + [rng.choice(sets) | labels for labels in sets[1:]])
+
+    def test_many_overlapping_routes_select_the_first(self):
+        patterns = ['(?i)ONE', 'x|', *(f'.*-{n}-.*' for n in range(14))]
+        self.convert(make_site({f'r{n}': {'webhook_configs': [{'url': URL}]} for n in range(18)}, [{'receiver': 'r17', 'match': {'team': 'a.b'}}] +
+                               [{'receiver': f'r{n}', 'match_re': {'team': pattern}} for n, pattern in enumerate(patterns, 1)]))
+        self.apply()
+        self.compare_routes(self.file, [{'team': team} for team in ('one', 'x', 'X', 'a.b', 'A.B', 'axb', '-13-', '-13-0-', '-13-12-')] + [{'a': 'b'}])
 
     def test_the_same_alerts_are_inhibited(self):
         """The first three rules are those of kube-prometheus. Each random set has a namespace of its own, and one has none."""
