@@ -24,7 +24,7 @@ enum {
      * compiles and runs much faster than a long chain of terms. */
     SEPARATE_TERMS = 8,
     /* The size at which such a shared expression is ended. */
-    MERGED_BYTES = 2048,
+    MERGED_BYTES = 1024,
 };
 
 /* --- Matchers --- */
@@ -203,16 +203,20 @@ static bool write_exclusions(struct conversion *cv, struct kap_buf *out, struct 
     struct kap_map *patterns = kap_map_new();
     struct kap_str label;
     void *pattern;
-    size_t nterms = 0;
+    KAP_AUTO_FREE const struct kap_matcher **merged = KAP_ARRAY(const struct kap_matcher *, cv->nroutes + 1);
+    size_t nterms = 0, nmerged = 0;
     bool is_reached = true;
     for (const struct condition *c = filter.excluded; c && is_reached; c = c->before) {
         if (is_ruled_out(c, filter.required))
             continue;
         if (nterms++ >= SEPARATE_TERMS && can_merge(c, filter.required))
-            merge_exclusion(cv, out, c->matchers.v, patterns);
+            merged[nmerged++] = c->matchers.v;
         else
             is_reached = write_exclusion(out, &c->matchers, filter.required);
     }
+    /* Beginning with the first route gives all later siblings the same expressions, which the server compiles once. */
+    while (nmerged)
+        merge_exclusion(cv, out, merged[--nmerged], patterns);
     for (size_t i = 0; kap_map_next(patterns, &i, &label, &pattern);)
         write_merged(out, label, pattern);
     kap_map_free(patterns);

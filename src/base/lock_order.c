@@ -127,6 +127,7 @@ static const char *const order[] = {
     "state/evaluations",
     "state/event_pool",
     "template",
+    "lambda/regex",
     "base/timer",
     "base/pool",
     "base/authorities",

@@ -4,6 +4,7 @@
  * because that can take a second and a script is parsed several times. A "pair" is the start and end offset of a match
  * or of one of its capture groups. */
 #include "lang/lambda/regex.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "lang/lambda/linear.h"
 #include "lang/lambda/regex_scan.h"
@@ -173,7 +174,7 @@ static pcre2_code *compile_pcre2(struct kap_str pattern)
     return pcre2_compile((PCRE2_SPTR)translated.p, translated.n, options, &code, &offset, NULL);
 }
 
-enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
+static enum kap_status compile_regex(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
 {
     if (pattern.n > MAX_PATTERN_BYTES)
         return kap_fail(err, KAP_ELIMIT, "regular expression is longer than %d bytes", MAX_PATTERN_BYTES);
@@ -191,6 +192,50 @@ enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, st
     if (re->code)
         pcre2_jit_compile(re->code, PCRE2_JIT_COMPLETE); /* If there is no JIT, PCRE2 uses its interpreter. */
     *ret = re;
+    return KAP_OK;
+}
+
+/* The latest long patterns stay compiled, and their users share them. The handlers of a converted route tree each
+ * exclude the same long lists of earlier routes, which would otherwise be compiled and stored once for each handler. */
+enum { CACHED_REGEXES = 64, CACHED_MIN_BYTES = 128, CACHED_MAX_BYTES = 4096 };
+static kap_mutex cache_lock = KAP_MUTEX("lambda/regex");
+static struct kap_regex *cache[CACHED_REGEXES]; /* Each has a reference. The most recently used one is first. */
+
+/* Puts `re` first in the cache, and shifts the entries before the index `vacated`. The lock must be held. */
+static void put_first(struct kap_regex *re, size_t vacated)
+{
+    for (size_t i = vacated; i > 0; i--)
+        cache[i] = cache[i - 1];
+    cache[0] = re;
+}
+
+/* Returns a new reference to the cached regex with this pattern, or NULL. */
+static struct kap_regex *find_cached(struct kap_str pattern)
+{
+    struct kap_regex *re = NULL;
+    kap_lock(&cache_lock);
+    for (size_t i = 0; i < CACHED_REGEXES && cache[i] && !re; i++)
+        if (kap_str_eq(kap_regex_pattern(cache[i]), pattern)) {
+            re = kap_regex_ref(cache[i]);
+            put_first(re, i);
+        }
+    kap_unlock(&cache_lock);
+    return re;
+}
+
+enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
+{
+    if (pattern.n < CACHED_MIN_BYTES || pattern.n > CACHED_MAX_BYTES)
+        return compile_regex(pattern, ret, err);
+    *ret = find_cached(pattern);
+    if (*ret)
+        return KAP_OK;
+    KAP_TRY(compile_regex(pattern, ret, err));
+    kap_lock(&cache_lock);
+    const struct kap_regex *oldest = cache[CACHED_REGEXES - 1];
+    put_first(kap_regex_ref(*ret), CACHED_REGEXES - 1);
+    kap_unlock(&cache_lock);
+    kap_regex_unref(oldest);
     return KAP_OK;
 }
 
