@@ -13,7 +13,14 @@
 #include "base/url.h"
 
 #include <assert.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdatomic.h>
+
+/* How long TCP packets may stay unacknowledged if the store has another URL. A lost SYN is repeated within this time.
+ * In a partition the new leader takes over after 4 s, and then waits for this time twice, because libcurl repeats a
+ * request on a new connection. The sum must stay below the guaranteed 8 s. */
+enum { FAILOVER_MS = 1500 };
 
 struct kap_prometheus {
     const struct kap_prometheus_store *store;
@@ -138,12 +145,31 @@ static void set_url(CURL *h, struct kap_str base, bool is_range)
     kap_http_url(h, kap_str(url));
 }
 
+static int shorten_retransmission(void *ctx, curl_socket_t fd, curlsocktype purpose)
+{
+    const unsigned limit_ms = FAILOVER_MS;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, sizeof limit_ms);
+    return CURL_SOCKOPT_OK;
+}
+
+/* Makes the request fail soon if the server's machine cannot be reached. The keep-alive probes notice that while the
+ * response is awaited. A server that is merely slow is not affected, as its kernel acknowledges the packets. */
+static void prepare_failover(CURL *h)
+{
+    curl_easy_setopt(h, CURLOPT_SOCKOPTFUNCTION, shorten_retransmission);
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPALIVE, 1L);
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPIDLE, 2L);
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPINTVL, 1L);
+}
+
 static void set_options(CURL *h, const struct kap_prometheus *p, struct request *r)
 {
     const struct kap_prometheus_store *s = p->store;
     kap_http_set_up(h, (struct kap_http_tls){ s->ssl_ca.p, s->ssl_cert.p, s->ssl_key.p, s->insecure_skip_verify });
     kap_http_follow(h);
     kap_http_limit_silence(h);
+    if (s->urls.n > 1)
+        prepare_failover(h);
     if (s->username.n) {
         curl_easy_setopt(h, CURLOPT_USERNAME, s->username.p);
         curl_easy_setopt(h, CURLOPT_PASSWORD, s->password.p);
