@@ -123,7 +123,7 @@ static const char *const order[] = {
     "engine/notices",
     "influxdb/write_entry",
     "notify/http_send",
-    "prometheus",
+    "http/client",
     "state/evaluations",
     "state/event_pool",
     "template",

@@ -1,18 +1,16 @@
-/* Implements config/http_client.h, the HTTP requests of inputs, with libcurl's easy interface. */
+/* Implements config/http_client.h, the HTTP requests of inputs, on top of net/http/client.h. */
 #include "config/http_client.h"
 
 #include "base/buf.h"
-#include "base/blocked_addresses.h"
-#include "base/http.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/redact.h"
+#include "net/http/client.h"
 
 /* Longest part of a plain-text error response that is quoted in a message. */
 #define MAX_REASON_BYTES ((size_t)200)
 /* Limit of a response body. */
 #define MAX_BODY_BYTES ((size_t)64 << 20)
-#define NS_PER_MS 1000000
 
 void kap_input_tls_init(struct kap_input_tls *tls)
 {
@@ -49,7 +47,7 @@ static void set_tls_server_name(struct kap_input_request *r, const char *url, co
 
 bool kap_input_request_begin(struct kap_input_request *r, const char *url, const struct kap_input_tls *tls)
 {
-    CURL *h = curl_easy_init();
+    CURL *h = kap_http_take_handle(NULL);
     *r = (struct kap_input_request){ .easy = h };
     if (!h)
         return false;
@@ -83,22 +81,19 @@ void kap_input_request_set_login(struct kap_input_request *r, struct kap_str use
     kap_free(r->password);
     r->username = kap_strndup(username.p, username.n);
     r->password = kap_strndup(password.n ? password.p : "", password.n);
-    curl_easy_setopt(r->easy, CURLOPT_USERNAME, username.p);
-    curl_easy_setopt(r->easy, CURLOPT_PASSWORD, password.p);
+    kap_http_set_login(r->easy, username.p, password.p);
 }
 
 void kap_input_request_set_body(struct kap_input_request *r, const char *method, struct kap_str body)
 {
     r->body = body;
-    curl_easy_setopt(r->easy, CURLOPT_POST, 1L);
-    curl_easy_setopt(r->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.n);
-    curl_easy_setopt(r->easy, CURLOPT_POSTFIELDS, body.n ? body.p : "");
+    kap_http_set_body(r->easy, body);
     curl_easy_setopt(r->easy, CURLOPT_CUSTOMREQUEST, method);
 }
 
 void kap_input_request_end(struct kap_input_request *r)
 {
-    curl_easy_cleanup(r->easy);
+    kap_http_release_handle(NULL, r->easy);
     curl_slist_free_all(r->headers);
     curl_slist_free_all(r->connect_to);
     kap_free(r->url);
@@ -108,14 +103,6 @@ void kap_input_request_end(struct kap_input_request *r)
 }
 
 /* --- Sending, and reading the response --- */
-
-/* The write callback of libcurl. Appends to the buffer `ctx`, and aborts the transfer if that exceeds its limit. */
-static size_t on_body_data(char *p, size_t size, size_t n, void *ctx)
-{
-    struct kap_buf *body = ctx;
-    kap_buf_addn(body, p, size * n);
-    return body->failed ? 0 : size * n;
-}
 
 static enum kap_status read_json(struct kap_str body, json_t **ret, struct kap_error *err)
 {
@@ -179,19 +166,13 @@ static void redact_response(const struct kap_input_request *r, struct kap_buf *r
 enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
                                        long *ret_status, struct kap_buf *ret_body, struct kap_error *err)
 {
-    char why[CURL_ERROR_SIZE] = "";
-    ret_body->max = MAX_BODY_BYTES;
-    curl_easy_setopt(r->easy, CURLOPT_TIMEOUT_MS, (long)(timeout_ns / NS_PER_MS));
-    curl_easy_setopt(r->easy, CURLOPT_ERRORBUFFER, why);
-    curl_easy_setopt(r->easy, CURLOPT_WRITEFUNCTION, on_body_data);
-    curl_easy_setopt(r->easy, CURLOPT_WRITEDATA, ret_body);
-    const CURLcode code = kap_http_perform(r->easy, cancel);
-    *ret_status = 0;
-    curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, ret_status);
+    struct kap_http_call call = { timeout_ns, cancel, ret_body, MAX_BODY_BYTES };
+    const bool has_response = kap_http_run_call(r->easy, &call);
+    *ret_status = call.status;
     if (*ret_status >= 300)
         redact_response(r, ret_body);
     kap_input_request_end(r);
-    return code == CURLE_OK ? KAP_OK : kap_fail(err, KAP_EIO, "%s", kap_blocked_error_text(code, why));
+    return has_response ? KAP_OK : kap_fail(err, KAP_EIO, "%s", call.error);
 }
 
 enum kap_status kap_input_request_send_json(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,

@@ -1,4 +1,5 @@
 subdir('gossip')
+subdir('http')
 subdir('influxdb')
 subdir('prometheus')
 subdir('rpc')

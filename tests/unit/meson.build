@@ -191,6 +191,9 @@ unit_tests = {
         'swim',
         'wire',
     ],
+    'net/http': [
+        'calls',
+    ],
     'net/influxdb': [
         'flux',
         'influxdb',

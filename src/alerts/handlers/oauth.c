@@ -4,23 +4,18 @@
 
 #include "base/blocked_addresses.h"
 #include "base/duration.h"
-#include "base/http.h"
 #include "base/percent.h"
 #include "base/redact.h"
+#include "net/http/client.h"
 
 /* Time limit of one HTTP request. */
-#define TIMEOUT_S 10L
+#define TIMEOUT_NS (10 * KAP_S)
+/* How much of a response is read. */
+#define RESPONSE_BYTES 65536
 /* Longer lifetimes of tokens are reduced to this. */
 #define LONGEST_LIFE_NS (365 * 24 * KAP_HOUR)
 
 /* --- Fetching tokens --- */
-
-/* The write callback of libcurl. Appends to the buffer `ctx`. */
-static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
-{
-    kap_buf_addn(ctx, p, size * n);
-    return size * n;
-}
 
 /* Reads the token and its lifetime from the endpoint's response, {"access_token": "..", "expires_in": seconds}. The
  * default lifetime is an hour. Returns false if there is no token. */
@@ -41,27 +36,21 @@ static bool parse_response(struct kap_str body, struct kap_buf *token, int64_t *
 static enum kap_status request_token(const struct kap_oauth_request *s, const char *form, bool use_basic_auth,
                                      struct kap_buf *token, int64_t *life_ns, long *status, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf body = { .max = 65536 };
-    CURL *e = curl_easy_init();
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    struct kap_http_call call = { TIMEOUT_NS, NULL, &body, RESPONSE_BYTES, .truncates = true };
+    CURL *e = kap_http_take_handle(NULL);
     if (!e)
         return kap_fail(err, KAP_EINTERNAL, "cannot start an HTTP request");
     kap_http_url(e, s->url);
     kap_http_set_up(e, (struct kap_http_tls){ 0 });
-    curl_easy_setopt(e, CURLOPT_POSTFIELDS, form);
-    if (use_basic_auth) {
-        curl_easy_setopt(e, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
-        curl_easy_setopt(e, CURLOPT_USERNAME, s->id.p);
-        curl_easy_setopt(e, CURLOPT_PASSWORD, s->secret.p);
-    }
-    curl_easy_setopt(e, CURLOPT_TIMEOUT, TIMEOUT_S);
-    curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, on_response_data);
-    curl_easy_setopt(e, CURLOPT_WRITEDATA, &body);
-    const CURLcode code = kap_http_perform(e, NULL);
-    *status = 0;
-    curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, status);
-    curl_easy_cleanup(e);
-    if (code != CURLE_OK)
-        return kap_fail(err, KAP_EIO, "the token endpoint: %s", kap_blocked_error_text(code, NULL));
+    kap_http_set_body(e, kap_str(form));
+    if (use_basic_auth)
+        kap_http_set_login(e, s->id.p, s->secret.p);
+    const bool has_response = kap_http_run_call(e, &call);
+    kap_http_release_handle(NULL, e);
+    *status = call.status;
+    if (!has_response)
+        return kap_fail(err, KAP_EIO, "the token endpoint: %s", kap_blocked_error_text(call.code, NULL));
     if (parse_response(kap_buf_str(&body), token, life_ns))
         return KAP_OK;
     kap_redact_login(&body, s->id, s->secret);

@@ -1,58 +1,21 @@
-/* Implements the blocking HTTP client of http_client.h with libcurl. Each thread has one curl handle, which keeps its
- * connections open. The client also tracks whether a failed request may have reached the endpoint, so that the caller
+/* Implements the blocking HTTP client of http_client.h on top of net/http/client.h. It also tracks whether a failed request may have reached the endpoint, so that the caller
  * knows whether another member can safely repeat it. */
 #include "cluster/membership/http_client.h"
-#include "base/blocked_addresses.h"
-#include "base/http.h"
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/redact.h"
 #include "base/version.h"
+#include "net/http/client.h"
 #include <curl/curl.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <pthread.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-static pthread_key_t handle_key;
-static pthread_once_t once = PTHREAD_ONCE_INIT;
-
-static void free_handle(void *handle)
-{
-    curl_easy_cleanup(handle);
-}
-
-static void set_up(void)
-{
-    curl_global_init(CURL_GLOBAL_DEFAULT);
-    pthread_key_create(&handle_key, free_handle);
-}
-
-/* Returns the calling thread's curl handle, with its options reset and its connections still open. Returns NULL if none
- * can be created. */
-static CURL *get_thread_handle(void)
-{
-    pthread_once(&once, set_up);
-    CURL *h = pthread_getspecific(handle_key);
-    if (!h) {
-        h = curl_easy_init();
-        pthread_setspecific(handle_key, h);
-    }
-    if (h)
-        curl_easy_reset(h);
-    return h;
-}
-
-/* Appends received bytes to the body, and silently drops those beyond the size limit. */
-static size_t append_body(char *p, size_t size, size_t n, void *ctx)
-{
-    struct kap_buf *body = ctx;
-    const size_t space = KAP_NODE_HTTP_RESPONSE_BYTES - body->n;
-    kap_buf_addn(body, p, KAP_MIN(n * size, space));
-    return n * size;
-}
+/* The connections of all requests. They stay open until the process ends. */
+static struct kap_http_pool pool;
 
 /* Builds curl's list of headers. The empty "Expect:" keeps curl from waiting for a 100 Continue. */
 static struct curl_slist *make_header_list(const char *const *headers)
@@ -102,12 +65,11 @@ static void watch_connection(CURL *h)
 void kap_http_client_request(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
     *ret = (struct kap_http_reply){ 0 };
-    CURL *h = get_thread_handle();
+    CURL *h = kap_http_take_handle(&pool);
     if (!h) {
         ret->error = "the HTTP client could not be set up";
         return;
     }
-    char why[CURL_ERROR_SIZE] = "";
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     struct curl_slist *headers = make_header_list(req->headers);
     const int64_t timeout_ns = req->timeout_ns > 0 ? req->timeout_ns : KAP_NODE_HTTP_TIMEOUT_NS;
@@ -115,44 +77,36 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     kap_http_set_up(h, (struct kap_http_tls){ .skip_verify = req->skip_verify });
     kap_http_follow(h);
     watch_connection(h);
-    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)KAP_MAX(timeout_ns / 1000000, 1));
-    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, why);
-    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, append_body);
-    curl_easy_setopt(h, CURLOPT_WRITEDATA, &body);
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(h, CURLOPT_USERAGENT, "kapacitord/" KAP_VERSION);
     if (strcmp(req->method, "GET") != 0) {
-        curl_easy_setopt(h, CURLOPT_POST, 1L);
         kap_http_allow_slow_reader(h, req->body.n);
-        curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)req->body.n);
-        curl_easy_setopt(h, CURLOPT_POSTFIELDS, req->body.n ? req->body.p : "");
+        kap_http_set_body(h, req->body);
         /* A custom method would keep curl from turning a POST into a GET after a 303. */
         if (strcmp(req->method, "POST") != 0)
             curl_easy_setopt(h, CURLOPT_CUSTOMREQUEST, req->method);
     }
-    const CURLcode code = kap_http_perform(h, req->cancel);
-    long status = 0;
-    if (code == CURLE_OK)
-        curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
-    else if (code == CURLE_ABORTED_BY_CALLBACK)
-        ret->error = "the server is stopping";
-    else
-        ret->error = kap_arena_strdup(arena, kap_blocked_error_text(code, why));
+    struct kap_http_call call = { KAP_MAX(timeout_ns, KAP_MS), req->cancel, &body, KAP_NODE_HTTP_RESPONSE_BYTES,
+                                  .truncates = true };
+    const long status = kap_http_run_call(h, &call) ? call.status : 0;
+    if (call.code != CURLE_OK)
+        ret->error = call.code == CURLE_ABORTED_BY_CALLBACK ? "the server is stopping"
+                                                            : kap_arena_strdup(arena, call.error);
     if (status >= 300) {
         kap_redact_headers(&body, headers);
         kap_redact_url(&body, req->url);
     }
     curl_slist_free_all(headers);
     ret->status = (int)status;
-    ret->is_cancelled = code == CURLE_ABORTED_BY_CALLBACK;
-    ret->is_unreached = code != CURLE_OK && !ret->is_cancelled && !may_have_arrived;
+    ret->is_cancelled = call.code == CURLE_ABORTED_BY_CALLBACK;
+    ret->is_unreached = call.code != CURLE_OK && !ret->is_cancelled && !may_have_arrived;
     ret->body = kap_arena_str(arena, kap_buf_str(&body));
+    kap_http_release_handle(&pool, h);
 }
 
 bool kap_http_client_can_connect(const struct kap_http_request *req)
 {
-    pthread_once(&once, set_up);
-    CURL *h = curl_easy_init();
+    CURL *h = kap_http_take_handle(NULL);
     if (!h)
         return false;
     kap_http_url(h, req->url);
@@ -160,6 +114,6 @@ bool kap_http_client_can_connect(const struct kap_http_request *req)
     kap_http_limit_silence(h);
     curl_easy_setopt(h, CURLOPT_CONNECT_ONLY, 1L);
     const bool is_connected = kap_http_perform(h, req->cancel) == CURLE_OK;
-    curl_easy_cleanup(h);
+    kap_http_release_handle(NULL, h);
     return is_connected;
 }

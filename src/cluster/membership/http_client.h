@@ -2,7 +2,7 @@
  * (stream/runtime/services.h, which defines the structs), for the heartbeat request to an external monitor, and to find
  * out what runs at an address of the cluster.
  *
- * Any thread may call it. Each thread keeps its own connections open for reuse. */
+ * Any thread may call it. Connections stay open for reuse. */
 #ifndef KAP_CLUSTER_MEMBERSHIP_HTTP_CLIENT_H
 #define KAP_CLUSTER_MEMBERSHIP_HTTP_CLIENT_H
 

@@ -3,6 +3,7 @@
 #include "inputs/batch/store.h"
 
 #include "base/mem.h"
+#include "net/http/client.h"
 
 #include <assert.h>
 
@@ -23,10 +24,7 @@ static bool is_paused(const struct kap_store_limiter *g)
 
 int64_t kap_store_get_pause(unsigned failures)
 {
-    int64_t pause_ns = PAUSE_MIN_NS;
-    for (unsigned i = 1; i < failures && pause_ns < PAUSE_MAX_NS; i++)
-        pause_ns *= 2;
-    return KAP_MIN(pause_ns, PAUSE_MAX_NS);
+    return kap_http_get_backoff(failures, PAUSE_MIN_NS, PAUSE_MAX_NS);
 }
 
 bool kap_store_is_query_at_fault(const struct kap_store_attempts *q)

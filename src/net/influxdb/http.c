@@ -1,55 +1,23 @@
-/* The HTTP layer of the InfluxDB client, on top of libcurl. internal.h declares its functions.
+/* The HTTP layer of the InfluxDB client, on top of net/http/client.h. internal.h declares its functions.
  *
- * kap_influxdb_take_handle() and kap_influxdb_release_handle() keep a pool of handles with open connections, and
  * kap_influxdb_set_up_handle() sets TLS and credentials. kap_influxdb_call() makes a blocking request, with failover
  * between the URLs of one InfluxDB. A caller that runs the transfer itself calls kap_influxdb_begin_call() before it
  * and kap_influxdb_end_call() after it. */
 #include "net/influxdb/internal.h"
 
 #include "base/clock.h"
-#include "base/blocked_addresses.h"
-#include "base/http.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "base/redact.h"
+#include "net/http/client.h"
 #include "net/influxdb/query.h"
-
-#include <stdio.h>
 
 /* Lifetime of the JSON web token that is created for each request. */
 #define JWT_LIFETIME_S 300
 
-CURL *kap_influxdb_take_handle(struct kap_influxdb *db)
-{
-    kap_lock(&db->lock);
-    CURL *h = db->nhandles ? db->handles[--db->nhandles] : NULL;
-    kap_unlock(&db->lock);
-    return h ? h : curl_easy_init();
-}
-
-void kap_influxdb_release_handle(struct kap_influxdb *db, CURL *h)
-{
-    if (!h)
-        return;
-    curl_easy_reset(h); /* The handle forgets the buffers of the call, but keeps its connections. */
-    kap_lock(&db->lock);
-    if (db->nhandles < KAP_INFLUXDB_HANDLES)
-        db->handles[db->nhandles++] = KAP_STEAL(h);
-    kap_unlock(&db->lock);
-    curl_easy_cleanup(h);
-}
-
 void kap_influxdb_response_done(struct kap_influxdb_response *a)
 {
     kap_buf_done(&a->text);
-}
-
-/* The write callback of libcurl. Appends received bytes to the response. */
-static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
-{
-    struct kap_influxdb_response *a = ctx;
-    kap_buf_addn(&a->text, p, size * n);
-    return size * n;
 }
 
 /* Authenticates the request with the API token, else with a signed JSON web token, else with the password. Returns the
@@ -67,11 +35,8 @@ static struct curl_slist *add_credentials(CURL *h, const struct kap_influxdb_set
         kap_influxdb_add_jwt(&text, kap_str(s->username), now_s + JWT_LIFETIME_S, kap_str(s->shared_secret));
         return kap_http_header(headers, text.p);
     }
-    if (s->username[0]) {
-        curl_easy_setopt(h, CURLOPT_USERNAME, s->username);
-        curl_easy_setopt(h, CURLOPT_PASSWORD, s->password);
-        curl_easy_setopt(h, CURLOPT_HTTPAUTH, CURLAUTH_BASIC);
-    }
+    if (s->username[0])
+        kap_http_set_login(h, s->username, s->password);
     return headers;
 }
 
@@ -108,9 +73,9 @@ void kap_influxdb_begin_call(CURL *h, const struct kap_influxdb_settings *s, con
     const int64_t timeout_ns = s->timeout_ns > 0 ? s->timeout_ns : KAP_INFLUXDB_TIMEOUT_NS;
     a->status = 0;
     a->retry_after_s = 0;
-    a->curl_error[0] = '\0';
     kap_buf_reset(&a->text);
-    a->text.max = KAP_INFLUXDB_RESPONSE_BYTES;
+    a->call = (struct kap_http_call){ c->timeout_ns ? c->timeout_ns : timeout_ns, NULL, &a->text,
+                                      KAP_INFLUXDB_RESPONSE_BYTES, .truncates = true };
     curl_easy_reset(h);
     struct curl_slist *headers = curl_slist_append(NULL, "Expect:");
     /* Without this header, curl declares a form. That is right for a statement without a body, where InfluxDB 3
@@ -122,15 +87,9 @@ void kap_influxdb_begin_call(CURL *h, const struct kap_influxdb_settings *s, con
     a->headers = kap_influxdb_set_up_handle(h, s, headers);
     kap_buf_addf(&full_url, "%s/%s", url, c->path);
     kap_http_url(h, kap_buf_str(&full_url));
-    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)((c->timeout_ns ? c->timeout_ns : timeout_ns) / 1000000));
-    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, a->curl_error);
-    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_response_data);
-    curl_easy_setopt(h, CURLOPT_WRITEDATA, a);
-    if (c->is_post) {
-        curl_easy_setopt(h, CURLOPT_POST, 1L);
-        curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)c->body.n);
-        curl_easy_setopt(h, CURLOPT_POSTFIELDS, c->body.n ? c->body.p : "");
-    }
+    if (c->is_post)
+        kap_http_set_body(h, c->body);
+    kap_http_begin_call(h, &a->call);
 }
 
 void kap_influxdb_redact_response(struct kap_buf *body, const struct kap_influxdb_settings *s,
@@ -146,13 +105,10 @@ void kap_influxdb_end_call(CURL *h, const struct kap_influxdb_settings *s, CURLc
                            struct kap_influxdb_response *a)
 {
     curl_off_t retry_after_s = 0;
-    kap_http_note_result(h, code);
-    if (code == CURLE_OK) {
-        curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &a->status);
+    if (kap_http_end_call(&a->call, code)) {
+        a->status = a->call.status;
         curl_easy_getinfo(h, CURLINFO_RETRY_AFTER, &retry_after_s);
         a->retry_after_s = retry_after_s;
-    } else if (!a->curl_error[0]) {
-        snprintf(a->curl_error, sizeof a->curl_error, "%s", kap_blocked_error_text(code, NULL));
     }
     if (a->status >= 300)
         kap_influxdb_redact_response(&a->text, s, a->headers);
@@ -191,6 +147,6 @@ void kap_influxdb_add_parameter(struct kap_buf *path, const char *name, struct k
 
 enum kap_status kap_influxdb_read_error(const struct kap_influxdb_response *a, struct kap_error *err)
 {
-    return a->status == 0 ? kap_fail(err, KAP_EIO, "%s", a->curl_error)
+    return a->status == 0 ? kap_fail(err, KAP_EIO, "%s", a->call.error)
                           : kap_result_read_error(a->status, kap_buf_str(&a->text), err);
 }

@@ -228,8 +228,7 @@ void kap_influxdb_free(struct kap_influxdb *db)
     (void)kap_influxdb_stop(db);
     for (size_t i = 0; i < db->n; i++)
         kap_influxdb_sender_free(db->senders[i]);
-    while (db->nhandles)
-        curl_easy_cleanup(db->handles[--db->nhandles]);
+    kap_http_pool_done(&db->pool);
     if (db->dir) {
         (void)kap_steady_save(&db->clock, db->dir);
         close(db->lock_fd);
@@ -347,7 +346,7 @@ static enum kap_status call_cluster(struct kap_influxdb *db, struct kap_str clus
     struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, err);
     if (!s)
         return KAP_ENOTFOUND;
-    CURL *h = kap_influxdb_take_handle(db);
+    CURL *h = kap_http_take_handle(&db->pool);
     struct kap_influxdb_response a = { 0 };
     enum kap_status st = h ? KAP_OK : kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
     if (h)
@@ -360,7 +359,7 @@ static enum kap_status call_cluster(struct kap_influxdb *db, struct kap_str clus
     if (ret_status)
         *ret_status = a.status;
     kap_influxdb_response_done(&a);
-    kap_influxdb_release_handle(db, h);
+    kap_http_release_handle(&db->pool, h);
     kap_influxdb_settings_unref(s);
     return st;
 }
@@ -407,7 +406,7 @@ static bool creates_databases_itself(struct kap_influxdb *db, struct kap_str clu
 {
     bool found = false;
     struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, NULL);
-    CURL *h = s ? kap_influxdb_take_handle(db) : NULL;
+    CURL *h = s ? kap_http_take_handle(&db->pool) : NULL;
     struct kap_influxdb_response a = { 0 };
     if (h) {
         struct curl_header *version;
@@ -416,7 +415,7 @@ static bool creates_databases_itself(struct kap_influxdb *db, struct kap_str clu
                 strtol(version->value + (version->value[0] == 'v'), NULL, 10) >= 3;
     }
     kap_influxdb_response_done(&a);
-    kap_influxdb_release_handle(db, h);
+    kap_http_release_handle(&db->pool, h);
     kap_influxdb_settings_unref(s);
     return found;
 }

@@ -11,6 +11,7 @@
 #define KAP_NET_INFLUXDB_INTERNAL_H
 
 #include "base/steady_clock.h"
+#include "net/http/client.h"
 #include "net/influxdb/influxdb.h"
 #include "base/lock.h"
 
@@ -20,7 +21,6 @@
 
 /* Time limit for connecting, and default limit of a write or statement. */
 #define KAP_INFLUXDB_TIMEOUT_NS (30 * INT64_C(1000000000))
-#define KAP_INFLUXDB_HANDLES 64 /* Most idle curl handles that are kept, with their connections, for reuse. */
 #define KAP_INFLUXDB_RESPONSE_BYTES (4 << 20) /* Size limit of a response that is buffered completely. */
 
 /* How to reach one cluster, copied from struct kap_influxdb_cluster. Only the atomic fields change. Each request holds
@@ -46,8 +46,8 @@ struct kap_influxdb_response {
     long status;
     /* Value of the Retry-After header, or 0. */
     int64_t retry_after_s;
-    /* The reason why there was no response. */
-    char curl_error[CURL_ERROR_SIZE];
+    /* The transfer, whose `error` is the reason why there was no response. */
+    struct kap_http_call call;
     /* The body of the response. */
     struct kap_buf text;
     /* The headers of the request, which curl needs until the request ends. */
@@ -152,9 +152,8 @@ struct kap_influxdb {
     uint64_t write_count;
     /* One for each cluster, including removed clusters whose sender is not freed yet. */
     struct kap_influxdb_sender **senders;
-    /* Idle curl handles with open connections. */
-    CURL *handles[KAP_INFLUXDB_HANDLES];
-    size_t nhandles;
+    /* The handles of blocking requests. The pool has its own lock. */
+    struct kap_http_pool pool;
     /* Length and capacity of `senders`. */
     size_t n, cap;
     /* Folder of the queues, or NULL if they are only in memory. */
@@ -207,11 +206,6 @@ struct kap_write_target *kap_influxdb_add_target(struct kap_influxdb_sender *s, 
  * whether InfluxDB currently accepts writes. Returns true if it should be called again soon. */
 bool kap_influxdb_tick_queues(struct kap_influxdb_sender *s, int64_t now_ns, bool is_accepting);
 
-/* Returns a curl handle for one call, if possible an idle one with open connections. Returns NULL if curl cannot create
- * one. */
-CURL *kap_influxdb_take_handle(struct kap_influxdb *db);
-/* Keeps a handle for reuse, or frees it. Accepts NULL. */
-void kap_influxdb_release_handle(struct kap_influxdb *db, CURL *h);
 /* Sets the options that make a connection fail soon when its packets are lost. They take effect only when the
  * connection is opened, and a scheduled query may reuse it later, so every request on a pooled handle must set them. */
 void kap_influxdb_watch_connection(CURL *h);

@@ -7,12 +7,11 @@
 #include "net/influxdb/query.h"
 
 #include "base/gotime.h"
-#include "base/blocked_addresses.h"
 #include "base/duration.h"
-#include "base/http.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/shadow.h"
+#include "net/http/client.h"
 #include "net/influxdb/flux.h"
 #include "net/influxdb/internal.h"
 #include "net/influxdb/read_only.h"
@@ -56,26 +55,17 @@ struct transfer {
     enum kap_status outcome;
     /* The start of the body of a response whose status is not 200. */
     struct kap_buf error_body;
-    char curl_error[CURL_ERROR_SIZE];
 };
 
-/* The write callback of libcurl. Feeds received bytes to the parser, or collects them if the status is an error. */
-static size_t on_response_data(char *p, size_t size, size_t n, void *ctx)
+/* Feeds a piece of a successful response to the parser. Returns false if that fails. */
+static bool parse_piece(void *ctx, struct kap_str piece)
 {
     struct transfer *r = ctx;
-    if (!r->has_begun) {
-        r->has_begun = true;
-        curl_easy_getinfo(r->handle, CURLINFO_RESPONSE_CODE, &r->status);
-    }
-    if (r->status != 200) {
-        kap_buf_addn(&r->error_body, p, KAP_MIN(size * n, ERROR_BODY_BYTES - r->error_body.n));
-        return size * n;
-    }
     if (r->response_copy)
-        kap_buf_addn(r->response_copy, p, size * n);
-    r->outcome = r->parser.feed(r->parser.ctx, kap_strn(p, size * n), r->err);
+        kap_buf_add(r->response_copy, piece);
+    r->outcome = r->parser.feed(r->parser.ctx, piece, r->err);
     r->has_parser_failed = r->outcome != KAP_OK;
-    return r->has_parser_failed ? 0 : size * n;
+    return !r->has_parser_failed;
 }
 
 /* Returns true if the transfer failed on the silence limit. libcurl has one error code for all time limits, so the
@@ -103,25 +93,23 @@ static void query_url(const struct kap_influxdb_settings *s, const char *url, co
         headers = curl_slist_append(headers, r->accept);
     headers = kap_influxdb_set_up_handle(h, s, headers);
     kap_http_url(h, kap_buf_str(&full_url));
-    curl_easy_setopt(h, CURLOPT_POST, 1L);
-    curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->body.n);
-    curl_easy_setopt(h, CURLOPT_POSTFIELDS, r->body.n ? r->body.p : "");
+    kap_http_set_body(h, r->body);
     curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
-    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, r->total_ms);
     kap_influxdb_watch_connection(h);
-    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->curl_error);
-    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_response_data);
-    curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
     curl_easy_setopt(h, CURLOPT_LOW_SPEED_LIMIT, r->silence_s ? 1L : 0L);
     curl_easy_setopt(h, CURLOPT_LOW_SPEED_TIME, r->silence_s);
-    const CURLcode code = kap_http_perform(h, r->cancel);
-    curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &r->status);
-    r->is_broken = code != CURLE_OK && !r->has_parser_failed;
-    if (was_silent(r, code)) {
+    struct kap_http_call call = {
+        r->total_ms * KAP_MS,   r->cancel, &r->error_body, ERROR_BODY_BYTES, .truncates = true,
+        .on_data = parse_piece, .ctx = r
+    };
+    r->is_broken = !kap_http_run_call(h, &call) && !r->has_parser_failed;
+    r->status = call.status;
+    r->has_begun = call.has_data;
+    if (was_silent(r, call.code)) {
         r->outcome = kap_fail(r->err, KAP_ETIMEOUT, "no response for %ld s", r->silence_s);
     } else if (r->is_broken) {
         r->outcome = r->has_begun ? KAP_EIO : KAP_ETIMEOUT;
-        (void)kap_fail(r->err, KAP_EIO, "%s", kap_blocked_error_text(code, r->curl_error));
+        (void)kap_fail(r->err, KAP_EIO, "%s", call.error);
     }
     if (r->error_body.n)
         kap_influxdb_redact_response(&r->error_body, s, headers);
@@ -144,8 +132,6 @@ static enum kap_status query_with_failover(struct kap_influxdb_settings *s, cons
         const size_t at = (first + i) % s->nurls;
         const bool last = i + 1 == s->nurls;
         r->outcome = KAP_OK;
-        r->curl_error[0] = '\0';
-        r->has_begun = false;
         kap_buf_reset(&r->error_body);
         query_url(s, s->urls[at], path, r);
         const bool has_responded = r->outcome == KAP_OK && !kap_influxdb_is_retryable(r->status);
@@ -182,13 +168,13 @@ static enum kap_status run_query(struct kap_influxdb *db, struct kap_str cluster
         return KAP_ENOTFOUND;
     r->err = err ? err : &local;
     set_time_limits(db, s, r);
-    r->handle = kap_influxdb_take_handle(db);
+    r->handle = kap_http_take_handle(&db->pool);
     const enum kap_status st = r->handle ? query_with_failover(s, path, r)
                                          : kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
     if (r->is_unavailable)
         *r->is_unavailable = r->is_broken || r->status == 401 || r->status == 408 ||
                              kap_influxdb_is_retryable(r->status);
-    kap_influxdb_release_handle(db, r->handle);
+    kap_http_release_handle(&db->pool, r->handle);
     kap_buf_done(&r->error_body);
     kap_influxdb_settings_unref(s);
     return st;

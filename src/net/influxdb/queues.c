@@ -122,13 +122,13 @@ bool kap_influxdb_is_reachable(struct kap_influxdb *db, struct kap_str cluster, 
 {
     const struct kap_influxdb_call ping = { .path = "ping", .cancel = &db->is_cancelled, .timeout_ns = timeout_ns };
     struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, NULL);
-    CURL *h = s ? kap_influxdb_take_handle(db) : NULL;
+    CURL *h = s ? kap_http_take_handle(&db->pool) : NULL;
     struct kap_influxdb_response a = { 0 };
     if (h)
         kap_influxdb_call(h, s, &ping, &a);
     const bool is_reached = a.status != 0;
     kap_influxdb_response_done(&a);
-    kap_influxdb_release_handle(db, h);
+    kap_http_release_handle(&db->pool, h);
     kap_influxdb_settings_unref(s);
     return is_reached;
 }

@@ -142,7 +142,7 @@ static void end_request(struct kap_influxdb_sender *s, struct kap_write_target *
         a->status = 400;
     const int64_t now_ns = now();
     kap_write_queue_end_attempt(p->queue, a->status, a->retry_after_s,
-                                a->text.n ? kap_buf_str(&a->text) : kap_str(a->curl_error), now_ns);
+                                a->text.n ? kap_buf_str(&a->text) : kap_str(a->call.error), now_ns);
     if (a->status / 100 == 2) {
         kap_lock(&s->db->lock);
         s->accepted_ns = now_ns;

@@ -17,6 +17,7 @@
 #include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/http/client.h"
 #include "net/influxdb/rejected_lines.h"
 #include "net/influxdb/split_lines.h"
 #include "base/gzip.h"
@@ -412,7 +413,7 @@ static void report_failure(struct kap_write_queue *q, const struct kap_write_ver
  * suspect if other entries wait. */
 static void schedule_retry(struct kap_write_queue *q, const struct kap_write_verdict *v, int64_t now_ns)
 {
-    const int64_t backoff_ns = KAP_MIN(BACKOFF_MIN_NS << KAP_MIN(q->failures, 10), BACKOFF_MAX_NS);
+    const int64_t backoff_ns = kap_http_get_backoff((unsigned)q->failures + 1, BACKOFF_MIN_NS, BACKOFF_MAX_NS);
     q->due_ns = now_ns + KAP_MAX(v->outcome == KAP_WRITE_NEEDS_OPERATOR ? BACKOFF_MAX_NS : backoff_ns, v->pause_ns);
     q->failures++;
     q->is_lagging = true;

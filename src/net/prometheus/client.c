@@ -3,14 +3,12 @@
  * the store is tried. */
 #include "net/prometheus/client.h"
 
-#include "base/blocked_addresses.h"
-#include "base/http.h"
-#include "base/lock.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "base/redact.h"
 #include "base/size.h"
 #include "base/url.h"
+#include "net/http/client.h"
 
 #include <assert.h>
 #include <netinet/in.h>
@@ -29,10 +27,7 @@ struct kap_prometheus {
     uint64_t max_bytes;
     /* Index of the URL that succeeded last. It is tried first. */
     _Atomic size_t url_index;
-    /* Protects the pool of idle handles, which grows to the highest number of concurrent queries. */
-    kap_mutex lock;
-    CURL **idle;
-    size_t nidle, idle_cap;
+    struct kap_http_pool pool;
 };
 
 static void add_header(struct kap_prometheus *p, const char *name, const char *prefix, struct kap_str value)
@@ -52,7 +47,6 @@ struct kap_prometheus *kap_prometheus_new(const struct kap_prometheus_store *sto
         add_header(p, "Authorization", "Bearer ", store->token);
     for (size_t i = 0; i < store->headers.n; i += 2)
         add_header(p, store->headers.v[i].p, "", store->headers.v[i + 1]);
-    kap_mutex_init(&p->lock, "prometheus");
     return p;
 }
 
@@ -60,29 +54,9 @@ void kap_prometheus_free(struct kap_prometheus *p)
 {
     if (!p)
         return;
-    while (p->nidle)
-        curl_easy_cleanup(p->idle[--p->nidle]);
-    kap_free((void *)p->idle);
+    kap_http_pool_done(&p->pool);
     curl_slist_free_all(p->headers);
-    kap_mutex_destroy(&p->lock);
     kap_free(p);
-}
-
-static CURL *take_handle(struct kap_prometheus *p)
-{
-    kap_lock(&p->lock);
-    CURL *h = p->nidle ? p->idle[--p->nidle] : NULL;
-    kap_unlock(&p->lock);
-    return h ? h : curl_easy_init();
-}
-
-static void return_handle(struct kap_prometheus *p, CURL *h)
-{
-    curl_easy_reset(h); /* The handle keeps its connections. */
-    kap_lock(&p->lock);
-    KAP_GROW(p->idle, p->idle_cap, p->nidle + 1);
-    p->idle[p->nidle++] = h;
-    kap_unlock(&p->lock);
 }
 
 /* --- One request --- */
@@ -93,23 +67,9 @@ struct request {
     struct kap_str form;
     /* Receives the body of the response. */
     struct kap_buf *body;
-    uint64_t max_bytes;
-    bool is_too_large;
     /* The HTTP status of the response. */
     long status;
-    char curl_error[CURL_ERROR_SIZE];
 };
-
-/* The write callback of libcurl. Appends received bytes, or aborts the transfer if the response is too large. */
-static size_t on_response_data(char *piece, size_t size, size_t n, void *request)
-{
-    struct request *r = request;
-    r->is_too_large = r->body->n + size * n > r->max_bytes;
-    if (r->is_too_large)
-        return 0;
-    kap_buf_addn(r->body, piece, size * n);
-    return size * n;
-}
 
 /* Appends a form parameter with a time in seconds, with three decimals. */
 static void add_seconds(struct kap_buf *form, const char *name, int64_t ns)
@@ -162,7 +122,7 @@ static void prepare_failover(CURL *h)
     curl_easy_setopt(h, CURLOPT_TCP_KEEPINTVL, 1L);
 }
 
-static void set_options(CURL *h, const struct kap_prometheus *p, struct request *r)
+static void set_options(CURL *h, const struct kap_prometheus *p, const struct request *r)
 {
     const struct kap_prometheus_store *s = p->store;
     kap_http_set_up(h, (struct kap_http_tls){ s->ssl_ca.p, s->ssl_cert.p, s->ssl_key.p, s->insecure_skip_verify });
@@ -170,41 +130,35 @@ static void set_options(CURL *h, const struct kap_prometheus *p, struct request 
     kap_http_limit_silence(h);
     if (s->urls.n > 1)
         prepare_failover(h);
-    if (s->username.n) {
-        curl_easy_setopt(h, CURLOPT_USERNAME, s->username.p);
-        curl_easy_setopt(h, CURLOPT_PASSWORD, s->password.p);
-    }
+    if (s->username.n)
+        kap_http_set_login(h, s->username.p, s->password.p);
     /* Only ranges are compressed. The response to an alerting rule is small, and compressing it would cost the store
      * more than the query. */
     if (r->query->step_ns)
         curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, p->headers);
-    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(s->timeout_ns / KAP_MS));
-    curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->form.n);
-    curl_easy_setopt(h, CURLOPT_POSTFIELDS, r->form.p);
-    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->curl_error);
-    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_response_data);
-    curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
+    kap_http_set_body(h, r->form);
 }
 
 /* Sends the query to one URL and parses the response. Returns KAP_EIO if the server is at fault. */
 static enum kap_status query_url(struct kap_prometheus *p, struct kap_str url, struct request *r,
                                  struct kap_prometheus_result *ret, struct kap_error *err)
 {
-    CURL *h = take_handle(p);
+    struct kap_http_call call = { p->store->timeout_ns, r->query->cancel, r->body,
+                                  (size_t)KAP_MIN(p->max_bytes, SIZE_MAX) };
+    CURL *h = kap_http_take_handle(&p->pool);
     if (!h)
         return kap_fail(err, KAP_EIO, "the HTTP client cannot be set up");
-    kap_buf_reset(r->body);
     set_options(h, p, r);
     set_url(h, url, r->query->step_ns != 0);
-    const CURLcode code = kap_http_perform(h, r->query->cancel);
-    curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &r->status);
-    return_handle(p, h);
-    if (r->is_too_large)
+    const bool has_response = kap_http_run_call(h, &call);
+    kap_http_release_handle(&p->pool, h);
+    r->status = call.status;
+    if (call.is_too_large)
         return kap_fail(err, KAP_ELIMIT, "the response is larger than max-response-size = \"%.*s\" of [[prometheus]]",
                         KAP_STR_ARG(p->store->max_response_size));
-    if (code != CURLE_OK)
-        return kap_fail(err, KAP_EIO, "%s", kap_blocked_error_text(code, r->curl_error));
+    if (!has_response)
+        return kap_fail(err, KAP_EIO, "%s", call.error);
     if (r->status == 200)
         return kap_prometheus_read_result(kap_buf_str(r->body), ret, err);
     kap_redact_headers(r->body, p->headers);
@@ -223,7 +177,7 @@ static bool can_select(struct kap_prometheus *p, struct kap_str url, const struc
     struct kap_prometheus_result result = { 0 };
     struct kap_error ignored;
     write_form(&q, &form);
-    struct request r = { .query = &q, .form = kap_buf_str(&form), .body = &body, .max_bytes = p->max_bytes };
+    struct request r = { .query = &q, .form = kap_buf_str(&form), .body = &body };
     const enum kap_status st = query_url(p, url, &r, &result, &ignored);
     kap_prometheus_result_done(&result);
     return st == KAP_OK;
@@ -262,7 +216,7 @@ static struct attempt make_attempt(struct kap_prometheus *p, struct kap_str url,
                                    struct kap_str form)
 {
     struct attempt a = { 0 };
-    struct request r = { .query = q, .form = form, .body = &a.body, .max_bytes = p->max_bytes };
+    struct request r = { .query = q, .form = form, .body = &a.body };
     a.status = query_url(p, url, &r, &a.result, &a.err);
     if (r.status == 422 && q->step_ns == 0 && !can_select(p, url, q))
         a.status = KAP_EIO;
