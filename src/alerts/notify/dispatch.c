@@ -156,6 +156,7 @@ static void append_delivery(struct kap_dispatch *d, struct id_queue *q, const st
                               .order = v->order,
                               .seq = ++d->delivery_seq,
                               .earlier_failures = v->failed,
+                              .passes_on_refusal = v->passes_on_refusal,
                               .arrived_ns = v->arrived_ns ? v->arrived_ns : now_ns };
     *q->last = del;
     q->last = &del->next;
@@ -433,7 +434,7 @@ static bool try_start_job(struct kap_dispatch *d, struct handler_queue *hq, stru
     struct track *t = choose_track(hq, limit, dispatch_now(d), &at);
     if (at == INT64_MAX)
         return false;
-    at = KAP_MAX(KAP_MAX(at, hq->retry_after_ns), check_rate_limit(d, hq, h));
+    at = KAP_MAX(at, hq->retry_after_ns);
     if (d->reachability_rule.for_ns)
         at = KAP_MAX(at, hq->next_probe_ns);
     if (at > atomic_load(&d->lease_ns))
@@ -442,9 +443,14 @@ static bool try_start_job(struct kap_dispatch *d, struct handler_queue *hq, stru
     const int64_t oldest_ns = next->arrived_ns;
     const bool combines = combines_alerts(d, h) && !(next->is_sent_alone && t == &hq->first_attempts);
     size_t max = max_deliveries(t, h);
-    if (combines)
-        at = KAP_MAX(at,
-                     kap_burst_next(&hq->burst, d->opts.single_messages, t->ready.n, oldest_ns, dispatch_now(d), &max));
+    const int64_t burst_ns = combines ? kap_burst_next(&hq->burst, d->opts.single_messages, t->ready.n, oldest_ns,
+                                                       dispatch_now(d), &max)
+                                      : 0;
+    const int64_t rate_ns = check_rate_limit(d, hq, h), pause_end_ns = KAP_MAX(burst_ns, rate_ns);
+    /* A working handler is not stuck while the dispatcher itself holds its events back. */
+    if (pause_end_ns > dispatch_now(d) && !hq->running && !hq->failing_since_ns)
+        hq->stuck_since_ns = pause_end_ns;
+    at = KAP_MAX(at, pause_end_ns);
     if (dispatch_now(d) < at) {
         dispatch_set_wakeup(d, &hq->wakeup, at);
         return false;

@@ -53,6 +53,9 @@ struct kap_dispatch_outcome {
     bool is_late;
     /* With KAP_RETRY: the attempt waited long without a response, and the endpoint has not received the event. */
     bool is_unreached;
+    /* With KAP_RETRY: the endpoint or this member's configuration has refused the event. The delivery has ended here,
+     * and the caller passes it to another member. */
+    bool is_passed_on;
 };
 /* Receives the outcomes of one attempt. There are several if the attempt carried several deliveries. */
 typedef void (*kap_dispatch_done_fn)(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n);
@@ -134,8 +137,9 @@ struct kap_dispatch_delivery {
     struct kap_event *ev;
     struct kap_str handler;
     uint64_t order;
-    unsigned failed;    /* Number of attempts that failed before the delivery was queued here. */
-    int64_t arrived_ns; /* When the event arrived, by the monotonic clock. 0 means now. */
+    unsigned failed;        /* Number of attempts that failed before the delivery was queued here. */
+    int64_t arrived_ns;     /* When the event arrived, by the monotonic clock. 0 means now. */
+    bool passes_on_refusal; /* A refusal is reported with `is_passed_on`, instead of KAP_GIVE_UP. */
 };
 /* Queues `n` deliveries, and confirms earlier outcomes if the option `confirms_outcomes` is set. To confirm an outcome
  * means that all deliveries that had to wait for it have been queued. Until then a handler with few pending deliveries
@@ -196,7 +200,7 @@ struct kap_dispatch_stats {
     uint64_t sent, failed, given_up;
     /* The handler is presumed down (its circuit breaker is open). */
     bool is_down;
-    /* How long the handler has had pending deliveries without a success. */
+    /* How long the handler has had pending deliveries without a success, not counting its own pauses. */
     int64_t stuck_ns;
     /* How long all attempts have failed. 0 if the latest one succeeded. */
     int64_t failing_ns;

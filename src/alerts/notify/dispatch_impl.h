@@ -69,6 +69,8 @@ struct delivery {
     /* The alert is sent at once in a message of its own, although the handler is combining alerts
      * (alerts/notify/burst.h). */
     bool is_sent_alone;
+    /* Another member tries the event if it is refused here. */
+    bool passes_on_refusal;
     /* When the event arrived. */
     int64_t arrived_ns;
 };
@@ -146,7 +148,7 @@ struct handler_queue {
     size_t pending, running;
     /* The times of the earliest failure since the last success (0 if there was none), and of the latest failure. */
     int64_t failing_since_ns, last_failure_ns;
-    /* Since when deliveries have been pending without a success. */
+    /* Since when deliveries have been pending without a success. During a pause between messages, this is its end. */
     int64_t stuck_since_ns;
     /* For how long connections to the endpoint have succeeded. Used while other members are unreachable. */
     struct kap_reachability reachability;

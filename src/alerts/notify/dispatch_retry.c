@@ -107,9 +107,10 @@ static void note_track_failure(struct kap_dispatch *d, struct handler_queue *hq,
 }
 
 /* Ends one attempt of a job: schedules the retry, or removes the delivery. `retry_after_ns` is the pause that the
- * endpoint has asked for, or 0. */
+ * endpoint has asked for, or 0. `is_passed_on` means that the retry is left to another member. */
 static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, const struct attempt *a,
-                           enum kap_verdict verdict, int64_t retry_after_ns, const char *error, bool has_response)
+                           enum kap_verdict verdict, bool is_passed_on, int64_t retry_after_ns, const char *error,
+                           bool has_response)
 {
     struct id_queue *q = a->queue;
     const int64_t pause_ns = q->unsure_attempts ? UNSURE_PAUSE_NS << 2 * (q->unsure_attempts - 1) : retry_after_ns;
@@ -125,10 +126,10 @@ static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, con
         hq->failed++;
         snprintf(hq->error, sizeof hq->error, "%s", error);
         log_failure(hq, a->ev, q->attempts + q->first->earlier_failures, verdict, error);
-        if (verdict == KAP_RETRY) /* KAP_GIVE_UP says nothing about the endpoint's health. */
+        if (verdict == KAP_RETRY && !is_passed_on) /* A refusal says nothing about the endpoint's health. */
             note_track_failure(d, hq, q->track, error, has_response);
     }
-    if (verdict == KAP_RETRY) {
+    if (verdict == KAP_RETRY && !is_passed_on) {
         note_failure(d, q, error);
         dispatch_set_wakeup(d, &q->wakeup, dispatch_now(d) + KAP_MAX(pause_ns, compute_backoff(d, q->attempts)));
         return;
@@ -161,6 +162,13 @@ static bool is_handler_gone(const struct kap_dispatch *d, const struct handler_q
 static bool is_too_old(const struct kap_dispatch *d, const struct delivery *del)
 {
     return d->opts.give_up_after_ns > 0 && dispatch_now(d) - del->arrived_ns >= d->opts.give_up_after_ns;
+}
+
+/* Returns whether another member tries a delivery that was refused here. A program that has failed may have had its
+ * effects, so it does not run again. */
+static bool may_pass_on(const struct job *j, const struct delivery *del)
+{
+    return del->passes_on_refusal && j->handler && strcmp(j->handler->type->kind, "exec") != 0;
 }
 
 /* Returns what the job has sent and where to, without secrets. The strings of the result are in `to`, `text` or the
@@ -223,15 +231,18 @@ void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_v
             kap_prefetch_for_write(j->attempts[i + 1].queue);
         const enum kap_verdict resolved = resolve_unsure(j->attempts[i].queue, verdicts[i]);
         const bool gives_up = resolved == KAP_RETRY && (is_gone || is_too_old(d, j->attempts[i].queue->first));
-        const enum kap_verdict verdict = gives_up ? KAP_GIVE_UP : resolved;
-        finish_attempt(d, hq, &j->attempts[i], verdict, j->http ? j->http->pause_ns : 0, error, has_response);
+        const bool is_passed_on = verdicts[i] == KAP_GIVE_UP && may_pass_on(j, j->attempts[i].queue->first);
+        const enum kap_verdict verdict = gives_up ? KAP_GIVE_UP : is_passed_on ? KAP_RETRY : resolved;
+        finish_attempt(d, hq, &j->attempts[i], verdict, is_passed_on, j->http ? j->http->pause_ns : 0, error,
+                       has_response);
         outcomes[i] = (struct kap_dispatch_outcome){ .ev = j->attempts[i].ev,
                                                      .handler = kap_str(hq->handler),
                                                      .verdict = verdict,
                                                      .error = verdict == KAP_SENT ? NULL : error,
                                                      .attempts = j->attempts[i].number,
                                                      .arrived_ns = dispatch_to_wall(d, j->attempts[i].arrived_ns),
-                                                     .is_late = may_be_late(d, j) };
+                                                     .is_late = may_be_late(d, j),
+                                                     .is_passed_on = is_passed_on };
         outcomes[i].is_unreached = verdict == KAP_RETRY && verdicts[i] == KAP_RETRY && !has_response &&
                                    dispatch_now(d) - j->began_ns >= KAP_FRESH_NS;
     }

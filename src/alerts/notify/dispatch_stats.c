@@ -112,7 +112,7 @@ void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const
             .failed = hq->failed,
             .given_up = hq->given_up,
             .is_down = hq->is_down,
-            .stuck_ns = hq->pending ? now_ns - hq->stuck_since_ns : 0,
+            .stuck_ns = hq->pending && now_ns > hq->stuck_since_ns ? now_ns - hq->stuck_since_ns : 0,
             .failing_ns = hq->failing_since_ns ? now_ns - hq->failing_since_ns : 0,
             .error = hq->error,
         };

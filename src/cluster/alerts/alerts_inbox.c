@@ -37,6 +37,10 @@ static void note_failure(void *a, const struct kap_notification_result *r)
 /* Records the outcome of an ordinary delivery attempt, and reports it to the replicated log. */
 static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
+    if (o->is_passed_on) {
+        kap_replog_pass_on_refusal(a->replog, (struct kap_replog_key){ o->ev->key[0], o->ev->key[1] }, o->handler);
+        return;
+    }
     if (o->verdict == KAP_RETRY)
         kap_failing_add(a->failing, o->ev, o->handler, kap_clock_wall(a->opts.clock));
     if (o->verdict == KAP_GIVE_UP)

@@ -380,8 +380,9 @@ static void queue_delivery(void *ctx, const struct kap_replog_event *e, struct k
     struct kap_alerts *a = ctx;
     KAP_GROW(a->deliveries, a->deliveries_cap, a->ndeliveries + 1);
     struct kap_event *ev = e->decoded;
-    a->deliveries[a->ndeliveries++] = (struct kap_dispatch_delivery){ kap_event_ref(ev), handler, e->index, e->failures,
-                                                                      e->accepted_ns };
+    a->deliveries[a->ndeliveries++] = (struct kap_dispatch_delivery){ kap_event_ref(ev), handler,
+                                                                      e->index,          e->failures,
+                                                                      e->accepted_ns,    e->passes_on_refusal };
 }
 
 /* Cancels a delivery. Returns false if the dispatcher has no such delivery, or is already sending it. */

@@ -398,6 +398,12 @@ struct pending_delivery {
     bool is_sent_elsewhere;
     /* The attempt in progress was sent before the current view began. */
     bool was_sent_before_view;
+    /* The endpoint has refused the event from the other side: a follower if this member leads, and else the leader. */
+    bool was_refused_elsewhere : 1;
+    /* On a follower: other members have yet to try, so a refusal returns the delivery to the leader. */
+    bool returns_refusal : 1;
+    /* On the leader: index in the view of the follower that tries next, or 0 if the leader has not been refused. */
+    uint8_t next_follower;
     enum { DELIVERY_WAITING, DELIVERY_IN_PROGRESS, DELIVERY_DONE } state;
 };
 
@@ -883,6 +889,12 @@ struct kap_replog {
     struct kap_buf scratch, message_scratch;
 };
 
+/* Returns whether an event with this data time is so old that a later recovery may have been forgotten already. */
+static inline bool is_beyond_memory(const struct kap_replog *d, int64_t time_ns)
+{
+    return d->config.forget_ns > 0 && time_ns < kap_clock_wall(d->config.clock) - d->config.forget_ns;
+}
+
 /* Returns whether a rule of the protocol is enabled. Only tests disable rules. */
 static inline bool has_rule(const struct kap_replog *d, enum kap_replog_rule rule)
 {
@@ -1341,9 +1353,11 @@ bool route_delegate(struct kap_replog *d, struct pending_delivery *delivery);
 /* Counts a failed attempt of the leader, and delegates the delivery after several. `is_unreached` means that the
  * attempt has waited in vain for a connection, which is enough by itself. */
 void route_note_failure(struct kap_replog *d, struct pending_delivery *delivery, bool is_unreached);
+/* Returns whether another member would try the delivery if the endpoint refused it from this one. */
+bool route_passes_on_refusal(struct kap_replog *d, const struct pending_delivery *delivery);
 /* Notes that the leader has reached the endpoint itself. */
 void route_note_reached(struct kap_replog *d, const struct pending_delivery *delivery);
-/* Notes that a follower has finished a delegated delivery, so that it gets the next ones too. */
+/* Notes that a follower has made a delegated delivery, so that it gets the next ones too. */
 void route_note_peer_reached(struct kap_replog *d, const struct peer *from, const struct pending_delivery *delivery);
 /* On a follower: returns a delegated delivery to the leader after a failed attempt. */
 void route_return_to_leader(struct kap_replog *d, struct pending_delivery *delivery);

@@ -69,6 +69,7 @@ bool lead_deliver(struct kap_replog *d, struct pending_delivery *delivery)
     delivery_start(d, delivery, 0);
     ev->accepted_ns = delivery->event->accepted_at;
     ev->failures = delivery->failures;
+    ev->passes_on_refusal = route_passes_on_refusal(d, delivery);
     d->io.deliver(d->io.ctx, ev, kap_str(delivery->handler));
     return true;
 }
@@ -288,6 +289,7 @@ void lead_begin(struct kap_replog *d)
             e->deliveries[i].waiting_since = d->now;
             /* A delivery that the former leader has delegated to this member becomes its own. */
             e->deliveries[i].peer_process = 0;
+            e->deliveries[i].next_follower = 0;
         }
         schedule_check(&d->lead.backlog, e->alert_queue, d->log.last, d->now);
     }
@@ -347,7 +349,8 @@ void lead_on_delivered(struct kap_replog *d, const struct peer *from, struct rea
     struct pending_delivery *delivery = delivery_find(d, key, handler);
     if (r->bad || !delivery || d->view.role != ROLE_LEADER)
         return;
-    route_note_peer_reached(d, from, delivery);
+    if (!gave_up)
+        route_note_peer_reached(d, from, delivery);
     if (delivery->state == DELIVERY_WAITING || is_delegated(d, delivery) || lead_withdraw(d, delivery))
         end_delivery(d, key, handler, gave_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
     else

@@ -93,6 +93,9 @@ struct kap_replog_event {
     int64_t accepted_ns;
     /* Number of this member's failed attempts to deliver it to the handler. */
     unsigned failures;
+    /* Other members have yet to try, whose credentials may be better. So the driver should report a refusal with
+     * kap_replog_pass_on_refusal(), instead of giving up. */
+    bool passes_on_refusal;
 };
 
 /* Collects the decision of the callback `accept`: the handlers that get the event. */
@@ -415,6 +418,9 @@ void kap_replog_receive(struct kap_replog *d, struct kap_str member, struct kap_
  * sent, it may have arrived after later ones. */
 bool kap_replog_report_outcome(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler,
                                enum kap_delivery_verdict verdict);
+/* Reports that the endpoint has refused an event that was delivered with `passes_on_refusal`. The driver makes no
+ * further attempt, and reports no other outcome. */
+void kap_replog_pass_on_refusal(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler);
 /* Notes that an event of this alert was sent when the lease (kap_replog_lease()) may have ended. If another view has
  * delivered one meanwhile, the newest event is sent again when the views merge. */
 void kap_replog_note_late(struct kap_replog *d, struct kap_str topic, struct kap_str id);

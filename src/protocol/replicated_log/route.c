@@ -6,13 +6,26 @@
  * succeeds. A follower makes one attempt and reports the result, so the leader keeps control of order and retries. A
  * *view* is the list of the leader and its followers.
  *
- * impl.h describes the exported functions. route_delegate() and route_note_failure() pass a delivery to a follower, and
+ * An endpoint may also *refuse* an event for good, as when one member has a revoked key. After the leader's refusal each
+ * follower tries in the order of the view, and only the last one gives the delivery up. A follower that is refused
+ * before the leader has tried returns the delivery.
+ *
+ * replog.h describes kap_replog_pass_on_refusal(), and impl.h the other exported functions. route_delegate() and route_note_failure() pass a delivery to a follower, and
  * the other route_note_*() functions record who has reached the endpoint. The route_on_*() functions handle the
  * messages. The remaining ones return delegated deliveries to the leader. */
 #include "protocol/replicated_log/impl.h"
 
 /* Number of the leader's failed attempts in a row after which it asks the followers. */
 enum { FAILURES_MAX = 4 };
+/* Number of attempts that a follower makes at an event that the leader cannot retry, because it was refused there. */
+enum { ATTEMPTS_AFTER_REFUSAL = 8 };
+/* Flags at the end of PART_DELIVER and PART_DELIVERY_FAILED. Members with protocol 6 neither send nor read them, and
+ * give up at their first refusal. */
+enum {
+    WAS_REFUSED = 1,   /* The endpoint has refused the event from the sender of the message. */
+    RETURN_REFUSAL = 2 /* The follower is not the last member to try. */
+};
+_Static_assert(KAP_MEMBERS_MAX <= UINT8_MAX, "pending_delivery.next_follower holds an index in the view");
 #define ALL_FAILED_NS (15 * KAP_S) /* Pause after all followers have been tried, before they are asked again. */
 
 /* What the leader knows about reaching one handler of one topic. It is created at the first failure. */
@@ -48,18 +61,64 @@ static struct route *get_route(struct kap_replog *d, const struct pending_delive
 }
 
 /* Sends a part that identifies a delivery by the event's key and the handler. */
-static void send_delivery_id(struct peer *to, enum part part, const struct pending_delivery *delivery)
+static void send_delivery_id(struct peer *to, enum part part, const struct pending_delivery *delivery, unsigned flags)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_key(&b, delivery->event->ev.key);
     put_text(&b, kap_str(delivery->handler));
+    put_number(&b, flags);
     link_add_part(to, part, kap_buf_str(&b));
+}
+
+static uint64_t get_flags(struct reader *r)
+{
+    return r->in.n ? get_number(r) : 0;
+}
+
+/* Returns the first follower from `*index` of the view on that can deliver, and advances the index past it. Returns NULL
+ * if there is none. */
+static struct peer *find_follower(struct kap_replog *d, size_t *index)
+{
+    while (*index < d->view.n) {
+        struct peer *p = peer_by_process(d, d->view.members[(*index)++].process);
+        if (p && !p->contact.status.is_ready_to_leave)
+            return p;
+    }
+    return NULL;
+}
+
+/* Returns whether the delivery is given up if the endpoint refuses it from this follower. While the leader's attempts
+ * merely fail, only a follower that has delivered other events may decide that. One that lacks the key would otherwise
+ * lose all events during an outage of the endpoint. */
+static bool is_last_to_try(struct kap_replog *d, const struct peer *p, const struct pending_delivery *delivery)
+{
+    size_t index = delivery->next_follower;
+    if (index)
+        return !find_follower(d, &index);
+    return delivery->failures && get_route(d, delivery, true)->member == p->contact.process;
 }
 
 static void ask_to_deliver(struct kap_replog *d, struct peer *p, struct pending_delivery *delivery)
 {
     delivery_start(d, delivery, p->contact.process);
-    send_delivery_id(p, PART_DELIVER, delivery);
+    send_delivery_id(p, PART_DELIVER, delivery,
+                     (delivery->next_follower ? WAS_REFUSED : 0) |
+                         (is_last_to_try(d, p, delivery) ? 0 : RETURN_REFUSAL));
+}
+
+/* Passes a delivery in progress, which the endpoint has refused from the leader, to the next follower. If none is left,
+ * the leader makes the last attempt itself. */
+static void ask_next_follower(struct kap_replog *d, struct pending_delivery *delivery)
+{
+    size_t index = delivery->next_follower ? delivery->next_follower : 1;
+    struct peer *p = find_follower(d, &index);
+    if (!p || d->view.is_leaving || delivery->is_sent_elsewhere) {
+        lead_take_back(d, delivery);
+        return;
+    }
+    delivery->next_follower = (uint8_t)index;
+    delivery_stop(d, delivery);
+    ask_to_deliver(d, p, delivery);
 }
 
 /* Restarts the search among the followers, after the one that reached the endpoint has failed or left. */
@@ -71,7 +130,7 @@ static void ask_all_again(struct route *route)
 bool route_delegate(struct kap_replog *d, struct pending_delivery *delivery)
 {
     struct route *route = get_route(d, delivery, false);
-    if (!route || !route->member)
+    if (!route || !route->member || delivery->was_refused_elsewhere || delivery->next_follower)
         return false;
     struct peer *p = peer_by_process(d, route->member);
     if (p && view_has(d, p->contact.process))
@@ -84,11 +143,9 @@ bool route_delegate(struct kap_replog *d, struct pending_delivery *delivery)
 /* Returns the next follower to ask. After the last one it returns NULL, and begins the pause. */
 static struct peer *next_member(struct kap_replog *d, struct route *route)
 {
-    while (route->next < d->view.n) {
-        struct peer *p = peer_by_process(d, d->view.members[route->next++].process);
-        if (p && !p->contact.status.is_ready_to_leave)
-            return p;
-    }
+    struct peer *p = find_follower(d, &route->next);
+    if (p)
+        return p;
     route->next = 1;
     route->paused_until = d->now + ALL_FAILED_NS;
     return NULL;
@@ -118,9 +175,14 @@ void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r)
 {
     const struct kap_replog_key key = get_key(r);
     const struct kap_str handler = get_text(r);
+    const uint64_t flags = get_flags(r);
     struct pending_delivery *delivery = r->bad || d->view.leader != from->contact.process
                                             ? NULL
                                             : delivery_find(d, key, intern_handler(d, handler));
+    if (delivery) {
+        delivery->was_refused_elsewhere = flags & WAS_REFUSED;
+        delivery->returns_refusal = flags & RETURN_REFUSAL;
+    }
     if (delivery && delivery->state == DELIVERY_WAITING && !delivery->has_ended && !d->view.is_leaving &&
         lead_deliver(d, delivery)) {
         delivery->peer_process = from->contact.process;
@@ -137,27 +199,61 @@ void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r)
     link_add_part(from, PART_DELIVERY_FAILED, kap_buf_str(&b));
 }
 
-void route_return_to_leader(struct kap_replog *d, struct pending_delivery *delivery)
+/* On a follower: tells the leader that a delegated delivery, which is no longer in progress, has not succeeded. */
+static void report_failure(struct kap_replog *d, struct pending_delivery *delivery, unsigned flags)
 {
     struct peer *leader = peer_by_process(d, delivery->peer_process);
-    if (!lead_withdraw(d, delivery))
-        return;
     delivery->peer_process = 0;
     if (leader)
-        send_delivery_id(leader, PART_DELIVERY_FAILED, delivery);
+        send_delivery_id(leader, PART_DELIVERY_FAILED, delivery, flags);
+}
+
+void route_return_to_leader(struct kap_replog *d, struct pending_delivery *delivery)
+{
+    const bool retries_here = delivery->was_refused_elsewhere && delivery->failures < ATTEMPTS_AFTER_REFUSAL &&
+                              d->view.leader == delivery->peer_process && !d->view.is_leaving;
+    if (!retries_here && lead_withdraw(d, delivery))
+        report_failure(d, delivery, 0);
+}
+
+bool route_passes_on_refusal(struct kap_replog *d, const struct pending_delivery *delivery)
+{
+    size_t index = delivery->next_follower ? delivery->next_follower : 1;
+    return d->view.role == ROLE_LEADER ? find_follower(d, &index) != NULL : delivery->returns_refusal;
+}
+
+void kap_replog_pass_on_refusal(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler)
+{
+    replog_enter(d);
+    d->is_tick_due = true;
+    d->stats.failed++;
+    struct pending_delivery *delivery = delivery_find(d, key, intern_handler(d, handler));
+    if (!delivery || delivery->state != DELIVERY_IN_PROGRESS)
+        return; /* The leader has changed during the attempt, and the new one takes care of the event. */
+    if (d->view.role != ROLE_LEADER) {
+        delivery_stop(d, delivery);
+        report_failure(d, delivery, WAS_REFUSED);
+    } else if (!delivery->peer_process) {
+        ask_next_follower(d, delivery);
+    }
 }
 
 void route_on_failed(struct kap_replog *d, const struct peer *from, struct reader *r)
 {
     const struct kap_replog_key key = get_key(r);
     struct pending_delivery *delivery = delivery_find(d, key, intern_handler(d, get_text(r)));
+    const bool was_refused = get_flags(r) & WAS_REFUSED;
     if (r->bad || !delivery || delivery->state != DELIVERY_IN_PROGRESS ||
         delivery->peer_process != from->contact.process || d->view.role != ROLE_LEADER)
         return;
     struct route *route = get_route(d, delivery, true);
-    if (route->member == from->contact.process)
+    if (route->member == from->contact.process && !was_refused)
         ask_all_again(route);
-    lead_take_back(d, delivery);
+    delivery->was_refused_elsewhere |= was_refused;
+    if (delivery->next_follower)
+        ask_next_follower(d, delivery);
+    else
+        lead_take_back(d, delivery);
 }
 
 void route_note_peer_reached(struct kap_replog *d, const struct peer *from, const struct pending_delivery *delivery)
@@ -173,8 +269,10 @@ static void take_back_deliveries(struct kap_replog *d, uint64_t process)
         for (size_t i = 0; i < e->ndeliveries; i++) {
             struct pending_delivery *delivery = &e->deliveries[i];
             if (delivery->state == DELIVERY_IN_PROGRESS && delivery->peer_process && d->view.role == ROLE_LEADER &&
-                (delivery->peer_process == process || !view_has(d, delivery->peer_process)))
+                (delivery->peer_process == process || !view_has(d, delivery->peer_process))) {
+                delivery->next_follower = 0; /* The followers have other indexes now. */
                 lead_take_back(d, delivery);
+            }
         }
 }
 
