@@ -129,7 +129,7 @@ void join_on_send_changes(struct kap_replog *d, struct peer *from, struct reader
 }
 
 /* Adapts the indexes in alert queues and source records to the new leader's log, which ends at `last`, as those of our
- * former log mean nothing there. Also clears the records that this member has retracted. */
+ * former log mean nothing there. Also clears the records that this member has retracted, and old ones that the leader may have deleted. It sends all that it still has. */
 static void rebase_indexes(struct kap_replog *d, uint64_t last)
 {
     size_t i = 0;
@@ -140,7 +140,7 @@ static void rebase_indexes(struct kap_replog *d, uint64_t last)
     }
     i = 0;
     for (struct source *s; (s = kap_table_next(&d->sources.by_key, &i));) {
-        if (retraction_covers_record(d, &s->record))
+        if (retraction_covers_record(d, &s->record) || (s->record.level && is_beyond_memory(d, s->record.message_ns)))
             source_set_record(s, &(struct source_record){ 0 }, 0);
         s->record.index = (uint32_t)KAP_MIN(record_index(&s->record, d->log.last), last);
     }
@@ -405,11 +405,22 @@ static void merge_event(struct kap_replog *d, struct peer *from, struct reader *
     proposals_resolve(d, s);
 }
 
+/* Returns whether the joining member was down for so many views that the logs have nothing in common any more, and an event
+ * with this time is so old that we may have forgotten its recovery. Such a member sends all its states, as a server
+ * with alerts of its own does when it is added. */
+static bool is_from_forgotten_past(const struct kap_replog *d, const struct peer *from, int64_t time_ns)
+{
+    return from->join.common_index == 0 && d->log.nterms == TERMS_MAX && !from->join.has_kept_running &&
+           is_beyond_memory(d, time_ns);
+}
+
 /* Merges a source record of the joining member. If it is further than ours, it is logged for the followers too. */
 static void merge_record(struct kap_replog *d, struct peer *from, struct reader *r)
 {
     struct source_record theirs;
     struct source *s = get_record(d, r, &theirs);
+    if (s && is_from_forgotten_past(d, from, theirs.message_ns))
+        return;
     if (s && knows_deliveries(from))
         get_progress(from, s->key)->record = theirs;
     const bool is_behind = s && record_is_behind(&s->record, &theirs);
@@ -455,6 +466,10 @@ static void merge_state(struct kap_replog *d, struct peer *from, struct reader *
     if (r->bad)
         return;
     struct alert_queue *aq = alert_queue_get(d, topic, id);
+    if (!aq->index && is_from_forgotten_past(d, from, latest.time_ns)) {
+        lead_log_state(d, aq, alert_queue_latest(aq)); /* This makes the member delete its state. */
+        return;
+    }
     if (is_muted)
         note_muted(from, aq, latest.time_ns);
     const bool theirs_is_later = output_is_before(aq->output_id, latest.output_id);
@@ -486,8 +501,9 @@ static void merge_state(struct kap_replog *d, struct peer *from, struct reader *
 static void restore_retracted(struct kap_replog *d, const struct peer *from, struct reader *r)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
+    const bool only_if_deleted = r->in.n && get_number(r);
     struct alert_queue *aq = r->bad ? NULL : alert_queue_get(d, topic, id);
-    if (aq && aq->index <= from->join.common_index)
+    if (aq && aq->index <= (only_if_deleted ? 0 : from->join.common_index))
         lead_log_state(d, aq, alert_queue_latest(aq));
 }
 

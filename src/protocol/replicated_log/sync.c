@@ -56,6 +56,24 @@ uint64_t sync_partition_index(const struct kap_replog *d, uint64_t common_index)
     return UINT64_MAX;
 }
 
+/* Makes the leader send its own state of an alert, or the deletion if it has none. With `only_if_deleted`, a leader with
+ * protocol 7 or later sends only the deletion. */
+static void send_retraction(struct peer *to, const struct alert_queue *aq, bool only_if_deleted)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    put_text(&b, alert_queue_topic(aq));
+    put_text(&b, alert_queue_id(aq));
+    put_number(&b, only_if_deleted);
+    link_add_part(to, PART_RETRACTED, kap_buf_str(&b));
+}
+
+/* Returns whether the alert is open here, but may have ended so long ago that the leader has deleted its state. */
+static bool may_have_ended_unnoticed(const struct kap_replog *d, const struct alert_queue *aq)
+{
+    return is_beyond_memory(d, aq->time_ns) && d->io.is_open &&
+           d->io.is_open(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq));
+}
+
 /* Sends the state of an alert if it has changed since the common entry, or if this side has delivered an event of
  * it. */
 static void send_state(struct kap_replog *d, struct peer *to, const struct alert_queue *aq)
@@ -68,8 +86,11 @@ static void send_state(struct kap_replog *d, struct peer *to, const struct alert
                                (d->log.is_restarted && aq->index >= partition_index && aq->index <= d->log.last);
     /* The result of a delivery is part of the state, so the leader sends the state for that too. */
     const bool has_result = to->sync.is_from_leader && d->io.delivery_ended && aq->delivered_index > common_index;
-    if (aq->index <= common_index && !was_delivered && !has_result && common_index > 0)
+    if (aq->index <= common_index && !was_delivered && !has_result && common_index > 0) {
+        if (!to->sync.is_from_leader && may_have_ended_unnoticed(d, aq))
+            send_retraction(to, aq, true);
         return;
+    }
     kap_buf_reset(&d->scratch);
     /* The leader also sends the deletion of a state, as an empty state. */
     if (!d->io.state_get(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), &d->scratch) &&
@@ -85,14 +106,6 @@ static void send_state(struct kap_replog *d, struct peer *to, const struct alert
     put_number(&b, aq->index);
     put_number(&b, aq->is_muted);
     link_add_part(to, PART_STATE, kap_buf_str(&b));
-}
-
-static void send_retraction(struct peer *to, const struct alert_queue *aq)
-{
-    KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_text(&b, alert_queue_topic(aq));
-    put_text(&b, alert_queue_id(aq));
-    link_add_part(to, PART_RETRACTED, kap_buf_str(&b));
 }
 
 /* --- The steps, one item at a time --- */
@@ -151,7 +164,7 @@ static void send_next_state(struct kap_replog *d, struct peer *p)
 {
     const struct alert_queue *aq = next_item(&d->pending.alert_queues, &p->sync);
     if (aq && retraction_covers_state(d, aq))
-        send_retraction(p, aq);
+        send_retraction(p, aq, false);
     else if (aq)
         send_state(d, p, aq);
 }
