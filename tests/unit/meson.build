@@ -292,6 +292,7 @@ unit_tests = {
         'points',
         'progress',
         'reduce',
+        'resubmitted',
         'rule',
         'sliding',
         'window',

@@ -196,7 +196,7 @@ void kap_emit_point(struct kap_node *n, const struct kap_point *p)
     if (n->capture && n->capture->point)
         n->capture->point(n->capture->ctx, p);
     if (n->watch)
-        kap_watch_emitted(n, p->group, 1);
+        kap_watch_emitted(n, p->group, 1, p->time_ns);
     for (size_t i = 0; i < n->nout; i++) {
         kap_counter_add(&n->out[i].count, 1);
         deliver_point(n->out[i].to, p, n->out[i].in);
@@ -208,7 +208,7 @@ void kap_emit_begin(struct kap_node *n, const struct kap_batch_begin *b)
     if (n->capture && n->capture->begin)
         n->capture->begin(n->capture->ctx, b);
     if (n->watch)
-        kap_watch_emitted(n, b->group, 0);
+        kap_watch_emitted(n, b->group, 0, b->time_ns);
     for (size_t i = 0; i < n->nout; i++)
         deliver_begin(n->out[i].to, b, n->out[i].in);
 }
@@ -219,7 +219,7 @@ void kap_emit_batch_point(struct kap_node *n, const struct kap_point *p)
     if (n->capture && n->capture->batch_point)
         n->capture->batch_point(n->capture->ctx, p);
     if (n->watch)
-        kap_watch_emitted(n, p->group, 1);
+        kap_watch_emitted(n, p->group, 1, p->time_ns);
     for (size_t i = 0; i < n->nout; i++)
         deliver_batch_point(n->out[i].to, p, n->out[i].in);
 }
@@ -318,7 +318,7 @@ void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const st
 {
     if (can_emit_whole_ring(n)) {
         if (n->watch)
-            kap_watch_emitted(n, b->group, (int64_t)ring->n);
+            kap_watch_emitted(n, b->group, (int64_t)ring->n, b->time_ns);
         for (size_t i = 0; i < n->nout; i++)
             deliver_ring(&n->out[i], b, ring, scratch);
         return;

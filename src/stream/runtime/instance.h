@@ -380,8 +380,8 @@ enum kap_status kap_instance_load(struct kap_instance *s, struct kap_str data, b
 /* Notifies the nodes (kap_node_run.lost_past) that some or all of them have started without state. */
 void kap_instance_lose_past(struct kap_instance *s, const struct kap_lost_past *lost);
 
-/* Reports to the nodes that watch `n` (kap_node_watch()) that it has emitted `points` points of the group. */
-void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points);
+/* Reports to the nodes that watch `n` (kap_node_watch()) that it has emitted `points` points of the group, of which the newest has the time `time_ns`. */
+void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points, int64_t time_ns);
 /* Deletes the group in the nodes that watch `n`. */
 void kap_watch_forget(struct kap_node *n, struct kap_group *g);
 /* Removes all watchers of `n`. */

@@ -4,6 +4,7 @@
 #include "stream/runtime/instance.h"
 
 #include "base/mem.h"
+#include "stream/runtime/util.h"
 
 /* The watchers of one node, which owns this struct. */
 struct kap_watch {
@@ -25,13 +26,22 @@ void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source)
     w->watchers[w->n++] = n;
 }
 
-void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points)
+/* Returns whether a point comes from the other side of a healed partition, and belongs to an interval that the watcher has
+ * already reported. Counting it now would make a host that has died meanwhile seem alive. */
+static bool is_of_past_interval(const struct kap_node *watcher, int64_t time_ns)
+{
+    return kap_points_are_resubmitted() && watcher->run->interval_ns &&
+           time_ns < kap_time_truncate(kap_node_now(watcher), watcher->run->interval_ns(watcher->gn));
+}
+
+void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points, int64_t time_ns)
 {
     if (!g)
         return;
     for (size_t i = 0; i < n->watch->n; i++) {
         struct kap_node *watcher = n->watch->watchers[i];
-        watcher->run->count_emitted(watcher, watcher->state, kap_node_group_state(watcher, g), points);
+        watcher->run->count_emitted(watcher, watcher->state, kap_node_group_state(watcher, g),
+                                    is_of_past_interval(watcher, time_ns) ? 0 : points);
     }
 }
 
@@ -52,7 +62,7 @@ void kap_node_update_watchers(struct kap_node *n, const struct kap_graph_node *s
         return;
     const struct kap_dims none = { 0 };
     struct kap_group *g = kap_groups_get(s->groups, &none, NULL, kap_tags_empty);
-    kap_watch_emitted(stream, g, arrived - stream->watch->reported_points);
+    kap_watch_emitted(stream, g, arrived - stream->watch->reported_points, INT64_MAX);
     kap_group_unref(s->groups, g);
     stream->watch->reported_points = arrived;
 }
