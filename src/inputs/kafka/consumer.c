@@ -9,6 +9,7 @@
 #include "alerts/handlers/kafka.h"
 #include "base/clock.h"
 #include "base/lock.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "base/timer.h"
@@ -19,6 +20,9 @@
 #define PROBE_NS KAP_S
 /* Longest wait for librdkafka to close. */
 #define CLOSE_NS (2 * KAP_S)
+/* A cluster without offsets of its own reads no older backlog than this. The offsets of the group may be those of a trial
+ * days ago, and the alerts since then have long ended. */
+#define FIRST_BACKLOG_NS KAP_HOUR
 enum {
     REQUEST_MS = 2000,
     /* The number of partitions is requested again after this many probes. */
@@ -29,6 +33,19 @@ enum {
     QUEUED_KB = 64 << 10,
     /* Minimum queue size of one partition. */
     LEAST_QUEUED_KB = 256,
+    /* Larger messages are skipped. Brokers accept 1 MB by default. */
+    MESSAGE_BYTES_MAX = 64 << 20,
+};
+
+/* The search for the end of a damaged batch of messages, which librdkafka would fetch for ever. It reports only the offset of
+ * the batch, so the end is found by bisection: a fetch from any offset within the batch fails in the same way. */
+struct search {
+    /* The error of the batch, or 0 if no search is in progress. */
+    rd_kafka_resp_err_t error;
+    /* The offset that the error names. */
+    int64_t batch;
+    /* The first offset after the batch is between these two, inclusively. */
+    int64_t low, high;
 };
 
 /* The librdkafka side of one partition. */
@@ -40,6 +57,13 @@ struct fetch {
     rd_kafka_resp_err_t error;
     /* The brokers have reported the end of the partition, although an open transaction may have further offsets. */
     bool is_at_end;
+    /* Monotonic time since which messages have been waiting behind an open transaction, or 0. */
+    int64_t held_since_ns;
+    /* Messages before this time are skipped until a later one is found. It is 0 from then on. */
+    int64_t skips_before_ns;
+    /* The brokers have been asked for the first offset at that time. */
+    bool has_sought;
+    struct search search;
     /* The latest successful probe. Protected by the consumer's lock. */
     struct kap_probe probe;
     /* ID of the broker that leads the partition. Only the prober uses this field and the next. */
@@ -241,6 +265,7 @@ static enum kap_status choose_start_offsets(struct kap_consumer *c, struct kap_s
         const int64_t least = kap_offsets_find(floor, c->partitions[i].id);
         const int64_t next = KAP_MAX(c->partitions[i].next, least);
         c->partitions[i].next = KAP_MAX(next, 0);
+        c->fetches[i].skips_before_ns = offsets.n || floor.n ? 0 : kap_clock_wall(&kap_clock_system) - FIRST_BACKLOG_NS;
     }
     return KAP_OK;
 }
@@ -270,12 +295,19 @@ enum kap_status kap_consumer_commit_offsets(struct kap_consumer *c, struct kap_s
 
 /* --- Messages --- */
 
+static int64_t find_middle(const struct search *s)
+{
+    return s->low + (s->high - s->low) / 2;
+}
+
 static void start_fetch(struct kap_consumer *c, size_t i)
 {
     struct fetch *f = &c->fetches[i];
     f->queue = rd_kafka_queue_new(c->client.rk);
     f->error = RD_KAFKA_RESP_ERR_NO_ERROR;
-    if (rd_kafka_consume_start_queue(c->topic, c->partitions[i].id, c->partitions[i].next, f->queue) != 0)
+    f->is_at_end = false;
+    const int64_t offset = f->search.error ? find_middle(&f->search) : c->partitions[i].next;
+    if (rd_kafka_consume_start_queue(c->topic, c->partitions[i].id, offset, f->queue) != 0)
         f->error = rd_kafka_last_error();
 }
 
@@ -288,20 +320,84 @@ static void stop_fetch(struct kap_consumer *c, size_t i)
     rd_kafka_queue_destroy(KAP_STEAL(f->queue));
 }
 
-/* Restarts a fetch that has stopped because its offset is out of range, at the nearest valid offset. If the valid range
- * cannot be determined, the new fetch stops in the same way, and this is tried again. */
+static void restart_fetch(struct kap_consumer *c, size_t i)
+{
+    stop_fetch(c, i);
+    start_fetch(c, i);
+}
+
+/* Restarts a fetch that has stopped because its offset is out of range. If the valid range cannot be determined, the new
+ * fetch stops in the same way, and this is tried again.
+ *
+ * A partition that has become shorter was either truncated, or belongs to a topic that was created again. If it begins at 0 it
+ * may be new, so it is read from there, except for messages that are older than the last one that was read. */
 static void jump_into_range(struct kap_consumer *c, size_t i)
 {
     struct kap_partition *p = &c->partitions[i];
+    struct fetch *f = &c->fetches[i];
     int64_t low, high;
     if (!rd_kafka_query_watermark_offsets(c->client.rk, c->opts.config->topic.p, p->id, &low, &high, REQUEST_MS) &&
         (p->next < low || p->next > high)) {
-        const int64_t to = p->next < low ? low : high;
-        c->opts.on_jump(c->opts.ctx, p->id, p->next, to);
+        const int64_t to = p->next < low || low == 0 ? low : high;
+        if (!f->skips_before_ns) /* Otherwise the offset was not ours, and nothing is lost. */
+            c->opts.on_jump(c->opts.ctx, p->id, p->next, to);
+        if (to == 0) {
+            f->skips_before_ns = p->head_ns ? p->head_ns : c->polled_wall_ns - FIRST_BACKLOG_NS;
+            f->has_sought = false;
+        }
         p->next = to;
+        p->awaited.end = KAP_MIN(p->awaited.end, high);
     }
-    stop_fetch(c, i);
-    start_fetch(c, i);
+    restart_fetch(c, i);
+}
+
+/* Asks the brokers where the old messages end that partition `i` skips, which is faster than reading them. Returns whether
+ * that has advanced the next offset. */
+static bool seek_past_old_messages(struct kap_consumer *c, size_t i)
+{
+    struct kap_partition *p = &c->partitions[i];
+    const char *topic = c->opts.config->topic.p;
+    AUTO_LIST rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
+    int64_t low, high;
+    rd_kafka_topic_partition_list_add(list, topic, p->id)->offset = c->fetches[i].skips_before_ns / KAP_MS;
+    c->fetches[i].has_sought = true;
+    kap_log(KAP_LOG_WARN, "kafka", "skipping old messages", kap_kv_s("topic", topic), kap_kv_i("partition", p->id),
+            kap_kv_i("offset", p->next - 1));
+    if (rd_kafka_get_watermark_offsets(c->client.rk, topic, p->id, &low, &high) ||
+        rd_kafka_offsets_for_times(c->client.rk, list, REQUEST_MS) || list->elems[0].err)
+        return false;
+    const int64_t to = list->elems[0].offset < 0 ? high : list->elems[0].offset; /* It is negative if all are old. */
+    if (to <= p->next)
+        return false;
+    p->next = to;
+    return true;
+}
+
+static bool is_damaged(const rd_kafka_message_t *m)
+{
+    return m->err == RD_KAFKA_RESP_ERR__BAD_COMPRESSION || m->err == RD_KAFKA_RESP_ERR__BAD_MSG;
+}
+
+/* Begins or continues the search for the end of a damaged batch with the first result of a fetch. The caller then restarts
+ * the fetch. */
+static void advance_search(struct kap_consumer *c, size_t i, const rd_kafka_message_t *m)
+{
+    struct kap_partition *p = &c->partitions[i];
+    struct search *s = &c->fetches[i].search;
+    int64_t first;
+    if (!s->error) {
+        *s = (struct search){ .error = m->err, .batch = m->offset, .low = p->next + 1 };
+        (void)rd_kafka_get_watermark_offsets(c->client.rk, c->opts.config->topic.p, p->id, &first, &s->high);
+    } else if (is_damaged(m) && m->offset == s->batch) {
+        s->low = find_middle(s) + 1;
+    } else {
+        s->high = find_middle(s);
+    }
+    if (s->low < s->high)
+        return;
+    c->opts.on_skip(c->opts.ctx, p->id, p->next, s->low - p->next, rd_kafka_err2str(s->error));
+    p->next = s->low;
+    s->error = RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
 /* Returns the timestamp of a message, or the time of the latest poll if it has no valid one. */
@@ -311,27 +407,64 @@ static int64_t get_message_time(const struct kap_consumer *c, const rd_kafka_mes
     return ms > 0 && ms < INT64_MAX / KAP_MS ? ms * KAP_MS : c->polled_wall_ns;
 }
 
+/* What to do with a message or an error from the queue of a partition. */
+enum action { KEEP, DISCARD, RESTART };
+
+/* Updates partition `i` with a message or an error from its queue. */
+static enum action examine_message(struct kap_consumer *c, size_t i, const rd_kafka_message_t *m)
+{
+    struct kap_partition *p = &c->partitions[i];
+    struct fetch *f = &c->fetches[i];
+    if (f->search.error || is_damaged(m)) {
+        advance_search(c, i, m);
+        return RESTART;
+    }
+    f->held_since_ns = 0;
+    f->is_at_end = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+    f->error = f->is_at_end ? RD_KAFKA_RESP_ERR_NO_ERROR : m->err;
+    if (f->is_at_end) {
+        p->next = KAP_MAX(p->next, m->offset); /* Skip the markers of transactions, which occupy offsets too. */
+        f->skips_before_ns = 0;
+    }
+    if (m->err)
+        return DISCARD;
+    if (f->skips_before_ns && get_message_time(c, m) < f->skips_before_ns) {
+        p->next = m->offset + 1;
+        return !f->has_sought && seek_past_old_messages(c, i) ? RESTART : DISCARD;
+    }
+    f->skips_before_ns = 0;
+    if (m->len <= MESSAGE_BYTES_MAX)
+        return KEEP;
+    c->opts.on_skip(c->opts.ctx, p->id, m->offset, 1, "a message may have 64 MiB at most");
+    p->next = m->offset + 1;
+    return DISCARD;
+}
+
 /* Moves the next message of partition `i` from its queue to `head`. If there is none, updates the partition's
  * `fetched_end`. */
 static void load_head(struct kap_consumer *c, size_t i)
 {
     struct kap_partition *p = &c->partitions[i];
     struct fetch *f = &c->fetches[i];
-    for (rd_kafka_message_t *m; (m = rd_kafka_consume_queue(f->queue, 0)); rd_kafka_message_destroy(m)) {
-        f->is_at_end = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
-        f->error = f->is_at_end ? RD_KAFKA_RESP_ERR_NO_ERROR : m->err;
-        if (f->is_at_end) /* Skip the markers of transactions, which occupy offsets too. */
-            p->next = KAP_MAX(p->next, m->offset);
-        if (m->err)
-            continue;
-        f->head = m;
-        kap_partition_set_head(p, get_message_time(c, m), c->polled_wall_ns);
-        return;
+    for (rd_kafka_message_t *m; (m = rd_kafka_consume_queue(f->queue, 0));) {
+        const enum action action = examine_message(c, i, m);
+        if (action == KEEP) {
+            f->head = m;
+            kap_partition_set_head(p, get_message_time(c, m), c->polled_wall_ns);
+            return;
+        }
+        rd_kafka_message_destroy(m);
+        if (action == RESTART)
+            restart_fetch(c, i);
     }
-    int64_t low;
-    if (f->is_at_end ||
-        rd_kafka_get_watermark_offsets(c->client.rk, c->opts.config->topic.p, p->id, &low, &p->fetched_end))
-        p->fetched_end = p->next;
+    int64_t low, high;
+    if (rd_kafka_get_watermark_offsets(c->client.rk, c->opts.config->topic.p, p->id, &low, &high))
+        high = p->next;
+    p->fetched_end = f->is_at_end ? p->next : high;
+    if (!f->is_at_end || high <= p->next)
+        f->held_since_ns = 0;
+    else if (!f->held_since_ns)
+        f->held_since_ns = c->polled_ns;
 }
 
 static void release_message(struct kap_consumer *c)
@@ -403,6 +536,11 @@ enum kap_status kap_consumer_check_lag(struct kap_consumer *c, struct kap_kafka_
     ret->ns = now_ns - KAP_MAX(slowest->complete_ns, c->started_ns);
     for (size_t i = 0; i < c->n; i++)
         KAP_TRY(check_partition(c, i, err));
+    for (size_t i = 0; i < c->n; i++)
+        if (c->fetches[i].held_since_ns && c->polled_ns - c->fetches[i].held_since_ns > KAP_PARTITION_WAIT_NS)
+            return kap_fail(err, KAP_ELIMIT,
+                            "the messages of partition %d wait for a producer to end its transaction at offset %lld",
+                            c->partitions[i].id, (long long)c->partitions[i].next);
     if (kap_partition_is_current(slowest, now_ns))
         return KAP_OK;
     return kap_fail(err, KAP_ELIMIT, "%lld messages wait, those of partition %d for %lld s", (long long)ret->messages,
@@ -424,6 +562,8 @@ static enum kap_status open_client(struct kap_consumer *c, struct kap_error *err
         { "enable.partition.eof", "true" },
         { "queued.max.messages.kbytes", queued_kb }, /* This limit applies to each partition. */
         { "fetch.max.bytes", "16777216" },           /* The default would be as small as one queue. */
+        /* librdkafka triples its buffer until a zstd batch fits, and gives up when that would exceed this size. */
+        { "receive.message.max.bytes", "268435456" },
         /* A separate fetch for each host's message would cost more than processing its points. */
         { "fetch.min.bytes", "65536" },
         { "fetch.wait.max.ms", "250" },

@@ -23,6 +23,8 @@ struct kap_consumer_options {
     /* Called when a partition does not have the offset `from`, as after messages have expired, and reading continues at
      * `to`. */
     void (*on_jump)(void *ctx, int32_t partition, int64_t from, int64_t to);
+    /* Called when `count` messages from `offset` on are skipped, because they are damaged or too large. */
+    void (*on_skip)(void *ctx, int32_t partition, int64_t offset, int64_t count, const char *why);
     void *ctx;
 };
 
@@ -33,7 +35,7 @@ enum kap_status kap_consumer_new(const struct kap_consumer_options *opts, struct
 void kap_consumer_free(struct kap_consumer *c);
 /* Starts fetching. Each partition begins at its entry in `offsets`, or else at the group's committed offset, but not
  * before its entry in `floor`. Both lists have the format of offsets.h. If no partition has any offset, all begin at
- * their ends. May be called again after a failure. */
+ * their ends. If both lists are empty, a backlog that is older than an hour is skipped. May be called again after a failure. */
 enum kap_status kap_consumer_start(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
                                    struct kap_error *err);
 /* Returns the number of partitions that the brokers last reported. If it differs from the options, a new consumer must

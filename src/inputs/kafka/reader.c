@@ -110,10 +110,10 @@ static void report_jump(void *reader, int32_t partition, int64_t from, int64_t t
                           "%lld messages of the Kafka input %s have expired unread, the latest %lld in partition %d",
                           (long long)r->lost, r->name, (long long)(to - from), partition);
     else
-        kap_problem_raise(
-            KAP_PROBLEM_MESSAGES_LOST, kap_str(r->name),
-            "the Kafka input %s may lack messages: partition %d was read up to offset %lld, and now ends at %lld",
-            r->name, partition, (long long)from, (long long)to);
+        kap_problem_raise(KAP_PROBLEM_MESSAGES_LOST, kap_str(r->name),
+                          "the Kafka input %s may lack messages: partition %d was read up to offset %lld, has become "
+                          "shorter, and continues at %lld",
+                          r->name, partition, (long long)from, (long long)to);
 }
 
 /* Counts and reports skipped messages. The bad line appears only in the server's log, because all users can read the
@@ -129,6 +129,11 @@ static void report_skipped(struct kap_kafka_reader *r, const struct kap_kafka_me
         KAP_PROBLEM_MESSAGES_SKIPPED, kap_str(r->name),
         "the Kafka input %s skips bad messages, the latest at offset %lld of partition %d: the log has the reason",
         r->name, (long long)m->offset, m->partition);
+}
+
+static void report_unreadable(void *reader, int32_t partition, int64_t offset, int64_t count, const char *why)
+{
+    report_skipped(reader, &(struct kap_kafka_message){ partition, offset }, count, KAP_STR(""), why);
 }
 
 void kap_kafka_reader_write_stats(const struct kap_kafka_reader *r, struct kap_stat_writer *w)
@@ -352,7 +357,8 @@ static enum kap_status open_consumer(struct kap_kafka_reader *r, struct kap_erro
     r->section = find_section(r);
     if (!r->section)
         return kap_fail(err, KAP_EINVAL, "no enabled [[kafka]] section has the id \"%s\"", r->opts.config->cluster.p);
-    const struct kap_consumer_options opts = { r->opts.config, r->section, r->partitions, report_jump, r };
+    const struct kap_consumer_options opts = { r->opts.config, r->section,        r->partitions,
+                                               report_jump,    report_unreadable, r };
     return kap_consumer_new(&opts, &r->consumer, err);
 }
 
