@@ -56,6 +56,11 @@ KIND(ZONES_DIFFER, "ZonesDiffer", "", CLUSTER, ERROR, 0, 60, POLLED,
      "The time zones of the members [differ/differed]",
      "The replicas of a task disagree about `hour()` and `cron()`.",
      "Give all members the same `TZ`, and restart those that you have changed.")
+KIND(SETTINGS_DIFFER, "SettingsDiffer", "setting", CLUSTER, WARNING, 4, 60, POLLED,
+     "The members [differ/differed] in {subject}",
+     "The members have [different settings](../concepts/cluster.md#settings-and-files) for a service, or different "
+     "files for `sideload`.",
+     "Give all members the same settings and files, and send SIGHUP. A change of `default-texts` needs a restart.")
 KIND(JOIN_FAILS, "JoinFails", "", CLUSTER, ERROR, 10, 120, POLLED,
      "A server [is/was] outside the cluster",
      "A server that `join` or `gossip-join` names is not a member, so it would repeat every alert.",
@@ -73,7 +78,8 @@ KIND(WRITES_REFUSED, "WritesRefused", "database", CLUSTER, CRITICAL, 0, 60, 30,
      "Find the costly task with `kapacitor top`, or add processors.")
 KIND(INPUT_BEHIND, "InputBehind", "input", CLUSTER, CRITICAL, 10, 60, 0,
      "The Kafka input {subject} [is/was] behind",
-     "A partition of [Kafka](../guides/inputs.md#kafka) is unreachable, or the tasks do not keep up with it.",
+     "A partition of [Kafka](../guides/inputs.md#kafka) is unreachable or waits for an open transaction, or the "
+     "tasks do not keep up with it.",
      "Check the brokers. If they work, find the costly task with `kapacitor top`.")
 KIND(OFFSETS_UNCOMMITTED, "OffsetsUncommitted", "input", CLUSTER, ERROR, 20, 120, 0,
      "The Kafka input {subject} [cannot/could not] commit its offsets",
@@ -81,12 +87,12 @@ KIND(OFFSETS_UNCOMMITTED, "OffsetsUncommitted", "input", CLUSTER, ERROR, 20, 120
      "Check the disk of `data_dir`, and the permissions of the consumer group.")
 KIND(MESSAGES_SKIPPED, "MessagesSkipped", "input", CLUSTER, WARNING, 0, 60, 60,
      "The Kafka input {subject} [skips/skipped] messages",
-     "Some messages are not valid line protocol.",
+     "Some messages are not valid line protocol, cannot be decompressed, or exceed 64 MiB.",
      "Find the messages in the server's log, and correct their producer.")
 KIND(MESSAGES_LOST, "MessagesLost", "input", CLUSTER, CRITICAL, 0, 0, 300,
      "The Kafka input {subject} [has/had] lost messages",
-     "Kafka has deleted unread messages, and reading continues at the oldest one. Or a partition has become shorter, "
-     "and reading continues at its end.",
+     "Kafka has deleted unread messages, and reading continues at the oldest one. Or a partition has [become "
+     "shorter](../internals/cluster.md#kafka).",
      "Check whether alerts were missed in that time. Keep messages in Kafka for longer than an outage can last.")
 KIND(DEADMAN_SUSPENDED, "DeadmanSuspended", "task", CLUSTER, WARNING, 0, 120, 0,
      "The task {subject} [does/did] not report silent hosts",
@@ -198,8 +204,8 @@ KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, 
      "The handler {subject} [is/was] failing",
      "The handler's service accepts nothing, or has refused an open alert. More than three handlers with the same "
      "error are one problem.",
-     "Check the service, and the handler's URL and credentials. Then send its [dead "
-     "letters](../concepts/alerts.md#dead-letters) with `kapacitor dead-letters replay`.")
+     "Check the service, and the handler's URL and credentials. Correcting them sends the open alerts. Otherwise "
+     "send its [dead letters](../concepts/alerts.md#dead-letters) with `kapacitor dead-letters replay`.")
 KIND(TEXT_FAILS, "TextFails", "of/handler", CLUSTER, WARNING, 0, 0, 3600,
      "A template of the handler {subject} [is/was] failing",
      "The handler's [`title` or `text`](../guides/groups.md#title-and-text) has failed, so it has sent a default "
@@ -257,6 +263,10 @@ KIND(LOG_LINES_DROPPED, "LogLinesDropped", "", MEMBER, WARNING, 0, 0, 60,
      "{host} [drops/dropped] lines of its log",
      "In the last minute, lines could not be written to [the log](monitoring.md#the-log).",
      "Check the program that reads the log, or the disk of the log file.")
+KIND(CONNECTIONS_WAIT, "ConnectionsWait", "", MEMBER, WARNING, 0, 0, 60,
+     "{host} [lacks/lacked] file descriptors",
+     "In the last minute, the server lacked file descriptors or memory to accept an HTTP connection.",
+     "Raise the limit of open files, with `LimitNOFILE` or `ulimit -n`.")
 KIND(SHADOW_MODE, "ShadowMode", "", MEMBER, ERROR, 0, NEVER, POLLED,
      "{host} [is/was] in shadow mode",
      "The server sends nothing during a [trial](../start/migration.md#a-trial-beside-production).",

@@ -65,6 +65,21 @@ static int connect_one(const struct addrinfo *a, int64_t until_ns, const struct 
     return -1;
 }
 
+/* Connects to the first address that responds. Each gets an equal share of the remaining time, so that a silent one does not
+ * use up that of the others. Returns the socket, or -1 with an errno value in `error`. */
+static int connect_any(const struct addrinfo *all, int64_t until_ns, const struct kap_handler_env *env, int *error)
+{
+    int64_t untried = 0;
+    int fd = -1;
+    for (const struct addrinfo *a = all; a; a = a->ai_next)
+        untried++;
+    for (const struct addrinfo *a = all; a && untried > 0 && fd < 0; a = a->ai_next, untried--) {
+        const int64_t now_ns = mono_ns();
+        fd = connect_one(a, now_ns + (until_ns - now_ns) / untried, env, error);
+    }
+    return fd;
+}
+
 /* Writes all of `data`. Returns 0 or an errno value. */
 static int send_all(int fd, struct kap_str data, int64_t until_ns)
 {
@@ -144,9 +159,8 @@ enum kap_status kap_tcp_exchange(const struct kap_tcp_call *call, struct kap_buf
         kap_wrap(err, "dial tcp");
         return KAP_EIO;
     }
-    int error = 0, fd = -1;
-    for (const struct addrinfo *a = all; a && fd < 0; a = a->ai_next)
-        fd = connect_one(a, until_ns, call->env, &error);
+    int error = 0;
+    const int fd = connect_any(all, until_ns, call->env, &error);
     if (fd < 0)
         return kap_fail(err, KAP_EIO, "dial tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error));
     error = kap_may_send(call->env) ? send_all(fd, call->data, until_ns) : ECANCELED;

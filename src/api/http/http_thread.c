@@ -5,15 +5,19 @@
 #include "api/http/admission.h"
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/log.h"
 #include "base/mem.h"
+#include "base/problems.h"
 #include "base/thread.h"
 
 #include <errno.h>
 #include <limits.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <stdbool.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 /* The interval of the watches, and the longest sleep while there are watches or queued writes. */
@@ -45,6 +49,10 @@ struct kap_http_thread {
      * clock. */
     int64_t pause_until_ns, no_pause_until_ns;
     struct kap_admission *admission;
+    /* The monotonic time at which to try accepting again after a shortage of descriptors, or 0 if there is none. */
+    int64_t resume_at_ns;
+    /* Until this monotonic time the library runs even without events, as it needs several passes to resume. */
+    int64_t polls_until_ns;
 };
 
 static _Thread_local struct kap_http_thread *current;
@@ -78,12 +86,47 @@ void kap_http_thread_note_client(int64_t idle_ns)
     }
 }
 
-/* Returns for how many more milliseconds the thread should leave its sockets unread to gather writes, or 0. */
+void kap_http_thread_note_shortage(void)
+{
+    static const char text[] = "new HTTP connections have had to wait, because the server lacked file descriptors or "
+                               "memory: raise the limit of open files (LimitNOFILE, ulimit -n)";
+    current->resume_at_ns = kap_clock_mono(&kap_clock_system) + WATCH_MS * KAP_MS;
+    if (!kap_problem_is_open(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR("")))
+        kap_log(KAP_LOG_WARN, "http", text);
+    kap_problem_raise(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR(""), "%s", text);
+}
+
+/* After a shortage, the library accepts nothing until one of its connections closes, and agents keep theirs open for ever.
+ * So this function gives it a connection whose other end is already closed. */
+static void resume_accepting(struct kap_http_thread *t)
+{
+    const struct sockaddr_in nobody = { .sin_family = AF_INET };
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0) {
+        kap_http_thread_note_shortage();
+        return;
+    }
+    close(ends[1]);
+    t->resume_at_ns = 0;
+    t->polls_until_ns = kap_clock_mono(&kap_clock_system) + 10 * KAP_S;
+    /* The library closes the socket, also after a failure. */
+    if (MHD_add_connection(t->daemon, ends[0], (const struct sockaddr *)&nobody, sizeof nobody) != MHD_YES)
+        kap_http_thread_note_shortage();
+}
+
+static unsigned count_connections(const struct kap_http_thread *t)
+{
+    return MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
+}
+
+/* Returns for how many more milliseconds the thread should leave its sockets unread, or 0. It does so to gather writes, and
+ * during a shortage without connections, in which the library would call accept() in a busy loop. */
 static int compute_pause_ms(const struct kap_http_thread *t)
 {
+    if (t->resume_at_ns && count_connections(t) == 0)
+        return WATCH_MS;
     const int64_t left_ns = t->pause_until_ns ? t->pause_until_ns - kap_clock_mono(&kap_clock_system) : 0;
-    if (left_ns <= 0 ||
-        MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections < MANY_CONNECTIONS)
+    if (left_ns <= 0 || count_connections(t) < MANY_CONNECTIONS)
         return 0;
     return (int)(left_ns / KAP_MS) + 1;
 }
@@ -94,7 +137,9 @@ static void wait_for_work(struct kap_http_thread *t, int library_fd, bool has_qu
 {
     struct pollfd fds[] = { { .fd = library_fd, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
     int ms = get_timeout_ms(t->daemon);
-    if ((t->watches || has_queued_writes) && (ms < 0 || ms > WATCH_MS))
+    const bool is_resuming = t->resume_at_ns ||
+                             (t->polls_until_ns && kap_clock_mono(&kap_clock_system) < t->polls_until_ns);
+    if ((t->watches || has_queued_writes || is_resuming) && (ms < 0 || ms > WATCH_MS))
         ms = WATCH_MS;
     const int pause_ms = ms != 0 && !has_queued_writes ? compute_pause_ms(t) : 0;
     if (pause_ms) {
@@ -143,6 +188,8 @@ static void *run_event_loop(void *arg)
     const int library_fd = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     while (!t->is_stopping) {
         kap_admission_begin_pass(t->admission);
+        if (t->resume_at_ns && kap_clock_mono(&kap_clock_system) >= t->resume_at_ns)
+            resume_accepting(t);
         MHD_run(t->daemon);
         if (t->watches)
             call_watches(t);

@@ -705,6 +705,8 @@ static void log_library_message(void *ctx, const char *fmt, va_list ap)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_vaddf(&b, fmt, ap);
+    if (strstr(fmt, "system resource limit")) /* The library has no other way to report this. */
+        kap_http_thread_note_shortage();
     kap_log(KAP_LOG_DEBUG, "http", "connection", kap_kv_n("err", kap_str_trim(kap_buf_str(&b))));
 }
 

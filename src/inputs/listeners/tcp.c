@@ -2,6 +2,7 @@
  * received bytes to the protocol's parser, and writes the resulting points to the engine or the cluster. */
 #include "inputs/listeners/tcp.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -130,6 +131,8 @@ static void read_connection(struct kap_tcp *t, struct connection *c)
 static void accept_connection(struct kap_tcp *t, struct listener *l)
 {
     const int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd < 0 && (errno == EMFILE || errno == ENFILE)) /* The connection stays queued, so epoll reports it again. */
+        kap_sleep(10 * KAP_MS);
     if (fd < 0)
         return;
     kap_lock(&t->lock);
