@@ -17,6 +17,7 @@ sources += files(
     'section_prometheus.c',
     'section_sso.c',
     'sections.c',
+    'service_settings.c',
     'tls.c',
     'toml.c',
     'toml_reader.c',

@@ -129,6 +129,7 @@ static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_register_part(d, KAP_PART_OVERRIDES);
     KAP_TRY(kap_overrides_new(&overrides, &d->overrides, err));
     kap_alerts_set_overrides(d->alerts, d->overrides);
+    kap_daemon_note_service_settings(d->alerts, kap_overrides_config(d->overrides));
     /* The alerts use the cluster and the overrides from here on, so they must end first. */
     kap_daemon_register_part(d, KAP_PART_ALERTS);
     return KAP_OK;
@@ -198,6 +199,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     d->services.outputs = d->outputs;
     d->services.cluster = d->cluster;
     d->services.overrides = d->overrides;
+    d->services.sideload_timer = &d->sideload_timer;
     kap_daemon_register_part(d, KAP_PART_INFLUXDB);
     d->services.influxdb = d->influxdb = kap_daemon_influxdb_new(kap_overrides_config(d->overrides));
     kap_daemon_influxdb_persist(d->influxdb, d->config, d->data_dir);

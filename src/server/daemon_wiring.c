@@ -39,6 +39,7 @@ void kap_daemon_config_changed(void *ctx, const struct kap_config *config)
     struct kap_daemon *d = ctx;
     if (d->influxdb)
         kap_daemon_influxdb_reconfigure(d->influxdb, config);
+    kap_daemon_note_service_settings(d->alerts, config);
     wake_inputs(d);
 }
 

@@ -7,10 +7,14 @@
 #include "server/services.h"
 
 #include "cluster/alerts/alerts_api.h"
+#include "cluster/input/sideload_offers.h"
 #include "cluster/input/writes.h"
+#include "cluster/membership/cluster_api.h"
 #include "cluster/membership/http_client.h"
 #include "cluster/side_effects/standby.h"
+#include "alerts/handlers/handlers.h"
 #include "alerts/notify/httppost.h"
+#include "alerts/notify/service.h"
 #include "alerts/state/evaluators.h"
 #include "base/activity.h"
 #include "base/data/line.h"
@@ -18,6 +22,8 @@
 #include "base/mem.h"
 #include "base/shadow.h"
 #include "base/size.h"
+#include "base/timer.h"
+#include "config/service_settings.h"
 #include "net/influxdb/queues.h"
 #include "stream/runtime/shadow_services.h"
 #include "inputs/scaling/scaling.h"
@@ -247,6 +253,16 @@ static const struct kap_httppost_endpoint *find_httppost_endpoint(void *ctx, str
     return NULL;
 }
 
+static void choose_sideload(void *ctx, struct kap_str task, struct kap_str location,
+                            struct kap_sideload_source **source)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_uuid leader = "";
+    (void)kap_cluster_list_topic_members(s->cluster, KAP_STR(""), &leader, 1);
+    if (kap_cluster_input_choose_sideload(s->cluster_input, leader, task, location, source))
+        kap_timer_within(s->sideload_timer, 0);
+}
+
 /* Queues lines for InfluxDB. With the standby service, only one replica of the task really writes them. */
 static enum kap_status influxdb_write(void *ctx, const struct kap_influxdb_lines *l, struct kap_error *err)
 {
@@ -335,6 +351,7 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
         .http_shared = send_http_once,
         .run_shared_call = run_shared_call,
         .httppost_endpoint = find_httppost_endpoint,
+        .choose_sideload = choose_sideload,
         .influxdb_keeps_parts = true,
         .influxdb_write = influxdb_write,
         .influxdb_create = influxdb_create,
@@ -346,6 +363,15 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
     };
     if (kap_is_shadow())
         kap_services_set_shadow_mode(&s->api);
+}
+
+void kap_daemon_note_service_settings(struct kap_alerts *alerts, const struct kap_config *config)
+{
+    bool has_changed = false;
+    for (const struct kap_handler_type *const *type = kap_handler_types; *type; type++)
+        has_changed |= kap_service_set_version(*type, kap_config_hash_service(config, (*type)->section));
+    if (has_changed)
+        kap_topics_note_service_change(kap_alerts_topics(alerts));
 }
 
 /* Converts the enabled [[influxdb]] sections to the client's options, and returns their number. If there is only one,

@@ -33,12 +33,18 @@ struct kap_daemon_services {
     /* Lets one replica write a task's points to InfluxDB, while the others keep theirs in reserve. If it is NULL, this
      * member writes all points of its tasks. */
     struct kap_standby_service *standby;
+    /* Reloads the sources of `sideload` nodes on all members. */
+    struct kap_timer *sideload_timer;
 };
 
 /* Fills in `api`. The field `alerts` must be set before. In shadow mode, the services that have external effects do
  * nothing. */
 void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_clock *clock, struct kap_str hostname,
                               const struct kap_identity *identity);
+
+/* Notes the configuration of the services that handlers notify, at the start and after each change. The open alerts that
+ * a service has refused with other settings are then sent again. */
+void kap_daemon_note_service_settings(struct kap_alerts *alerts, const struct kap_config *config);
 
 /* Writes the statistics of each queue of points for InfluxDB. */
 void kap_daemon_write_queue_stats(struct kap_influxdb *db, struct kap_stat_writer *w);

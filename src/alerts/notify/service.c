@@ -3,6 +3,16 @@
  * properties. */
 #include "alerts/notify/service.h"
 
+#include <assert.h>
+#include <stdatomic.h>
+
+/* The versions of the services that are or were configured. The first element without a type ends the list. */
+enum { SERVICES_MAX = 64 };
+static struct service_version {
+    _Atomic(const struct kap_handler_type *) type;
+    _Atomic uint32_t version;
+} versions[SERVICES_MAX + 1];
+
 /* Returns the property of the type's configuration section with this key, or NULL. */
 static const struct kap_prop *find_config_prop(const struct kap_handler_type *type, const char *key)
 {
@@ -80,4 +90,29 @@ struct kap_handler_env kap_service_assume(const struct kap_handler_type *type, c
     const struct kap_str named = kap_service_get_name(type, options);
     *(struct kap_str *)(config + name->offset) = named.n ? named : KAP_STR("default");
     return (struct kap_handler_env){ .config = config, .nconfigs = 1 };
+}
+
+/* Returns the type's element of `versions`, or the one that ends the list. */
+static struct service_version *find_version(const struct kap_handler_type *type)
+{
+    struct service_version *v = versions;
+    while (v->type && v->type != type)
+        v++;
+    return v;
+}
+
+bool kap_service_set_version(const struct kap_handler_type *type, uint32_t version)
+{
+    struct service_version *v = find_version(type);
+    assert(v < versions + SERVICES_MAX);
+    if (atomic_exchange(&v->version, version) == version)
+        return false;
+    v->type = type;
+    return true;
+}
+
+uint32_t kap_service_get_version(const struct kap_handler_type *type)
+{
+    const struct service_version *v = find_version(type);
+    return v->type == type ? v->version : 0;
 }

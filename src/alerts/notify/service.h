@@ -24,4 +24,10 @@ struct kap_str kap_service_get_name(const struct kap_handler_type *type, const v
 struct kap_handler_env kap_service_assume(const struct kap_handler_type *type, const void *options,
                                           struct kap_arena *arena);
 
+/* Sets the version of this server's configuration of a service: a hash of its settings, or 0 if it has none. Returns
+ * whether it has changed. Only one thread may call this function. */
+bool kap_service_set_version(const struct kap_handler_type *type, uint32_t version);
+/* Returns that version, or 0 if it was never set. */
+uint32_t kap_service_get_version(const struct kap_handler_type *type);
+
 #endif

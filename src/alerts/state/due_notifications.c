@@ -8,7 +8,8 @@
  *    changed or removed. The recovery waits for other alerts with the same event ID that are open there.
  * 2. While the row is muted, or outside the handler's hours, the handler is sent nothing and becomes *out of date*.
  * 3. A handler is sent each new event that it matches, but not the recovery of an alert that it has missed.
- * 4. After its endpoint has refused a notification, a handler is sent nothing else until its definition changes.
+ * 4. After its endpoint has refused a notification, a handler is sent nothing else until its definition or
+ *    the configuration of its service changes.
  * 5. A handler that is out of date, and has or may have another level, is sent the present state.
  * 6. A handler with `repeat` is sent an open alert again after that time.
  *
@@ -18,6 +19,7 @@
 #include "alerts/state/table_internal.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/notify/service.h"
 #include "alerts/state/encoding.h"
 #include "alerts/state/evaluations.h"
 #include "alerts/state/groups.h"
@@ -217,6 +219,11 @@ static void mark_up_to_date(struct kap_nflog_entry *r, enum kap_level level, con
     r->is_open &= o->level != KAP_LEVEL_OK;
 }
 
+uint32_t kap_due_get_handler_version(const struct kap_handler *h)
+{
+    return h ? h->version ^ kap_service_get_version(h->type) : 0;
+}
+
 /* Records that the event was queued for the destination. `h` is NULL for a former destination. */
 static void record_sent(struct kap_nflog_entry *r, const struct kap_handler *h, const struct kap_active_alert *o,
                         const struct kap_event *ev, int64_t wall_ns)
@@ -225,7 +232,7 @@ static void record_sent(struct kap_nflog_entry *r, const struct kap_handler *h, 
     mark_up_to_date(r, ev->level, o);
     r->queued_ns = wall_ns;
     r->tag = kap_notification_tag(o->state->time_ns, ev->level, ev->nth);
-    r->handler_version = h ? h->version : 0;
+    r->handler_version = kap_due_get_handler_version(h);
     r->result = h && h->type->internal ? KAP_RESULT_NONE : KAP_RESULT_QUEUED;
     r->is_from_reconcile = r->is_to_former_address = false;
 }
@@ -233,7 +240,7 @@ static void record_sent(struct kap_nflog_entry *r, const struct kap_handler *h, 
 bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     return r->result == KAP_RESULT_REFUSED &&
-           (!h || (h->version == r->handler_version && h->replaces_ns <= r->queued_ns));
+           (!h || (kap_due_get_handler_version(h) == r->handler_version && h->replaces_ns <= r->queued_ns));
 }
 
 /* --- Recoveries at pinned destinations --- */
@@ -568,9 +575,10 @@ static void update_handler(struct kap_reconcile *v, struct kap_nflog_entry *r, s
 {
     const enum kap_level previous = r->level != level ? r->level : level ? KAP_LEVEL_OK : v->alert->previous;
     /* A handler that gets every event keeps its entry when it gets another address, but that address was never sent the
-     * alert. */
+     * alert. Entries of release 0.4.0 have the version of the definition alone. */
     const bool is_handler_changed = level != KAP_LEVEL_OK && gets_every_event(h) && r->handler_version &&
-                                    r->handler_version != h->version;
+                                    r->handler_version != h->version &&
+                                    r->handler_version != kap_due_get_handler_version(h);
     bool sends = (r->level != level || r->is_uncertain || is_handler_changed) && kap_due_matches(v, h, previous);
     if (level == KAP_LEVEL_OK)
         sends = should_send_recovery(r, h, sends);

@@ -224,7 +224,7 @@ static void record_sent(const struct kap_due_group *g, const struct kap_group_me
     mark_up_to_date(m);
     m->entry->queued_ns = g->now_ns;
     m->entry->tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth);
-    m->entry->handler_version = g->h ? g->h->version : 0;
+    m->entry->handler_version = kap_due_get_handler_version(g->h);
     m->entry->result = KAP_RESULT_QUEUED;
     m->entry->is_from_reconcile = true;
     m->entry->is_to_former_address = !g->h;

@@ -256,9 +256,9 @@ struct unreached {
     struct kap_map *all;
 };
 
-/* Counts the row as unreached for this reason. `name` is that of the handler or schedule. */
-static void count_unreached(struct unreached *u, const struct kap_active_alert *o, enum kap_unreached_reason why,
-                            const struct kap_sym *name)
+/* Counts the row as unreached for this reason. `name` is that of the handler or schedule. Returns the count. */
+static struct kap_unreached_alerts *count_unreached(struct unreached *u, const struct kap_active_alert *o,
+                                                    enum kap_unreached_reason why, const struct kap_sym *name)
 {
     const uintptr_t key[] = { (uintptr_t)o->topic->name, (uintptr_t)name, why };
     struct kap_unreached_alerts *one = kap_map_get(u->all, kap_strn((const char *)key, sizeof key));
@@ -271,6 +271,7 @@ static void count_unreached(struct unreached *u, const struct kap_active_alert *
     /* The smallest ID is the example, so that all members name the same one. */
     if (one->n++ == 0 || kap_str_cmp(id, one->id) < 0)
         one->id = kap_arena_str(u->arena, id);
+    return one;
 }
 
 /* Returns whether a destination in any topic of the alert has accepted its level, or still has a pending
@@ -296,10 +297,9 @@ static void count_row(struct kap_topics *ts, struct unreached *u, const struct k
         const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_find_handler(o->topic, r->handler)
                                                                       : NULL;
         if (h && r->confirmed_level != o->level &&
-            (h->has_option_templates || kap_handler_has_groups(h) ||
-             h->destination.address == r->destination.address) &&
-            !reaches_any_destination(ts, o))
-            count_unreached(u, o, KAP_UNREACHED_REFUSED, r->handler);
+            (h->has_option_templates || kap_handler_has_groups(h) || h->destination.address == r->destination.address))
+            count_unreached(u, o, KAP_UNREACHED_REFUSED, r->handler)->has_reached_nobody |= !reaches_any_destination(ts,
+                                                                                                                     o);
     }
     for (size_t i = 0; i < o->nescalations; i++) {
         const struct kap_escalation *e = &o->escalations[i];

@@ -154,6 +154,8 @@ unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_e
 int64_t kap_topics_run(struct kap_topics *ts, bool decides);
 /* Cancels the leader's timers, because another member leads or none does. */
 void kap_topics_stop_leading(struct kap_topics *ts);
+/* Reports that the configuration of a service has changed, so that the alerts which it has refused are sent again. */
+void kap_topics_note_service_change(struct kap_topics *ts);
 
 /* Each kap_command_*() function appends a *command* to `out`: a request that any member can pass to the leader, which
  * runs it with kap_topics_execute(). Commands are idempotent, and may be built on any thread. */
@@ -284,6 +286,8 @@ struct kap_unreached_alerts {
     struct kap_str id;
     /* Number of alerts. */
     size_t n;
+    /* With KAP_UNREACHED_REFUSED: no other destination has accepted one of them either. */
+    bool has_reached_nobody;
 };
 
 /* Appends a sentence that describes the alerts and the reason to an operator. */

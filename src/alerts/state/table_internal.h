@@ -208,6 +208,8 @@ bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_le
 /* Returns whether the endpoint refused the entry's latest notification, and the handler was not changed since. `h` is
  * NULL if the handler no longer exists. */
 bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handler *h);
+/* Returns a hash of the handler's definition and of its service's configuration, or 0 if `h` is NULL. */
+uint32_t kap_due_get_handler_version(const struct kap_handler *h);
 /* Queues a notification of the row's present state with this previous level, and records it in the entry. `h` is NULL
  * for a former destination. */
 void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, enum kap_level previous);

@@ -169,6 +169,16 @@ bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, stru
     return found;
 }
 
+void kap_topics_note_service_change(struct kap_topics *ts)
+{
+    void *topic;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; kap_map_next(ts->topics, &i, NULL, &topic);)
+        kap_topic_mark_changed(ts, topic);
+    kap_unlock(&ts->lock);
+    kap_alert_table_wake_driver(ts);
+}
+
 /* --- Finding a handler --- */
 
 bool kap_topics_has_handlers(struct kap_topics *ts, struct kap_str topic)

@@ -85,7 +85,12 @@ static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_unreached_write_text(u, &text);
     if (u->why == KAP_UNREACHED_REFUSED) {
-        add_failure(ctx, u->topic, u->name, (struct failure){ .text = text.p, .cause = "", .needs_alert = true });
+        /* If other handlers have got the alerts, an alert about the problem is only of use if somebody is sent it. */
+        const struct failures *all = ctx;
+        const bool needs_alert = u->has_reached_nobody ||
+                                 kap_topics_has_handlers(all->api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC));
+        add_failure(ctx, u->topic, u->name,
+                    (struct failure){ .text = text.p, .cause = "", .needs_alert = needs_alert });
         return;
     }
     if (u->why == KAP_UNREACHED_FILTERED) {

@@ -10,6 +10,7 @@
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/mem.h"
+#include "cluster/input/sideload_offers.h"
 
 #include "base/thread.h"
 #include "base/timeouts.h"
@@ -355,6 +356,7 @@ enum kap_status kap_cluster_input_new(const struct kap_cluster_input_options *op
     kap_random_seed(&o->random, o->process_id);
     TAILQ_INIT(&o->proposed);
     kap_peers_serve(o->opts.peers, KAP__RPC__PEER_CALL__KIND__SIDELOAD, cluster_input_read_sideloads, o);
+    kap_cluster_input_serve_sideload_offers(o);
     kap_mutex_init(&o->lock, "input/order");
     kap_mutex_init(&o->window_lock, "input/order:known");
     pthread_cond_init(&o->has_items, NULL);

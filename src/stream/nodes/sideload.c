@@ -53,9 +53,7 @@ static void close_sideload(struct kap_node *n, void *state)
 /* Loads the source, registers the node for reloads, and parses the path templates. */
 static enum kap_status load_source_and_templates(struct kap_node *n, struct state *s, struct kap_error *err)
 {
-    struct kap_sideload_source *source;
-    KAP_TRY(kap_sideload_source_new(kap_node_services(n), s->cfg->source, &source, err));
-    s->user = kap_sideload_add_user(source);
+    KAP_TRY(kap_sideload_add_user(kap_node_services(n), kap_node_task(n), s->cfg->source, &s->user, err));
     for (size_t i = 0; i < s->cfg->order.n; i++)
         KAP_TRY(kap_template_new("order", s->cfg->order.v[i], KAP_TEMPLATE_TEXT, &s->order[i], err));
     return KAP_OK;
@@ -232,7 +230,8 @@ static const struct kap_prop props[] = {
              "that returns JSON, or the name of a [[httppost]] endpoint. Required. Files and responses are read when "
              "the task starts, "
              "and again at POST /kapacitor/v1/sideload/reload or SIGHUP to any member. A source that one member cannot "
-             "read then keeps its values on all." },
+             "read then keeps its values on all, and so does a folder whose files differ between members. A member "
+             "with other files starts with the values that the cluster uses." },
     KAP_PROP_AT(
         STRINGS, struct config, order, "order", NULL,
         "Paths below the source, each a template with the point's tags ('host/{{ .host }}.yml'), the most specific one "

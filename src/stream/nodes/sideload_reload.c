@@ -24,6 +24,12 @@ struct kap_sideload_user {
     struct kap_sideload_user *next, **at;
     /* The values in use. Only the node changes this, so it reads it without the lock. */
     struct kap_sideload_source *current;
+    /* The ID of the node's task, which is borrowed. */
+    struct kap_str task;
+    /* The source is a folder, and the members of a cluster agree on its values. That is not so in a task test. */
+    bool is_shared;
+    /* Hash of the values that were last read from this member's files, or 0 if that failed. */
+    uint64_t files_hash;
     /* Values that were read but not applied yet, or NULL. */
     struct kap_sideload_source *unapplied;
     /* The oldest and the newest applied version that the node has not switched to yet. */
@@ -75,18 +81,75 @@ static void replace_source(struct kap_sideload_source **at, struct kap_sideload_
     *at = source;
 }
 
+/* --- Folders, which each member has for itself --- */
+
+static bool uses_folder(const struct kap_sideload_user *u, struct kap_str folder)
+{
+    return u->is_shared && kap_str_eq(kap_sideload_source_get_name(u->current), folder);
+}
+
+struct kap_sideload_source *kap_sideload_find_values(struct kap_str folder, struct kap_str task, bool *ret_is_of_task)
+{
+    struct kap_sideload_source *found = NULL;
+    *ret_is_of_task = false;
+    kap_lock(&lock);
+    for (const struct kap_sideload_user *u = users; u && !*ret_is_of_task; u = u->next) {
+        if (!uses_folder(u, folder))
+            continue;
+        *ret_is_of_task = kap_str_eq(u->task, task);
+        if (!found || *ret_is_of_task)
+            found = u->nqueued ? u->queued[u->nqueued - 1].source : u->current;
+    }
+    if (found)
+        kap_sideload_source_ref(found);
+    kap_unlock(&lock);
+    return found;
+}
+
+void kap_sideload_note_files(struct kap_str folder, uint64_t files_hash)
+{
+    kap_lock(&lock);
+    for (struct kap_sideload_user *u = users; u; u = u->next)
+        if (uses_folder(u, folder))
+            u->files_hash = files_hash;
+    kap_unlock(&lock);
+}
+
+void kap_sideload_each_folder(void (*fn)(void *ctx, const struct kap_sideload_source *source, uint64_t files_hash),
+                              void *ctx)
+{
+    struct kap_map *seen = kap_map_new();
+    kap_lock(&lock);
+    for (struct kap_sideload_user *u = users; u; u = u->next)
+        if (u->is_shared && !kap_map_put(seen, kap_sideload_source_get_key(u->current), u))
+            fn(ctx, u->current, u->files_hash);
+    kap_unlock(&lock);
+    kap_map_free(seen);
+}
+
 /* --- Functions for the nodes --- */
 
-struct kap_sideload_user *kap_sideload_add_user(struct kap_sideload_source *source)
+enum kap_status kap_sideload_add_user(const struct kap_services *services, struct kap_str task, struct kap_str location,
+                                      struct kap_sideload_user **ret, struct kap_error *err)
 {
-    struct kap_sideload_user *u = KAP_NEW(struct kap_sideload_user);
+    struct kap_sideload_source *source = NULL;
+    const enum kap_status status = kap_sideload_source_new(services, location, &source, err);
+    const uint64_t files_hash = kap_sideload_source_get_hash(source);
+    const bool is_shared = services->choose_sideload && kap_sideload_find_folder(location).n;
+    if (is_shared) {
+        kap_sideload_note_files(kap_sideload_find_folder(location), files_hash);
+        services->choose_sideload(services->ctx, task, location, &source);
+    }
+    if (!source)
+        return status;
+    struct kap_sideload_user *u = *ret = KAP_NEW(struct kap_sideload_user);
     kap_lock(&lock);
-    *u = (struct kap_sideload_user){ users, &users, source };
+    *u = (struct kap_sideload_user){ users, &users, source, task, is_shared, files_hash };
     if (users)
         users->at = &u->next;
     users = u;
     kap_unlock(&lock);
-    return u;
+    return KAP_OK;
 }
 
 /* Ends the problem that the server shows for the source `name`, unless one of its users still has a failed reload or a
@@ -218,6 +281,7 @@ static void distribute_results(const struct reload *r)
         replace_source(&u->unapplied, reading->fresh ? kap_sideload_source_ref(reading->fresh) : NULL);
         kap_free(u->error);
         u->has_failed = !reading->fresh;
+        u->files_hash = kap_sideload_source_get_hash(reading->fresh);
         u->has_wrong_type = false;
         u->error = u->has_failed ? kap_strdup(reading->err.msg) : NULL;
         u->has_update = true;

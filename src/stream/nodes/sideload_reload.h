@@ -18,8 +18,10 @@
 
 struct kap_sideload_user;
 
-/* Registers a node's use of a source, and takes over the caller's reference to it. */
-struct kap_sideload_user *kap_sideload_add_user(struct kap_sideload_source *source);
+/* Loads the source at `location` for a node of `task`, and registers its use. In a cluster, the values of a folder may
+ * come from another member. Blocks while it reads. */
+enum kap_status kap_sideload_add_user(const struct kap_services *services, struct kap_str task, struct kap_str location,
+                                      struct kap_sideload_user **ret, struct kap_error *err);
 void kap_sideload_remove_user(struct kap_sideload_user *u); /* Unregisters and frees a user. Accepts NULL. */
 /* Returns the values for the message that the node is processing, borrowed until the next call. It switches to reloaded
  * values when they are due, and reports a failed reload as an error of the node. */
@@ -28,6 +30,16 @@ const struct kap_sideload_source *kap_sideload_get_values(struct kap_sideload_us
  * the next reload. */
 void kap_sideload_report_wrong_type(struct kap_sideload_user *u, struct kap_str path, const char *key,
                                     const char *type);
+
+/* Returns a new reference to the newest values that running tasks have for a folder, preferably those of `task`. Returns
+ * NULL if no task uses the folder. */
+struct kap_sideload_source *kap_sideload_find_values(struct kap_str folder, struct kap_str task, bool *ret_is_of_task);
+/* Records the hash of the values that have just been read from this member's files in a folder. */
+void kap_sideload_note_files(struct kap_str folder, uint64_t files_hash);
+/* Calls `fn` once for each folder that running tasks use, with a lock held. `files_hash` is that of this member's own files
+ * when they were last read, or 0 if they could not be. */
+void kap_sideload_each_folder(void (*fn)(void *ctx, const struct kap_sideload_source *source, uint64_t files_hash),
+                              void *ctx);
 
 /* The first step of a reload. Reads each distinct source that was opened with the http() function of `services`, and
  * appends those that fail to `failures`. Blocks for at most KAP_SIDELOAD_READ_NS. */

@@ -38,6 +38,8 @@ struct values {
     struct kap_map *files;
     /* Only while loading: the `files` of the previous load, or NULL. */
     const struct kap_map *previous;
+    /* The sum of the hashes of all entries. */
+    uint64_t hash;
 };
 
 struct kap_sideload_source {
@@ -83,6 +85,17 @@ static struct kap_value convert_json_value(struct kap_arena *arena, const json_t
     return (struct kap_value){ .type = KAP_MISSING };
 }
 
+/* Returns the hash of an entry with its place. Folders that begin with ".." do not count: Kubernetes keeps the files of a
+ * ConfigMap in one whose name differs between pods, and links to them. */
+static uint64_t hash_entry(struct kap_str path, const char *key, const struct entry *e)
+{
+    if (kap_str_has_prefix(path, KAP_STR("..")) || memmem(path.p, path.n, "/..", 3))
+        return 0;
+    const uint64_t parts[] = { htole64(kap_str_hash(path)), htole64(kap_str_hash(kap_str(key))), htole64(e->typed.type),
+                               htole64(e->text.type == KAP_STRING ? kap_str_hash(e->text.s) : 0) };
+    return kap_str_hash(kap_strn((const char *)parts, sizeof parts));
+}
+
 /* Stores the members of `object` as the values of `path`. `texts` is the same object with its numbers and booleans as
  * strings. */
 static void put_object(struct values *v, struct kap_str path, json_t *object, const json_t *texts)
@@ -97,6 +110,7 @@ static void put_object(struct values *v, struct kap_str path, json_t *object, co
         if (json_is_number(value) || json_is_boolean(value))
             e->text = convert_json_value(v->arena, json_object_get(texts, key));
         kap_map_put(file, kap_str(key), e);
+        v->hash += hash_entry(path, key, e);
     }
     kap_map_free(kap_map_put(v->files, path, file));
 }
@@ -293,13 +307,19 @@ static enum kap_status load_url(const struct kap_sideload_source *s, void *ctx, 
     return KAP_OK;
 }
 
-/* Computes the source's key, and loads its values. `previous` has the files of the previous load, or is NULL. */
-static enum kap_status load_values(struct kap_sideload_source *s, const struct kap_services *services,
-                                   const struct kap_map *previous, struct kap_error *err)
+/* Computes the key of a source whose location is set, and gives it an empty set of values. */
+static void prepare_values(struct kap_sideload_source *s, const struct kap_services *services)
 {
     s->http = services->http;
     s->key = htole64(kap_str_hash(kap_str(s->dir ? s->dir : s->url)) ^ kap_str_hash(kap_str(s->authorization)));
     s->values = values_new();
+}
+
+/* Loads the values of a source. `previous` has the files of the previous load, or is NULL. */
+static enum kap_status load_values(struct kap_sideload_source *s, const struct kap_services *services,
+                                   const struct kap_map *previous, struct kap_error *err)
+{
+    prepare_values(s, services);
     s->values.previous = previous;
     const enum kap_status status = s->dir ? load_files(s, &s->values, err)
                                           : load_url(s, services->ctx, &s->values, err);
@@ -313,7 +333,7 @@ static enum kap_status resolve_location(struct kap_sideload_source *s, const str
 {
     const struct kap_url url = kap_url_split(source);
     if (kap_str_is(url.scheme, "file")) {
-        const struct kap_str path = { source.p + 7, source.n - 7 };
+        const struct kap_str path = kap_sideload_find_folder(source);
         if (!path.n || path.p[0] != '/')
             return kap_fail(err, KAP_EINVAL, "sideload source path must be absolute \"%.*s\"", KAP_STR_ARG(path));
         s->dir = kap_strndup(path.p, path.n);
@@ -415,4 +435,74 @@ const struct kap_value *kap_sideload_source_get(const struct kap_sideload_source
     if (!e)
         return NULL;
     return as_text ? &e->text : &e->typed;
+}
+
+/* --- Comparing and exchanging folders between members --- */
+
+struct kap_str kap_sideload_find_folder(struct kap_str location)
+{
+    const size_t prefix = strlen("file://");
+    return kap_str_is(kap_url_split(location).scheme, "file") ? kap_strn(location.p + prefix, location.n - prefix)
+                                                              : KAP_STR("");
+}
+
+uint64_t kap_sideload_source_get_hash(const struct kap_sideload_source *s)
+{
+    return s ? s->values.hash | 1 : 0;
+}
+
+static json_t *make_json_value(const struct kap_value *v)
+{
+    switch (v->type) {
+    case KAP_INT: return json_integer(v->i);
+    case KAP_FLOAT: return json_real(v->f);
+    case KAP_BOOL: return json_boolean(v->b);
+    case KAP_STRING: return json_stringn(v->s.n ? v->s.p : "", v->s.n);
+    default: return json_null();
+    }
+}
+
+/* Returns a new object with the values in the form of a URL's response, either typed or as they were written. */
+static json_t *make_tree(const struct values *v, bool as_text)
+{
+    json_t *tree = json_object();
+    struct kap_str path, key;
+    void *file, *value;
+    for (size_t i = 0; kap_map_next(v->files, &i, &path, &file);) {
+        json_t *object = json_object();
+        for (size_t k = 0; kap_map_next(file, &k, &key, &value);) {
+            const struct entry *e = value;
+            json_object_setn_new(object, key.p, key.n, make_json_value(as_text ? &e->text : &e->typed));
+        }
+        json_object_setn_new(tree, path.p, path.n, object);
+    }
+    return tree;
+}
+
+void kap_sideload_source_encode(const struct kap_sideload_source *s, struct kap_buf *out)
+{
+    json_t *trees = json_pack("[o, o]", make_tree(&s->values, false), make_tree(&s->values, true));
+    char *text = json_dumps(trees, JSON_COMPACT);
+    kap_buf_add(out, kap_str(text));
+    free(text);
+    json_decref(trees);
+}
+
+enum kap_status kap_sideload_source_decode(const struct kap_services *services, struct kap_str location,
+                                           struct kap_str encoded, struct kap_sideload_source **ret,
+                                           struct kap_error *err)
+{
+    const struct kap_str folder = kap_sideload_find_folder(location);
+    struct kap_sideload_source *s = KAP_NEW(struct kap_sideload_source);
+    s->refs = 1;
+    s->dir = kap_strndup(folder.p, folder.n);
+    prepare_values(s, services);
+    json_t *trees = json_loadb(encoded.p, encoded.n, JSON_ALLOW_NUL, NULL);
+    const enum kap_status status = put_response(&s->values, json_array_get(trees, 0), json_array_get(trees, 1), err);
+    json_decref(trees);
+    if (status == KAP_OK)
+        *ret = s;
+    else
+        kap_sideload_source_unref(s);
+    return status;
 }

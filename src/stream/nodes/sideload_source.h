@@ -34,4 +34,17 @@ struct kap_str kap_sideload_source_get_name(const struct kap_sideload_source *s)
 const struct kap_value *kap_sideload_source_get(const struct kap_sideload_source *s, struct kap_str path,
                                                 struct kap_str key, bool as_text);
 
+/* Returns the path of the folder in the location file:///folder, or an empty string for other locations. */
+struct kap_str kap_sideload_find_folder(struct kap_str location);
+/* Returns a hash of the values that is equal on all machines, whatever the order, comments and encoding in the files. It
+ * is 0 only if `s` is NULL. */
+uint64_t kap_sideload_source_get_hash(const struct kap_sideload_source *s);
+/* Appends the values as JSON, for another member. */
+void kap_sideload_source_encode(const struct kap_sideload_source *s, struct kap_buf *out);
+/* Creates a source for the folder at `location` with the values that another member has encoded. On success the caller
+ * owns one reference to `*ret`. */
+enum kap_status kap_sideload_source_decode(const struct kap_services *services, struct kap_str location,
+                                           struct kap_str encoded, struct kap_sideload_source **ret,
+                                           struct kap_error *err);
+
 #endif

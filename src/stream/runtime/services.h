@@ -15,6 +15,7 @@
 #include "base/shared_call.h"
 #include "lang/pipeline/graph.h"
 
+struct kap_sideload_source; /* stream/nodes/sideload_source.h */
 struct kap_node;
 
 /* An HTTP request of a node. All pointers are borrowed until the call returns. */
@@ -168,6 +169,10 @@ struct kap_services {
     /* Returns the [[httppost]] endpoint with that name, or NULL if there is none. The result is valid until
      * shutdown. */
     const struct kap_httppost_endpoint *(*httppost_endpoint)(void *ctx, struct kap_str name);
+    /* Replaces `*source`, which a starting sideload node has read from the folder `location`, if the cluster uses other
+     * values. `*source` is NULL if the folder cannot be read. It blocks. Is NULL if there are no replicas. */
+    void (*choose_sideload)(void *ctx, struct kap_str task, struct kap_str location,
+                            struct kap_sideload_source **source);
 
     /* Queues points of influxDBOut. They are sent, and retried if necessary, in the background. */
     enum kap_status (*influxdb_write)(void *ctx, const struct kap_influxdb_lines *w, struct kap_error *err);

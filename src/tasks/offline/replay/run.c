@@ -186,7 +186,7 @@ static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *
 
 /* set_services() wraps each service separately, because a plain copy would be called with the wrong `ctx`. When struct
  * kap_services gets a new member, decide there what a replay needs, and then update this count. */
-_Static_assert(sizeof(struct kap_services) == 38 * sizeof(void *), "name the new service in set_services()");
+_Static_assert(sizeof(struct kap_services) == 39 * sizeof(void *), "name the new service in set_services()");
 static void set_services(struct run *r)
 {
     const struct kap_services *real = r->real;
@@ -210,7 +210,7 @@ static void set_services(struct run *r)
         .unpublish = unpublish,
         .loopback = kap_services_none.loopback, /* Looped-back points are discarded, since no task reads its own. */
         /* `http_once` and `run_once`, which share a call between replicas, stay NULL: a replay runs on one member
-         * only. */
+         * only. So does `choose_sideload`. */
         .http = http,
         .httppost_endpoint = httppost_endpoint,
         .influxdb_write = influxdb_write,
