@@ -4,8 +4,10 @@
 """
 import os
 import pathlib
+import resource
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -444,6 +446,16 @@ def break_a_file_of_sideload(scene):
     scene.first.request('POST', '/kapacitor/v1/sideload/reload')
 
 
+@case('SettingsDiffer', members=2)
+def give_one_member_other_texts(scene):
+    other = scene.members[1]
+    other.write_config('[alert]\ndefault-texts = "classic"\n')
+    scene.start()
+    yield {'setting': '[alert]'}
+    other.write_config()
+    restart(other)
+
+
 @case('ZonesDiffer', members=2)
 def start_a_member_in_another_zone(scene):
     other = scene.members[1]
@@ -624,6 +636,17 @@ def read_no_log(scene):
         scene.first.get('/tasks')
     yield {'host': 'serverA'}
     scene.callback(scene.enter_context(subprocess.Popen(['cat'], stdin=reader, stdout=subprocess.DEVNULL)).kill)
+
+
+@case('ConnectionsWait')
+def allow_no_further_file(scene):
+    scene.start()
+    limits = resource.prlimit(scene.first.process.pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(scene.first.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+    with socket.create_connection(('127.0.0.1', scene.first.http)):
+        wait_for('the warning', lambda: 'lacked file descriptors' in scene.first.log.read_text())
+    resource.prlimit(scene.first.process.pid, resource.RLIMIT_NOFILE, limits)
+    yield {'host': 'serverA'}
 
 
 @case('ShadowMode')

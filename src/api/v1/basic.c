@@ -3,6 +3,7 @@
  * pattern that begins with "//" is at the root of the server instead of below /kapacitor/v1. */
 #include "api/v1/resource.h"
 #include "api/v1/problem_checks.h"
+#include "api/v1/problem_settings.h"
 #include "base/activity.h"
 #include "base/json_member.h"
 #include "base/log.h"
@@ -81,6 +82,8 @@ static void show_readiness(void *ctx, struct kap_request *rq)
     if (is_disk_full || why) {
         kap_json_member_cstr(&j, "message", why ? why : disk.p);
     }
+    if (kap_request_is_from_member(rq) && !why)
+        kap_problems_write_settings(api, &j);
     kap_json_object_end(&j);
     kap_reply_body(rq, why ? 503 : 200, NULL);
 }

@@ -22,6 +22,7 @@ sources += files(
     'pprof.c',
     'problem_checks.c',
     'problem_handlers.c',
+    'problem_settings.c',
     'problem_tasks.c',
     'problems.c',
     'process.c',

@@ -4,6 +4,7 @@
 #include "api/v1/problem_checks.h"
 
 #include "api/v1/fan_out.h"
+#include "api/v1/problem_settings.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/quarantine.h"
@@ -108,12 +109,14 @@ static void check_readiness(struct check *c)
     kap_cluster_get_ids(api->cluster, cluster, c->self);
     if (!c->should_ask_members)
         kap_cluster_each_member(api->cluster, find_unready_member, c);
-    if (c->should_ask_members)
+    if (c->should_ask_members || kap_problems_do_settings_differ())
         c->responses = kap_fan_out(api, NULL, KAP_STR("/ready"), KAP_STR(""));
     if (kap_api_is_unready(api, &why)) {
         kap_tasks_each_moving(api->tasks, name_waiting_task, &example);
         kap_buf_add(&why, kap_buf_str(&example));
         c->why_unready = why.p;
+    } else {
+        kap_problems_check_settings(api, &c->responses);
     }
     kap_cluster_each_member(api->cluster, check_member, c);
     kap_member_responses_done(&c->responses);
