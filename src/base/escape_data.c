@@ -1,17 +1,15 @@
-/* Implements base/escape_data.h, which escapes untrusted data values in a text or URL that was rendered from a
- * template. A first pass flags the bytes that belong to an occurrence of a value, and a second pass escapes only
- * flagged bytes. */
+/* Implements base/escape_data.h, which escapes the data in a marked text for a chat or a URL. */
 #include "base/escape_data.h"
 
 #include "base/buf.h"
 #include "base/percent.h"
 #include "base/url.h"
 
+#include <ctype.h>
 #include <strings.h>
 
-/* Shorter values are ignored. A single character is not markup by itself, and a value such as the "<" of a comparison
- * would also match the markup that the template's author wrote. */
-enum { VALUE_MIN_BYTES = 2 };
+/* Looks like a backtick. Code has no escapes, so this replaces a backtick that would end it. */
+#define GRAVE_ACCENT "\xcb\x8b"
 
 static bool has_prefix_nocase(struct kap_str s, const char *prefix)
 {
@@ -24,71 +22,80 @@ static struct kap_str slice_from(struct kap_str s, size_t at)
     return kap_strn(s.p + at, s.n - at);
 }
 
-/* Returns a copy of `s` for case-insensitive searching. All non-ASCII bytes become the same byte, which is safe because
- * a false match only escapes more. */
-static struct kap_str fold_case(struct kap_str s, struct kap_arena *arena)
+/* --- Chats --- */
+
+/* The state of escaping one text. */
+struct escaper {
+    struct kap_marked_text m;
+    /* How often each character occurs where it could be a delimiter. */
+    size_t delimiters[256];
+    /* Whether the present byte is part of a URL, and whether it is between backticks that the author wrote. */
+    bool is_in_url, is_in_code;
+};
+
+/* Returns false where a character neither begins nor ends emphasis, as in "used_percent" and "2 * 3". */
+static bool may_delimit(struct kap_str text, size_t i)
 {
-    char *copy = kap_arena_alloc(arena, s.n + 1);
-    for (size_t i = 0; i < s.n; i++)
-        copy[i] = (char)(s.p[i] >= 'A' && s.p[i] <= 'Z' ? s.p[i] | 0x20 : s.p[i] & 0x80 ? 0x7f : s.p[i]);
-    return kap_strn(copy, s.n);
+    const bool is_between_spaces = i > 0 && i + 1 < text.n && text.p[i - 1] == ' ' && text.p[i + 1] == ' ';
+    return text.p[i] == '`' || !(is_between_spaces || (text.p[i] == '_' && kap_text_is_inside_word(text, i)));
 }
 
-/* Searches the bytes of `text` from `first` to `end` for those values that contain one of `chars`. Returns an array
- * with a flag for each byte of the text, set where the byte is part of such a value, or NULL if none occurs. Case is
- * ignored, because templates can change it. */
-static bool *find_values(struct kap_str text, size_t first, size_t end, const struct kap_str *values, size_t n,
-                         const char *chars, struct kap_arena *arena)
+static void update_context(struct escaper *e, size_t i)
 {
-    bool *is_data = NULL;
-    text = fold_case(text, arena);
-    for (size_t i = 0; i < n; i++) {
-        struct kap_str value = values[i];
-        size_t at = 0;
-        while (at < value.n && !(value.p[at] && strchr(chars, value.p[at])))
-            at++;
-        if (at == value.n || value.n < VALUE_MIN_BYTES)
-            continue;
-        value = fold_case(value, arena);
-        struct kap_str rest = slice_from(kap_strn(text.p, end), first);
-        for (const char *found; (found = memmem(rest.p, rest.n, value.p, value.n)) != NULL;) {
-            const size_t offset = (size_t)(found - text.p);
-            if (!is_data)
-                is_data = kap_arena_alloc(arena, text.n);
-            memset(is_data + offset, true, value.n);
-            rest = slice_from(kap_strn(text.p, end), offset + value.n);
-        }
-    }
-    return is_data;
+    const struct kap_str rest = slice_from(e->m.text, i);
+    if (has_prefix_nocase(rest, "http://") || has_prefix_nocase(rest, "https://"))
+        e->is_in_url = true;
+    else if (strchr(" \t\r\n|<>)\"`", rest.p[0]))
+        e->is_in_url = false;
+    if (rest.p[0] == '`' && !e->m.is_data[i])
+        e->is_in_code = !e->is_in_code;
 }
 
-/* Returns the entry of `marks` whose sequence `rest` starts with, or NULL. */
-static const struct kap_markup_escape *match_markup(struct kap_str rest, const struct kap_markup_escape *marks)
+/* Returns whether the sequence begins at index `i`, and has punctuation that is data. */
+static bool is_sequence_from_data(struct kap_marked_text m, size_t i, const char *sequence)
 {
-    while (marks->text && !has_prefix_nocase(rest, marks->text))
-        marks++;
-    return marks->text ? marks : NULL;
+    if (m.text.p[i] != sequence[0] || !has_prefix_nocase(slice_from(m.text, i), sequence))
+        return false;
+    for (size_t k = 0; sequence[k]; k++)
+        if (m.is_data[i + k] && ispunct((unsigned char)sequence[k]))
+            return true;
+    return false;
 }
 
-struct kap_str kap_escape_data_in_text(struct kap_str text, const struct kap_str *values, size_t n,
-                                       const struct kap_markup_escape *marks, struct kap_arena *arena)
+/* Returns what replaces the byte at index `i`, or NULL if it stays. */
+static const char *find_replacement(const struct escaper *e, size_t i, const struct kap_markup_escape *escape)
 {
-    char chars[16] = "";
-    for (size_t i = 0; marks[i].text && i + 1 < sizeof chars; i++)
-        chars[i] = marks[i].text[0];
-    const bool *is_data = find_values(text, 0, text.n, values, n, chars, arena);
-    if (!is_data)
-        return text;
+    const unsigned char c = (unsigned char)e->m.text.p[i];
+    while (escape->text && !is_sequence_from_data(e->m, i, escape->text))
+        escape++;
+    if (!escape->text || escape->role == KAP_MARKUP_ANYWHERE)
+        return escape->replacement;
+    if (escape->role == KAP_MARKUP_MENTION)
+        return kap_text_is_inside_word(e->m.text, i) ? NULL : e->is_in_url ? "%40" : escape->replacement;
+    if (e->is_in_code)
+        return c == '`' ? GRAVE_ACCENT : NULL;
+    return !e->is_in_url && e->delimiters[c] > 1 && may_delimit(e->m.text, i) ? escape->replacement : NULL;
+}
+
+struct kap_str kap_escape_data_in_text(struct kap_marked_text m, const struct kap_markup_escape *escapes,
+                                       struct kap_arena *arena)
+{
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    for (size_t i = 0; i < text.n; i++) {
-        const struct kap_markup_escape *mark = is_data[i] ? match_markup(slice_from(text, i), marks) : NULL;
-        if (mark)
-            kap_buf_adds(&out, mark->replacement);
-        else
-            kap_buf_addc(&out, text.p[i]);
+    struct escaper e = { .m = m };
+    for (size_t i = 0; i < m.text.n; i++)
+        e.delimiters[(unsigned char)m.text.p[i]] += may_delimit(m.text, i);
+    for (size_t i = 0; i < m.text.n; i++) {
+        update_context(&e, i);
+        const char *replacement = find_replacement(&e, i, escapes);
+        /* A backslash in the text would escape that of the replacement. */
+        if (replacement && replacement[0] == '\\' && i > 0 && m.text.p[i - 1] == '\\')
+            kap_buf_adds(&out, KAP_ZERO_WIDTH_SPACE);
+        kap_buf_add(&out, replacement ? kap_str(replacement) : kap_strn(m.text.p + i, 1));
     }
     return kap_arena_str(arena, kap_buf_str(&out));
 }
+
+/* --- URLs --- */
 
 /* Returns whether the index `at` is the end of the URL or holds a delimiter of path segments. */
 static bool ends_segment(struct kap_str url, size_t at)
@@ -108,32 +115,21 @@ static bool is_dot_segment(struct kap_str url, size_t at)
     return end - first <= 2 && first > 0 && ends_segment(url, first - 1) && ends_segment(url, end);
 }
 
-/* Returns the length of the template's literal end, after its last "}}", which data cannot change. */
-static size_t literal_suffix_length(struct kap_str pattern)
+bool kap_is_url_template(struct kap_str pattern)
 {
-    size_t at = pattern.n;
-    while (at >= 2 && memcmp(pattern.p + at - 2, "}}", 2) != 0)
-        at--;
-    return at >= 2 ? pattern.n - at : 0;
+    const char *action = pattern.n ? memmem(pattern.p, pattern.n, "{{", 2) : NULL;
+    return action && kap_url_split(kap_strn(pattern.p, (size_t)(action - pattern.p))).has_scheme;
 }
 
-struct kap_str kap_escape_data_in_url(struct kap_str url, struct kap_str pattern, const struct kap_str *values,
-                                      size_t n, struct kap_arena *arena)
+struct kap_str kap_escape_data_in_url(struct kap_marked_text m, struct kap_arena *arena)
 {
-    const char *action = memmem(pattern.p, pattern.n, "{{", 2);
-    const size_t prefix_bytes = action ? (size_t)(action - pattern.p) : pattern.n,
-                 suffix_bytes = literal_suffix_length(pattern);
-    if (!action || !kap_url_split(kap_strn(pattern.p, prefix_bytes)).has_scheme || url.n < prefix_bytes + suffix_bytes)
-        return url;
-    const bool *is_data = find_values(url, prefix_bytes, url.n - suffix_bytes, values, n, "/\\?#&%@.", arena);
-    if (!is_data)
-        return url;
+    const struct kap_str url = m.text;
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     for (size_t i = 0; i < url.n; i++) {
         const char c = url.p[i];
-        if (is_data[i] && c == '.' && is_dot_segment(url, i))
+        if (m.is_data[i] && c == '.' && is_dot_segment(url, i))
             kap_buf_addc(&out, '_');
-        else if (is_data[i] && c && strchr("/\\?#&%@", c))
+        else if (m.is_data[i] && c && strchr("/\\?#&%@", c))
             kap_percent_encode_byte(&out, c);
         else
             kap_buf_addc(&out, c);

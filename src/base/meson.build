@@ -35,6 +35,7 @@ sources += files(
     'log_output.c',
     'loop.c',
     'map.c',
+    'marked_text.c',
     'mem.c',
     'memory_size.c',
     'name_set.c',

@@ -50,13 +50,10 @@ void kap_chat_config_init(void *config)
 /* Markup to disable where it comes from tags or fields, so that data cannot notify everybody or form a link. Each entry
  * has the markup and the replacement of its first character. A zero-width space separates a name from its "@". "<"
  * becomes a similar quotation mark, because both services also accept Slack's links, "<https://example.com|text>". */
-static const struct kap_markup_escape escapes[] = { { "@all", "@\xe2\x80\x8b" },
-                                                    { "@channel", "@\xe2\x80\x8b" },
-                                                    { "@here", "@\xe2\x80\x8b" },
-                                                    { "@everyone", "@\xe2\x80\x8b" },
-                                                    { "<", "\xe2\x80\xb9" },
-                                                    KAP_MARKDOWN_MARKS,
-                                                    { 0 } };
+static const struct kap_markup_escape escapes[] = { { "@all", "@\xe2\x80\x8b" },  { "@channel", "@\xe2\x80\x8b" },
+                                                    { "@here", "@\xe2\x80\x8b" }, { "@everyone", "@\xe2\x80\x8b" },
+                                                    { "<", "\xe2\x80\xb9" },      KAP_MARKDOWN_ESCAPES,
+                                                    KAP_STRIKETHROUGH_ESCAPE,     { 0 } };
 
 static void write_if_not_empty(struct kap_json *j, const char *key, struct kap_str value)
 {

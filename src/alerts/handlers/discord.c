@@ -80,8 +80,8 @@ static void write_field(struct kap_json *j, const char *key, struct kap_str valu
         kap_json_member_str(j, key, value);
 }
 
-/* Markdown to disable where it comes from tags or fields: links and code blocks. */
-static const struct kap_markup_escape escapes[] = { KAP_MARKDOWN_MARKS, { 0 } };
+/* Markdown to disable where it comes from tags or fields. */
+static const struct kap_markup_escape escapes[] = { KAP_MARKDOWN_ESCAPES, KAP_STRIKETHROUGH_ESCAPE, { 0 } };
 
 /* Writes the embed with the event's text and the links to the alert. */
 static void write_embed(struct kap_json *j, const struct kap_handler_env *env, struct kap_str title,
@@ -91,7 +91,7 @@ static void write_embed(struct kap_json *j, const struct kap_handler_env *env, s
     const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_MARKDOWN, escapes, TEXT_CHARS, arena).whole;
     kap_json_object(j);
     kap_json_member_i64(j, "color", get_level_color(ev->level));
-    write_field(j, "title", kap_cut(kap_event_escape_text(ev, title, escapes, arena), TITLE_CHARS, arena), keep_empty);
+    write_field(j, "title", kap_cut(title, TITLE_CHARS, arena), keep_empty);
     kap_json_member_str(j, "description", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, TEXT_CHARS, arena));
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     if (c->timestamp)
@@ -129,7 +129,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     const struct options *o = options;
     const struct config *c = env->config;
     struct kap_str title;
-    KAP_TRY(kap_event_render("embedTitle", kap_or(o->embed_title, c->embed_title), ev, env, arena, &title, err));
+    KAP_TRY(kap_event_render_markup("embedTitle", kap_or(o->embed_title, c->embed_title), ev, env, escapes, arena,
+                                    &title, err));
     const struct kap_str username = kap_cut(kap_or(o->username, c->username), NAME_CHARS, arena);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);

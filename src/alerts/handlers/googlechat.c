@@ -49,7 +49,7 @@ static void init_config(void *config)
 
 /* Markup to disable where it comes from tags or fields. "<users/all>" would notify everybody and
  * "<https://example.com|text>" would be a link, so "<" becomes a similar quotation mark. */
-static const struct kap_markup_escape escapes[] = { { "<", "\xe2\x80\xb9" }, { 0 } };
+static const struct kap_markup_escape escapes[] = { { "<", "\xe2\x80\xb9" }, KAP_MRKDWN_ESCAPES, { 0 } };
 
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)

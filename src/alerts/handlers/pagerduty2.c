@@ -7,7 +7,6 @@
  * retries it if needed. */
 #include "alerts/notify/spec.h"
 #include "base/gotime.h"
-#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
@@ -143,8 +142,7 @@ static enum kap_status write_links(struct kap_json *j, const struct options *o, 
     kap_json_array(j);
     for (size_t i = 0; i < o->nlinks; i++) {
         struct kap_str href, text;
-        KAP_TRY(kap_event_render("href", o->links[i].href, ev, env, arena, &href, err));
-        href = kap_event_escape_url(ev, href, o->links[i].href, arena);
+        KAP_TRY(kap_event_render_url("href", o->links[i].href, ev, env, arena, &href, err));
         KAP_TRY(kap_event_render("text", o->links[i].text, ev, env, arena, &text, err));
         write_link(j, href, kap_or(text, href));
     }

@@ -9,7 +9,6 @@
 #include "alerts/notify/group_data.h"
 #include "alerts/notify/httppost.h"
 #include "base/text.h"
-#include "alerts/notify/escape_data.h"
 #include "alerts/handlers/util.h"
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
@@ -158,8 +157,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     if (!e && o->url.n == 0)
         return kap_fail(err, KAP_EINVAL, "endpoint \"%.*s\" does not exist", KAP_STR_ARG(o->endpoint));
     const struct kap_str pattern = e ? e->url : o->url;
-    KAP_TRY(kap_event_render("url", pattern, ev, env, arena, &ret->url, err));
-    ret->url = kap_event_escape_url(ev, ret->url, pattern, arena);
+    KAP_TRY(kap_event_render_url("url", pattern, ev, env, arena, &ret->url, err));
     bool is_json = true;
     if (e) {
         ret->body = KAP_STR("");

@@ -7,10 +7,6 @@
 #include "alerts/handlers/links.h"
 #include "base/mem.h"
 
-#include <ctype.h>
-
-#define ZERO_WIDTH_SPACE "\xe2\x80\x8b"
-
 /* How each enum kap_text_style writes line breaks and links. */
 static const struct {
     const char *line_break;
@@ -25,8 +21,7 @@ static const struct {
  * service treats that as markup, so it needs no escape. */
 static bool is_inside_word(struct kap_str text, size_t i)
 {
-    return (text.p[i] == '_' || text.p[i] == '@') && i > 0 && i + 1 < text.n && isalnum((unsigned char)text.p[i - 1]) &&
-           isalnum((unsigned char)text.p[i + 1]);
+    return (text.p[i] == '_' || text.p[i] == '@') && kap_text_is_inside_word(text, i);
 }
 
 /* Appends a character so that it does not act as Markdown. A backslash works in all services only before the marks of
@@ -37,7 +32,7 @@ static void add_markdown_character(struct kap_buf *out, char c, char next)
         kap_buf_addc(out, '\\');
     kap_buf_addc(out, c);
     if (c == '@' || (c == ']' && (next == '(' || next == ':')) || (c == '|' && next == '|'))
-        kap_buf_adds(out, ZERO_WIDTH_SPACE);
+        kap_buf_adds(out, KAP_ZERO_WIDTH_SPACE);
 }
 
 /* Appends text with the style's line breaks, and escapes all that the style would treat as markup. */
@@ -58,7 +53,7 @@ static void add_escaped(struct kap_buf *out, struct kap_str text, enum kap_text_
         else if (c == '<' && next != ' ' && next != '=')
             kap_buf_adds(out, "\xe2\x80\xb9");
         else if (style == KAP_STYLE_GOOGLE)
-            kap_buf_addf(out, "%s%c", strchr("*_~`", c) ? ZERO_WIDTH_SPACE : "", c);
+            kap_buf_addf(out, "%s%c", strchr("*_~`", c) ? KAP_ZERO_WIDTH_SPACE : "", c);
         else
             add_markdown_character(out, c, next);
     }
@@ -114,7 +109,7 @@ struct kap_chat_text kap_chat_text_make(const struct kap_handler_env *env, const
     struct kap_report r = kap_report_make(env, ev, KAP_REPORT_MESSAGE, arena);
     struct kap_chat_text ret = { .is_report = r.replaces != 0 };
     if (!ret.is_report) {
-        ret.whole = escapes ? kap_event_escape_text(ev, ev->message, escapes, arena) : ev->message;
+        ret.whole = escapes ? kap_event_escape_text(ev, env, ev->message, escapes, arena) : ev->message;
         return ret;
     }
     KAP_AUTO_BUF struct kap_buf title = { 0 }, body = { 0 };

@@ -82,9 +82,15 @@ static const char *get_level_color(enum kap_level l)
     return l == KAP_LEVEL_WARNING ? "warning" : l == KAP_LEVEL_CRITICAL ? "danger" : "good";
 }
 
-/* Escapes a "<" that comes from tags or fields. It could begin a mention or a link: "<!channel>", "<@U123>",
- * "<https://example.com|text>". */
-static const struct kap_markup_escape escapes[] = { { "<", "&lt;" }, { 0 } };
+/* Markup to disable where it comes from tags or fields. A "<" could begin a mention or a link: "<!channel>", "<@U123>",
+ * "<https://example.com|text>". The next two entries keep data from turning an author's "<{{ .URL }}>" into a mention. */
+static const struct kap_markup_escape escapes[] = {
+    { "<", "&lt;" },    { "<!", "&lt;" },
+    { "<@", "&lt;" },   { "@", "@" KAP_ZERO_WIDTH_SPACE, KAP_MARKUP_MENTION },
+    KAP_MRKDWN_ESCAPES, { 0 }
+};
+
+static const char *const markup_options[] = { "pretext", "footer", "preview", NULL };
 
 /* Writes the attachment with the event's text. Its `fallback` is what a phone's notification shows. Links do not work
  * there, so it has none. A report (the generated default text) is sent without Slack's formatting, mrkdwn, because that
@@ -94,14 +100,14 @@ static enum kap_status write_attachment(struct kap_json *j, const struct options
 {
     const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_SLACK, escapes, TEXT_CHARS, arena);
     const struct kap_group_data *titled = ev->group_data && ev->group_data->title.n ? ev->group_data : NULL;
-    const struct kap_str body = titled ? kap_event_escape_text(ev, titled->text, escapes, arena) : text.whole;
-    const struct kap_str preview = o->preview.n ? kap_event_escape_text(ev, o->preview, escapes, arena) : text.title;
+    const struct kap_str body = titled ? kap_event_escape_text(ev, env, titled->text, escapes, arena) : text.whole;
+    const struct kap_str preview = kap_or(o->preview, text.title);
     const struct kap_str fallback = kap_cut_markup(kap_or(preview, text.whole), TEXT_CHARS, KAP_MARKDOWN, arena);
     kap_json_object(j);
     kap_json_member_str(j, "fallback", fallback);
     kap_json_member_str(j, "color", kap_or(kap_str_trim(o->color), kap_str(get_level_color(ev->level))));
     if (titled)
-        kap_json_member_str(j, "title", kap_event_escape_text(ev, titled->title, escapes, arena));
+        kap_json_member_str(j, "title", kap_event_escape_text(ev, env, titled->title, escapes, arena));
     kap_json_member_str(j, "text", kap_with_links(env, ev, body, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
     kap_json_key(j, "mrkdwn_in");
     kap_json_array(j);
@@ -198,6 +204,8 @@ const struct kap_handler_type kap_handler_slack = {
     .options_size = sizeof(struct options),
     .init = init_options,
     .props = props,
+    .markup_options = markup_options,
+    .escapes = escapes,
     .option = read_option,
     .section = "slack",
     .config_size = sizeof(struct config),

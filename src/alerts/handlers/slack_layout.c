@@ -3,7 +3,6 @@
  * `field_keys` or `button_keys`, and so also tells which kind an item is. */
 #include "alerts/handlers/slack_layout.h"
 
-#include "alerts/notify/escape_data.h"
 #include "alerts/notify/spec.h"
 
 /* Indexes into an item's `texts`: a field's title or a button's text, a field's value or a button's URL, and a button's
@@ -64,13 +63,11 @@ enum kap_status kap_slack_layout_read(struct kap_slack_layout *layout, struct ka
     return st;
 }
 
-/* Writes a JSON field with the text escaped and cut, unless the text is empty. */
-static void write_text(const struct kap_rendering *r, const char *key, struct kap_str text,
-                       const struct kap_markup_escape *escapes)
+/* Writes a JSON field with the text cut, unless the text is empty. */
+static void write_text(const struct kap_rendering *r, const char *key, struct kap_str text)
 {
     if (text.n)
-        kap_json_member_str(r->j, key,
-                            kap_cut(kap_event_escape_text(r->ev, text, escapes, r->arena), PART_CHARS, r->arena));
+        kap_json_member_str(r->j, key, kap_cut(text, PART_CHARS, r->arena));
 }
 
 /* Renders and writes one field or button. A button whose URL is empty for this event is omitted. */
@@ -79,19 +76,22 @@ static enum kap_status write_item(const struct kap_slack_item *item, const char 
 {
     struct kap_str texts[TEXT_COUNT] = { 0 };
     for (size_t k = 0; keys[k]; k++)
-        KAP_TRY(kap_event_render(keys[k], item->texts[k], r->ev, r->env, r->arena, &texts[k], r->err));
+        if (keys == button_keys && k == VALUE)
+            KAP_TRY(kap_event_render_url(keys[k], item->texts[k], r->ev, r->env, r->arena, &texts[k], r->err));
+        else
+            KAP_TRY(
+                kap_event_render_markup(keys[k], item->texts[k], r->ev, r->env, escapes, r->arena, &texts[k], r->err));
     if (keys == button_keys && kap_str_trim(texts[VALUE]).n == 0)
         return KAP_OK;
     kap_json_object(r->j);
-    write_text(r, keys[LABEL], texts[LABEL], escapes);
+    write_text(r, keys[LABEL], texts[LABEL]);
     if (keys == field_keys) {
-        write_text(r, "value", texts[VALUE], escapes);
+        write_text(r, "value", texts[VALUE]);
         kap_json_member_bool(r->j, "short", item->is_short);
     } else {
         kap_json_member_cstr(r->j, "type", "button");
-        kap_json_member_str(r->j, "url",
-                            kap_str_trim(kap_event_escape_url(r->ev, texts[VALUE], item->texts[VALUE], r->arena)));
-        write_text(r, "style", texts[STYLE], escapes);
+        kap_json_member_str(r->j, "url", kap_str_trim(texts[VALUE]));
+        write_text(r, "style", texts[STYLE]);
     }
     kap_json_object_end(r->j);
     return KAP_OK;
@@ -115,8 +115,8 @@ enum kap_status kap_slack_layout_write(const struct kap_slack_layout *layout, co
 {
     if (layout->title_link.n)
         kap_json_member_str(r->j, "title_link", layout->title_link);
-    write_text(r, "pretext", layout->pretext, escapes);
-    write_text(r, "footer", layout->footer, escapes);
+    write_text(r, "pretext", layout->pretext);
+    write_text(r, "footer", layout->footer);
     KAP_TRY(write_items("fields", layout->fields, field_keys, r, escapes));
     return write_items("actions", layout->buttons, button_keys, r, escapes);
 }

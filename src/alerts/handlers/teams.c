@@ -164,9 +164,9 @@ static void write_message_card(struct kap_json *j, struct kap_str title, struct 
 }
 
 /* Markup to disable where it comes from tags or fields. All cards support Markdown, and MessageCards also HTML, whose
- * links and images are broken up with a zero-width space. */
+ * tags are broken up with a zero-width space. */
 static const struct kap_markup_escape escapes[] = {
-    KAP_MARKDOWN_MARKS, { "<a", "<\xe2\x80\x8b" }, { "<img", "<\xe2\x80\x8b" }, { 0 }
+    KAP_MARKDOWN_ESCAPES, KAP_STRIKETHROUGH_ESCAPE, { "<", "<" KAP_ZERO_WIDTH_SPACE }, { 0 }
 };
 
 /* Builds the request for a card with the given title and text, in the format that the URL and the configuration call
@@ -195,7 +195,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     const struct kap_chat_text chat_text = kap_chat_text_make(env, ev, KAP_STYLE_CARD, escapes, CARD_BYTES, arena);
-    const struct kap_str about = kap_event_escape_text(ev, kap_or(ev->id, ev->topic), escapes, arena);
+    const struct kap_str about = kap_event_escape_text(ev, env, kap_or(ev->id, ev->topic), escapes, arena);
     const char *default_title = kap_arena_printf(arena, "%s: [%.*s]", kap_level_name(ev->level), KAP_STR_ARG(about));
     const struct kap_str title = kap_or(chat_text.title, kap_str(default_title)),
                          whole = kap_or(chat_text.body, chat_text.whole);

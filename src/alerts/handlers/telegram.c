@@ -82,7 +82,7 @@ static enum kap_markup get_markup(struct kap_str mode)
 }
 
 /* For each parse mode, the markup to disable where it comes from tags or fields. */
-static const struct kap_markup_escape markdown_escapes[] = { KAP_MARKDOWN_MARKS, { 0 } };
+static const struct kap_markup_escape markdown_escapes[] = { KAP_MARKDOWN_ESCAPES, { 0 } };
 static const struct kap_markup_escape html_escapes[] = { { "<", "&lt;" }, { 0 } };
 
 /* Writes the links as buttons. The first row has the alert's page and the action links (acknowledge, silence). A second

@@ -6,7 +6,7 @@
 #include "alerts/notify/dispatch_impl.h"
 
 #include "alerts/notify/group_texts.h"
-#include "alerts/notify/report.h"
+#include "alerts/notify/rule_facts.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
@@ -81,28 +81,25 @@ static struct kap_event *prepare_event(const struct job *j, size_t i, struct kap
 }
 
 /* Returns the one event that the job sends: that of its only attempt, or a summary of all its events. For a summary it
- * also updates `env->links`. The caller owns the reference. */
-static struct kap_event *make_event_to_send(const struct job *j, struct kap_handler_env *env)
+ * also updates `env->links`, with memory from `arena`. The caller owns the reference. */
+static struct kap_event *make_event_to_send(const struct job *j, struct kap_handler_env *env, struct kap_arena *arena)
 {
     struct kap_link_env *links = &env->links;
     if (j->n == 1)
         return prepare_event(j, 0, env);
-    struct kap_event **events = KAP_ARRAY(struct kap_event *, j->n);
+    struct kap_event **events = KAP_ARENA_ARRAY(arena, struct kap_event *, j->n);
     for (size_t i = 0; i < j->n; i++)
         events[i] = j->attempts[i].ev;
     KAP_AUTO_BUF struct kap_buf title = { 0 };
     const struct kap_dispatch_options *opts = &j->dispatch->opts;
     links->is_incident = opts->describe && opts->describe(opts->ctx, events, j->n, &title);
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct kap_rule_facts rule = { 0 };
     if (env->find_rule_facts)
         env->find_rule_facts(env->ctx, events[0], arena, &rule);
     struct kap_event *summary = kap_burst_summary(events, j->n, kap_buf_str(&title), rule.uses_classic_texts);
     links->title = title.n ? kap_arena_str(summary->arena, kap_buf_str(&title))
                            : kap_str(kap_arena_printf(summary->arena, "%zu alerts", j->n));
-    summary = kap_handler_apply_texts(j->handler, summary, events, j->n, env);
-    kap_free((void *)events);
-    return summary;
+    return kap_handler_apply_texts(j->handler, summary, events, j->n, env);
 }
 
 /* --- Attribution of crashes --- */
@@ -180,7 +177,8 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
             kap_event_unref(evs[i]);
         kap_free((void *)evs);
     } else {
-        struct kap_event *ev = make_event_to_send(j, &env);
+        KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
+        struct kap_event *ev = make_event_to_send(j, &env, arena);
         verdicts[0] = kap_handler_attempt(h->type, h->options, &env, ev, &err);
         for (size_t i = 1; i < j->n; i++)
             verdicts[i] = verdicts[0];
@@ -246,7 +244,8 @@ static void start_http_job(struct kap_dispatch *d, struct job *j)
         finish_all(d, j, verdict, err.msg, false);
         return;
     }
-    struct kap_event *ev = make_event_to_send(j, &env);
+    KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
+    struct kap_event *ev = make_event_to_send(j, &env, arena);
     const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
                                                      &j->http, &err);
     kap_event_unref(ev);

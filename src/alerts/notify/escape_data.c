@@ -1,39 +1,21 @@
-/* Escapes the data of an alert event in rendered texts and URLs, so that it cannot act as markup (see escape_data.h).
- * This file collects the event's values, and base/escape_data.h does the escaping. */
+/* Implements escape_data.h, which escapes the data in the texts of a notification for a chat. */
 #include "alerts/notify/escape_data.h"
 
+#include "alerts/notify/event_marks.h"
 #include "alerts/notify/group_data.h"
 
-/* Returns all `n` strings of the event that come from data: the labels and annotations of its group, tag values, string
- * fields and the measurement's name. */
-static const struct kap_str *collect_values(const struct kap_event *ev, struct kap_arena *arena, size_t *n)
+struct kap_marked_texts kap_event_get_marks(const struct kap_event *ev, const struct kap_handler_env *env,
+                                            struct kap_arena *arena)
 {
-    const size_t ntags = ev->tags ? ev->tags->n : 0, grouped = ev->group_data ? ev->group_data->values.n : 0;
-    struct kap_str *v = KAP_ARENA_ARRAY(arena, struct kap_str, ntags + ev->nfields + grouped + 1);
-    *n = 0;
-    for (size_t i = 0; i < grouped; i++)
-        v[(*n)++] = ev->group_data->values.v[i];
-    for (size_t i = 0; i < ntags; i++)
-        v[(*n)++] = ev->tags->v[i].val;
-    for (size_t i = 0; i < ev->nfields; i++)
-        if (ev->fields[i].v.type == KAP_STRING)
-            v[(*n)++] = ev->fields[i].v.s;
-    v[(*n)++] = ev->name;
-    return v;
+    if (ev->group_data)
+        return ev->group_data->marks;
+    /* The summary of a burst consists of the IDs and tags of its alerts, so all of it is data. */
+    return kap_events_mark_texts(&ev, env->links.nevents > 1 ? 0 : 1, env, arena);
 }
 
-struct kap_str kap_event_escape_text(const struct kap_event *ev, struct kap_str text,
-                                     const struct kap_markup_escape *marks, struct kap_arena *arena)
+struct kap_str kap_event_escape_text(const struct kap_event *ev, const struct kap_handler_env *env, struct kap_str text,
+                                     const struct kap_markup_escape *escapes, struct kap_arena *arena)
 {
-    size_t n;
-    const struct kap_str *values = collect_values(ev, arena, &n);
-    return kap_escape_data_in_text(text, values, n, marks, arena);
-}
-
-struct kap_str kap_event_escape_url(const struct kap_event *ev, struct kap_str url, struct kap_str pattern,
-                                    struct kap_arena *arena)
-{
-    size_t n;
-    const struct kap_str *values = collect_values(ev, arena, &n);
-    return kap_escape_data_in_url(url, pattern, values, n, arena);
+    return kap_escape_data_in_text(kap_marked_texts_find(kap_event_get_marks(ev, env, arena), text, arena), escapes,
+                                   arena);
 }

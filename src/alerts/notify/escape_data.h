@@ -1,30 +1,35 @@
-/* Escapes the data of an alert event in rendered templates, for handlers. Tags, fields and the measurement's name come
- * from whoever writes points. They must not act as markup in a chat, or change the destination of a request, while
- * markup that the template's author wrote still works. The functions search the finished text for the event's values
- * (see base/escape_data.h).
+/* Escapes the data in the texts of a notification for a chat (base/escape_data.h), and has the escapes that several
+ * services share.
  *
- * Ownership: a result is in the given arena, or is the argument itself. Threads: thread-safe. */
+ * Ownership: results are in the given arena or in the event. Threads: the threads that send notifications. */
 #ifndef KAP_ALERTS_NOTIFY_ESCAPE_DATA_H
 #define KAP_ALERTS_NOTIFY_ESCAPE_DATA_H
 
 #include "alerts/state/event.h"
 #include "base/escape_data.h"
+#include "lang/pipeline/handler.h"
 
-/* Entries for a list of struct kap_markup_escape that disable links and code blocks in Markdown. They separate the
- * characters by a zero-width space, which works in all dialects. */
-#define KAP_MARKDOWN_MARKS \
-    { "](", "]\xe2\x80\x8b" }, \
+/* The following macros are entries for a list of struct kap_markup_escape. This one puts `prefix` before a delimiter. */
+#define KAP_DELIMITER_ESCAPE(prefix, c) \
     { \
-        "```", "`\xe2\x80\x8b" \
+        c, prefix c, KAP_MARKUP_DELIMITER \
     }
+/* Disables the links, mentions, emphasis and code that all dialects of Markdown have. */
+#define KAP_MARKDOWN_ESCAPES \
+    { "](", "]" KAP_ZERO_WIDTH_SPACE }, { "@", "@" KAP_ZERO_WIDTH_SPACE, KAP_MARKUP_MENTION }, \
+        KAP_DELIMITER_ESCAPE("\\", "*"), KAP_DELIMITER_ESCAPE("\\", "_"), KAP_DELIMITER_ESCAPE("\\", "`")
+#define KAP_STRIKETHROUGH_ESCAPE KAP_DELIMITER_ESCAPE("\\", "~")
+/* Disables emphasis and code in Slack and Google Chat, where a backslash has no meaning. */
+#define KAP_MRKDWN_ESCAPES \
+    KAP_DELIMITER_ESCAPE(KAP_ZERO_WIDTH_SPACE, "*"), KAP_DELIMITER_ESCAPE(KAP_ZERO_WIDTH_SPACE, "_"), \
+        KAP_DELIMITER_ESCAPE(KAP_ZERO_WIDTH_SPACE, "~"), KAP_DELIMITER_ESCAPE(KAP_ZERO_WIDTH_SPACE, "`")
 
-/* Returns `text`, which is the message or another rendered template, with the `marks` escaped where they come from the
- * event's data. */
-struct kap_str kap_event_escape_text(const struct kap_event *ev, struct kap_str text,
-                                     const struct kap_markup_escape *marks, struct kap_arena *arena);
-/* Returns `url`, the result of the template `pattern`, with the event's data escaped so that each value stays within
- * its part of the URL. A text that is not a URL is returned unchanged. */
-struct kap_str kap_event_escape_url(const struct kap_event *ev, struct kap_str url, struct kap_str pattern,
-                                    struct kap_arena *arena);
+/* Returns the marks of the texts of the event that a handler is sending. */
+struct kap_marked_texts kap_event_get_marks(const struct kap_event *ev, const struct kap_handler_env *env,
+                                            struct kap_arena *arena);
+/* Returns `text` with the markup in the list `escapes` disabled where it is data. The text is the event's ID or
+ * message, or the handler's rendered `title` or `text`. Any other text counts as data. */
+struct kap_str kap_event_escape_text(const struct kap_event *ev, const struct kap_handler_env *env, struct kap_str text,
+                                     const struct kap_markup_escape *escapes, struct kap_arena *arena);
 
 #endif

@@ -4,9 +4,12 @@
 #include "alerts/notify/event_template.h"
 
 #include "alerts/notify/escape_data.h"
+#include "alerts/notify/event_marks.h"
 #include "alerts/notify/group_data.h"
 #include "alerts/notify/link.h"
+#include "alerts/state/notified_alerts.h"
 #include "base/mem.h"
+#include "lang/template/marks.h"
 
 /* Returns one series as an element of .Data.Series. */
 
@@ -139,6 +142,64 @@ enum kap_status kap_event_render(const char *name, struct kap_str text, const st
     return status;
 }
 
+/* Renders a template that has actions, and marks the data in the result. */
+static enum kap_status render_marked(const char *name, struct kap_str text, const struct kap_event *ev,
+                                     const struct kap_handler_env *env, struct kap_marked_texts known,
+                                     struct kap_arena *arena, struct kap_marked_text *ret, struct kap_error *err)
+{
+    struct kap_template *t;
+    KAP_TRY(parse_template(name, text, ev->group_data != NULL, &t, err));
+    const struct kap_tvalue dot = kap_event_tvalue(ev, env, kap_template_has_link(text), arena);
+    const enum kap_status status = kap_template_render_marked(t, dot, known, arena, ret, err);
+    kap_template_free(t);
+    return status;
+}
+
+static bool contains_text(struct kap_str text, const char *part)
+{
+    return text.n && memmem(text.p, text.n, part, strlen(part));
+}
+
+/* Returns the marks of what a URL may contain besides data: the server's own URLs, and the ID and the message of a
+ * script. Annotations are prose, so their delimiters are always escaped. */
+static struct kap_marked_texts find_url_marks(struct kap_str text, const struct kap_event *ev,
+                                              const struct kap_handler_env *env, struct kap_arena *arena)
+{
+    struct kap_marked_texts known = { 0 };
+    if (!kap_event_has_labels(ev) && (contains_text(text, ".ID") || contains_text(text, ".Message")) &&
+        env->links.nevents <= 1 && !kap_notified_alerts_get_group(env))
+        return kap_events_mark_texts(&ev, 1, env, arena);
+    kap_marked_texts_set(&known, kap_text_mark_all(env->console_url, false, arena), arena);
+    if (kap_template_has_link(text))
+        kap_marked_texts_set(&known, kap_text_mark_all(make_link_value(ev, env, arena).s, false, arena), arena);
+    return known;
+}
+
+enum kap_status kap_event_render_url(const char *name, struct kap_str text, const struct kap_event *ev,
+                                     const struct kap_handler_env *env, struct kap_arena *arena, struct kap_str *ret,
+                                     struct kap_error *err)
+{
+    struct kap_marked_text url;
+    if (!kap_is_url_template(text))
+        return kap_event_render(name, text, ev, env, arena, ret, err);
+    KAP_TRY(render_marked(name, text, ev, env, find_url_marks(text, ev, env, arena), arena, &url, err));
+    *ret = kap_escape_data_in_url(url, arena);
+    return KAP_OK;
+}
+
+enum kap_status kap_event_render_markup(const char *name, struct kap_str text, const struct kap_event *ev,
+                                        const struct kap_handler_env *env, const struct kap_markup_escape *escapes,
+                                        struct kap_arena *arena, struct kap_str *ret, struct kap_error *err)
+{
+    struct kap_marked_text marked;
+    *ret = text;
+    if (!contains_text(text, "{{"))
+        return KAP_OK;
+    KAP_TRY(render_marked(name, text, ev, env, kap_event_get_marks(ev, env, arena), arena, &marked, err));
+    *ret = kap_escape_data_in_text(marked, escapes, arena);
+    return KAP_OK;
+}
+
 enum kap_status kap_event_render_check(const char *name, struct kap_str text, struct kap_error *err)
 {
     struct kap_template *t;
@@ -232,19 +293,31 @@ bool kap_event_render_is_empty(struct kap_str text, struct kap_str rendered)
            kap_str_eq(kap_buf_str(&without_missing), kap_buf_str(&around));
 }
 
-/* Renders one option, and escapes the event's data if it is a URL. The option becomes empty if all its actions give
+static bool is_markup_option(const struct kap_handler_type *type, const char *name)
+{
+    for (const char *const *option = type->markup_options; option && *option; option++)
+        if (strcmp(*option, name) == 0)
+            return true;
+    return false;
+}
+
+/* Renders one option, and escapes the event's data if it is a URL or markup. The option becomes empty if all its actions give
  * nothing, so that the value in the configuration applies. */
-static enum kap_status render_option(const char *name, struct kap_str text, const struct kap_event *ev,
-                                     const struct kap_handler_env *env, struct kap_arena *arena, struct kap_str *ret,
-                                     struct kap_error *err)
+static enum kap_status render_option(const struct kap_handler_type *type, const char *name, struct kap_str text,
+                                     const struct kap_event *ev, const struct kap_handler_env *env,
+                                     struct kap_arena *arena, struct kap_str *ret, struct kap_error *err)
 {
     *ret = text;
     if (!is_template(text))
         return KAP_OK;
-    if (kap_event_render(name, text, ev, env, arena, ret, err) != KAP_OK)
+    const enum kap_status status = is_markup_option(type, name)
+                                       ? kap_event_render_markup(name, text, ev, env, type->escapes, arena, ret, err)
+                                       : kap_event_render_url(name, text, ev, env, arena, ret, err);
+    if (status != KAP_OK)
         /* A text that does not parse is not a template, and is sent as written. */
         return kap_event_render_check(name, text, NULL) == KAP_OK ? KAP_EINVAL : KAP_OK;
-    *ret = kap_event_render_is_empty(text, *ret) ? KAP_STR("") : kap_event_escape_url(ev, *ret, text, arena);
+    if (kap_event_render_is_empty(text, *ret))
+        *ret = KAP_STR("");
     return KAP_OK;
 }
 
@@ -263,7 +336,7 @@ enum kap_status kap_options_render(const struct kap_handler_type *type, const vo
         struct kap_strings rendered = { KAP_ARENA_ARRAY(arena, struct kap_str, n), 0 };
         for (size_t i = 0; i < n; i++) {
             struct kap_str *one = &rendered.v[rendered.n];
-            KAP_TRY(render_option(p->name ? p->name : p->option, v[i], ev, env, arena, one, err));
+            KAP_TRY(render_option(type, p->name ? p->name : p->option, v[i], ev, env, arena, one, err));
             rendered.n += one->n > 0 || v[i].n == 0;
         }
         if (!copy) {

@@ -18,6 +18,15 @@ struct kap_tvalue kap_event_tvalue(const struct kap_event *ev, const struct kap_
 enum kap_status kap_event_render(const char *name, struct kap_str text, const struct kap_event *ev,
                                  const struct kap_handler_env *env, struct kap_arena *arena, struct kap_str *ret,
                                  struct kap_error *err);
+/* Renders a URL, and escapes the event's data so that each value stays within its part of it. A template that does not
+ * begin with a scheme is rendered without escapes. */
+enum kap_status kap_event_render_url(const char *name, struct kap_str text, const struct kap_event *ev,
+                                     const struct kap_handler_env *env, struct kap_arena *arena, struct kap_str *ret,
+                                     struct kap_error *err);
+/* Renders a text for a chat, and disables the markup in the list `escapes` where it comes from the event's data. */
+enum kap_status kap_event_render_markup(const char *name, struct kap_str text, const struct kap_event *ev,
+                                        const struct kap_handler_env *env, const struct kap_markup_escape *escapes,
+                                        struct kap_arena *arena, struct kap_str *ret, struct kap_error *err);
 /* Checks that a template parses. */
 enum kap_status kap_event_render_check(const char *name, struct kap_str text, struct kap_error *err);
 

@@ -61,7 +61,7 @@ static struct kap_tvalue make_struct(struct kap_tstruct like, const char *const 
 
 /* --- One alert --- */
 
-/* Returns a copy of the text in the arena. Equal texts share one copy, and all are listed in kap_group_data.values. */
+/* Returns a copy of the text in the arena. Equal texts share one copy. */
 static struct kap_tvalue intern_value(struct builder *b, struct kap_str text)
 {
     struct kap_str *copy = kap_map_get(b->values, text);
@@ -205,16 +205,12 @@ struct kap_group_data *kap_group_data_new(const struct kap_event *const *events,
     const struct kap_event *group = made ? made : events[0];
     struct builder b = { .arena = arena, .values = kap_map_new() };
     struct kap_group_data *data = KAP_ARENA_NEW(arena, struct kap_group_data);
-    void *value;
     data->dot = make_dot(&b, group, env);
     data->common_labels = data->dot->v[COMMON_LABELS].v.map;
     data->common_annotations = data->dot->v[COMMON_ANNOTATIONS].v.map;
     data->key = kap_arena_str(arena, group->id);
     data->nomitted = kap_group_count_omitted(group);
     data->title = data->text = KAP_STR("");
-    data->values.v = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(b.values) + 1);
-    for (size_t at = 0; kap_map_next(b.values, &at, NULL, &value);)
-        data->values.v[data->values.n++] = *(const struct kap_str *)value;
     kap_map_free(b.values);
     kap_free(b.pairs);
     kap_event_unref(made);

@@ -7,6 +7,7 @@
 #define KAP_ALERTS_NOTIFY_GROUP_DATA_H
 
 #include "alerts/state/event.h"
+#include "base/marked_text.h"
 #include "lang/pipeline/handler.h"
 #include "lang/template/template.h"
 
@@ -22,8 +23,9 @@ struct kap_group_data {
     struct kap_str key;
     /* Number of alerts that did not fit into the message. */
     size_t nomitted;
-    /* The distinct values of all labels and annotations. Handlers escape them, so that they cannot act as markup. */
-    struct kap_strings values;
+    /* For a chat, tells the data from their authors' markup in the texts of the alerts, in `title` and `text`, and in
+     * the event's message. kap_handler_apply_texts() sets it. */
+    struct kap_marked_texts marks;
     /* The rendered texts, for services that show them separately. kap_handler_apply_texts() sets them. For a chat, the
      * event's message contains both. */
     struct kap_str title, text;

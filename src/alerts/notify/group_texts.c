@@ -3,10 +3,13 @@
  * group_texts.h describes the functions. */
 #include "alerts/notify/group_texts.h"
 
+#include "alerts/notify/event_marks.h"
 #include "alerts/notify/group_data.h"
 #include "alerts/state/group_event.h"
+#include "alerts/state/notified_alerts.h"
 #include "base/mem.h"
 #include "base/problems.h"
+#include "lang/template/marks.h"
 
 enum {
     TITLE_BYTES = 4096,
@@ -118,8 +121,6 @@ static void add_line(const struct kap_event *group, const struct kap_grouped_ale
     size_t n = 0;
     if (!is_in_text(message, kap_str(level)))
         kap_buf_addf(out, "%s: ", level);
-    /* A long message is replaced by the ID, because a value that was cut would not be recognised as data, and could act
-     * as markup. */
     kap_buf_add(out, message.n == a->message.n ? message : a->id);
     for (const struct kap_tag *l = a->labels->v; l < a->labels->v + a->labels->n && message.n == a->message.n; l++) {
         const struct kap_str name = kap_sym_str(l->key);
@@ -183,35 +184,73 @@ static void add_plain_text(struct kap_str text, bool is_html, struct kap_buf *ou
 
 /* Returns a copy of the text with at most `max` bytes. If it is too long or `is_cut` already, it ends with an ellipsis,
  * after a whole line if one ends in its second half. */
-static struct kap_str cut_text(struct kap_str text, size_t max, bool is_cut, struct kap_arena *arena)
+static struct kap_marked_text cut_text(struct kap_marked_text m, size_t max, bool is_cut, struct kap_arena *arena)
 {
-    static const char ellipsis[] = "\xe2\x80\xa6";
-    if (text.n <= max && !is_cut)
-        return kap_arena_str(arena, text);
-    text = kap_utf8_cut(text, max - strlen(ellipsis));
-    const char *line_end = memrchr(text.p, '\n', text.n);
-    if (line_end && (size_t)(line_end - text.p) > text.n / 2)
-        text.n = (size_t)(line_end - text.p) + 1;
-    return kap_str(kap_arena_printf(arena, "%.*s%s", KAP_STR_ARG(text), ellipsis));
+    const struct kap_str ending = kap_str(m.text.n > max || is_cut ? "\xe2\x80\xa6" : "");
+    if (ending.n) {
+        m.text = kap_utf8_cut(m.text, max - ending.n);
+        const char *line_end = memrchr(m.text.p, '\n', m.text.n);
+        if (line_end && (size_t)(line_end - m.text.p) > m.text.n / 2)
+            m.text.n = (size_t)(line_end - m.text.p) + 1;
+    }
+    return kap_marked_text_join(m, kap_text_mark_all(ending, false, arena), arena);
 }
 
 /* Renders a template into at most `max` bytes. Returns false if `t` is NULL, or if it fails, which sets `err`. A large
  * group may exceed the limits of the template engine. That is no failure: the text ends there. */
-static bool render_text(const struct kap_template *t, const struct kap_event *ev, size_t max, struct kap_str *ret,
-                        struct kap_error *err)
+static bool render_text(const struct kap_template *t, const struct kap_event *ev, size_t max,
+                        struct kap_marked_text *ret, struct kap_error *err)
 {
     if (!t)
         return false;
-    KAP_AUTO_BUF struct kap_buf out = { 0 };
     KAP_AUTO_ARENA struct kap_arena *scratch = kap_arena_new();
+    const struct kap_group_data *data = ev->group_data;
+    struct kap_marked_text out;
     struct kap_error why;
-    const enum kap_status status = kap_template_render(t, kap_t_struct(ev->group_data->dot), scratch, &out, &why);
-    if (status != KAP_OK && (status != KAP_ELIMIT || out.n == 0)) {
+    const enum kap_status status = kap_template_render_marked(t, kap_t_struct(data->dot), data->marks, scratch, &out,
+                                                              &why);
+    if (status != KAP_OK && (status != KAP_ELIMIT || out.text.n == 0)) {
         *err = why;
         return false;
     }
-    *ret = cut_text(kap_buf_str(&out), max, status != KAP_OK, ev->arena);
+    *ret = cut_text(out, max, status != KAP_OK, ev->arena);
     return true;
+}
+
+/* Returns the marks of the texts of all alerts in the message. */
+static struct kap_marked_texts mark_alerts(const struct kap_handler_env *env, struct kap_arena *arena)
+{
+    struct kap_notified_alerts all = kap_notified_alerts_list(env);
+    const struct kap_marked_texts marks = kap_events_mark_texts((const struct kap_event *const *)all.v, all.n, env,
+                                                                arena);
+    kap_notified_alerts_done(&all);
+    return marks;
+}
+
+/* Marks a text that no template of the handler has produced. In the list of a group's alerts, emphasis works unless
+ * labels or the data in a message have the same character, and links and mentions never do. */
+static struct kap_marked_text mark_default_text(const struct kap_event *ev, struct kap_str text)
+{
+    const struct kap_marked_texts known = ev->group_data->marks;
+    struct kap_punctuation data = { 0 };
+    if (!kap_event_is_group(ev))
+        return kap_marked_texts_find(known, text, ev->arena);
+    kap_punctuation_add_text(&data, KAP_STR("<]@"));
+    for (size_t i = 0; i < known.n; i++)
+        kap_punctuation_add_marked(&data, known.v[i], true);
+    for (size_t i = 0; i < ev->nrows; i++)
+        for (uint32_t k = 0; k < ev->rows[i]->tags->n; k++) {
+            kap_punctuation_add_text(&data, kap_sym_str(ev->rows[i]->tags->v[k].key));
+            kap_punctuation_add_text(&data, ev->rows[i]->tags->v[k].val);
+        }
+    return kap_text_mark_punctuation(text, &data, ev->arena);
+}
+
+/* Stores the marks of a finished text for the handler, and returns the text. */
+static struct kap_str keep_marks(struct kap_group_data *data, struct kap_marked_text m, struct kap_arena *arena)
+{
+    kap_marked_texts_set(&data->marks, m, arena);
+    return m.text;
 }
 
 /* Raises the server's problem about the handler's templates if `err` has a message, and ends that problem otherwise. */
@@ -230,11 +269,12 @@ static void update_problem(const struct kap_handler *h, struct kap_str topic, co
 static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct kap_group_data *data,
                       struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf plain = { 0 }, text = { 0 };
+    KAP_AUTO_BUF struct kap_buf plain = { 0 }, added = { 0 };
+    struct kap_marked_text title = kap_text_mark_all(KAP_STR(""), false, ev->arena), text = title;
     const struct layout layout = find_layout(h->type);
-    const bool has_text = render_text(h->text, ev, layout.text_bytes, &data->text, err);
-    if (!render_text(h->title, ev, TITLE_BYTES, &data->title, err) && (!has_text || !layout.has_text_in_message))
-        data->title = ev->message;
+    const bool has_text = render_text(h->text, ev, layout.text_bytes, &text, err);
+    if (!render_text(h->title, ev, TITLE_BYTES, &title, err) && (!has_text || !layout.has_text_in_message))
+        title = mark_default_text(ev, ev->message);
     if (!has_text && kap_event_is_group(ev))
         add_default_text(ev, layout.is_html, &plain);
     /* The details of a Prometheus-style alert are plain text, not HTML. */
@@ -244,16 +284,19 @@ static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct 
         kap_buf_addf(&plain, "%s%.*s is %s", plain.n ? "\n" : "", KAP_STR_ARG(ev->id), kap_level_name(ev->level));
     if (err->msg[0])
         kap_buf_addf(&plain, "\n%s", err->msg);
-    kap_buf_add(&text, data->text);
-    add_plain_text(kap_buf_str(&plain), layout.is_html, &text);
-    data->text = cut_text(kap_buf_str(&text), layout.text_bytes, false, ev->arena);
+    add_plain_text(kap_buf_str(&plain), layout.is_html, &added);
+    text = kap_marked_text_join(text, mark_default_text(ev, kap_buf_str(&added)), ev->arena);
+    text = cut_text(text, layout.text_bytes, false, ev->arena);
+    data->title = keep_marks(data, title, ev->arena);
+    data->text = keep_marks(data, text, ev->arena);
     if (has_text || data->text.n) {
         ev->details = data->text;
         ev->has_default_details = false;
     }
+    if (title.text.n)
+        title = kap_marked_text_join(title, kap_text_mark_all(KAP_STR("\n"), false, ev->arena), ev->arena);
     if (layout.has_text_in_message && kap_str_trim(data->text).n)
-        ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s%s%.*s", KAP_STR_ARG(data->title),
-                                               data->title.n ? "\n" : "", KAP_STR_ARG(data->text)));
+        ev->message = keep_marks(data, kap_marked_text_join(title, text, ev->arena), ev->arena);
     else if (kap_str_trim(data->title).n)
         ev->message = data->title;
 }
@@ -304,6 +347,8 @@ static struct kap_event *copy_event(const struct kap_event *ev)
 struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct kap_event *ev,
                                           struct kap_event *const *alerts, size_t n, struct kap_handler_env *env)
 {
+    env->links.events = alerts;
+    env->links.nevents = n;
     const bool applies = h->title || h->text || kap_handler_has_groups(h) || kap_event_is_group(ev);
     struct kap_event *copy = applies ? copy_event(ev) : NULL;
     if (!copy)
@@ -311,6 +356,8 @@ struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct ka
     struct kap_error err = { 0 };
     struct kap_group_data *data = kap_group_data_new((const struct kap_event *const *)alerts, n, env, copy->arena);
     copy->group_data = data;
+    if (find_layout(h->type).has_text_in_message)
+        data->marks = mark_alerts(env, copy->arena);
     env->links.title = kap_event_is_group(ev) ? copy->message : kap_arena_str(copy->arena, env->links.title);
     set_texts(h, copy, data, &err);
     if (env->attempt) /* A test message raises no problem, since its sender sees the error in the text. */

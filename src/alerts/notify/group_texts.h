@@ -15,7 +15,8 @@ enum kap_status kap_handler_parse_texts(struct kap_handler *h, const struct kap_
 enum kap_status kap_handler_try_texts(const struct kap_handler *h, struct kap_error *err);
 /* Returns the event to send instead of `ev`. If a text applies, it sets the `title` of `env->links`, and for a group
  * also `is_summary`. Takes over the reference `ev`, and the caller owns the result, which is `ev` itself if no text
- * applies. `alerts` are the `n` events that `ev` summarises, or just that event. If a template fails, the default text
+ * applies. `alerts` are the `n` events that `ev` summarises, or just that event. They become
+ * `env->links.events`, and must stay valid while the result is sent. If a template fails, the default text
  * is sent with the error, and the server reports a problem. */
 struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct kap_event *ev,
                                           struct kap_event *const *alerts, size_t n, struct kap_handler_env *env);

@@ -11,6 +11,7 @@ sources += files(
     'escalation_steps.c',
     'escape_data.c',
     'event_fixups.c',
+    'event_marks.c',
     'event_template.c',
     'failing_events.c',
     'group_data.c',

@@ -8,16 +8,7 @@
 #define KAP_ALERTS_NOTIFY_REPORT_H
 
 #include "alerts/notify/link.h"
-
-/* What the script of the event's task says about the alert. All fields are zero if the task no longer exists, and for
- * an alert with labels. */
-struct kap_rule_facts {
-    /* The site has chosen the texts of Kapacitor 1.5.7, so there is no report. The other fields are then zero. */
-    bool uses_classic_texts;
-    bool has_message, has_details; /* The script sets its own message, or its own details. */
-    struct kap_str value;          /* The value that caused the alert, such as "used is 97". */
-    struct kap_str rule;           /* The condition in words, such as "alerts if used is more than 90 for 5m". */
-};
+#include "alerts/notify/rule_facts.h"
 
 /* Bits for the texts of an event that a report can replace. */
 enum kap_report_part { KAP_REPORT_MESSAGE = 1, KAP_REPORT_DETAILS = 2 };

@@ -21,6 +21,7 @@ sources += files(
     'labels.c',
     'list.c',
     'merge.c',
+    'notified_alerts.c',
     'packed_row.c',
     'queries.c',
     'reconcile.c',

@@ -57,7 +57,7 @@ void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_ar
 {
     struct kap_alerts *a = ctx;
     ret->uses_classic_texts = a->overrides && kap_overrides_uses_classic_texts(a->overrides);
-    if (ret->uses_classic_texts || kap_event_has_labels(ev))
+    if (!ret->wants_templates && (ret->uses_classic_texts || kap_event_has_labels(ev)))
         return;
     kap_lock(&a->scripts.lock);
     if (a->scripts.tasks)

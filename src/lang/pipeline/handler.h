@@ -84,6 +84,10 @@ struct kap_link_env {
     /* Writes to `ret` the token for action links, which acknowledge or silence the alert without a login. Returns false
      * if this notification cannot have such links. NULL if no notification can. */
     bool (*token)(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret);
+    /* The events of the notification as they were queued: one alert, the alerts of a burst, or one group event. They
+     * are valid during build() and send(). There are none in a service test. */
+    struct kap_event *const *events;
+    size_t nevents;
 };
 
 struct kap_topics;     /* alerts/state/topics.h */
@@ -214,6 +218,10 @@ struct kap_handler_type {
      * inside the server. For all others each string option may be a template. It is rendered before build() or send(),
      * or by the handler itself if the property has `is_template`. */
     bool has_literal_options;
+    /* The names of the options that are texts in the service's markup, followed by NULL, and how data are escaped in
+     * them (base/escape_data.h). Both are NULL if there are no such options. */
+    const char *const *markup_options;
+    const struct kap_markup_escape *escapes;
     /* Sets a file option that `props` cannot describe, such as a map or a list of objects. Returns KAP_ENOTFOUND for an
      * unknown key. May be NULL. */
     enum kap_status (*option)(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
@@ -279,6 +287,9 @@ struct kap_handler_type {
     /* Changes a rejected request if the response shows how it would be accepted. Returns true to have it sent again at
      * once. May be NULL. */
     bool (*amend)(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena);
+    /* Returns the service's ID of the thread that an accepted message has begun or joined, or 0 if later messages are
+     * not to reply to it (alerts/state/threads.h). May be NULL. */
+    uint64_t (*read_thread)(const void *options, struct kap_str response);
     /* Number of concurrent requests that the service accepts, or 0 if that is unknown. */
     unsigned max_concurrency;
     /* A warning for those who define the handler, such as "HipChat ended in 2019". NULL if the service still exists. */

@@ -8,10 +8,13 @@
  *
  * kap_template_render() (template.h) appends a template's output for the given data. kap_template_run() (internal.h)
  * does the same, with the data of a Prometheus rule as well. kap_template_render_simple() (template.h) is a shortcut
- * for templates with only text and actions such as {{ .Name }}, and returns false for others. */
+ * for templates with only text and actions such as {{ .Name }}, and returns false for others.
+ * kap_template_render_marked() (marks.h) also says which bytes of the output are data. */
 #include "base/buf.h"
+#include "base/map.h"
 #include "base/mem.h"
-#include "lang/template/internal.h"
+#include "lang/template/marks.h"
+#include "lang/template/tracker.h"
 
 struct variable {
     struct kap_str name;
@@ -25,6 +28,8 @@ struct state {
     const char *name;
     /* Data for Prometheus' functions, or NULL. */
     const struct kap_rule_data *rule;
+    /* Follows the data if the output is to be marked. Otherwise NULL. */
+    struct kap_tracker *tracker;
     /* Memory for intermediate values. */
     struct kap_arena *arena;
     struct kap_buf *out;
@@ -98,6 +103,8 @@ static enum kap_status call_method(struct state *s, const struct kap_tnode *n, s
     struct kap_tcall call = { .arena = s->arena, .err = &err };
     if (!m->call(&call, self, args->v, ret))
         return fail(s, n, "error calling %s: %s", m->name, err.msg);
+    if (s->tracker)
+        kap_tracker_note_method(s->tracker, self, args->v, args->n, ret);
     return KAP_OK;
 }
 
@@ -182,6 +189,8 @@ static enum kap_status call_function(struct state *s, const struct kap_tnode *fn
     struct kap_tcall call = { .arena = s->arena, .err = &err, .flags = s->t->flags, .rule = s->rule };
     if (!fn->call(&call, args->v, args->n, ret))
         return fail(s, cmd, "error calling %s: %s", fn->name, err.msg);
+    if (s->tracker)
+        kap_tracker_note_function(s->tracker, fn, &call, args->v, args->n, ret);
     return KAP_OK;
 }
 
@@ -221,7 +230,11 @@ static enum kap_status eval_operand(struct state *s, struct kap_tvalue dot, cons
     case KAP_N_PIPE: return eval_pipe(s, dot, n, ret);
     case KAP_N_DOT: *ret = dot; return KAP_OK;
     case KAP_N_NIL: *ret = (struct kap_tvalue){ .kind = KAP_T_NIL }; return KAP_OK;
-    default: *ret = n->value; return KAP_OK;
+    default:
+        *ret = n->value;
+        if (s->tracker)
+            kap_tracker_note_constant(s->tracker, *ret);
+        return KAP_OK;
     }
 }
 
@@ -320,6 +333,19 @@ static void print_value(struct state *s, const struct kap_tnode *action, struct 
     kap_tescape(s->out, (enum kap_tescaper)action->escapers[i], v);
 }
 
+static enum kap_status walk_action(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n)
+{
+    const size_t start = s->out->n;
+    struct kap_tvalue v;
+    KAP_TRY(eval_pipe(s, dot, n->pipe, &v));
+    if (n->pipe->ndecl > 0)
+        return KAP_OK;
+    print_value(s, n, v);
+    if (s->tracker)
+        kap_tracker_note_output(s->tracker, v, kap_buf_str(s->out), start);
+    return KAP_OK;
+}
+
 /* Executes the body of a {{range}} for one element `v`, which becomes the dot. `key` is its index or map key. */
 static enum kap_status walk_range_item(struct state *s, const struct kap_tnode *n, struct kap_tvalue key,
                                        struct kap_tvalue v)
@@ -401,7 +427,6 @@ static enum kap_status walk_template(struct state *s, struct kap_tvalue dot, con
 
 static enum kap_status walk(struct state *s, struct kap_tvalue dot, const struct kap_tnode *n)
 {
-    struct kap_tvalue v;
     KAP_TRY(count_step(s, n));
     switch (n->kind) {
     case KAP_N_LIST: {
@@ -414,15 +439,23 @@ static enum kap_status walk(struct state *s, struct kap_tvalue dot, const struct
     case KAP_N_TEXT: kap_buf_add(s->out, n->value.s); return KAP_OK;
     case KAP_N_BREAK: s->jump = BREAK; return KAP_OK;
     case KAP_N_CONTINUE: s->jump = CONTINUE; return KAP_OK;
-    case KAP_N_ACTION:
-        KAP_TRY(eval_pipe(s, dot, n->pipe, &v));
-        if (n->pipe->ndecl == 0)
-            print_value(s, n, v);
-        return KAP_OK;
+    case KAP_N_ACTION: return walk_action(s, dot, n);
     case KAP_N_RANGE: return walk_range(s, dot, n);
     case KAP_N_TEMPLATE: return walk_template(s, dot, n);
     default: return walk_if(s, dot, n);
     }
+}
+
+static enum kap_status walk_root(struct state *s, struct kap_tvalue dot)
+{
+    if (s->t->render_error)
+        return kap_fail(s->err, KAP_EINVAL, "%s", s->t->render_error);
+    push_var(s, KAP_STR("$"), dot);
+    enum kap_status status = walk(s, dot, s->t->root);
+    kap_free(s->vars);
+    if (status == KAP_OK && s->out->failed)
+        status = kap_fail(s->err, KAP_ELIMIT, "template: %s: the output is over the limit", s->t->name);
+    return status;
 }
 
 enum kap_status kap_template_render(const struct kap_template *t, struct kap_tvalue dot, struct kap_arena *scratch,
@@ -434,16 +467,22 @@ enum kap_status kap_template_render(const struct kap_template *t, struct kap_tva
 enum kap_status kap_template_run(const struct kap_template *t, struct kap_tvalue dot, const struct kap_rule_data *rule,
                                  struct kap_arena *scratch, struct kap_buf *out, struct kap_error *err)
 {
-    if (t->render_error)
-        return kap_fail(err, KAP_EINVAL, "%s", t->render_error);
     struct state s = {
         .t = t, .name = t->name, .rule = rule, .arena = scratch, .out = out, .out_start = out->n, .err = err
     };
-    push_var(&s, KAP_STR("$"), dot);
-    enum kap_status status = walk(&s, dot, t->root);
-    kap_free(s.vars);
-    if (status == KAP_OK && out->failed)
-        status = kap_fail(err, KAP_ELIMIT, "template: %s: the output is over the limit", t->name);
+    return walk_root(&s, dot);
+}
+
+enum kap_status kap_template_render_marked(const struct kap_template *t, struct kap_tvalue dot,
+                                           struct kap_marked_texts known, struct kap_arena *arena,
+                                           struct kap_marked_text *ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_tracker tracker = { .arena = arena, .known = known, .strings = kap_map_new() };
+    struct state s = { .t = t, .name = t->name, .tracker = &tracker, .arena = arena, .out = &out, .err = err };
+    const enum kap_status status = walk_root(&s, dot);
+    *ret = kap_tracker_finish_output(&tracker, kap_buf_str(&out));
+    kap_map_free(tracker.strings);
     return status;
 }
 

@@ -117,7 +117,8 @@ static KAP_T_FN(fn_replace_all)
     return ok && kap_t_return_text(c, &b, ret);
 }
 
-/* `safeHtml` and `safeUrl` mark a string as trusted, so that an HTML template inserts it as markup or as a URL. */
+/* `safeHtml` and `safeUrl` mark a string as trusted, so that an HTML template inserts it as markup or as a URL.
+ * Neither is it escaped for a chat (marks.h), so every template has `safeHtml`. */
 static KAP_T_FN(fn_safe_html)
 {
     *ret = (struct kap_tvalue){ .kind = KAP_T_STRING, .content = KAP_T_SAFE_HTML, .s = a[0].s };
@@ -179,7 +180,7 @@ static KAP_T_FN(fn_strip_domain)
 const struct kap_tfn kap_t_string_functions[] = {
     { "match", 2, 2, fn_match, KAP_T_DIALECTS, 2 },
     { "reReplaceAll", 3, 3, fn_replace_all, KAP_T_DIALECTS, 3 },
-    { "safeHtml", 1, 1, fn_safe_html, KAP_T_DIALECTS, 1 },
+    { "safeHtml", 1, 1, fn_safe_html, 0, 1 },
     { "safeUrl", 1, 1, fn_safe_url, KAP_TEMPLATE_ALERTMANAGER, 1 },
     { "stripDomain", 1, 1, fn_strip_domain, KAP_TEMPLATE_PROMETHEUS, 1 },
     { "stripPort", 1, 1, fn_strip_port, KAP_TEMPLATE_PROMETHEUS, 1 },

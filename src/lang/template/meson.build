@@ -28,5 +28,6 @@ sources += files(
     'prometheus.c',
     'template.c',
     'times.c',
+    'tracker.c',
     'value.c',
 )

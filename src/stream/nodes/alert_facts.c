@@ -9,6 +9,7 @@
 #include "stream/nodes/measure.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/reduce.h"
+#include "stream/nodes/rule.h"
 #include "stream/nodes/state_tracking.h"
 #include "stream/nodes/stats.h"
 #include "stream/runtime/columns.h"
@@ -149,12 +150,31 @@ static enum kap_level choose_level(const struct config *c, const struct kap_even
     return (enum kap_level)level;
 }
 
+/* Copies the templates of the alert node, and the annotations of a rule node above it. */
+static void copy_templates(const struct kap_graph_node *alert, struct kap_arena *arena, struct kap_rule_facts *ret)
+{
+    const struct config *c = alert->config;
+    ret->id_template = kap_arena_str(arena, c->id);
+    ret->message_template = kap_arena_str(arena, c->message);
+    if (alert->parents[0]->type != &kap_node_rule)
+        return;
+    const struct kap_rule_entries all = ((const struct kap_rule_config *)alert->parents[0]->config)->annotations;
+    ret->annotations = KAP_ARENA_ARRAY(arena, struct kap_tag, all.n + 1);
+    ret->nannotations = all.n;
+    for (size_t i = 0; i < all.n; i++)
+        ret->annotations[i] = (struct kap_tag){ all.v[i].key, kap_arena_str(arena, all.v[i].val) };
+}
+
 void kap_alert_find_facts(const struct kap_graph *g, const struct kap_event *ev, struct kap_arena *arena,
                           struct kap_rule_facts *ret)
 {
     const struct kap_graph_node *node = find_node(g, ev->node);
     if (!node)
         return;
+    if (ret->wants_templates) {
+        copy_templates(node, arena, ret);
+        return;
+    }
     const struct config *c = node->config;
     const enum kap_level level = choose_level(c, ev);
     ret->has_message = c->message.p != alert_default_message;

@@ -6,7 +6,7 @@
 #ifndef KAP_STREAM_NODES_ALERT_FACTS_H
 #define KAP_STREAM_NODES_ALERT_FACTS_H
 
-#include "alerts/notify/report.h"
+#include "alerts/notify/rule_facts.h"
 #include "lang/pipeline/graph.h"
 
 /* Fills `ret` with the facts of an event that an alert node of the graph has raised. The strings are allocated in

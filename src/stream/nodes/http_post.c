@@ -16,7 +16,7 @@
 #include "stream/runtime/delayed_messages.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/util.h"
-#include "lang/template/template.h"
+#include "lang/template/marks.h"
 
 /* The argument and properties of the node. The table `props` documents the properties. */
 struct config {
@@ -161,20 +161,16 @@ static enum kap_status make_body(struct state *s, const struct kap_row *row, str
     return ok ? KAP_OK : kap_fail(err, KAP_EINVAL, "failed to marshal row data json: json: unsupported value: NaN");
 }
 
-/* Returns the rendered URL with the values from the data escaped, so that no tag or field can redirect the request. */
-static struct kap_str escape_url_values(const struct state *s, struct kap_str url, const struct kap_row *row)
+/* Appends the URL with the values from the data escaped, so that no tag or field can redirect the request. */
+static enum kap_status render_url(const struct state *s, struct kap_tvalue dot, struct kap_buf *out,
+                                  struct kap_error *err)
 {
-    const size_t cells = row->nvalues * row->ncolumns;
-    struct kap_str *values = KAP_ARENA_ARRAY(s->arena, struct kap_str, row->tags->n + cells + 1);
-    size_t n = 0;
-    for (uint32_t i = 0; i < row->tags->n; i++)
-        values[n++] = row->tags->v[i].val;
-    for (size_t i = 0; i < cells; i++)
-        if (row->values[i].type == KAP_STRING)
-            values[n++] = row->values[i].s;
-    if (row->name)
-        values[n++] = kap_sym_str(row->name);
-    return kap_escape_data_in_url(url, s->url_pattern, values, n, s->arena);
+    struct kap_marked_text url;
+    if (!kap_is_url_template(s->url_pattern))
+        return kap_template_render(s->url, dot, s->arena, out, err);
+    KAP_TRY(kap_template_render_marked(s->url, dot, (struct kap_marked_texts){ 0 }, s->arena, &url, err));
+    kap_buf_add(out, kap_escape_data_in_url(url, s->arena));
+    return KAP_OK;
 }
 
 /* A background job that makes one request. */
@@ -261,8 +257,7 @@ static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row 
     struct kap_tvalue dot = { 0 };
     if (!plain)
         dot = kap_t_row(s->arena, row);
-    if (make_body(s, row, dot, &body, &err) != KAP_OK ||
-        kap_template_render(s->url, dot, s->arena, &url, &err) != KAP_OK) {
+    if (make_body(s, row, dot, &body, &err) != KAP_OK || render_url(s, dot, &url, &err) != KAP_OK) {
         kap_node_error(n, m->batch.begin.group, "failed to POST data: %s", err.msg);
         return 0;
     }
@@ -272,7 +267,7 @@ static size_t queue_request(struct kap_node *n, struct state *s, struct kap_row 
         .job = { send_request, free_request },
         .services = kap_node_services(n),
         .origin = { kap_node_task(n), kap_buf_str(&name), s->caller },
-        .url = plain ? kap_buf_str(&url) : escape_url_values(s, kap_buf_str(&url), row),
+        .url = kap_buf_str(&url),
         .body = kap_buf_str(&body),
         .headers = kap_buf_str(&s->headers),
         .timeout_ns = s->cfg->timeout_ns,

@@ -5,6 +5,7 @@
 
 #include "alerts/notify/event_template.h"
 #include "alerts/notify/http_send.h"
+#include "alerts/notify/rule_facts.h"
 #include "base/blocked_addresses.h"
 #include "alerts/handlers/mail.h"
 #include "alerts/handlers/markup.h"
@@ -283,9 +284,19 @@ static const char *text_at(const json_t *v, const char *path)
     return json_string_value(v);
 }
 
-static json_t *body_of(const struct kap_handler_type *t, const char *options, struct kap_event *ev)
+static void find_message_template(void *source, const struct kap_event *ev, struct kap_arena *arena,
+                                  struct kap_rule_facts *ret)
+{
+    ret->has_message = true;
+    ret->message_template = kap_str(source);
+}
+
+/* `source` is the template of the event's message in its task's script, or NULL if there is no task. */
+static json_t *build_body(const struct kap_handler_type *t, const char *options, struct kap_event *ev, char *source)
 {
     struct made m = at_vendor(t, options, NULL, 1);
+    m.env.ctx = m.env.attempt = source;
+    m.env.find_rule_facts = source ? find_message_template : NULL;
     struct kap_http_out out = { 0 };
     struct kap_error err;
     const void *rendered;
@@ -296,6 +307,11 @@ static json_t *body_of(const struct kap_handler_type *t, const char *options, st
     assert_non_null(tree);
     kap_arena_free(m.arena);
     return tree;
+}
+
+static json_t *body_of(const struct kap_handler_type *t, const char *options, struct kap_event *ev)
+{
+    return build_body(t, options, ev, NULL);
 }
 
 /* Long texts of wide characters fit, and one sees that they were cut. Keys stay different, and the same for a recovery. */
@@ -541,7 +557,8 @@ TEST(mentions_come_from_scripts_only)
         kap_tags_unref(ev->tags);
         ev->tags = kap_tags_new(&tag, 1);
         ev->message = kap_str(kap_arena_printf(ev->arena, "%s: x%s is down", cases[i].mention, cases[i].mention));
-        json_t *body = body_of(cases[i].type, "{}", ev);
+        char *source = kap_arena_printf(ev->arena, "%s: {{ .Tags.h }} is down", cases[i].mention);
+        json_t *body = build_body(cases[i].type, "{}", ev, source);
         KAP_AUTO_FREE char *want = kap_asprintf("%s: x%s is down", cases[i].mention, cases[i].quiet);
         assert_string_equal(text_at(body, cases[i].path), want);
         json_decref(body);
@@ -579,7 +596,8 @@ TEST(links_come_from_scripts_only)
         kap_tags_unref(ev->tags);
         ev->tags = kap_tags_new(&tag, 1);
         ev->message = kap_str(kap_arena_printf(ev->arena, "%s: x%s is down", cases[i].link, cases[i].link));
-        json_t *body = body_of(cases[i].type, cases[i].options, ev);
+        char *source = kap_arena_printf(ev->arena, "%s: {{ .Tags.h }} is down", cases[i].link);
+        json_t *body = build_body(cases[i].type, cases[i].options, ev, source);
         KAP_AUTO_FREE char *want = kap_asprintf("%s: x%s is down", cases[i].link, cases[i].text);
         assert_string_equal(text_at(body, cases[i].path), want);
         json_decref(body);
