@@ -176,7 +176,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     const struct config *c = env->config;
     struct kap_str by_level = kap_str(emoji[ev->level]);
     const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, NULL, TEXT_BYTES, arena);
-    const bool is_split = text.is_report && o->title.n == 0 && text.title.n <= TITLE_CHARS;
+    const bool is_split = text.is_report && o->title.n == 0 && env->links.nevents <= 1 && text.title.n <= TITLE_CHARS;
     const struct kap_str title = is_split ? text.title : kap_or(o->title, kap_or(env->links.title, ev->id));
     struct notification n = { .topic = kap_or(o->topic, c->topic),
                               .title = kap_cut(title, TITLE_CHARS, arena),

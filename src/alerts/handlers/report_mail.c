@@ -6,12 +6,33 @@
 #include "base/html.h"
 #include "base/mem.h"
 
-/* Pieces of CSS: for breaking long words, for a table cell, and for secondary text. */
+/* Pieces of CSS: for breaking long words, for a table and its cells, for secondary text, and for a heading. */
 #define CSS_WRAP "overflow-wrap:anywhere;word-break:break-word"
+#define CSS_TABLE "width:100%;table-layout:fixed;border-collapse:collapse"
 #define CSS_CELL "padding:6px 8px 6px 0;border-top:1px solid #e1e4e8;vertical-align:top;"
 #define CSS_GREY "color:#565d68"
+#define CSS_HEADING "margin:12px 0 6px;font-size:15px"
+
+/* So many alerts are listed above the buttons, which should be in reach on a phone. The others follow at the end. */
+enum { ALERTS_ABOVE_BUTTONS = 6 };
+
+static const char *const level_colors[] = { "#1a7340", "#1d5fc2", "#965a00", "#b3261e" };
 
 /* --- Plain text --- */
+
+static void add_plain_alerts(struct kap_buf *out, const struct kap_report *r)
+{
+    for (size_t i = 0; i < r->nalerts; i++) {
+        const struct kap_report_alert *a = &r->alerts[i];
+        kap_buf_addf(out, "%s: %s%s%s\n", a->state, a->headline.p, a->value.n ? ", " : "", a->value.p);
+        if (a->description.n)
+            kap_buf_addf(out, "  %s\n", a->description.p);
+    }
+    if (r->nunlisted)
+        kap_buf_addf(out, "and %zu more\n", r->nunlisted);
+    if (r->nalerts)
+        kap_buf_addc(out, '\n');
+}
 
 static void add_plain_rows(struct kap_buf *out, struct kap_report_rows rows, const char *indent)
 {
@@ -36,6 +57,7 @@ struct kap_str kap_report_write_plain(const struct kap_report *r, const struct k
     kap_buf_addf(&out, "%.*s%s%s\n\n", KAP_STR_ARG(r->headline), r->value.n ? ", " : "", r->value.p);
     if (r->description.n)
         kap_buf_addf(&out, "%.*s\n\n", KAP_STR_ARG(r->description));
+    add_plain_alerts(&out, r);
     add_plain_rows(&out, r->facts, "");
     if (r->tags.n)
         kap_buf_addf(&out, "\n%s:\n", r->tags_name);
@@ -62,13 +84,34 @@ static void add_element(struct kap_buf *out, const char *tag, const char *style,
 /* Appends a table with two columns, for the names and the values. */
 static void add_table(struct kap_buf *out, struct kap_report_rows rows)
 {
-    kap_buf_adds(out, "<table style=\"width:100%;table-layout:fixed;border-collapse:collapse;margin:0 0 12px\">\n");
+    kap_buf_adds(out, "<table style=\"" CSS_TABLE ";margin:0 0 12px\">\n");
     for (size_t i = 0; i < rows.n; i++) {
         kap_buf_adds(out, "<tr>");
         add_element(out, "th", CSS_CELL "width:27%;text-align:left;font-weight:400;" CSS_GREY, rows.v[i].name);
         add_element(out, "td", CSS_CELL CSS_WRAP, rows.v[i].text);
         kap_buf_adds(out, "</tr>\n");
     }
+    kap_buf_adds(out, "</table>\n");
+}
+
+/* Appends a table with the state and the texts of `n` alerts, and a last row for `nmore` further ones. */
+static void add_alerts(struct kap_buf *out, const struct kap_report_alert *alerts, size_t n, size_t nmore)
+{
+    kap_buf_adds(out, "<table style=\"" CSS_TABLE "\">\n");
+    for (const struct kap_report_alert *a = alerts; a < alerts + n; a++) {
+        kap_buf_addf(out,
+                     "<tr><th style=\"" CSS_CELL "width:27%%;text-align:left;color:%s\">%s</th>\n<td style=\"" CSS_CELL
+                     "\">",
+                     level_colors[a->level], a->state);
+        kap_html_text(out, a->headline);
+        if (a->value.n)
+            add_element(out, "div", CSS_GREY, a->value);
+        if (a->description.n)
+            add_element(out, "div", CSS_GREY, a->description);
+        kap_buf_adds(out, "</td></tr>\n");
+    }
+    if (nmore)
+        kap_buf_addf(out, "<tr><td colspan=\"2\" style=\"" CSS_CELL CSS_GREY "\">and %zu more</td></tr>\n", nmore);
     kap_buf_adds(out, "</table>\n");
 }
 
@@ -108,7 +151,6 @@ static void add_buttons(struct kap_buf *out, const struct kap_report *r, const s
 
 struct kap_str kap_report_write_html(const struct kap_report *r, const struct kap_links *links, struct kap_arena *arena)
 {
-    static const char *const colors[] = { "#1a7340", "#1d5fc2", "#965a00", "#b3261e" };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     kap_buf_addf(&out,
                  "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">"
@@ -117,17 +159,24 @@ struct kap_str kap_report_write_html(const struct kap_report *r, const struct ka
                  "font:15px/1.45 -apple-system,'Segoe UI',Roboto,Arial,sans-serif;" CSS_WRAP "\">\n"
                  "<div style=\"padding:10px 16px;background:%s;color:#ffffff;font-weight:700\">%s</div>\n"
                  "<div style=\"padding:16px\">\n",
-                 colors[r->level], r->state);
+                 level_colors[r->level], r->state);
     add_element(&out, "h1", "margin:0 0 12px;font-size:20px;line-height:1.3", r->headline);
     if (r->value.n)
         add_element(&out, "p", "margin:0 0 12px;font-size:18px", r->value);
     if (r->description.n)
         add_element(&out, "p", "margin:0 0 12px", r->description);
+    const size_t nabove = KAP_MIN(r->nalerts, (size_t)ALERTS_ABOVE_BUTTONS), nbelow = r->nalerts - nabove;
+    if (nabove)
+        add_alerts(&out, r->alerts, nabove, nbelow + r->nunlisted);
     add_table(&out, r->facts);
     add_buttons(&out, r, links);
     if (r->tags.n) {
-        add_element(&out, "h2", "margin:12px 0 6px;font-size:15px", kap_str(r->tags_name));
+        add_element(&out, "h2", CSS_HEADING, kap_str(r->tags_name));
         add_table(&out, r->tags);
+    }
+    if (nbelow) {
+        add_element(&out, "h2", CSS_HEADING, KAP_STR("More alerts"));
+        add_alerts(&out, r->alerts + nabove, nbelow, r->nunlisted);
     }
     kap_buf_adds(&out, "</div></div></body></html>\n");
     return kap_arena_str(arena, kap_buf_str(&out));

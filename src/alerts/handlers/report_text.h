@@ -33,7 +33,7 @@ struct kap_chat_text {
 };
 
 /* Returns the text for an event. In a user's message, the markup in the list `escapes` is disabled where it comes from
- * tags or fields. `escapes` may be NULL. A report is written in `style`, with its description cut to half of
+ * tags or fields. `escapes` may be NULL. A report is written in `style`, with its description and alerts cut to half of
  * `max_chars`. The caller still has to cut the whole text to the service's limit. */
 struct kap_chat_text kap_chat_text_make(const struct kap_handler_env *env, const struct kap_event *ev,
                                         enum kap_text_style style, const struct kap_markup_escape *escapes,

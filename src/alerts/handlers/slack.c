@@ -99,7 +99,8 @@ static enum kap_status write_attachment(struct kap_json *j, const struct options
                                         const struct kap_event *ev, struct kap_arena *arena, struct kap_error *err)
 {
     const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_SLACK, escapes, TEXT_CHARS, arena);
-    const struct kap_group_data *titled = ev->group_data && ev->group_data->title.n ? ev->group_data : NULL;
+    const struct kap_group_data *titled = !text.is_report && ev->group_data && ev->group_data->title.n ? ev->group_data
+                                                                                                       : NULL;
     const struct kap_str body = titled ? kap_event_escape_text(ev, env, titled->text, escapes, arena) : text.whole;
     const struct kap_str preview = kap_or(o->preview, text.title);
     const struct kap_str fallback = kap_cut_markup(kap_or(preview, text.whole), TEXT_CHARS, KAP_MARKDOWN, arena);

@@ -45,7 +45,7 @@ void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, 
 
 /* Returns a new event that summarises all `events`. Its message has the title, which may be empty, the number of events
  * at each level, and the first IDs. The caller owns the reference. With `uses_classic_texts`, the details omit the IDs
- * of alerts with labels. */
+ * of alerts with labels. Mail and chats show these texts only where no report (report.h) replaces them. */
 struct kap_event *kap_burst_summary(struct kap_event *const *events, size_t n, struct kap_str title,
                                     bool uses_classic_texts);
 

@@ -29,6 +29,8 @@ struct kap_group_data {
     /* The rendered texts, for services that show them separately. kap_handler_apply_texts() sets them. For a chat, the
      * event's message contains both. */
     struct kap_str title, text;
+    /* The title or the text is the result of a template of the handler, or has its error. No report replaces it. */
+    bool has_own_title, has_own_text;
 };
 
 /* Builds the data. `events` is either the one event that stands for a group (alerts/state/group_event.h), or one or

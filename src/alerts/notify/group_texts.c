@@ -98,7 +98,7 @@ enum kap_status kap_handler_try_texts(const struct kap_handler *h, struct kap_er
     return KAP_OK;
 }
 
-/* --- The default text --- */
+/* --- The default text for programs, incident services and sites with classic texts; others get a report --- */
 
 static bool is_in_text(struct kap_str text, struct kap_str part)
 {
@@ -287,6 +287,8 @@ static void set_texts(const struct kap_handler *h, struct kap_event *ev, struct 
     add_plain_text(kap_buf_str(&plain), layout.is_html, &added);
     text = kap_marked_text_join(text, mark_default_text(ev, kap_buf_str(&added)), ev->arena);
     text = cut_text(text, layout.text_bytes, false, ev->arena);
+    data->has_own_title = h->title != NULL;
+    data->has_own_text = has_text || err->msg[0];
     data->title = keep_marks(data, title, ev->arena);
     data->text = keep_marks(data, text, ev->arena);
     if (has_text || data->text.n) {

@@ -1,5 +1,6 @@
 /* Collects the default content of a notification for people. The report of an alert event has its state in words, the
- * value and its limit, the times, the tags and the runbook. Handlers for chats and mail format it where the user has
+ * value and its limit, the times, the tags and the runbook. The report of a burst or a group has the same parts,
+ * and a row for each alert. Handlers for chats and mail format it where the user has
  * written no message or details. It is made anew for each message, and the event, which programs get, stays as it is.
  *
  * Ownership: the strings are plain text, in the arena or in the event. Threads: called on the threads that send
@@ -23,15 +24,28 @@ struct kap_report_rows {
     size_t n;
 };
 
+/* The most alerts that a report lists. */
+enum { KAP_REPORT_ALERTS_MAX = 100 };
+
+/* The row of one alert in a report about several. */
+struct kap_report_alert {
+    enum kap_level level;
+    const char *state;
+    /* One line that says what is wrong, and one with the value and the tags that set the alert apart, or "". */
+    struct kap_str headline, value;
+    /* The description of an open alert, unless all alerts have the same. May be empty. */
+    struct kap_str description;
+};
+
 struct kap_report {
     /* The kap_report_part bits of the texts that the report replaces. If it is 0, the other fields are not set. */
     unsigned replaces;
     enum kap_level level;
     /* The state as a word, such as "CRITICAL" or "Resolved". */
     const char *state;
-    /* Says what is wrong. */
+    /* Says what is wrong, or how many alerts there are. */
     struct kap_str headline;
-    /* Completes a headline that is only the alert's ID. Otherwise empty. */
+    /* Completes a headline that is only the alert's ID or the number of alerts. Otherwise empty. */
     struct kap_str value;
     /* `state`, `headline` and `value` in one line. */
     struct kap_str title;
@@ -42,8 +56,11 @@ struct kap_report {
     /* Heading for `tags`: "Tags" or "Labels". */
     const char *tags_name;
     /* Links to the runbook and the alert's source. Their URLs have no character that would end a link in any markup. */
-    struct kap_link links[2];
+    struct kap_link links[5];
     size_t nlinks;
+    /* In a report about several alerts, their rows with the worst first, and the number of alerts without a row. */
+    struct kap_report_alert *alerts;
+    size_t nalerts, nunlisted;
 };
 
 /* Makes the report of an event. `parts` has the kap_report_part bits of the texts that the handler sends. The report

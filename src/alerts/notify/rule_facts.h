@@ -18,6 +18,8 @@ struct kap_rule_facts {
     bool has_message, has_details; /* The script sets its own message, or its own details. */
     struct kap_str value;          /* The value that caused the alert, such as "used is 97". */
     struct kap_str rule;           /* The condition in words, such as "alerts if used is more than 90 for 5m". */
+    /* Replaces an ID that nobody has chosen and that is hard to read, as that of a deadman. Otherwise empty. */
+    struct kap_str headline;
 
     /* --- The templates that have produced the event's texts (event_marks.h) --- */
     struct kap_str id_template, message_template;

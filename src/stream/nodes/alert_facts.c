@@ -5,6 +5,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "lang/tick/tick.h"
 #include "stream/nodes/alert_impl.h"
 #include "stream/nodes/measure.h"
 #include "stream/nodes/nodes.h"
@@ -13,6 +14,8 @@
 #include "stream/nodes/state_tracking.h"
 #include "stream/nodes/stats.h"
 #include "stream/runtime/columns.h"
+
+#include <assert.h>
 
 /* Returns the alert node with this name, or NULL. If the graph has only one alert node, the name is ignored, because an
  * edit of the script since the event may have changed the number in it. */
@@ -150,6 +153,41 @@ static enum kap_level choose_level(const struct config *c, const struct kap_even
     return (enum kap_level)level;
 }
 
+/* Returns whether a template equals a deadman's default, in which `placeholder` has become `value`. */
+static bool is_deadman_default(struct kap_str source, struct kap_str pattern, const char *placeholder,
+                               const char *value)
+{
+    const char *at = strstr(pattern.p, placeholder);
+    assert(at);
+    KAP_AUTO_FREE char *expanded = kap_asprintf("%.*s%s%s", (int)(at - pattern.p), pattern.p, value,
+                                                at + strlen(placeholder));
+    return kap_str_is(source, expanded);
+}
+
+/* Changes the facts of a deadman with the built-in message, which counts as no message. Its report says "no data for
+ * 5m" instead of a rate, and names the task and the group instead of a node. */
+static void describe_deadman(const struct kap_graph_node *alert, const struct kap_measure *m,
+                             const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret)
+{
+    const struct config *c = alert->config;
+    const int64_t interval_ns = find_deadman_interval(alert);
+    KAP_AUTO_BUF struct kap_buf in_script = { 0 }, shown = { 0 };
+    kap_duration_format_go(&in_script, interval_ns);
+    if (!interval_ns || !is_deadman_default(c->message, kap_deadman_default.message, "INTERVAL", in_script.p))
+        return;
+    ret->has_message = false;
+    const struct kap_graph_node *watched = kap_stats_source(alert->parents[0]->parents[0]);
+    if (is_deadman_default(c->id, kap_deadman_default.id, "NODE_NAME", watched->name))
+        ret->headline = ev->tags->n ? kap_str(kap_arena_printf(arena, "%.*s (%.*s)", KAP_STR_ARG(ev->task),
+                                                               KAP_STR_ARG(ev->group)))
+                                    : ev->task;
+    kap_duration_format_influx(&shown, interval_ns);
+    if (m->comparison.e && ev->level != KAP_LEVEL_OK && m->comparison.value == 0)
+        ret->value = kap_str(kap_arena_printf(arena, "no data for %s", shown.p));
+    else if (m->comparison.e && ev->level == KAP_LEVEL_OK && m->comparison.limit == 0)
+        ret->value = KAP_STR("data arrive again");
+}
+
 /* Copies the templates of the alert node, and the annotations of a rule node above it. */
 static void copy_templates(const struct kap_graph_node *alert, struct kap_arena *arena, struct kap_rule_facts *ret)
 {
@@ -196,4 +234,5 @@ void kap_alert_find_facts(const struct kap_graph *g, const struct kap_event *ev,
     }
     ret->value = kap_arena_str(arena, kap_buf_str(&value));
     ret->rule = kap_arena_str(arena, kap_buf_str(&rule));
+    describe_deadman(node, &m, ev, arena, ret);
 }

@@ -1,0 +1,157 @@
+#!/usr/bin/env python3
+"""Messages about several alerts, markup and data in chats, and threads.
+
+usage: test_reports.py DEBUG_BUILD [RELEASE_BUILD]
+"""
+import json
+import pathlib
+import sys
+import time
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import Cluster, wait_for, wait_one_view  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
+from mailbox_server import Mailbox  # noqa: E402
+from slack_server import Slack  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+GROUP = {'by': ['alertname'], 'wait': 0, 'interval': '1s'}
+GAP = '\u200b'
+
+
+class Case(unittest.TestCase):
+    maxDiff = None
+
+    def start(self, config='', names=('server',)):
+        self.mailbox, self.slack = self.enterContext(Mailbox()), self.enterContext(Slack())
+        self.members = self.enterContext(Cluster(BUILD, names, self.mailbox.config + self.slack.config + config)).start().join().members
+        self.member = self.members[0]
+        wait_one_view(self.members)
+
+    def add_handler(self, name, kind, options, **settings):
+        self.member.post('/alerts/topics/ops/handlers', {'id': name, 'kind': kind, 'options': options, **settings})
+        wait_for('the handler is known', lambda: all(m.get(f'/alerts/topics/ops/handlers/{name}') for m in self.members))
+
+    def add_chat(self, channel, options=None, **settings):
+        self.add_handler(channel, 'slack', {'channel': channel, **(options or {})}, **settings)
+
+    def add_mail(self, **settings):
+        self.add_handler('mail', 'smtp', {'to': ['ann@example.org']}, **settings)
+
+    def add_task(self, name, script):
+        self.member.post('/tasks', {'id': name, 'status': 'enabled', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'script': script})
+        wait_for('the task runs', lambda: all(name in m.running() for m in self.members))
+
+    def add_rule(self, name, more=''):
+        self.add_task(name, f"stream|from().measurement('{name}').groupBy('host')|alert().id('{name}:{{{{ .Tags.host }}}}')"
+                      f""".warn(lambda: "v" > 80).crit(lambda: "v" > 90).stateChangesOnly().topic('ops'){more}""")
+
+    def post_alert(self, labels, annotations, **more):
+        alert = {'labels': {'alertname': 'Down', 'topic': 'ops', **labels}, 'annotations': annotations, **more}
+        self.assertEqual(self.member.request('POST', '/api/v2/alerts', json.dumps([alert]))[0], 200)
+
+    def wait_for_open(self, count):
+        wait_for(f'{count} alerts are open', lambda: self.member.get('/alerts/events?state=free&limit=1')['total'] == count)
+
+
+class SeveralAlerts(Case):
+    def test_a_burst_has_its_level_first_and_a_row_for_each_alert(self):
+        self.start('[alert]\nsingle-messages = 1\n')
+        self.add_rule('cpu', ".message('{{ .Level }}: {{ .Tags.host }} is hot')")
+        self.add_mail()
+        self.add_chat('ops')
+        self.member.write('\n'.join(f'cpu,host={host},dc=ams,runbook=http://wiki/cpu v={v}' for host, v in (('a', 85), ('b', 95), ('<!c>', 99))))
+        mail, = wait_for('the mail', lambda: self.mailbox.mails)
+        self.assertRegex(mail['Subject'], '^CRITICAL: 3 alerts, ')
+        text, html = self.mailbox.read(mail['Subject'])
+        rows = 'CRITICAL: <!c> is hot, v is 99\nCRITICAL: b is hot, v is 95\nWARNING: a is hot, v is 85\n'
+        self.assertRegex(text, f'\n\n{rows}\nLevels: 2 CRITICAL, 1 WARNING\nSince: .*\n\nTags:\n  dc: ams\n\nRunbook: http://wiki/cpu$')
+        self.assertEqual((html.count('<a href="http://wiki/cpu"'), html.count('<!c>')), (1, 0))
+        self.assertIn(rows.replace('<!c>', '&lt;!c&gt;'), self.slack.read('ops', 'CRITICAL: 3 alerts')['text'])
+
+    def test_a_large_group_has_values_and_counts_the_rest(self):
+        self.start()
+        self.add_rule('cpu')
+        self.member.write('\n'.join(f'cpu,host=h{i:03} v=93.5' for i in range(200)))
+        self.wait_for_open(200)
+        self.add_mail(group=GROUP)
+        self.add_chat('ops', group=GROUP)
+        text, html = self.mailbox.read('CRITICAL: 200 alerts, cpu')
+        self.assertIn('CRITICAL: cpu:h099, v is 93.5\nand 100 more\n', text)
+        self.assertEqual(html.count('v is 93.5'), 100)
+        self.assertIn('CRITICAL: cpu:h019, v is 93.5\nand 180 more\n', self.slack.read('ops')['text'])
+        self.member.write('cpu,host=h000 v=1')
+        self.mailbox.read('CRITICAL: 199 alerts, 1 resolved, cpu')
+        self.member.write('\n'.join(f'cpu,host=h{i:03} v=2' for i in range(200)))
+        self.assertRegex(self.slack.read('ops', 'Resolved: ')['text'], r'Resolved: cpu:h\d+, v is 2\n')
+
+    def test_a_group_with_labels_says_once_what_its_alerts_share(self):
+        self.start()
+        for name in 'ab':
+            self.post_alert({'instance': name, 'disk': f'sd{name}'}, {'summary': 'Full', 'description': 'Delete logs.', 'runbook_url': 'http://wiki/'})
+        self.wait_for_open(2)
+        self.add_mail(group=GROUP, title='Own title')
+        self.assertRegex(self.mailbox.read('Own title')[0], r'^CRITICAL: 2 alerts, Down\n\nDelete logs.\n\n'
+                         r'CRITICAL: Full \(a\), disk=sda\nCRITICAL: Full \(b\), disk=sdb\n\nSince: .*\n\nRunbook: http://wiki/$')
+
+    def test_classic_texts_stay(self):
+        self.start('[alert]\ndefault-texts = "classic"\n')
+        self.add_rule('cpu')
+        self.member.write('cpu,host=a v=95\ncpu,host=b,<!here>=x v=95')
+        self.wait_for_open(2)
+        self.add_chat('ops', group=GROUP)
+        message = self.slack.read('ops')
+        self.assertEqual((message['title'], message['text']), ('CRITICAL: cpu (2 alerts)', 'cpu:a is CRITICAL\ncpu:b is CRITICAL (&lt;!here>=x)'))
+
+    def test_a_deadman_says_that_data_are_missing_and_arrive_again(self):
+        self.start()
+        self.add_chat('ops', deliver='all')
+        self.add_task('beat', "stream|from().measurement('m').groupBy('host')|deadman(0.0, 1s).stateChangesOnly().topic('ops')")
+        self.member.write('m,host=a v=1')
+        self.slack.read('ops', 'CRITICAL: beat (host=a), no data for 1s\n')
+        self.member.write('m,host=a v=1')
+        self.slack.read('ops', 'Resolved: beat (host=a), data arrive again\n')
+
+
+class Markup(Case):
+    def test_a_script_has_markup_and_its_data_have_none(self):
+        self.start()
+        paths = []
+        hook = Endpoint(lambda request: paths.append(request.path) or 200)
+        self.addCleanup(hook.close)
+        self.add_rule('log', """.id('log/{{ .Tags.host }}').message('<!here> *{{ printf "%.16s" .Fields.line }}* {{ safeHtml .Tags.owner }}')""")
+        self.add_chat('script', {'pretext': '<!here> {{ slice .Fields.line 0 7 }}', 'fields': [{'title': 'm', 'value': '{{ .Message }}'}]})
+        self.add_chat('group', group=GROUP, text='{{ range .Alerts }}{{ .Annotations.summary | trimSpace }}{{ end }}')
+        self.add_handler('hook', 'post', {'url': hook.url + '{{ .ID }}'})
+        self.member.write('log,host=a/b,owner=<@U1> v=95,line="<!here> *a* @ann and more"')
+        wanted = f'<!here> *&lt;!here> {GAP}*a{GAP}* @{GAP}ann* <@U1>'
+        message = self.slack.read('script')
+        self.assertEqual([message['text'], message['fields'][0]['value'], self.slack.read('group')['text']], [wanted] * 3)
+        self.assertEqual(message['pretext'], '<!here> &lt;!here>')
+        self.assertEqual(wait_for('the request', lambda: paths), ['/log/a%2Fb'])
+
+    def test_the_annotation_of_a_rule_keeps_its_link_and_mention(self):
+        def respond(_):
+            result = [{'metric': {'instance': '<!channel>'}, 'value': [time.time(), '2.5']}]
+            return 200, json.dumps({'status': 'success', 'data': {'resultType': 'vector', 'result': result}}).encode()
+        store = Endpoint(respond)
+        self.addCleanup(store.close)
+        self.start(f'[[prometheus]]\nurls = ["{store.url}"]\nquery-offset = "0s"\n')
+        self.add_chat('own', group=GROUP, text='{{ .CommonAnnotations.summary }}')
+        self.add_chat('report')
+        self.add_task('down', "batch|queryProm('up').every(1s)|rule('Down').annotation('summary', '{{ $labels.instance }} is {{ $value }} <!here> <http://wiki/|help>')"
+                      "|alert().fromLabels().stateChangesOnly().topic('ops')")
+        self.assertEqual(self.slack.read('own')['text'], '&lt;!channel> is 2.5 <!here> <http://wiki/|help>')
+        self.slack.read('report', 'CRITICAL: &lt;!channel&gt; is 2.5 <!here> <http://wiki/|help>\n')
+
+    def test_a_posted_annotation_keeps_a_link_that_no_label_can_have_made(self):
+        self.start()
+        self.add_chat('ops', text='{{ .CommonAnnotations.summary | trimSpace }}')
+        self.post_alert({'instance': 'a'}, {'summary': '1 *now* <!channel> <http://wiki/|help>\n'})
+        self.post_alert({'instance': '<http://other/|help>:80'}, {'summary': '2 <http://other/|help>'})
+        self.assertEqual([self.slack.read('ops', n)['text'] for n in '12'], ['1 *now* &lt;!channel> <http://wiki/|help>', '2 &lt;http://other/|help>'])
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1])
