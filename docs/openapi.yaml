@@ -1622,6 +1622,8 @@ paths:
                         zone: {type: string}
                         repeat: {type: integer, description: Nanoseconds.}
                         deliver: {type: string}
+                        acknowledgements: {type: boolean}
+                        threads: {type: boolean}
                         always-end: {type: boolean}
                         fallback: {type: boolean}
                         ignore-silences: {type: boolean}
@@ -4649,6 +4651,8 @@ components:
       type: object
       required: [id, kind]
       properties:
+        acknowledgements: {type: boolean}
+        threads: {type: boolean}
         always-end: {type: boolean}
         fallback: {type: boolean, description: It gets only alerts that no other handler of the topic matches.}
         id: {type: string}
@@ -4675,6 +4679,8 @@ components:
         kind: {type: string}
         options: {type: object, nullable: true}
         match: {type: string}
+        acknowledgements: {type: boolean}
+        threads: {type: boolean}
         always-end: {type: boolean}
         fallback: {type: boolean}
         group: {$ref: '#/components/schemas/HandlerGroup'}

@@ -487,8 +487,8 @@ static void add_listed(struct definitions *all, enum definition_kind kind, const
 /* The fields that make up the definition of a handler. */
 static const char *const handler_keys[] = { "topic",      "id",       "kind",  "match", "options", "concurrency",
                                             "rate-limit", "deliver",  "hours", "zone",  "repeat",  "ignore-silences",
-                                            "always-end", "fallback", "group", "title", "text",    "receiver",
-                                            NULL };
+                                            "always-end", "fallback", "group", "title", "text",    "acknowledgements",
+                                            "threads",    "receiver", NULL };
 
 /* Replaces a number of nanoseconds under `key` by a text such as "5m". */
 static void format_duration_field(json_t *object, const char *key)

@@ -531,19 +531,13 @@ static void add_handler_group(const json_t *group, struct kap_buf *out)
 /* Appends the handler's settings that Kapacitor 1.x does not have. Each gets a line only if it is set. */
 static void add_handler_settings(const json_t *handler, struct kap_buf *out)
 {
-    static const char *const settings[][2] = { { "fallback", "Fallback" },
-                                               { "deliver", "Deliver" },
-                                               { "hours", "Hours" },
-                                               { "zone", "Zone" },
-                                               { "repeat", "Repeat" },
-                                               { "always-end", "Always end" },
-                                               { "ignore-silences", "Ignore silences" },
-                                               { "concurrency", "Concurrency" },
-                                               { "rate-limit", "Rate limit" },
-                                               { "group", "Group" },
-                                               { "receiver", "Receiver" },
-                                               { "title", "Title" },
-                                               { "text", "Text" } };
+    static const char *const settings[][2] = {
+        { "fallback", "Fallback" },       { "deliver", "Deliver" },       { "acknowledgements", "Acknowledgements" },
+        { "threads", "Threads" },         { "hours", "Hours" },           { "zone", "Zone" },
+        { "repeat", "Repeat" },           { "always-end", "Always end" }, { "ignore-silences", "Ignore silences" },
+        { "concurrency", "Concurrency" }, { "rate-limit", "Rate limit" }, { "group", "Group" },
+        { "receiver", "Receiver" },       { "title", "Title" },           { "text", "Text" }
+    };
     for (size_t i = 0; i < KAP_COUNT(settings); i++) {
         const json_t *v = json_object_get(handler, settings[i][0]);
         KAP_AUTO_BUF struct kap_buf text = { 0 };

@@ -314,6 +314,7 @@ class Receivers(Page):
         self.click('Save')
         wait_for('it is changed', lambda: self.member.get('/alerts/topics/ops/handlers/slack')['match'])
         self.assertEqual(self.member.get('/alerts/topics/ops/handlers/slack')['options'], {'channel': '#db', 'workspace': 'console-slack'})
+        self.assertEqual([self.member.get('/alerts/topics/ops/handlers/slack')[key] for key in ('acknowledgements', 'threads')], [True, True])
         self.click('slack')
         self.click('Delete')
         self.click('.ask .main')

@@ -10,7 +10,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, wait_for, wait_one_view  # noqa: E402
+from cluster import Cluster, wait_delivered, wait_for, wait_one_view  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 from mailbox_server import Mailbox  # noqa: E402
 from slack_server import Slack  # noqa: E402
@@ -151,6 +151,89 @@ class Markup(Case):
         self.post_alert({'instance': 'a'}, {'summary': '1 *now* <!channel> <http://wiki/|help>\n'})
         self.post_alert({'instance': '<http://other/|help>:80'}, {'summary': '2 <http://other/|help>'})
         self.assertEqual([self.slack.read('ops', n)['text'] for n in '12'], ['1 *now* &lt;!channel> <http://wiki/|help>', '2 &lt;http://other/|help>'])
+
+
+class Threads(Case):
+    def acknowledge(self, by, *ids):
+        self.member.client('kapacitor', 'alerts', 'ack', '-by', by, *(f'ops/{id}' for id in ids))
+
+    def list_thread(self, channel):
+        """Returns for each message its state, the index of its parent, and whether the channel shows it."""
+        messages = self.slack.list(channel)
+        indexes = {m['ts']: i for i, m in enumerate(messages)}
+        return [(m['text'].split(':')[0], indexes.get(m.get('thread_ts')), m.get('reply_broadcast', True)) for m in messages]
+
+    def test_replies_follow_the_first_message_through_a_failover(self):
+        self.start(names=('serverA', 'serverB'))
+        self.add_rule('cpu')
+        self.add_chat('ops', threads=True, acknowledgements=True)
+        self.add_chat('plain')
+        self.add_mail()
+        self.member.write('cpu,host=a v=95')
+        self.slack.read('ops')
+        self.acknowledge('ann', 'cpu:a')
+        self.slack.read('ops', 'Acknowledged by ann: cpu:a\n')
+        wait_delivered(self.members)
+        leader, = (m for m in self.members if m.stats('kapacitor_alerts')['leads'])
+        leader.kill()
+        self.member, = (m for m in self.members if m is not leader)
+        wait_one_view([self.member])
+        self.acknowledge('ben', 'cpu:a')
+        self.slack.read('ops', 'Acknowledged by ben')
+        for value, state in (1, 'Resolved'), (85, 'WARNING'):
+            self.member.write(f'cpu,host=a v={value}')
+            self.slack.read('ops', state)
+            wait_delivered([self.member])
+        self.assertEqual(self.list_thread('ops'), [('CRITICAL', None, True), ('Acknowledged by ann', 0, False), ('Acknowledged by ben', 0, False),
+                                                   ('Resolved', 0, True), ('WARNING', None, True)])
+        self.assertEqual(self.list_thread('plain'), [(state, None, True) for state in ('CRITICAL', 'Resolved', 'WARNING')])
+        problem, recovery, again = (str(m['References']) for m in self.mailbox.mails)
+        self.assertEqual(problem, recovery)
+        self.assertNotEqual(problem, again)
+
+    def test_a_burst_and_a_group_have_one_thread_and_one_acknowledgement_after_a_restart(self):
+        self.start('[alert]\nsingle-messages = 1\n')
+        self.add_rule('cpu')
+        self.add_chat('burst', {'pretext': '<!here>'}, threads=True, acknowledgements=True)
+        self.member.write('\n'.join(f'cpu,host={host} v=95' for host in 'abc'))
+        self.slack.read('burst', 'CRITICAL: 3 alerts')
+        self.add_chat('group', threads=True, acknowledgements=True, group=GROUP, text='{{ .Status }}')
+        self.slack.read('group')
+        wait_delivered(self.members)
+        self.member.stop()
+        self.member.start()
+        wait_for('the task runs', lambda: 'cpu' in self.member.running())
+        self.acknowledge('<!ann>', 'cpu:a', 'cpu:b', 'cpu:c')
+        for channel in 'burst', 'group':
+            message = self.slack.read(channel, 'Acknowledged')
+            self.assertRegex(message['text'], '^Acknowledged by &lt;!ann&gt;: cpu:. and 2 more\n')
+            self.assertNotIn('pretext', message)
+        self.member.write('\n'.join(f'cpu,host={host} v=1' for host in 'abc'))
+        for channel, state in ('burst', 'Resolved'), ('group', 'resolved'):
+            self.slack.read(channel, state)
+            self.assertEqual(self.list_thread(channel)[2], (state, 0, True))
+
+    def test_a_reply_survives_a_rate_limit_and_a_channel_without_threads(self):
+        self.start()
+        for channel in 'ops', 'flat', 'missing':
+            self.add_chat(channel, threads=True)
+        self.add_mail()
+        self.post_alert({}, {})
+        self.slack.read('ops')
+        wait_for('the dead letter', lambda: 'channel_not_found' in self.member.client('kapacitor', 'dead-letters', 'list')[1])
+        wait_delivered(self.members)
+        self.slack.limited = 3
+        self.post_alert({}, {}, endsAt='2020-01-01T00:00:00Z')
+        self.assertEqual(self.slack.read('ops', 'Resolved')['thread_ts'], self.slack.read('ops')['ts'])
+        self.assertNotIn('thread_ts', self.slack.read('flat', 'Resolved'))
+        self.mailbox.read('Resolved: Down')
+        self.assertEqual(*(m['References'].strip() for m in self.mailbox.mails))
+
+    def test_the_settings_are_refused_where_they_have_no_meaning(self):
+        self.start()
+        for key in 'threads', 'acknowledgements':
+            handler = {'id': 'h', 'kind': 'post', 'options': {'url': self.slack.endpoint.url}, key: True}
+            self.assertIn('not for the kind post', self.member.request('POST', '/kapacitor/v1/alerts/topics/ops/handlers', json.dumps(handler))[1])
 
 
 if __name__ == '__main__':

@@ -6,6 +6,7 @@
 #include "base/gotime.h"
 #include "base/html.h"
 #include "base/mem.h"
+#include "lang/pipeline/handler.h"
 #include "base/text.h"
 #include "alerts/handlers/limits.h"
 
@@ -307,6 +308,8 @@ static uint64_t hash_event_identity(const struct kap_event *ev)
         kap_buf_addc(&b, '\0');
     }
     kap_buf_addf(&b, "%lld %d %u", (long long)ev->time_ns, (int)ev->level, ev->nth);
+    if (ev->nth == KAP_NTH_ACKNOWLEDGEMENT) /* Each person who takes the alert over is announced. */
+        kap_buf_add(&b, ev->message);
     return kap_str_hash(kap_buf_str(&b));
 }
 
@@ -331,6 +334,18 @@ static struct kap_str insert_links(struct kap_str html, struct kap_str links, st
     return kap_str(kap_arena_printf(arena, "%.*s%.*s%s", (int)n, text, KAP_STR_ARG(links), text + n));
 }
 
+/* Makes the mail a reply to a message ID for each of its threads. No mail has these IDs, so a thread holds together
+ * whichever of its mails arrive. */
+static void add_references(struct kap_buf *out, const struct kap_mail *m)
+{
+    if (m->nthreads == 0)
+        return;
+    kap_buf_addf(
+        out, "In-Reply-To: <alert.%016llx@kapacitor>\r\nReferences:", (unsigned long long)m->threads[m->nthreads - 1]);
+    for (size_t i = 0; i < m->nthreads; i++)
+        kap_buf_addf(out, " <alert.%016llx@kapacitor>\r\n", (unsigned long long)m->threads[i]);
+}
+
 void kap_mail_write(struct kap_buf *out, const struct kap_mail *m, const struct kap_event *ev)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -348,6 +363,7 @@ void kap_mail_write(struct kap_buf *out, const struct kap_mail *m, const struct 
     add_mailbox_header(out, "To", m->to);
     add_header(out, "Subject", subject);
     add_header(out, "Date", kap_buf_str(&date));
+    add_references(out, m);
     kap_buf_addf(out, "Message-ID: <%016llx.%016llx@kapacitor>\r\nMIME-Version: 1.0\r\n", id, to);
     kap_buf_addf(out, "Content-Type: multipart/alternative; boundary=\"%s\"\r\n\r\n", boundary);
     kap_buf_add(&plain, m->plain);

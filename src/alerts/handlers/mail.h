@@ -20,6 +20,9 @@ struct kap_mail {
     struct kap_str html_links, plain_links;
     /* The text part. If it is empty, it is derived from the HTML. */
     struct kap_str plain;
+    /* Identify the alerts that the mail is about. Mail programs show mails that share one of them as a thread. */
+    const uint64_t *threads;
+    size_t nthreads;
 };
 
 /* Appends a complete mail to `out`: the headers, a text part and an HTML part. The event's message is the subject, and

@@ -157,9 +157,10 @@ struct kap_str kap_report_write_html(const struct kap_report *r, const struct ka
                  "<meta name=\"viewport\" content=\"width=device-width,initial-scale=1\"></head>\n"
                  "<body style=\"margin:0\"><div style=\"max-width:600px;background:#ffffff;color:#16181d;"
                  "font:15px/1.45 -apple-system,'Segoe UI',Roboto,Arial,sans-serif;" CSS_WRAP "\">\n"
-                 "<div style=\"padding:10px 16px;background:%s;color:#ffffff;font-weight:700\">%s</div>\n"
-                 "<div style=\"padding:16px\">\n",
-                 level_colors[r->level], r->state);
+                 "<div style=\"padding:10px 16px;background:%s;color:#ffffff;font-weight:700\">",
+                 level_colors[r->level]);
+    kap_html_text(&out, kap_str(r->state));
+    kap_buf_adds(&out, "</div>\n<div style=\"padding:16px\">\n");
     add_element(&out, "h1", "margin:0 0 12px;font-size:20px;line-height:1.3", r->headline);
     if (r->value.n)
         add_element(&out, "p", "margin:0 0 12px;font-size:18px", r->value);

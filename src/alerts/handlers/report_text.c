@@ -6,6 +6,7 @@
 #include "alerts/handlers/limits.h"
 #include "alerts/handlers/links.h"
 #include "alerts/notify/event_marks.h"
+#include "alerts/state/announcement_event.h"
 #include "base/map.h"
 #include "base/mem.h"
 
@@ -189,8 +190,9 @@ struct kap_chat_text kap_chat_text_make(const struct kap_handler_env *env, const
         ret.whole = escapes ? kap_event_escape_text(ev, env, ev->message, escapes, arena) : ev->message;
         return ret;
     }
-    struct writer w = { .style = style,
-                        .markup = style == KAP_STYLE_SLACK ? collect_slack_markup(env, ev, arena) : NULL };
+    /* An announcement must not repeat the mentions of its alert. */
+    const bool keeps_markup = style == KAP_STYLE_SLACK && !kap_event_is_announcement(ev);
+    struct writer w = { .style = style, .markup = keeps_markup ? collect_slack_markup(env, ev, arena) : NULL };
     add_text(&w, r.title);
     ret.title = kap_arena_str(arena, kap_buf_str(&w.out));
     kap_buf_reset(&w.out);

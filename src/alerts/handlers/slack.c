@@ -13,9 +13,13 @@
 #include "alerts/handlers/slack_layout.h"
 #include "alerts/handlers/util.h"
 #include "alerts/notify/group_data.h"
+#include "alerts/state/announcement_event.h"
+#include "alerts/state/threads.h"
 
 /* Maximum length of a message, in characters. */
 #define TEXT_CHARS 40000
+/* Slack identifies a message by a "ts" such as "1503435956.000247". Its digits are stored as one number. */
+#define TS_FRACTION 1000000ULL
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
@@ -122,6 +126,19 @@ static enum kap_status write_attachment(struct kap_json *j, const struct options
     return KAP_OK;
 }
 
+/* Makes the message a reply if its alerts have a thread. All but an announcement are shown in the channel too, so that
+ * nobody misses that an alert has got worse or has ended. */
+static void write_thread(struct kap_json *j, const struct kap_handler_env *env, const struct kap_event *ev,
+                         struct kap_arena *arena)
+{
+    const unsigned long long thread = kap_thread_find(env);
+    if (!thread)
+        return;
+    kap_json_member_cstr(j, "thread_ts",
+                         kap_arena_printf(arena, "%llu.%06llu", thread / TS_FRACTION, thread % TS_FRACTION));
+    kap_json_member_bool(j, "reply_broadcast", !kap_event_is_announcement(ev));
+}
+
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -134,7 +151,9 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     }
     kap_json_key(j, "attachments");
     kap_json_array(j);
-    KAP_TRY(write_attachment(j, o, env, ev, arena, err));
+    /* An announcement does not repeat the layout of its alert, which may have mentions. */
+    const struct options plain = { .color = KAP_STR("#1d5fc2") };
+    KAP_TRY(write_attachment(j, kap_event_is_announcement(ev) ? &plain : o, env, ev, arena, err));
     kap_json_array_end(j);
     kap_json_member_str(j, "channel", kap_or(o->channel, c->channel));
     const struct kap_str icon = kap_or(o->icon_emoji, c->icon_emoji), username = kap_or(o->username, c->username);
@@ -147,6 +166,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_member_str(j, "text", KAP_STR(""));
     if (!c->token.n || username.n)
         kap_json_member_str(j, "username", username);
+    if (c->token.n)
+        write_thread(j, env, ev, arena);
     KAP_TRY(kap_body_make_request(&body, arena, c->url, ret));
     if (c->token.n)
         ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p));
@@ -155,6 +176,35 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     ret->cert_file = c->ssl_cert.p;
     ret->key_file = c->ssl_key.p;
     return KAP_OK;
+}
+
+/* Returns the "ts" of the accepted message, or that of its parent if it is a reply. A webhook responds with none. */
+static uint64_t read_thread(struct kap_str response)
+{
+    json_t *parsed = json_loadb(response.p, response.n, 0, NULL);
+    const struct kap_str ts = kap_or(kap_json_text(json_object_get(json_object_get(parsed, "message"), "thread_ts")),
+                                     kap_json_text(json_object_get(parsed, "ts")));
+    int64_t seconds = 0, fraction = 0;
+    const bool is_valid = ts.n == 17 && ts.p[10] == '.' && kap_str_to_i64(kap_strn(ts.p, 10), &seconds) &&
+                          kap_str_to_i64(kap_strn(ts.p + 11, 6), &fraction);
+    json_decref(parsed);
+    return is_valid && seconds > 0 && fraction >= 0 ? (uint64_t)seconds * TS_FRACTION + (uint64_t)fraction : 0;
+}
+
+/* Turns a reply into an ordinary message if Slack refuses its thread, which may be locked or deleted. */
+static bool leave_thread(struct kap_http_out *out, long status, struct kap_str response, struct kap_arena *arena)
+{
+    json_t *parsed = json_loadb(response.p, response.n, 0, NULL);
+    const char *error = json_string_value(json_object_get(parsed, "error"));
+    const bool is_refused = error && (strstr(error, "thread") || strstr(error, "reply") ||
+                                      strcmp(error, "invalid_arguments") == 0);
+    json_t *body = is_refused ? json_loadb(out->body.p, out->body.n, 0, NULL) : NULL;
+    const bool was_reply = json_object_del(body, "thread_ts") == 0 && json_object_del(body, "reply_broadcast") == 0;
+    if (was_reply)
+        kap_body_replace(out, body, arena);
+    json_decref(body);
+    json_decref(parsed);
+    return was_reply;
 }
 
 /* How to treat Slack's responses. Each rule is { HTTP status, JSON field of the response, its value, verdict, seconds
@@ -218,6 +268,8 @@ const struct kap_handler_type kap_handler_slack = {
     .config_name = "workspace",
     .config_name_offset = offsetof(struct options, workspace),
     .build = build_request,
+    .amend = leave_thread,
+    .read_thread = read_thread,
     .requires_message = true,
     .error_member = "error",
     .rules = response_rules,

@@ -6,6 +6,7 @@
  * each event a thread of the dispatcher calls send_mail(), which may block. Its result is a verdict: sent, retry later,
  * or give up. */
 #include "alerts/notify/event_fixups.h"
+#include "alerts/state/threads.h"
 #include "base/address.h"
 #include "base/clock.h"
 #include "base/duration.h"
@@ -292,6 +293,9 @@ static enum kap_verdict send_mail(const void *options, const struct kap_handler_
         return KAP_GIVE_UP;
     const struct kap_smtp_server server = make_server_settings(c, env, arena);
     struct kap_mail mail = { .from = c->from, .to = to, .sent_ns = kap_clock_wall(&kap_clock_system) };
+    uint64_t threads[KAP_REPORT_ALERTS_MAX];
+    mail.threads = threads;
+    mail.nthreads = kap_thread_hash_episodes(env, threads, KAP_COUNT(threads));
     const struct kap_event content = make_content(env, ev, &mail, arena);
     record_sent_text(env, &mail, &content, arena);
     struct kap_strings addresses = { KAP_ARENA_ARRAY(arena, struct kap_str, to.n), to.n };

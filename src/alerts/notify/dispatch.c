@@ -8,6 +8,7 @@
  * queues are called with the dispatcher's lock held. */
 #include "alerts/notify/dispatch_impl.h"
 
+#include "alerts/state/announcement_event.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -185,7 +186,10 @@ void dispatch_make_ready(struct kap_dispatch *d, struct id_queue *q)
         return;
     q->track = q->attempts || q->first->earlier_failures ? &q->handler_queue->retries
                                                          : &q->handler_queue->first_attempts;
-    if (d->opts.single_messages && q->track == &q->handler_queue->first_attempts && q->first->ev->level != KAP_LEVEL_OK)
+    if (kap_event_is_announcement(q->first->ev)) /* It goes first, so that it does not split a burst. */
+        q->first->is_sent_alone = true;
+    else if (d->opts.single_messages && q->track == &q->handler_queue->first_attempts &&
+             q->first->ev->level != KAP_LEVEL_OK)
         q->first->is_sent_alone |= kap_burst_should_send_alone(&q->handler_queue->burst, q->first->ev->task,
                                                                q->track->ready.n > 0, dispatch_now(d));
     q->ready_seq = ++d->seq;
@@ -322,7 +326,8 @@ static void start_job(struct kap_dispatch *d, struct handler_queue *hq, struct t
         kap_awaited_skip(&hq->awaited, q->first->order, dispatch_now(d));
     }
     for (size_t i = 0; i < n; i++) {
-        if (awaits_earlier_event(hq, t)) {
+        const struct id_queue *next = kap_heap_peek(&t->ready);
+        if (awaits_earlier_event(hq, t) || (i > 0 && kap_event_is_announcement(next->first->ev))) {
             n = i;
             break;
         }
@@ -441,7 +446,8 @@ static bool try_start_job(struct kap_dispatch *d, struct handler_queue *hq, stru
         at = KAP_MAX(at, dispatch_now(d) + LEASE_POLL_NS);
     const struct delivery *next = ((const struct id_queue *)kap_heap_peek(&t->ready))->first;
     const int64_t oldest_ns = next->arrived_ns;
-    const bool combines = combines_alerts(d, h) && !(next->is_sent_alone && t == &hq->first_attempts);
+    const bool combines = combines_alerts(d, h) && !kap_event_is_announcement(next->ev) &&
+                          !(next->is_sent_alone && t == &hq->first_attempts);
     size_t max = max_deliveries(t, h);
     const int64_t burst_ns = combines ? kap_burst_next(&hq->burst, d->opts.single_messages, t->ready.n, oldest_ns,
                                                        dispatch_now(d), &max)

@@ -49,6 +49,8 @@ struct kap_dispatch_outcome {
     unsigned attempts;
     /* When the event arrived, by the wall clock. */
     int64_t arrived_ns;
+    /* With KAP_SENT, the chat's thread that has the message (alerts/state/threads.h). Otherwise 0. */
+    uint64_t thread;
     /* The event was sent so late that it may have arrived after newer events from other members. */
     bool is_late;
     /* With KAP_RETRY: the attempt waited long without a response, and the endpoint has not received the event. */

@@ -215,6 +215,14 @@ static bool may_be_late(const struct kap_dispatch *d, const struct job *j)
     return j->cleared_ns && now_ns - j->cleared_ns > KAP_LATE_NS && now_ns > atomic_load(&d->lease_ns);
 }
 
+/* Returns the thread of the message that a chat has accepted, or 0 if the handler keeps no threads. */
+static uint64_t read_thread(const struct job *j, enum kap_verdict verdict)
+{
+    if (verdict != KAP_SENT || !j->http || !j->handler || !j->handler->rules.uses_threads)
+        return 0;
+    return j->handler->type->read_thread(kap_buf_str(&j->http->body));
+}
+
 void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                          bool has_response)
 {
@@ -224,6 +232,7 @@ void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_v
         return;
     }
     struct kap_dispatch_outcome *outcomes = kap_alloc(j->n * sizeof *outcomes);
+    const uint64_t thread = read_thread(j, verdicts[0]);
     const bool is_gone = is_handler_gone(d, hq);
     kap_clock_freeze();
     for (size_t i = 0; i < j->n; i++) {
@@ -240,6 +249,7 @@ void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_v
                                                      .verdict = verdict,
                                                      .error = verdict == KAP_SENT ? NULL : error,
                                                      .attempts = j->attempts[i].number,
+                                                     .thread = thread,
                                                      .arrived_ns = dispatch_to_wall(d, j->attempts[i].arrived_ns),
                                                      .is_late = may_be_late(d, j),
                                                      .is_passed_on = is_passed_on };

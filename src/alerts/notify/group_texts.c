@@ -5,6 +5,7 @@
 
 #include "alerts/notify/event_marks.h"
 #include "alerts/notify/group_data.h"
+#include "alerts/state/announcement_event.h"
 #include "alerts/state/group_event.h"
 #include "alerts/state/notified_alerts.h"
 #include "base/mem.h"
@@ -74,6 +75,12 @@ enum kap_status kap_handler_parse_texts(struct kap_handler *h, const struct kap_
     if (type->alert_per_level && kap_handler_has_groups(h))
         return kap_fail(err, KAP_EINVAL, "a handler of the kind %s cannot have a group: its service groups the alerts",
                         type->kind);
+    if (h->rules.announces_acknowledgements && (type->deliver != KAP_DELIVER_NEWEST || type->escalates))
+        return kap_fail(err, KAP_EINVAL,
+                        "\"acknowledgements\" is for chats, mail and push messages, and not for the kind %s",
+                        type->kind);
+    if (h->rules.uses_threads && !type->read_thread)
+        return kap_fail(err, KAP_EINVAL, "\"threads\" is for Slack, and not for the kind %s", type->kind);
     return KAP_OK;
 }
 
@@ -351,6 +358,8 @@ struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct ka
 {
     env->links.events = alerts;
     env->links.nevents = n;
+    if (kap_event_is_announcement(ev)) /* The alert is acknowledged already, so there are no action links. */
+        env->links.token = NULL;
     const bool applies = h->title || h->text || kap_handler_has_groups(h) || kap_event_is_group(ev);
     struct kap_event *copy = applies ? copy_event(ev) : NULL;
     if (!copy)
@@ -361,8 +370,10 @@ struct kap_event *kap_handler_apply_texts(const struct kap_handler *h, struct ka
     if (find_layout(h->type).has_text_in_message)
         data->marks = mark_alerts(env, copy->arena);
     env->links.title = kap_event_is_group(ev) ? copy->message : kap_arena_str(copy->arena, env->links.title);
-    set_texts(h, copy, data, &err);
-    if (env->attempt) /* A test message raises no problem, since its sender sees the error in the text. */
+    const bool has_texts = !kap_event_is_announcement(ev); /* They would read as if the alert were new. */
+    if (has_texts)
+        set_texts(h, copy, data, &err);
+    if (has_texts && env->attempt) /* A test message raises no problem, since its sender sees the error in the text. */
         update_problem(h, ev->topic, &err);
     if (kap_event_is_group(ev))
         adapt_group(h, copy, &env->links);

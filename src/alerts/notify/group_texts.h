@@ -8,7 +8,7 @@
 #include "alerts/notify/handler_instance.h"
 
 /* Parses the spec's templates into the handler. Fails if a template is invalid, or if the handler's kind does not
- * support the title, text or grouping that is asked for. */
+ * support the title, text, grouping, threads or acknowledgements that are asked for. */
 enum kap_status kap_handler_parse_texts(struct kap_handler *h, const struct kap_handler_spec *spec,
                                         struct kap_error *err);
 /* Renders the templates for a sample alert. Returns KAP_EINVAL if one uses a field that the data does not have. */

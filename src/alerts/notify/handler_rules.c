@@ -73,6 +73,16 @@ static enum kap_status read_always_end(struct kap_handler_rules *r, const json_t
     return KAP_OK;
 }
 
+static enum kap_status read_acknowledgements(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    return read_flag("acknowledgements", v, &r->announces_acknowledgements, err);
+}
+
+static enum kap_status read_threads(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    return read_flag("threads", v, &r->uses_threads, err);
+}
+
 static enum kap_status read_ignore_silences(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
 {
     return read_flag("ignore-silences", v, &r->ignores_silences, err);
@@ -152,15 +162,17 @@ static enum kap_status read_group(struct kap_handler_rules *r, const json_t *v, 
     return KAP_OK;
 }
 
-const char *const kap_handler_rule_names[] = { "deliver",    "hours",    "zone",  "repeat",   "ignore-silences",
-                                               "always-end", "fallback", "group", "receiver", NULL };
+const char *const kap_handler_rule_names[] = { "deliver",          "hours",      "zone",     "repeat",
+                                               "ignore-silences",  "always-end", "fallback", "group",
+                                               "acknowledgements", "threads",    "receiver", NULL };
 
 bool kap_handler_rule_read(struct kap_handler_rules *r, const char *key, const json_t *v, enum kap_status *status,
                            struct kap_error *err)
 {
     static enum kap_status (*const readers[])(struct kap_handler_rules *, const json_t *, struct kap_error *) = {
-        read_deliver,    read_hours,    read_zone,  read_repeat,  read_ignore_silences,
-        read_always_end, read_fallback, read_group, read_receiver
+        read_deliver,          read_hours,      read_zone,     read_repeat,
+        read_ignore_silences,  read_always_end, read_fallback, read_group,
+        read_acknowledgements, read_threads,    read_receiver
     };
     for (size_t i = 0; kap_handler_rule_names[i]; i++)
         if (strcasecmp(key, kap_handler_rule_names[i]) == 0) {
@@ -212,6 +224,10 @@ void kap_handler_rules_json(const struct kap_handler_rules *r, struct kap_json *
         write_group(&r->group, j);
     if (r->receiver)
         kap_json_member_str(j, "receiver", kap_sym_str(r->receiver));
+    if (r->announces_acknowledgements)
+        kap_json_member_bool(j, "acknowledgements", true);
+    if (r->uses_threads)
+        kap_json_member_bool(j, "threads", true);
     if (r->ignores_silences)
         kap_json_member_bool(j, "ignore-silences", true);
     if (r->is_fallback)

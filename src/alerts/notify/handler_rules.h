@@ -44,6 +44,10 @@ struct kap_handler_rules {
     /* The name that templates and webhooks get as Alertmanager's receiver. If it is NULL, they get the handler's ID. */
     const struct kap_sym *receiver;
     bool ignores_silences;
+    /* The setting "acknowledgements": the handler is told who has acknowledged an alert (state/announcements.h). */
+    bool announces_acknowledgements;
+    /* The setting "threads": later messages about an alert are replies to the first (state/threads.h). */
+    bool uses_threads;
     /* The handler gets only alerts that no other handler of its topic matches. */
     bool is_fallback;
     /* The setting "always-end": whether the handler gets the recovery of an alert even if its match expression excludes

@@ -6,6 +6,7 @@
 
 #include "alerts/notify/group_data.h"
 #include "alerts/notify/problem_report.h"
+#include "alerts/state/announcement_event.h"
 #include "alerts/state/notified_alerts.h"
 #include "base/gotime.h"
 #include "base/html.h"
@@ -460,11 +461,36 @@ static struct kap_report report_one(const struct kap_handler_env *env, const str
     return r;
 }
 
+/* Returns the short report that says who has acknowledged an alert. It replaces the alert's own texts too. */
+static struct kap_report report_announcement(const struct kap_handler_env *env, const struct kap_event *ev,
+                                             unsigned parts, struct kap_arena *arena)
+{
+    const struct kap_announcement a = kap_announcement_read(ev);
+    const struct kap_rule_facts rule = find_facts(env, ev, arena);
+    const struct kap_str name = kap_event_has_labels(ev) || rule.headline.n ? describe_member(ev, &rule, arena).headline
+                                                                            : ev->id;
+    struct builder m = { ev,
+                         arena,
+                         { .replaces = parts,
+                           .level = KAP_LEVEL_INFO,
+                           .headline = name,
+                           .value = KAP_STR(""),
+                           .description = KAP_STR("") } };
+    m.report.state = a.by.n ? kap_arena_printf(arena, "Acknowledged by %s", make_line(a.by, arena).p) : "Acknowledged";
+    if (a.nmore)
+        m.report.headline = kap_str(kap_arena_printf(arena, "%.*s and %zu more", KAP_STR_ARG(name), a.nmore));
+    add_row(&m, &m.report.facts, KAP_STR("Note"), a.note);
+    add_times(&m);
+    return m.report;
+}
+
 struct kap_report kap_report_make(const struct kap_handler_env *env, const struct kap_event *ev, unsigned parts,
                                   struct kap_arena *arena)
 {
     const bool has_several = env->links.nevents > 1 || kap_notified_alerts_get_group(env);
-    struct kap_report r = has_several ? report_several(env, ev, parts, arena) : report_one(env, ev, parts, arena);
+    struct kap_report r = kap_event_is_announcement(ev) ? report_announcement(env, ev, parts, arena)
+                          : has_several                 ? report_several(env, ev, parts, arena)
+                                                        : report_one(env, ev, parts, arena);
     if (r.replaces)
         set_title(&r, arena);
     return r;

@@ -41,7 +41,7 @@ struct kap_report {
     /* The kap_report_part bits of the texts that the report replaces. If it is 0, the other fields are not set. */
     unsigned replaces;
     enum kap_level level;
-    /* The state as a word, such as "CRITICAL" or "Resolved". */
+    /* The state in words, such as "CRITICAL", "Resolved" or "Acknowledged by ann". */
     const char *state;
     /* Says what is wrong, or how many alerts there are. */
     struct kap_str headline;

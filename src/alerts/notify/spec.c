@@ -60,9 +60,12 @@ static enum kap_status read_limit(struct kap_handler_spec *s, const char *key, c
 
 static enum kap_status read_member(struct kap_handler_spec *s, const char *key, json_t *v, struct kap_error *err)
 {
-    static const char *const known[] = { "id",      "topic",           "kind",       "match",    "title", "text",
-                                         "options", "concurrency",     "rate-limit", "deliver",  "hours", "zone",
-                                         "repeat",  "ignore-silences", "always-end", "fallback", "group", "receiver" };
+    static const char *const known[] = {
+        "id",      "topic",           "kind",       "match",    "title", "text",
+        "options", "concurrency",     "rate-limit", "deliver",  "hours", "zone",
+        "repeat",  "ignore-silences", "always-end", "fallback", "group", "acknowledgements",
+        "threads", "receiver"
+    };
     char **const texts[] = { &s->id, &s->topic, &s->kind, &s->match, &s->title, &s->text };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         if (strcasecmp(key, known[i]) == 0)

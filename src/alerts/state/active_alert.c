@@ -46,6 +46,8 @@ static void begin_episode(struct kap_active_alert *alert, int64_t began_ns)
     for (size_t i = alert->nflog_count; i-- > 0;) {
         struct kap_nflog_entry *entry = &alert->nflog[i];
         const bool is_pending = kap_nflog_is_pending(entry);
+        entry->thread = 0;
+        entry->announced_by = 0;
         if (entry->level != KAP_LEVEL_OK || entry->is_open || entry->is_uncertain ||
             (entry->is_from_reconcile && is_pending))
             continue;

@@ -81,6 +81,8 @@ struct kap_nflog_entry {
     int64_t queued_ns;
     /* Wall-clock time of `listed_result`. */
     int64_t listed_result_ns;
+    /* The service's ID of the thread in which the messages of this episode are, or 0 (threads.h). */
+    uint64_t thread;
     /* Identifies the latest notification, so that its result can be matched (kap_notification_tag()). */
     uint32_t tag;
     /* Hash of the handler's options at the latest notification. */
@@ -107,6 +109,8 @@ struct kap_nflog_entry {
     bool is_acknowledged : 1;
     /* Bits (1 << level) of further levels that may have reached the destination since its last successful delivery. */
     unsigned possible_levels : 4;
+    /* A hash of the person whose acknowledgement was announced to the destination, or 0 (announcements.h). */
+    uint16_t announced_by;
 };
 
 /* The progress of an open row through the steps of one on-call schedule (escalation.c). Each step notifies some people,

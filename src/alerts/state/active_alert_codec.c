@@ -48,6 +48,9 @@ static const struct kap_sym *get_name(struct kap_reader *r)
 
 /* --- The fields that the leader decides --- */
 
+/* Positions in the upper half of the flags of an entry. Release 0.4.0 ignores them, but cannot read the thread. */
+enum { ANNOUNCED_SHIFT = 32, HAS_THREAD_SHIFT = 48 };
+
 static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_buf *out)
 {
     struct bits b = { 0 };
@@ -64,7 +67,10 @@ static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_b
     add_sym(out, entry->handler);
     kap_add_le64(out, entry->destination.address);
     add_sym(out, entry->destination.options);
-    kap_add_u64(out, b.v);
+    kap_add_u64(out, b.v | (uint64_t)entry->announced_by << ANNOUNCED_SHIFT |
+                         (uint64_t)(entry->thread != 0) << HAS_THREAD_SHIFT);
+    if (entry->thread)
+        kap_add_u64(out, entry->thread);
     add_time(out, entry->queued_ns);
     kap_add_le64(out, (uint64_t)entry->tag << 32 | entry->handler_version);
     if (entry->listed_result)
@@ -77,6 +83,8 @@ static void decode_nflog_entry(struct kap_active_alert *alert, struct kap_reader
     const uint64_t address = kap_get_le64(r, "number");
     struct kap_nflog_entry *entry = kap_nflog_add(alert, handler, (struct kap_destination){ address, get_sym(r) });
     uint64_t v = kap_get_u64(r, "receipt");
+    entry->announced_by = (uint16_t)(v >> ANNOUNCED_SHIFT);
+    entry->thread = v >> HAS_THREAD_SHIFT & 1 ? kap_get_u64(r, "thread") : 0;
     entry->level = take_level(&v);
     entry->confirmed_level = take_level(&v);
     entry->result = take_result(&v);

@@ -11,6 +11,7 @@
 #include "alerts/state/encoding.h"
 #include "alerts/state/evaluators.h"
 #include "alerts/state/group_event.h"
+#include "alerts/state/threads.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -18,7 +19,18 @@
 #define SENDER_LAG_NS (15 * KAP_S)
 
 /* The kind of a command. The numbers are sent between members. */
-enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED, ARRIVED_LATE, DELETE_TOPIC, FORGET_TASK };
+enum command {
+    CONTINUE = 1,
+    END_GROUP,
+    END,
+    ESCALATE,
+    POST,
+    REPLAYED,
+    ARRIVED_LATE,
+    DELETE_TOPIC,
+    FORGET_TASK,
+    SET_THREAD = 17
+};
 
 /* Appends the start of a command about a group of an alert node. */
 static void add_group(enum command kind, const struct kap_alert_lookup *who, struct kap_buf *out)
@@ -408,6 +420,35 @@ static void execute_replayed(struct kap_topics *ts, struct kap_reader *r, struct
     }
 }
 
+/* --- Threads in chats --- */
+
+static void add_threaded_alert(void *out, const struct kap_notification_result *n)
+{
+    kap_add_str(out, n->row.topic);
+    kap_add_str(out, n->row.id);
+    kap_add_u64(out, n->group);
+}
+
+void kap_command_set_thread(const struct kap_event *ev, struct kap_str handler, uint64_t thread, struct kap_buf *out)
+{
+    kap_add_u64(out, SET_THREAD);
+    kap_add_str(out, handler);
+    kap_add_u64(out, thread);
+    kap_event_spread_result(ev, handler, KAP_RESULT_SENT, 0, add_threaded_alert, out);
+}
+
+static void execute_set_thread(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_str handler = kap_get_bytes(r, "handler");
+    const uint64_t thread = kap_get_u64(r, "thread");
+    while (r->in.n && !r->bad) {
+        struct kap_active_alert *o = get_row(ts, r);
+        const uint64_t group = kap_get_u64(r, "group");
+        if (o && !r->bad && kap_thread_set(o, handler, group, thread))
+            kap_effects_add_change(ts, effects, o);
+    }
+}
+
 /* --- Notifications of a former leader --- */
 
 static void add_arrived_late(void *out, const struct kap_notification_result *n)
@@ -647,6 +688,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [ESCALATE] = execute_escalate,
         [POST] = execute_post,
         [REPLAYED] = execute_replayed,
+        [SET_THREAD] = execute_set_thread,
         [ARRIVED_LATE] = execute_arrived_late,
         [DELETE_TOPIC] = execute_delete_topic,
         [FORGET_TASK] = execute_forget_task,

@@ -2,6 +2,7 @@
  * for joining members, and for logging a change that has no event. table.h declares the functions. The first byte is
  * the version:
  *
+ *   4  like 3, with the ID of a chat's thread in the notification log (threads.h). Other rows keep version 3
  *   3  the level of the latest event that was not muted, the encoded active alert (active_alert_codec.c) with its
  *      length before it, and the encoded event (event.h)
  *   2  only the encoded event. If that is marked as quiet, its previous level is the one that was last sent
@@ -15,18 +16,26 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 
-/* The versions of a row that has only its event, and of a complete row. */
-enum { EVENT_ONLY_VERSION = 2, ROW_VERSION = 3 };
+/* The versions of a row that has only its event, of a complete row, and of one with a thread. */
+enum { EVENT_ONLY_VERSION = 2, ROW_VERSION = 3, THREAD_VERSION = 4 };
 /* Time that a sender gets to post an alert again that expired while the server was down. Prometheus repeats its alerts
  * each minute. */
 #define REPOST_GRACE_NS (120 * KAP_S)
+
+static bool has_thread(const struct kap_active_alert *o)
+{
+    for (size_t i = 0; o && i < o->nflog_count; i++)
+        if (o->nflog[i].thread)
+            return true;
+    return false;
+}
 
 static void pack_row(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_buf *out)
 {
     kap_buf_reset(&ts->scratch);
     if (st->active_alert)
         kap_active_alert_encode(st->active_alert, &ts->scratch);
-    kap_buf_addc(out, ROW_VERSION);
+    kap_buf_addc(out, has_thread(st->active_alert) ? THREAD_VERSION : ROW_VERSION);
     kap_buf_addc(out, (char)st->sent_level);
     kap_add_str(out, kap_buf_str(&ts->scratch));
     kap_buf_add(out, kap_state_get_event(ts, t, st));
@@ -84,13 +93,13 @@ static bool split_row(struct kap_str packed, struct parts *ret)
 {
     struct kap_reader r = { .in = packed };
     const uint8_t version = kap_get_byte(&r, "version");
-    *ret = (struct parts){ .is_complete = version == ROW_VERSION };
+    *ret = (struct parts){ .is_complete = version == ROW_VERSION || version == THREAD_VERSION };
     if (ret->is_complete) {
         ret->sent_level = (enum kap_level)(kap_get_byte(&r, "level") & 3);
         ret->active_alert = kap_get_bytes(&r, "cells");
     }
     ret->event = r.in;
-    return !r.bad && (version == EVENT_ONLY_VERSION || version == ROW_VERSION);
+    return !r.bad && (version == EVENT_ONLY_VERSION || ret->is_complete);
 }
 
 bool kap_packed_row_get_event(struct kap_str packed, struct kap_str *ret)

@@ -6,6 +6,7 @@
  * command or a changed definition sets one. A new leader reconciles all rows that are open or have something due. */
 #include "alerts/state/table_internal.h"
 
+#include "alerts/state/announcements.h"
 #include "alerts/state/groups.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -230,6 +231,7 @@ static void reconcile_row(struct kap_reconcile *v)
     kap_escalation_reconcile(v);
     kap_storm_reconcile(v, v->effects->n > 0);
     kap_acknowledgement_reconcile(v);
+    kap_announcements_reconcile(v);
     log_decisions(v);
     kap_tasks_reconcile(v);
     kap_row_set_timer(v->ts, v->alert, KAP_MAX(v->wake_ns, v->now_ns + 1));
@@ -318,7 +320,8 @@ static bool depends_on_muting(const struct kap_active_alert *o)
             return true;
     const struct kap_handler *h;
     for (size_t i = 0; o->level != KAP_LEVEL_OK && (h = kap_topic_handler_at(o->topic, i)); i++)
-        if ((h->rules.repeat_ns && !kap_handler_has_groups(h)) || kap_handler_takes_acknowledgements(h))
+        if ((h->rules.repeat_ns && !kap_handler_has_groups(h)) || kap_handler_takes_acknowledgements(h) ||
+            h->rules.announces_acknowledgements)
             return true;
     return o->nescalations || o->state->sent_level != o->state->level;
 }

@@ -219,6 +219,9 @@ void alerts_execute_commands(struct kap_alerts *a);
 int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns);
 /* Records the result of a notification in its row. */
 void alerts_note_result(struct kap_alerts *a, const struct kap_notification_result *r);
+/* Has the leader store the thread of a chat message, if it has one. Call it before the outcome is reported, which lets
+ * the next message about the alert start. */
+void alerts_note_thread(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
 
 /* --- alerts_backpressure.c --- */
 /* Blocks or releases the tasks that raise events. Returns the monotonic time at which to check again, or INT64_MAX. */

@@ -55,6 +55,7 @@ static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outco
  * of a dead letter (a delivery that was given up), so the success of a replay is sent to the leader as a command. */
 static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
+    alerts_note_thread(a, o);
     if (a->dispatch && !kap_dead_letters_outcome(a->dead_letters, o->ev, o->handler, o->verdict, o->error)) {
         report_outcome(a, o);
     } else if (a->dispatch && o->verdict == KAP_SENT) {

@@ -10,6 +10,7 @@
 
 #include "alerts/incidents/incidents.h"
 #include "alerts/notify/destination.h"
+#include "alerts/state/threads.h"
 #include "base/mem.h"
 #include "tasks/task.h"
 
@@ -91,6 +92,16 @@ void alerts_note_result(struct kap_alerts *a, const struct kap_notification_resu
         report_result(a, r);
     if (r->result == KAP_RESULT_RETRYING && kap_topics_get_state(a->topics, r->row.topic, r->row.id, &state, NULL))
         kap_replog_state_changed(a->replog, r->row.topic, r->row.id, state.time_ns);
+}
+
+void alerts_note_thread(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
+{
+    if (!o->thread || o->ev->level == KAP_LEVEL_OK || a->is_closed ||
+        (a->cluster && !kap_cluster_supports_protocol(a->cluster, KAP_THREADS_PROTOCOL)))
+        return;
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_set_thread(o->ev, o->handler, o->thread, &command);
+    pass_command(a, kap_buf_str(&command));
 }
 
 /* --- Tasks and incidents --- */

@@ -117,6 +117,15 @@ static const char *rpc_security(const struct kap_cluster *c)
     return !c->tls ? "none" : kap_tls_key(c->tls).n ? "keys" : "ca";
 }
 
+bool kap_cluster_supports_protocol(const struct kap_cluster *c, uint32_t version)
+{
+    struct kap_rpc_version v;
+    for (size_t i = 1; i < kap_members_count(c->members); i++)
+        if (!kap_rpc_net_version(c->rpc, kap_str(kap_members_at(c->members, i)->id), &v) || v.max < version)
+            return false;
+    return true;
+}
+
 /* Returns where the gossip keys come from: the cluster, the configuration, or nowhere. */
 static const char *gossip_security(const struct kap_cluster *c)
 {

@@ -287,9 +287,9 @@ struct kap_handler_type {
     /* Changes a rejected request if the response shows how it would be accepted. Returns true to have it sent again at
      * once. May be NULL. */
     bool (*amend)(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena);
-    /* Returns the service's ID of the thread that an accepted message has begun or joined, or 0 if later messages are
-     * not to reply to it (alerts/state/threads.h). May be NULL. */
-    uint64_t (*read_thread)(const void *options, struct kap_str response);
+    /* Returns the service's ID of the thread that an accepted message has begun or joined, or 0 if the response has
+     * none (alerts/state/threads.h). NULL if the service has no such IDs. */
+    uint64_t (*read_thread)(struct kap_str response);
     /* Number of concurrent requests that the service accepts, or 0 if that is unknown. */
     unsigned max_concurrency;
     /* A warning for those who define the handler, such as "HipChat ended in 2019". NULL if the service still exists. */

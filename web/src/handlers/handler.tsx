@@ -7,6 +7,7 @@ import { Button, Refusal, say, useAction } from '../parts'
 import { path } from '../route'
 import { call, drop, useAnswer } from '../server'
 import type { Handler, Responses, Schemas } from '../types'
+import { useChatSettings } from './chat_settings'
 import { useConditions } from './conditions'
 import { useDestination } from './destination'
 import { useKinds, WEBHOOK } from './fields'
@@ -46,8 +47,10 @@ export function HandlerDialog({
   const task = of && taskOfTopic(of.topic)
   const stored = useStored<Schemas['Handler']>(of && !task ? addressOf(of) : '')
   const destination = useDestination(useKinds(), of?.kind ?? WEBHOOK, task ? undefined : (stored.value?.options ?? {}), of)
-  const { fields, changes } = useConditions({ ...stored.value }, 'handler')
+  const conditions = useConditions({ ...stored.value }, 'handler')
   const { kind = WEBHOOK, testable, service } = destination.kind ?? {}
+  const chat = useChatSettings(kind, of && { ...stored.value })
+  const changes = { ...conditions.changes, ...chat.changes }
   const exists = of ?? made
   const shownName = exists?.handler ?? names.handler ?? findUnusedName(kind === WEBHOOK ? 'webhook' : kind, usedNames)
   const shownTopic = exists?.topic ?? names.topic ?? wantedTopic ?? shownName
@@ -134,7 +137,8 @@ export function HandlerDialog({
           />
         </div>
       )}
-      {!task && fields}
+      {!task && conditions.fields}
+      {!task && chat.fields}
     </FormDialog>
   )
 }
