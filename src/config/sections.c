@@ -354,9 +354,9 @@ static const struct kap_prop alert_props[] = {
         "With console-url: mail, chats and push messages have links by which their alert is acknowledged or silenced "
         "without a login."),
     KEY(STRING, struct kap_config_alert, default_texts, "default-texts",
-        "What mail, chats and push messages say where you have written no text: \"report\", or \"classic\" for the "
-        "texts of InfluxData's Kapacitor. Default: classic if the site comes directly from that or from a release "
-        "before 0.4.0, else report. Must be equal on all members."),
+        "What mail, chats and push messages say where you have written no text: \"report\", \"single-report\" for "
+        "plain lists of several alerts as in 0.4.0, or \"classic\" for the texts of InfluxData's Kapacitor. Default: "
+        "report for a new site, else the texts that it had. Must be equal on all members."),
     KEY(INT, struct kap_config_alert, history_size, "history-size",
         "Disk space for the history of alerts and notifications, in bytes. Texts and copies of other members need up "
         "to 7/8 of it in addition. 0: no history."),
@@ -369,8 +369,9 @@ static enum kap_status check_alert(const void *config, struct kap_error *err)
     const struct kap_config_alert *c = config;
     if (c->resolve_timeout_ns < KAP_S || c->resolve_timeout_ns > 87600 * KAP_HOUR)
         return kap_fail(err, KAP_EINVAL, "resolve-timeout must be between 1s and 87600h");
-    if (c->default_texts.n && !kap_str_is(c->default_texts, "report") && !kap_str_is(c->default_texts, "classic"))
-        return kap_fail(err, KAP_EINVAL, "default-texts must be \"report\" or \"classic\"");
+    if (c->default_texts.n && !kap_str_is(c->default_texts, "report") && !kap_str_is(c->default_texts, "classic") &&
+        !kap_str_is(c->default_texts, "single-report"))
+        return kap_fail(err, KAP_EINVAL, "default-texts must be \"report\", \"single-report\" or \"classic\"");
     return KAP_OK;
 }
 static const struct kap_section alert_section = { .name = "alert",

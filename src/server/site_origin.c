@@ -94,16 +94,18 @@ static enum kap_status examine_catalog(struct kap_catalog_db *db, const char *da
     struct catalog_scan scan = { 0 };
     uint64_t watermark;
     KAP_TRY(kap_catalog_db_load(db, note_row, &scan, &watermark, err));
-    if (scan.has_definitions && !scan.has_recent_definition && !has_recent_files(data_dir, history)) {
+    if (scan.has_definitions) {
+        const bool is_classic = !scan.has_recent_definition && !has_recent_files(data_dir, history);
         scan.clock.last = KAP_MAX(scan.clock.last, watermark);
         const struct kap_catalog_row row = { .kind = KAP_CATALOG_CONFIG,
-                                             .id = KAP_STR(KAP_CLASSIC_TEXTS_ID),
-                                             .blob = KAP_STR(KAP_CLASSIC_TEXTS_JSON),
+                                             .id = kap_str(is_classic ? KAP_CLASSIC_TEXTS_ID : KAP_SINGLE_REPORT_ID),
+                                             .blob = kap_str(is_classic ? KAP_CLASSIC_TEXTS_JSON
+                                                                        : KAP_SINGLE_REPORT_JSON),
                                              .origin = kap_str(server_id),
                                              .stamp = kap_hlc_now(&scan.clock, kap_clock_wall(&kap_clock_system)) };
         kap_catalog_db_put(db, &row, NULL, NULL, 0);
-        kap_log(KAP_LOG_INFO, "store",
-                "the definitions come from a release before 0.4.0, so the default of [alert] default-texts is classic");
+        kap_log(KAP_LOG_INFO, "store", "the definitions come from an earlier release, whose texts stay the default",
+                kap_kv_s("default-texts", is_classic ? "classic" : "single-report"));
     }
     kap_catalog_db_set_origin_known(db);
     struct kap_error why;

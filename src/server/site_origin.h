@@ -2,7 +2,7 @@
  * 1.5.7. Mail rules and ticket systems may depend on those texts, so such a site keeps them unless [alert]
  * default-texts says otherwise. The result is an entry of the catalog (KAP_CLASSIC_TEXTS_ID), which therefore reaches
  * all present and later members, and backups. The import of Kapacitor's data (import/import.h) writes the same
- * entry. */
+ * entry. A site that comes from 0.4.0 keeps the texts of that release by the entry KAP_SINGLE_REPORT_ID. */
 #ifndef KAP_SERVER_SITE_ORIGIN_H
 #define KAP_SERVER_SITE_ORIGIN_H
 

@@ -82,7 +82,7 @@ class DefaultTexts(unittest.TestCase):
         member.write_config('[alert]\ndefault-texts = "short"\n')
         result = subprocess.run(member.command(), capture_output=True, text=True, timeout=30)
         self.assertNotEqual(result.returncode, 0)
-        self.assertIn('default-texts must be "report" or "classic"', result.stderr)
+        self.assertIn('default-texts must be "report", "single-report" or "classic"', result.stderr)
 
     def test_a_new_site_keeps_reports_even_if_only_its_catalog_remains(self):
         member, = self.open_cluster('new')
@@ -103,6 +103,21 @@ class DefaultTexts(unittest.TestCase):
                 member.write_config(self.config + '[alert]\nhistory-age = "0s"\n')  # The history of the archive must not expire.
                 self.define_alert(member.start())
                 self.expect_subject(member, REPORT)
+
+    def test_a_site_of_0_4_0_keeps_its_texts_of_groups_and_of_a_deadman_until_it_sets_the_key(self):
+        member, = self.open_cluster('old')
+        unpack('data-dir-0.4.0.tar.xz', member)
+        self.define_alert(member.start())
+        member.post('/alerts/topics/texts/handlers', {'id': 'group', 'kind': 'smtp', 'group': {'by': ['id'], 'wait': 0}, 'options': {'to': ['ben@example.org']}})
+        member.post('/tasks', {'id': 'dead', 'status': 'enabled', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}],
+                               'script': "stream|from().groupBy('host')|deadman(0.0, 1s).id('{{ .Group }}').stateChangesOnly().email('ann@example.org')"})
+        wait_for('the deadman runs', lambda: 'dead' in member.running())
+        self.assertEqual(self.expect_subject(member, 'CRITICAL: {}')[1].strip(), 'h1 is CRITICAL (alertname=texts)')
+        self.mailbox.read('host=h1 is dead: 0.000 points/1s.')
+        self.restart(member, '[alert]\ndefault-texts = "report"\n')
+        wait_for('the deadman runs', lambda: 'dead' in member.running())
+        self.expect_subject(member, 'CRITICAL: host={}, no data for 1s')
+        wait_for('the report of the group', lambda: ('ben@example.org', REPORT.format('h2')) in [(m['To'], m['Subject']) for m in self.mailbox.mails])
 
     def test_a_site_of_0_3_0_keeps_classic_texts_until_it_sets_the_key(self):
         member, = self.open_cluster('old')

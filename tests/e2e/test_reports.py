@@ -110,7 +110,11 @@ class SeveralAlerts(Case):
         self.add_task('beat', "stream|from().measurement('m').groupBy('host')|deadman(0.0, 1s).stateChangesOnly().topic('ops')")
         self.member.write('m,host=a v=1')
         self.slack.read('ops', 'CRITICAL: beat (host=a), no data for 1s\n')
-        self.member.write('m,host=a v=1')
+
+        def write_until_recovery():
+            self.member.write('m,host=a v=1')
+            return len(self.slack.messages) > 1
+        wait_for('the recovery', write_until_recovery)
         self.slack.read('ops', 'Resolved: beat (host=a), data arrive again\n')
 
 

@@ -100,8 +100,8 @@ static void add_alerts(struct kap_buf *out, const struct kap_report_alert *alert
     kap_buf_adds(out, "<table style=\"" CSS_TABLE "\">\n");
     for (const struct kap_report_alert *a = alerts; a < alerts + n; a++) {
         kap_buf_addf(out,
-                     "<tr><th style=\"" CSS_CELL "width:27%%;text-align:left;color:%s\">%s</th>\n<td style=\"" CSS_CELL
-                     "\">",
+                     "<tr><th style=\"" CSS_CELL
+                     "width:27%%;text-align:left;white-space:nowrap;color:%s\">%s</th>\n<td style=\"" CSS_CELL "\">",
                      level_colors[a->level], a->state);
         kap_html_text(out, a->headline);
         if (a->value.n)

@@ -433,7 +433,7 @@ static struct kap_report report_several(const struct kap_handler_env *env, const
         return r;
     struct kap_notified_alerts all = kap_notified_alerts_list(env);
     const struct kap_rule_facts rule = find_facts(env, all.n ? all.v[0] : summary, arena);
-    if (all.n && !rule.uses_classic_texts) {
+    if (all.n && !rule.uses_classic_texts && !rule.has_only_single_reports) {
         r = all.n + all.nomitted == 1 ? describe_member(all.v[0], &rule, arena)
                                       : describe_list(env, summary, &all, arena);
         r.replaces = parts;

@@ -56,7 +56,9 @@ void kap_alerts_set_scripts(struct kap_alerts *a, struct kap_tasks *tasks)
 void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_arena *arena, struct kap_rule_facts *ret)
 {
     struct kap_alerts *a = ctx;
-    ret->uses_classic_texts = a->overrides && kap_overrides_uses_classic_texts(a->overrides);
+    const struct kap_str texts = a->overrides ? kap_overrides_get_default_texts(a->overrides) : KAP_STR("report");
+    ret->uses_classic_texts = kap_str_is(texts, "classic");
+    ret->has_only_single_reports = kap_str_is(texts, "single-report");
     if (!ret->wants_templates && (ret->uses_classic_texts || kap_event_has_labels(ev)))
         return;
     kap_lock(&a->scripts.lock);

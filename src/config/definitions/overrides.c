@@ -20,8 +20,8 @@ struct kap_overrides {
     kap_mutex change_lock;
     /* The configuration in effect, and the one without overrides. */
     _Atomic(const struct kap_config *) current, base;
-    /* The catalog has the entry KAP_CLASSIC_TEXTS_ID. */
-    atomic_bool are_texts_classic_by_default;
+    /* The catalog has the entry KAP_CLASSIC_TEXTS_ID, or KAP_SINGLE_REPORT_ID. */
+    atomic_bool has_classic_entry, has_single_report_entry;
     /* All configurations that were built or passed in by a reload. They are freed with this object. Only the control
      * loop uses the array. */
     struct kap_config **owned;
@@ -72,11 +72,16 @@ static void list_add(struct override_list *l, struct kap_str id, json_t *json)
     };
 }
 
+static bool is_default_texts_entry(struct kap_str id)
+{
+    return kap_str_is(id, KAP_CLASSIC_TEXTS_ID) || kap_str_is(id, KAP_SINGLE_REPORT_ID);
+}
+
 /* Adds a stored override to the list `ctx`. A damaged one is logged and skipped. */
 static bool read_override(void *ctx, struct kap_str id, struct kap_str text)
 {
     struct override_list *l = ctx;
-    if (kap_str_is(id, KAP_CLASSIC_TEXTS_ID))
+    if (is_default_texts_entry(id))
         return true;
     json_t *json = json_loadb(text.p, text.n, 0, NULL);
     if (json_is_object(json_object_get(json, "options"))) {
@@ -161,15 +166,20 @@ enum kap_status kap_overrides_rebase(struct kap_overrides *o, struct kap_config 
     return KAP_OK;
 }
 
-/* Notes whether the catalog has the entry that makes the classic texts the default. */
-static void read_default_texts(struct kap_overrides *o)
+/* Notes whether the catalog has the entry `id`. */
+static void note_entry(struct kap_overrides *o, const char *id, atomic_bool *exists)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     struct kap_error err;
-    const enum kap_status st = kap_definitions_get(o->opt.definitions, KAP_DEFINITION_CONFIG,
-                                                   KAP_STR(KAP_CLASSIC_TEXTS_ID), &json, &err);
+    const enum kap_status st = kap_definitions_get(o->opt.definitions, KAP_DEFINITION_CONFIG, kap_str(id), &json, &err);
     if (st == KAP_OK || st == KAP_ENOTFOUND)
-        atomic_store(&o->are_texts_classic_by_default, st == KAP_OK);
+        atomic_store(exists, st == KAP_OK);
+}
+
+static void read_default_texts(struct kap_overrides *o)
+{
+    note_entry(o, KAP_CLASSIC_TEXTS_ID, &o->has_classic_entry);
+    note_entry(o, KAP_SINGLE_REPORT_ID, &o->has_single_report_entry);
 }
 
 /* Called by the registry of definitions when any member has changed an override. */
@@ -177,7 +187,7 @@ static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str i
 {
     struct kap_overrides *o = ctx;
     struct kap_error err;
-    if (kap_str_is(id, KAP_CLASSIC_TEXTS_ID)) {
+    if (is_default_texts_entry(id)) {
         read_default_texts(o);
         return;
     }
@@ -231,11 +241,14 @@ const struct kap_config *kap_overrides_config(const struct kap_overrides *o)
     return atomic_load(&o->current);
 }
 
-bool kap_overrides_uses_classic_texts(const struct kap_overrides *o)
+struct kap_str kap_overrides_get_default_texts(const struct kap_overrides *o)
 {
     const struct kap_config_alert *alert = kap_config_section(o->opt.base, "alert");
-    return alert->default_texts.n ? kap_str_is(alert->default_texts, "classic")
-                                  : atomic_load(&o->are_texts_classic_by_default);
+    if (alert->default_texts.n)
+        return alert->default_texts;
+    if (atomic_load(&o->has_classic_entry))
+        return KAP_STR("classic");
+    return kap_str(atomic_load(&o->has_single_report_entry) ? "single-report" : "report");
 }
 
 /* --- Updates from the API --- */

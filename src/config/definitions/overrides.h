@@ -61,7 +61,12 @@ enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str sec
 #define KAP_CLASSIC_TEXTS_ID "alert/default-texts"
 #define KAP_CLASSIC_TEXTS_JSON "{\"options\":{\"default-texts\":\"classic\"}}"
 
-/* Returns whether notifications have the classic texts, by the configuration or else by that entry. Thread-safe. */
-bool kap_overrides_uses_classic_texts(const struct kap_overrides *o);
+/* The entry that makes "single-report" the default in the same way. Members of 0.4.0 receive it during an upgrade, so it
+ * has the form of an override that sets nothing. */
+#define KAP_SINGLE_REPORT_ID "smtp/default-texts"
+#define KAP_SINGLE_REPORT_JSON "{\"options\":{}}"
+
+/* Returns the value of [alert] default-texts, by the configuration or else by these entries. Thread-safe. */
+struct kap_str kap_overrides_get_default_texts(const struct kap_overrides *o);
 
 #endif
