@@ -84,6 +84,12 @@ static bool mask_arguments(struct kap_tracker *t, const struct kap_tvalue *args,
     return has_masked;
 }
 
+/* Returns whether a function can turn data into any character, so that all of its result counts as data. */
+static bool is_decoder(const struct kap_tfn *fn)
+{
+    return strcmp(fn->name, "urlUnescape") == 0 || strcmp(fn->name, "base64decode") == 0;
+}
+
 void kap_tracker_note_constant(struct kap_tracker *t, struct kap_tvalue v)
 {
     if (is_string(v) && !kap_map_get(t->strings, make_key(&v.s)))
@@ -101,8 +107,7 @@ void kap_tracker_note_function(struct kap_tracker *t, const struct kap_tfn *fn, 
         add_origins(t, args[i], &all);
     if (fn->call == kap_fn_urlquery) /* Its escapes must not be escaped again. */
         all.data.has['%'] = false;
-    if (strcmp(fn->name, "urlUnescape") == 0 &&
-        !kap_str_eq(result->s, args[0].s)) { /* It can turn data into any character. */
+    if (is_decoder(fn) && !kap_str_eq(result->s, args[0].s)) {
         all = (struct origins){ 0 };
         kap_punctuation_add_text(&all.data, result->s);
     }
