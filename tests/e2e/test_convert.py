@@ -26,6 +26,7 @@ import yaml
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from aiosmtpd.controller import Controller  # noqa: E402
+from aiosmtpd.smtp import AuthResult  # noqa: E402
 from cluster import SOAK, Cluster, free_ports, make_random, requires, wait_for  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
@@ -288,6 +289,27 @@ class Pages(Converting):
             self.wait_request(f'/bot{secret}/sendMessage')
             push = dict(urllib.parse.parse_qsl(self.wait_request('/push', secret).body.decode()))
             self.assertEqual((push['title'], push['priority'], push.get('html')), (title, *urgency))
+
+    def test_without_a_default_destination_the_problems_of_the_server_follow_the_routes(self):
+        self.move_in({'null': {}, 'pager': {'webhook_configs': [{'url': self.url}]}}, [{'receiver': 'pager', 'matchers': ['severity=critical']}])
+        self.post('StoreFails', topic='kapacitor', severity='critical')
+        self.wait_request('/', 'StoreFails')
+
+    async def handle_DATA(self, server, session, envelope):
+        self.mails.add((envelope.mail_from, *envelope.rcpt_tos, session.auth_data))
+        return '250 OK'
+
+    def test_each_mail_keeps_its_sender_and_login(self):
+        self.mails, (port,) = set(), free_ports(1)
+        mail = Controller(self, '127.0.0.1', port, server_hostname='mail', ready_timeout=30, auth_require_tls=False,
+                          authenticator=lambda *args: AuthResult(success=True, auth_data=tuple(args[-1])))
+        mail.start()
+        self.addCleanup(mail.stop)
+        self.move_in({'all': {'email_configs': [{'smarthost': f'127.0.0.1:{port}', 'require_tls': False, 'from': f'{n}@example.org',
+                                                 'to': f'to-{n}@example.org', 'auth_username': n, 'auth_password': n * 2} for n in 'ab']}})
+        self.post('Full')
+        wait_for('both mails', lambda: len(self.mails) >= 2)
+        self.assertEqual(self.mails, {(f'{n}@example.org', f'to-{n}@example.org', (n.encode(), n.encode() * 2)) for n in 'ab'})
 
     def test_a_new_route_pages_nobody_again_and_dropping_is_healthy(self):
         receivers = {'pager': {'pagerduty_configs': [{'url': self.url, 'routing_key': 'k'}]}, 'null': {}}
