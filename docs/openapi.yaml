@@ -1666,7 +1666,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
   /a/{token}:
     parameters:
-    - {name: token, in: path, required: true, schema: {type: string, minLength: 48, maxLength: 48}, description: From a notification.}
+    - {name: token, in: path, required: true, schema: {type: string, minLength: 48, maxLength: 64}, description: From a notification.}
     get:
       operationId: showAnswers
       tags: [alerts]
@@ -4754,6 +4754,7 @@ components:
               level: {type: string, enum: [INFO, WARNING, CRITICAL], description: The highest that is silent.}
               seen: {type: string, format: date-time, description: 'The latest change of the alert that the author knew of; by default created. With until, an alert that began later is not silent.'}
               incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
+              sent-to: {type: string, description: 'Limits incident to the alerts of one contact (ann/ntfy) or handler (TOPIC:HANDLER).'}
               notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}
     SilencePreview:
       type: object
@@ -4976,6 +4977,7 @@ components:
               level: {type: string, enum: [INFO, WARNING, CRITICAL], description: The highest that is silent.}
               seen: {type: string, format: date-time, description: 'The latest change of the alert that the author knew of; by default created. With until, an alert that began later is not silent.'}
               incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
+              sent-to: {type: string, description: 'Limits incident to the alerts of one contact (ann/ntfy) or handler (TOPIC:HANDLER).'}
               notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}
     ByLevel:
       type: object

@@ -23,6 +23,7 @@ sources += files(
     'mqtt_clients.c',
     'mqtt_session.c',
     'net.c',
+    'new_incident.c',
     'ntfy.c',
     'oauth.c',
     'oncall.c',

@@ -6,6 +6,7 @@
  * retries it if needed. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/new_incident.h"
 #include "alerts/handlers/util.h"
 
 /* Maximum length of the description, in characters. */
@@ -65,7 +66,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_member_str(j, "event_type", kap_str(ev->level == KAP_LEVEL_OK ? "resolve" : open_event_type));
     kap_json_member_str(j, "incident_key", kap_cut_key(ev->id, 255, arena));
     kap_json_member_str(j, "service_key", kap_or(o->service_key, c->service_key));
-    return kap_body_make_request(&body, arena, c->url, ret);
+    KAP_TRY(kap_body_make_request(&body, arena, c->url, ret));
+    return kap_new_incident_prepare(&kap_handler_pagerduty, options, env, ev, arena, ret, err);
 }
 
 /* Retries after 10 s on HTTP 403, which this API returns for its rate limit instead of 429. */
@@ -100,6 +102,7 @@ const struct kap_handler_type kap_handler_pagerduty = {
     .config_props = config_props,
     .tests = test_params,
     .build = build_request,
+    .amend = kap_new_incident_trigger,
     .requires_message = true,
     .max_body_bytes = 512000,
     .rules = response_rules,

@@ -9,6 +9,7 @@
 #include "base/gotime.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
+#include "alerts/handlers/new_incident.h"
 #include "alerts/handlers/util.h"
 
 /* Size limits of the summary, the deduplication key, one rendered text, and the whole request. */
@@ -262,9 +263,9 @@ static enum kap_status build_request(const void *options, const struct kap_handl
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     KAP_TRY(build_with_data(options, env, ev, kap_event_data_text(ev, arena), arena, ret, err));
-    if (ret->body.n <= EVENT_BYTES)
-        return KAP_OK;
-    return build_with_data(options, env, ev, KAP_STR("\"left out: too large\""), arena, ret, err);
+    if (ret->body.n > EVENT_BYTES)
+        KAP_TRY(build_with_data(options, env, ev, KAP_STR("\"left out: too large\""), arena, ret, err));
+    return kap_new_incident_prepare(&kap_handler_pagerduty2, options, env, ev, arena, ret, err);
 }
 
 /* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
@@ -301,6 +302,7 @@ const struct kap_handler_type kap_handler_pagerduty2 = {
     .config_props = config_props,
     .tests = test_params,
     .build = build_request,
+    .amend = kap_new_incident_trigger,
     .requires_message = true,
     .error_member = "message,errors",
 };

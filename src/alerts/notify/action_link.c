@@ -11,15 +11,7 @@
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 
-enum {
-    VERSION = 1,
-    /* The version byte of a link that covers an incident. */
-    INCIDENT_VERSION = 2,
-    /* Size of the version and the fields, which precede the signature. */
-    SIGNED_BYTES = 20,
-    SIGNATURE_BYTES = 16,
-    TOKEN_BYTES = SIGNED_BYTES + SIGNATURE_BYTES
-};
+enum { SIGNATURE_BYTES = 16, TIME_BYTES = 6, TOKEN_BYTES_MAX = KAP_ACTION_LINK_TOKEN_MAX / 4 * 3 };
 
 /* --- Big-endian numbers --- */
 
@@ -62,29 +54,44 @@ uint16_t kap_action_link_receiver(struct kap_str handler)
     return (uint16_t)hash_text(handler, sizeof(uint16_t));
 }
 
-/* --- Tokens --- */
-
-static void sign(const unsigned char *data, struct kap_str key, unsigned char ret[SHA256_DIGEST_LENGTH])
+uint64_t kap_action_link_get_subject(const struct kap_action_link *a)
 {
-    unsigned n = SHA256_DIGEST_LENGTH;
-    HMAC(EVP_sha256(), key.p, (int)key.n, data, SIGNED_BYTES, ret, &n);
+    return a->alert ^ (uint64_t)a->first_ms ^ (uint64_t)a->last_ms << 32;
 }
 
-void kap_action_link_write(const struct kap_action_link *a, struct kap_str key, char ret[KAP_ACTION_LINK_TOKEN_LEN + 1])
+/* --- Tokens --- */
+
+static void sign(const unsigned char *data, size_t bytes, struct kap_str key, unsigned char ret[SHA256_DIGEST_LENGTH])
 {
-    unsigned char bytes[TOKEN_BYTES], signature[SHA256_DIGEST_LENGTH], *to = bytes;
+    unsigned n = SHA256_DIGEST_LENGTH;
+    HMAC(EVP_sha256(), key.p, (int)key.n, data, bytes, ret, &n);
+}
+
+void kap_action_link_write(const struct kap_action_link *a, struct kap_str key, char ret[KAP_ACTION_LINK_TOKEN_MAX + 1])
+{
+    unsigned char bytes[TOKEN_BYTES_MAX], signature[SHA256_DIGEST_LENGTH], *to = bytes;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    to = put_number(to, a->covers_incident ? INCIDENT_VERSION : VERSION, 1);
+    to = put_number(to, a->scope + 1U, 1);
     to = put_number(to, a->key, sizeof a->key);
     to = put_number(to, a->expires_s, sizeof a->expires_s);
     to = put_number(to, a->alert, sizeof a->alert);
     to = put_number(to, a->receiver, sizeof a->receiver);
     to = put_number(to, a->state.ack_hash, sizeof a->state.ack_hash);
     to = put_number(to, a->state.silence_count, sizeof a->state.silence_count);
-    sign(bytes, key, signature);
+    if (a->scope == KAP_LINK_MESSAGE) {
+        to = put_number(to, (uint64_t)a->first_ms, TIME_BYTES);
+        to = put_number(to, (uint64_t)a->last_ms, TIME_BYTES);
+    }
+    const size_t n = (size_t)(to - bytes);
+    sign(bytes, n, key, signature);
     memcpy(to, signature, SIGNATURE_BYTES);
-    kap_base64url(&text, kap_strn((const char *)bytes, TOKEN_BYTES));
-    memcpy(ret, text.p, KAP_ACTION_LINK_TOKEN_LEN + 1);
+    kap_base64url(&text, kap_strn((const char *)bytes, n + SIGNATURE_BYTES));
+    memcpy(ret, text.p, text.n + 1);
+}
+
+static bool has_token_length(size_t n)
+{
+    return n == KAP_ACTION_LINK_TOKEN_LEN || n == KAP_ACTION_LINK_TOKEN_MAX;
 }
 
 static bool is_token_char(char c)
@@ -92,49 +99,58 @@ static bool is_token_char(char c)
     return isalnum((unsigned char)c) || c == '-' || c == '_';
 }
 
-/* Converts a token from base64url to its bytes. Returns false if it has the wrong length or characters. */
-static bool decode_token(struct kap_str token, unsigned char ret[TOKEN_BYTES])
+/* Converts a token from base64url to its bytes, and returns how many of them precede the signature. Returns 0 if the
+ * token has wrong characters, an unknown version, or the wrong length for its version. */
+static size_t decode_token(struct kap_str token, unsigned char ret[TOKEN_BYTES_MAX])
 {
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-    if (token.n != KAP_ACTION_LINK_TOKEN_LEN || !kap_base64url_decode(&bytes, token))
-        return false;
-    memcpy(ret, bytes.p, TOKEN_BYTES);
-    return true;
+    if (!has_token_length(token.n) || !kap_base64url_decode(&bytes, token))
+        return 0;
+    memcpy(ret, bytes.p, bytes.n);
+    const int scope = ret[0] - 1;
+    const bool is_valid = token.n == KAP_ACTION_LINK_TOKEN_MAX ? scope == KAP_LINK_MESSAGE
+                                                               : scope == KAP_LINK_ALERT || scope == KAP_LINK_INCIDENT;
+    return is_valid ? bytes.n - SIGNATURE_BYTES : 0;
 }
 
 bool kap_action_link_read(struct kap_str token, struct kap_action_link *ret)
 {
-    unsigned char bytes[TOKEN_BYTES];
+    unsigned char bytes[TOKEN_BYTES_MAX];
     const unsigned char *at = bytes;
-    const uint64_t version = decode_token(token, bytes) ? get_number(&at, 1) : 0;
-    if (version != VERSION && version != INCIDENT_VERSION)
+    if (decode_token(token, bytes) == 0)
         return false;
-    ret->covers_incident = version == INCIDENT_VERSION;
+    *ret = (struct kap_action_link){ .scope = (enum kap_link_scope)(get_number(&at, 1) - 1) };
     ret->key = (uint16_t)get_number(&at, sizeof ret->key);
     ret->expires_s = (uint32_t)get_number(&at, sizeof ret->expires_s);
     ret->alert = get_number(&at, sizeof ret->alert);
     ret->receiver = (uint16_t)get_number(&at, sizeof ret->receiver);
     ret->state.ack_hash = (uint16_t)get_number(&at, sizeof ret->state.ack_hash);
     ret->state.silence_count = (uint8_t)get_number(&at, sizeof ret->state.silence_count);
+    if (ret->scope == KAP_LINK_MESSAGE) {
+        ret->first_ms = (int64_t)get_number(&at, TIME_BYTES);
+        ret->last_ms = (int64_t)get_number(&at, TIME_BYTES);
+    }
     return true;
 }
 
 bool kap_action_link_is_signed(struct kap_str token, struct kap_str key)
 {
-    unsigned char bytes[TOKEN_BYTES], signature[SHA256_DIGEST_LENGTH];
-    if (!decode_token(token, bytes))
+    unsigned char bytes[TOKEN_BYTES_MAX], signature[SHA256_DIGEST_LENGTH];
+    const size_t n = decode_token(token, bytes);
+    if (n == 0)
         return false;
-    sign(bytes, key, signature);
-    return CRYPTO_memcmp(bytes + SIGNED_BYTES, signature, SIGNATURE_BYTES) == 0;
+    sign(bytes, n, key, signature);
+    return CRYPTO_memcmp(bytes + n, signature, SIGNATURE_BYTES) == 0;
 }
 
 /* --- Hiding tokens in stored texts --- */
 
-/* Returns the position after the next "/a/", or NULL if there is none. Also finds the percent-encoded path, as in the
+/* Returns the position after the next "/a/" or "/a/twilio/", or NULL if there is none. Also finds the percent-encoded path, as in the
  * body of a form. */
 static const char *find_token_start(const char *from, const char *end)
 {
     static const char *const paths[] = { KAP_ACTION_LINK_PATH, "%2Fa%2F" };
+    static const char *const callbacks[] = { KAP_TWILIO_SEGMENT "/", KAP_TWILIO_SEGMENT "%2F" };
     const char *first = NULL;
     for (size_t i = 0; i < KAP_COUNT(paths); i++) {
         const size_t n = strlen(paths[i]);
@@ -142,6 +158,9 @@ static const char *find_token_start(const char *from, const char *end)
         if (at && (!first || at + n < first))
             first = at + n;
     }
+    for (size_t i = 0; first && i < KAP_COUNT(callbacks); i++)
+        if (kap_str_has_prefix(kap_strn(first, (size_t)(end - first)), kap_str(callbacks[i])))
+            return first + strlen(callbacks[i]);
     return first;
 }
 
@@ -156,7 +175,7 @@ void kap_action_link_hide(struct kap_buf *text)
         kap_buf_addn(&out, from, (size_t)(token - from));
         from = token;
         /* A shorter token at the end of the text may have been truncated. */
-        if (n == KAP_ACTION_LINK_TOKEN_LEN || (n && token + n == end)) {
+        if (has_token_length(n) || (n && token + n == end)) {
             kap_buf_adds(&out, "***");
             from += n;
         }

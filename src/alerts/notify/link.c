@@ -93,16 +93,29 @@ static struct kap_str make_action_url(struct kap_str console, const char *token,
     return kap_arena_str(arena, kap_buf_str(&url));
 }
 
+struct kap_strings kap_console_make_urls(const struct kap_link_env *env, const char *path, struct kap_arena *arena)
+{
+    struct kap_strings ret = { KAP_ARENA_ARRAY(arena, struct kap_str, KAP_CONSOLES_MAX), 0 };
+    ret.n = sort_consoles(env, ret.v);
+    for (size_t i = 0; i < ret.n; i++) {
+        KAP_AUTO_BUF struct kap_buf url = { 0 };
+        add_base(&url, ret.v[i]);
+        kap_buf_adds(&url, path);
+        ret.v[i] = kap_arena_str(arena, kap_buf_str(&url));
+    }
+    return ret;
+}
+
 struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct kap_event *ev, struct kap_arena *arena)
 {
     const struct kap_link_env *links = &env->links;
     struct kap_links ret = { .page = KAP_STR(""), .single_url = KAP_STR("") };
     struct kap_str consoles[KAP_CONSOLES_MAX];
-    char token[KAP_ACTION_LINK_TOKEN_LEN + 1];
+    char token[KAP_ACTION_LINK_TOKEN_MAX + 1];
     const size_t n = sort_consoles(links, consoles);
     if (n == 0)
         return ret;
-    const bool has_actions = links->token && (!links->is_summary || links->is_incident) && ev->level != KAP_LEVEL_OK &&
+    const bool has_actions = links->token && (!links->is_summary || links->nevents) && ev->level != KAP_LEVEL_OK &&
                              links->token(env->ctx, links, ev, token);
     ret.all = KAP_ARENA_ARRAY(arena, struct kap_link, n + 2);
     ret.page = ret.single_url = make_page_url(consoles[0], links, ev, arena);

@@ -19,6 +19,8 @@ struct kap_strings kap_console_urls(struct kap_str console_url, struct kap_arena
  * appended to it. */
 enum kap_status kap_console_url_read(struct kap_str item, struct kap_arena *arena, struct kap_str *ret,
                                      struct kap_error *err);
+/* Returns the URL of this path on each console, with those of running members first. */
+struct kap_strings kap_console_make_urls(const struct kap_link_env *env, const char *path, struct kap_arena *arena);
 /* Appends the URL of an alert's page, CONSOLE/alerts/TOPIC/ID, with the topic and the ID escaped. */
 void kap_alert_link(struct kap_str console_url, struct kap_str topic, struct kap_str id, struct kap_buf *out);
 /* Returns whether a template may contain {{ .Link }}. The link is generated only for those that do. */
@@ -41,7 +43,7 @@ struct kap_links {
     struct kap_str single_url;
 };
 
-/* Returns the links for an event. There are action links only for an open alert or an incident. */
+/* Returns the links for an event. There are action links only if it is about at least one open alert. */
 struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct kap_event *ev,
                                  struct kap_arena *arena);
 

@@ -105,6 +105,8 @@ struct kap_nflog_entry {
     bool is_from_reconcile : 1;
     /* The latest notification went to a destination that the handler no longer has. */
     bool is_to_former_address : 1;
+    /* The destination was sent an acknowledgement, and has accepted no alert since, so its incident pages nobody. */
+    bool was_acknowledged : 1;
     /* The destination was sent the acknowledgement of the alert at `level`. */
     bool is_acknowledged : 1;
     /* Bits (1 << level) of further levels that may have reached the destination since its last successful delivery. */

@@ -207,6 +207,8 @@ static struct kap_nflog_entry *ensure_entry(struct kap_active_alert *o, const st
 
 uint32_t kap_notification_tag(int64_t time_ns, enum kap_level level, uint32_t nth)
 {
+    if (nth == KAP_NTH_ACKNOWLEDGEMENT)
+        return KAP_TAG_ACKNOWLEDGEMENT;
     return (uint32_t)(mix_hash(mix_hash(mix_hash((uint64_t)time_ns, level), nth), 0) >> 32);
 }
 

@@ -254,7 +254,7 @@ struct acknowledgement {
     struct kap_arena *arena;
     struct kap_str by, note;
     int64_t created_ns, expires_ns;
-    /* The acknowledgement's entry for this alert. Its strings are not copied, and must not be used. */
+    /* The acknowledgement's entry for this alert. Of its strings, only `sent_to` is copied and may be used. */
     struct kap_silence_alert entry;
 };
 
@@ -267,6 +267,7 @@ static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const s
                                      s->created_ns,
                                      s->expires_ns,
                                      *a };
+    ret->entry.sent_to = kap_arena_str(ret->arena, a->sent_to);
 }
 
 /* Notifies the only people who get an acknowledged alert: those who have begun a shift since, and the person to whom it
@@ -305,6 +306,18 @@ bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wal
     return false;
 }
 
+/* Returns whether the alert concerns the receiver by whose link `earlier` was acknowledged. Otherwise one team would
+ * stop the escalation of another. A person answers for the whole schedule, even before it is that person's turn. */
+static bool concerns_receiver(const struct kap_reconcile *v, const struct kap_escalation *e,
+                              const struct kap_active_alert *earlier, struct kap_str receiver)
+{
+    const struct kap_active_alert *row;
+    for (size_t at = 0; kap_is_contact(receiver) && (row = kap_row_next_of_alert(v->ts, earlier, &at));)
+        if (kap_escalation_find(row, kap_sym_str(e->schedule)))
+            return true;
+    return kap_row_was_sent_to(v->ts, v->alert, receiver);
+}
+
 /* Asks the driver to acknowledge this alert too, if `earlier` has an acknowledgement for the whole incident that is
  * valid for this alert's level and start. Returns whether it did. */
 static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalation *e,
@@ -315,9 +328,12 @@ static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalati
     if (!kap_due_find_acknowledgement(v->ts, earlier, v->now_ns, copy_acknowledgement, &a) ||
         !a.entry.covers_incident || a.entry.level < v->alert->level || v->alert->timestamps.began_ns < a.entry.seen_ns)
         return false;
+    if (a.entry.sent_to.n && !concerns_receiver(v, e, earlier, a.entry.sent_to))
+        return false;
     struct kap_effect *to = kap_effects_add(v->effects, KAP_EFFECT_COPY_ACK, kap_row_get_name(v->alert));
     to->by = kap_arena_str(v->effects->arena, a.by);
     to->note = kap_arena_str(v->effects->arena, a.note);
+    to->handler = kap_arena_str(v->effects->arena, a.entry.sent_to);
     to->time_ns = a.expires_ns;
     e->ack_copied_ns = v->now_ns;
     return true;

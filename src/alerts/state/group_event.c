@@ -242,8 +242,7 @@ size_t kap_group_count_omitted(const struct kap_event *group)
     return group->nfields && group->fields[0].v.type == KAP_INT ? (size_t)group->fields[0].v.i : 0;
 }
 
-/* Returns the group's address from the ID of a group event, or 0 if the ID has another form. */
-static uint64_t parse_address(struct kap_str id)
+uint64_t kap_group_parse_address(struct kap_str id)
 {
     KAP_AUTO_FREE char *text = kap_strndup(id.p, id.n);
     return kap_str_has_prefix(id, KAP_STR(KAP_GROUP_ID_PREFIX)) ? strtoull(text + strlen(KAP_GROUP_ID_PREFIX), NULL, 16)
@@ -263,7 +262,7 @@ void kap_event_spread_result(const struct kap_event *ev, struct kap_str handler,
         fn(ctx, &r);
         return;
     }
-    r.group = parse_address(ev->id);
+    r.group = kap_group_parse_address(ev->id);
     for (size_t i = 0; i < ev->nrows; i++) {
         const struct kap_grouped_alert a = kap_group_get_alert(ev, i);
         r.row.id = a.id;

@@ -62,6 +62,8 @@ struct kap_grouped_alert {
 struct kap_grouped_alert kap_group_get_alert(const struct kap_event *group, size_t i);
 /* Returns the number of alerts that did not fit into the message. */
 size_t kap_group_count_omitted(const struct kap_event *group);
+/* Returns the group's address from the ID of a group event, or 0 if the ID has another form. */
+uint64_t kap_group_parse_address(struct kap_str id);
 /* Turns the result of delivering an event into a result for each row of the alert table that it concerns, and calls
  * `fn` with each. A group event has one for each of its alerts, and any other event exactly one. */
 void kap_event_spread_result(const struct kap_event *ev, struct kap_str handler, enum kap_send_result result,

@@ -19,6 +19,8 @@
 #include <assert.h>
 
 #define FORMER_INTERVAL_NS KAP_S /* Interval of a group whose handler was removed while its incident is still open. */
+/* A group's acknowledgements are checked this long after a member has changed, so many changes cause one check. */
+#define ACK_CHECK_NS KAP_S
 
 /* A group in the leader's index. */
 struct group {
@@ -28,6 +30,8 @@ struct group {
     int64_t wait_ns, interval_ns;
     /* Wall-clock time at which the group is next due, or 0 if that must be computed from the members. */
     int64_t due_ns;
+    /* Wall-clock time at which the members' acknowledgements are checked, or INT64_MAX if that is not needed. */
+    int64_t ack_check_ns;
     /* Position in the heap of group timers. */
     size_t timer;
 };
@@ -106,10 +110,15 @@ void kap_groups_explain_wait(const struct kap_handler *h, const struct kap_event
 
 /* --- The leader's index of groups --- */
 
+static int64_t get_wake_time(const struct group *g)
+{
+    return KAP_MIN(g->due_ns, g->ack_check_ns);
+}
+
 static int compare_times(const void *a, const void *b)
 {
-    const struct group *x = a, *y = b;
-    return x->due_ns < y->due_ns ? -1 : x->due_ns > y->due_ns;
+    const int64_t x_ns = get_wake_time(a), y_ns = get_wake_time(b);
+    return x_ns < y_ns ? -1 : x_ns > y_ns;
 }
 
 static void note_position(void *item, size_t index)
@@ -150,10 +159,17 @@ static void set_timer(struct kap_topics *ts, struct group *g, int64_t due_ns)
     kap_heap_push(&ts->table.group_timers, g);
 }
 
+static void set_ack_timer(struct kap_topics *ts, struct group *g, int64_t check_ns)
+{
+    (void)kap_heap_remove(&ts->table.group_timers, g->timer);
+    g->ack_check_ns = check_ns;
+    kap_heap_push(&ts->table.group_timers, g);
+}
+
 int64_t kap_groups_get_deadline(const struct kap_topics *ts)
 {
     const struct group *g = kap_heap_peek(&ts->table.group_timers);
-    return g ? g->due_ns : INT64_MAX;
+    return g ? get_wake_time(g) : INT64_MAX;
 }
 
 /* Returns whether the row still belongs to its group, because it is open or its recovery was not sent yet. */
@@ -172,7 +188,7 @@ static void index_member(struct kap_topics *ts, const struct kap_group_member *m
     struct group *g = kap_map_get(ts->table.groups, get_key_bytes(&key));
     if (!g) {
         g = KAP_NEW(struct group);
-        *g = (struct group){ .key = key, .ids = kap_map_new() };
+        *g = (struct group){ .key = key, .ids = kap_map_new(), .ack_check_ns = INT64_MAX };
         (void)kap_map_put(ts->table.groups, get_key_bytes(&key), g);
         kap_heap_push(&ts->table.group_timers, g);
     } else if (g->wait_ns != wait_ns || g->interval_ns != interval_ns) {
@@ -181,6 +197,8 @@ static void index_member(struct kap_topics *ts, const struct kap_group_member *m
     g->wait_ns = wait_ns;
     g->interval_ns = interval_ns;
     (void)kap_map_put(g->ids, kap_state_id(m->alert->state), g);
+    if (h && kap_handler_takes_acknowledgements(h) && m->entry->is_open && g->ack_check_ns == INT64_MAX)
+        set_ack_timer(ts, g, kap_clock_wall(ts->opts.clock) + ACK_CHECK_NS);
 }
 
 /* --- Rows --- */
@@ -376,11 +394,13 @@ static int64_t compute_due_time(const struct group *g, const struct kap_due_grou
 size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects)
 {
     struct group *g = kap_heap_peek(&ts->table.group_timers);
-    assert(g && g->due_ns <= now_ns);
+    assert(g && get_wake_time(g) <= now_ns);
     const size_t n = kap_map_len(g->ids);
     KAP_AUTO_FREE struct kap_group_member *members = KAP_ARRAY(struct kap_group_member, n + 1);
     struct kap_due_group due = { .ts = ts, .effects = effects, .key = g->key, .members = members, .now_ns = now_ns };
     collect_members(g, &due);
+    if (g->ack_check_ns != INT64_MAX) /* This comes first, because the flush drops the members that have ended. */
+        set_ack_timer(ts, g, kap_acknowledgement_reconcile_group(&due) ? INT64_MAX : now_ns + ACK_CHECK_NS);
     int64_t next_ns = due.due_ns = g->due_ns ? g->due_ns : compute_due_time(g, &due);
     if (due.n && due.due_ns <= now_ns) {
         next_ns = find_tick(kap_group_flush(&due) ? now_ns : due.due_ns, g->interval_ns, now_ns + 1);

@@ -71,6 +71,10 @@ struct kap_due_group {
 /* Sends the group's message if one is needed, and returns whether it did. */
 bool kap_group_flush(const struct kap_due_group *g);
 
+/* Acknowledges the group's incident at its service if all its alerts are acknowledged (acknowledgements.c). Returns
+ * false if that has to be tried again, because a message is still pending. */
+bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g);
+
 /* Returns whether the destination lacks the member's present state, and has not refused it. */
 static inline bool kap_group_member_has_news(const struct kap_group_member *m)
 {

@@ -26,6 +26,7 @@ sources += files(
     'notified_alerts.c',
     'packed_row.c',
     'queries.c',
+    'receivers.c',
     'reconcile.c',
     'routing.c',
     'rows.c',

@@ -441,6 +441,8 @@ static bool apply_result(struct kap_nflog_entry *r, const struct kap_notificatio
         kap_nflog_add_levels(r, 1U << n->level);
     if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !r->is_from_reconcile))
         r->confirmed_level = n->level;
+    if (n->result == KAP_RESULT_SENT && n->tag != KAP_TAG_ACKNOWLEDGEMENT)
+        r->was_acknowledged = r->is_acknowledged;
     if (!is_latest)
         return false;
     r->result = n->result;

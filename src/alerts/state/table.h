@@ -95,9 +95,9 @@ struct kap_alert_table_driver {
     /* Returns the storm that the alert belongs to. */
     struct kap_storm (*find_storm)(void *ctx, const struct kap_listed_alert *a);
     /* Asks the driver to acknowledge the alert with this author, note and expiry, because it has joined an incident
-     * that is acknowledged. */
+     * that is acknowledged. `sent_to` is as in struct kap_silence_alert. */
     void (*copy_acknowledgement)(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
-                                 int64_t expires_ns);
+                                 struct kap_str sent_to, int64_t expires_ns);
 };
 
 /* --- Events and the results of their deliveries --- */
@@ -120,6 +120,7 @@ void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, s
 /* Returns a hash that identifies a notification among those of its row and handler. `time_ns` is the time of the row's
  * latest event when the notification was queued. */
 uint32_t kap_notification_tag(int64_t time_ns, enum kap_level level, uint32_t nth);
+enum { KAP_TAG_ACKNOWLEDGEMENT = 1 }; /* The tag of all notifications that pass an acknowledgement on. */
 /* The result of a delivery, or of one failed attempt, for one row. */
 struct kap_notification_result {
     struct kap_row_name row;
@@ -145,6 +146,9 @@ bool kap_topics_is_open_at_handler(struct kap_topics *ts, struct kap_row_name ro
  * earlier deliveries. If those are unknown or `ts` is NULL, all other levels count, unless the event's previous level
  * is OK. Any thread may call it. */
 unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
+/* Returns whether this event has to page people, but the handler's service has an acknowledged incident for it, and so
+ * would notify nobody. Returns false if `ts` is NULL. Any thread may call it. */
+bool kap_topics_needs_new_incident(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
 
 /* --- Reconciling and commands --- */
 
@@ -175,6 +179,9 @@ void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t end
 void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
 /* Reports that an endpoint accepted a notification that this member began to send while it was still the leader. */
 void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
+/* Reports that a notification has not reached its person although the contact's service accepted it, as when nobody
+ * answers a call. It does nothing if the contact was notified again after `sent_ns`. */
+void kap_command_unanswered(struct kap_row_name row, struct kap_str contact, int64_t sent_ns, struct kap_buf *out);
 /* Deletes a topic with all its rows. */
 void kap_command_delete_topic(struct kap_str topic, struct kap_buf *out);
 /* Deletes the anonymous topics of a deleted task, which are those of the handlers in its script, unless a recovery is

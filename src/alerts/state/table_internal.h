@@ -33,7 +33,7 @@ struct kap_effect {
     /* Reference to the internal handler that gets the event, or NULL if `handler` names an external one. */
     struct kap_handler *internal;
     /* For a notification, the handler's ID and the note for followers. For a copied acknowledgement, `by` and `note`
-     * are its author and comment. */
+     * are its author and comment, and `handler` is the receiver that it is limited to. */
     struct kap_str handler, by, note;
     struct kap_row_name row;
     /* For a change, the time of the row's latest event. For a copied acknowledgement, its expiry. */
@@ -222,6 +222,13 @@ bool kap_due_check_hours(struct kap_reconcile *v, const struct kap_handler *h);
 bool kap_handler_takes_acknowledgements(const struct kap_handler *h);
 /* Sends the row's acknowledgement to the destinations that lack it. Call it after kap_escalation_reconcile(). */
 void kap_acknowledgement_reconcile(struct kap_reconcile *v);
+/* Returns whether the row has an acknowledgement that applies to the entry's latest notification. */
+bool kap_nflog_is_acknowledged(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r,
+                               int64_t wall_ns);
+
+/* --- receivers.c: who was sent an alert --- */
+/* Returns whether the receiver (receivers.h) was sent the row's alert, in any of the alert's topics. */
+bool kap_row_was_sent_to(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str receiver);
 
 /* --- escalation.c: what is due to people on call --- */
 /* Advances the row's escalations, and notifies the contacts whose turn has come. */

@@ -5,9 +5,8 @@
  * Each POST states which state of the alert its sender has seen. If the alert was acknowledged or silenced since, the
  * request changes nothing: it is a repetition, or another user was faster.
  *
- * A token does not contain names, only hashes: one of the alert's topic and event ID, and one of the *receiver*, which
- * is the handler or contact that the link was sent to. The routes run in the `http call` pool. */
-#include "alerts/state/topics.h"
+ * linked_alerts.h finds the alerts of a link and its *receiver*, which is the handler or contact that the link was sent
+ * to. The routes run in the `http call` pool. */
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
 #include "base/duration.h"
@@ -16,8 +15,6 @@
 #include "base/mem.h"
 #include "base/percent.h"
 #include "base/text.h"
-#include "config/config.h"
-#include "api/console/alert_incident.h"
 #include "api/console/alert_acknowledge.h"
 #include "api/console/action_page.h"
 #include "api/console/routes.h"
@@ -36,153 +33,33 @@ enum { NAME_BYTES = 200, FORM_BYTES = 4096 };
 struct link_request {
     const struct kap_api *api;
     struct kap_request *rq;
-    /* The contents of the verified token. */
-    struct kap_action_link link;
-    /* The current state of the alert, as the page shows it. */
+    /* The current state of the link's alerts, as the page shows it. */
     struct action_page page;
-    /* One {"topic", "event"} object for each topic of the alert, which is how a silence names it. */
-    json_t *topics;
 };
-
-/* --- Finding the alert of a link --- */
-
-/* A search for the alert that a token names. */
-struct alert_search {
-    /* Hash of the topic and the event ID, from kap_action_link_alert(). */
-    uint64_t hash;
-    /* The alert that was found, or NULL. */
-    const struct kap_listed_alert *alert;
-    /* The topic of `alert` that gives the hash. */
-    const struct kap_sym *topic;
-};
-
-/* Records the alert if one of its topics gives the wanted hash. An alert that has ended never replaces an earlier
- * match. */
-static void match_alert(void *ctx, const struct kap_listed_alert *a)
-{
-    struct alert_search *s = ctx;
-    for (size_t i = 0; i < a->ntopics; i++) {
-        if ((s->alert && a->ended_ns) || kap_action_link_alert(kap_sym_str(a->topics[i]), a->id) != s->hash)
-            continue;
-        s->alert = a;
-        s->topic = a->topics[i];
-    }
-}
 
 /* Returns the ID of the silence that links create for this alert, such as "a-0123456789abcdef". The ID is fixed, so an
  * alert has at most one such silence. */
 static const char *make_silence_id(const struct link_request *v)
 {
-    return kap_arena_printf(kap_request_arena(v->rq), "a-%016llx", (unsigned long long)v->link.alert);
+    return kap_arena_printf(kap_request_arena(v->rq), "a-%016llx",
+                            (unsigned long long)kap_action_link_get_subject(&v->page.alerts.link));
 }
 
 /* Notes in the page whether this silence is the link's own one and is active. */
 static void check_link_silence(void *ctx, const struct kap_silence *s)
 {
     struct link_request *v = ctx;
-    v->page.is_silenced_by_link |= kap_str_is(s->id, make_silence_id(v)) && kap_silence_is_active_at(s, v->page.now_ns);
+    v->page.is_silenced_by_link |= kap_str_is(s->id, make_silence_id(v)) &&
+                                   kap_silence_is_active_at(s, v->page.alerts.now_ns);
 }
 
-/* Fills `page` and `topics` with the state of the alert that was found. Texts are copied, so they outlive the
- * selection. */
-static void describe_alert(struct link_request *v, const struct alert_selection *s, const struct alert_search *found)
+/* Loads the current state of the link's alerts. Returns false if the link is not valid. */
+static bool load_alerts(struct link_request *v)
 {
-    const struct kap_listed_alert *a = found->alert;
-    const struct alert_item it = alert_make_item(s, a);
-    struct kap_arena *arena = kap_request_arena(v->rq);
-    v->page = (struct action_page){ .topic = kap_sym_str(found->topic),
-                                    .id = kap_arena_str(arena, a->id),
-                                    .message = kap_arena_str(arena, a->message),
-                                    .level = a->level,
-                                    .state = it.state,
-                                    .since_ns = a->ended_ns ? a->ended_ns : a->level_ns,
-                                    .ack_by = kap_arena_str(arena, it.ack_by),
-                                    .receiver = KAP_STR(""),
-                                    .person = KAP_STR(""),
-                                    .covers_incident = v->link.covers_incident,
-                                    .now_ns = s->now_ns };
-    for (size_t i = 0; i < a->nresults; i++)
-        if (kap_action_link_receiver(kap_sym_str(a->results[i].handler)) == v->link.receiver)
-            v->page.receiver = kap_sym_str(a->results[i].handler);
-    json_array_clear(v->topics);
-    for (size_t i = 0; i < a->ntopics; i++) {
-        json_t *entry = json_object();
-        json_object_set_new(entry, "topic", json_string(kap_sym_str(a->topics[i]).p));
-        json_object_set_new(entry, "event", json_stringn(a->id.p, a->id.n));
-        json_array_append_new(v->topics, entry);
-    }
-}
-
-/* A search for the handler or contact whose ID has the hash that is in the token. */
-struct receiver_search {
-    const struct link_request *v;
-    struct kap_str id;
-    /* Several different IDs have that hash. */
-    bool is_ambiguous;
-};
-
-static void match_receiver(void *ctx, const struct kap_topic_receiver *r)
-{
-    struct receiver_search *s = ctx;
-    if (kap_action_link_receiver(r->id) != s->v->link.receiver)
-        return;
-    s->is_ambiguous |= s->id.n && !kap_str_eq(s->id, r->id);
-    s->id = kap_arena_str(kap_request_arena(s->v->rq), r->id);
-}
-
-/* Finds the receiver of the link among the handlers and contacts of the alert, and the person if the receiver is a
- * contact. This works even if this member does not know yet who was notified. The hash in the token is short, so the
- * receiver stays unknown if two of them have it. */
-static void find_receiver(struct link_request *v)
-{
-    struct receiver_search s = { v, v->page.receiver, false };
-    for (size_t i = 0; i < json_array_size(v->topics); i++) {
-        const char *topic = json_string_value(json_object_get(json_array_get(v->topics, i), "topic"));
-        kap_topics_each_receiver(v->api->topics, kap_str(topic ? topic : ""), v->page.id, match_receiver, &s);
-    }
-    v->page.receiver = s.is_ambiguous ? KAP_STR("") : s.id;
-    /* The ID of a contact is PERSON/NAME, such as "ann/ntfy". */
-    const char *slash = memchr(v->page.receiver.p, '/', v->page.receiver.n);
-    if (slash)
-        v->page.person = kap_strn(v->page.receiver.p, (size_t)(slash - v->page.receiver.p));
-}
-
-/* Replaces a found alert that has ended by this open alert of its incident. */
-static void prefer_open_alert(void *ctx, const struct kap_listed_alert *a)
-{
-    struct alert_search *s = ctx;
-    if (s->alert->ended_ns)
-        *s = (struct alert_search){ kap_action_link_alert(kap_sym_str(a->topics[0]), a->id), a, a->topics[0] };
-}
-
-/* Finds the alert of the link and loads its current state into `v`. If the alert has ended and the link covers its
- * incident, an open alert of that incident is used instead. Returns false if there is no such alert, as when it ended
- * more than an hour ago. */
-static bool load_alert(struct link_request *v)
-{
-    struct kap_silences *silences = kap_stored_silences_registry(v->api->silences);
-    struct alert_search found = { .hash = v->link.alert };
-    struct alert_selection s;
-    if (alert_select(v->api, NULL, kap_request_arena(v->rq), &s, NULL) != KAP_OK)
+    if (!linked_alerts_load(v->api, kap_request_tail(v->rq), kap_request_arena(v->rq), &v->page.alerts))
         return false;
-    kap_listing_each(s.listing, match_alert, &found);
-    /* An alert that comes back within an hour continues its incident. Reject an alert that began more than an hour
-     * after the link was made, because the link was about an earlier failure. */
-    if (found.alert &&
-        found.alert->timestamps.began_ns / KAP_S > v->link.expires_s - KAP_ACTION_LINK_VALID_S + KAP_LISTED_ENDED_S)
-        found.alert = NULL;
-    if (found.alert && v->link.covers_incident)
-        alert_each_of_incident(&s, found.alert, prefer_open_alert, &found);
-    v->link.alert = found.hash;
-    if (found.alert)
-        describe_alert(v, &s, &found);
-    alert_select_done(&s);
-    if (!found.alert)
-        return false;
-    find_receiver(v);
-    kap_silences_each(silences, check_link_silence, v);
-    v->page.link_state = kap_action_link_get_state(v->api->users, silences, v->api->topics, v->page.topic, v->page.id,
-                                                   v->page.now_ns);
+    v->page.is_silenced_by_link = false;
+    kap_silences_each(kap_stored_silences_registry(v->api->silences), check_link_silence, v);
     return true;
 }
 
@@ -201,11 +78,7 @@ static void reply_html(struct link_request *v, int status)
  * is invalid or has expired, or the alert is gone. */
 static bool open_link(struct link_request *v)
 {
-    const struct kap_config_alert *alert = kap_config_section(v->api->config, "alert");
-    const struct kap_config_http *http = kap_config_section(v->api->config, "http");
-    const int64_t now_s = kap_clock_wall(v->api->clock) / KAP_S;
-    if (alert->answer_links && http->console_url.n &&
-        kap_action_link_check(v->api->users, kap_request_tail(v->rq), now_s, &v->link) && load_alert(v))
+    if (load_alerts(v))
         return true;
     action_page_write_expired(kap_request_out(v->rq));
     reply_html(v, 404);
@@ -217,37 +90,48 @@ static bool open_link(struct link_request *v)
 static struct kap_str get_known_name(struct link_request *v)
 {
     struct kap_str name;
-    if (kap_session_user(v->api->users, v->rq, v->page.now_ns, &name))
+    if (kap_session_user(v->api->users, v->rq, v->page.alerts.now_ns, &name))
         return name;
-    if (v->page.person.n)
-        return v->page.person;
+    if (v->page.alerts.person.n)
+        return v->page.alerts.person;
     return kap_path_unescape(v->rq, kap_request_cookie(v->rq, NAME_COOKIE));
 }
 
 /* Handles GET and HEAD: shows the alert and the form. */
 static void show_page(void *ctx, struct kap_request *rq)
 {
-    struct link_request v = { .api = ctx, .rq = rq, .topics = json_array() };
+    struct link_request v = { .api = ctx, .rq = rq };
     if (open_link(&v)) {
         action_page_write(&v.page, action_page_parse_action(kap_request_query(rq, "do")), get_known_name(&v), NULL,
                           kap_request_out(rq));
         reply_html(&v, 200);
     }
-    json_decref(v.topics);
 }
 
 /* --- Performing an action --- */
 
-/* Silences the alert for two hours. */
+/* Returns the open alerts as a silence names them, with one object for each topic. The caller owns the array. */
+static json_t *list_open_alerts(const struct linked_alerts *all)
+{
+    json_t *ret = json_array();
+    for (const struct linked_alert *a = all->v; a < all->v + all->nopen; a++)
+        for (size_t i = 0; i < a->topics.n; i++)
+            json_array_append_new(
+                ret, json_pack("{s:s, s:s%}", "topic", a->topics.v[i].p, "event", a->row.id.p, a->row.id.n));
+    return ret;
+}
+
+/* Silences the alerts for two hours. */
 static enum kap_status create_silence(const struct link_request *v, struct kap_str by, struct kap_str note,
                                       struct kap_error *err)
 {
     struct kap_silence s;
-    json_t *json = json_pack("{s:s, s:O, s:s, s:s%, s:s%}", "id", make_silence_id(v), "alerts", v->topics, "duration",
-                             "2h", "author", by.p, by.n, "comment", note.p, note.n);
-    enum kap_status st = kap_silence_make(json, v->page.now_ns, &s, err);
+    json_t *json = json_pack("{s:s, s:o, s:s, s:s%, s:s%}", "id", make_silence_id(v), "alerts",
+                             list_open_alerts(&v->page.alerts), "duration", "2h", "author", by.p, by.n, "comment",
+                             note.p, note.n);
+    enum kap_status st = kap_silence_make(json, v->page.alerts.now_ns, &s, err);
     if (st == KAP_OK)
-        st = kap_stored_silences_put(v->api->silences, &s, v->page.now_ns, err);
+        st = kap_stored_silences_put(v->api->silences, &s, v->page.alerts.now_ns, err);
     json_decref(json);
     return st;
 }
@@ -256,11 +140,14 @@ static enum kap_status create_silence(const struct link_request *v, struct kap_s
 static enum kap_status apply_action(const struct link_request *v, enum link_action what, struct kap_str by,
                                     struct kap_error *err)
 {
-    const struct action_page *a = &v->page;
+    const struct linked_alerts *a = &v->page.alerts;
     const char *note = a->receiver.n ? kap_arena_printf(kap_request_arena(v->rq), "by a link that %.*s was sent",
                                                         KAP_STR_ARG(a->receiver))
                                      : "by a link";
-    const struct kap_alert_choice which = { a->topic, a->id, a->covers_incident };
+    /* What others have acknowledged stays theirs, unless nothing else is left and so the user takes it over. */
+    const bool with_acknowledged = what != ACTION_ACKNOWLEDGE || a->nacknowledged == a->nopen;
+    const struct kap_alert_choice which = linked_alerts_choose(a, KAP_LEVEL_CRITICAL, with_acknowledged,
+                                                               kap_request_arena(v->rq));
     switch (what) {
     case ACTION_ACKNOWLEDGE: return kap_alert_acknowledge(v->api, which, by, kap_str(note), err);
     case ACTION_UNACKNOWLEDGE: return kap_alert_unacknowledge(v->api, which, err);
@@ -279,24 +166,24 @@ static struct kap_action_link_state get_seen_state(const struct link_request *v)
     const struct kap_str form = kap_request_form(v->rq, "seen");
     if (form.n && sscanf(form.p, "%u.%u", &taken, &silenced) == 2) /* NOLINT(cert-err34-c): any number may come */
         return (struct kap_action_link_state){ (uint16_t)taken, (uint8_t)silenced };
-    return v->link.state;
+    return v->page.alerts.link.state;
 }
 
 /* Returns whether the state that the action would change has changed since the sender saw it. */
 static bool is_outdated(const struct link_request *v, enum link_action what)
 {
     const struct kap_action_link_state s = get_seen_state(v);
-    return what == ACTION_SILENCE || what == ACTION_END_SILENCE ? s.silence_count != v->page.link_state.silence_count
-                                                                : s.ack_hash != v->page.link_state.ack_hash;
+    return what == ACTION_SILENCE || what == ACTION_END_SILENCE ? s.silence_count != v->page.alerts.state.silence_count
+                                                                : s.ack_hash != v->page.alerts.state.ack_hash;
 }
 
 /* Returns whether the alert is already in the state that the action would produce. */
 static bool is_in_requested_state(const struct action_page *v, enum link_action what, struct kap_str by)
 {
     switch (what) {
-    case ACTION_ACKNOWLEDGE: return kap_str_eq(v->ack_by, by);
-    case ACTION_UNACKNOWLEDGE: return v->ack_by.n == 0;
-    case ACTION_SILENCE: return v->state == KAP_ALERT_SILENCED || v->is_silenced_by_link;
+    case ACTION_ACKNOWLEDGE: return kap_str_eq(v->alerts.ack_by, by);
+    case ACTION_UNACKNOWLEDGE: return v->alerts.nacknowledged == 0;
+    case ACTION_SILENCE: return v->alerts.nsilenced == v->alerts.nopen || v->is_silenced_by_link;
     case ACTION_END_SILENCE: return !v->is_silenced_by_link;
     case ACTION_NONE: break;
     }
@@ -312,7 +199,7 @@ static struct kap_str get_author(struct link_request *v)
     struct kap_str by = kap_arena_str(kap_request_arena(v->rq), kap_buf_str(&valid));
     if (by.n == 0)
         by = get_known_name(v);
-    return by.n ? by : v->page.receiver.n ? v->page.receiver : KAP_STR("a link");
+    return by.n ? by : v->page.alerts.receiver.n ? v->page.alerts.receiver : KAP_STR("a link");
 }
 
 /* Stores the name in a cookie for a year, if it came from the form. */
@@ -347,7 +234,7 @@ static void reply_outcome(struct link_request *v, enum link_action what, struct 
 static void reply_with_state(struct link_request *v, enum link_action what, struct kap_str by, bool changed)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    const bool is_success = changed || v->page.state == KAP_ALERT_ENDED || is_in_requested_state(&v->page, what, by);
+    const bool is_success = changed || v->page.alerts.nopen == 0 || is_in_requested_state(&v->page, what, by);
     kap_buf_adds(&text, is_success ? "Done: " : "Nothing was changed: ");
     action_page_write_status(&v->page, &text);
     kap_buf_addc(&text, '.');
@@ -365,7 +252,7 @@ static void perform_action(struct link_request *v, enum link_action what)
         return;
     }
     remember_name(v, by);
-    if (v->page.state == KAP_ALERT_ENDED || is_outdated(v, what)) {
+    if (v->page.alerts.nopen == 0 || is_outdated(v, what)) {
         reply_with_state(v, what, by, false);
         return;
     }
@@ -376,12 +263,13 @@ static void perform_action(struct link_request *v, enum link_action what)
     }
     /* The count only serves to recognize a repeated request. The action stays in effect if the count cannot be stored,
      * for example on a full disk. */
-    if (kap_action_link_count_use(v->api->users, v->link.alert, is_silence_action, v->page.now_ns / KAP_S, &err) !=
-        KAP_OK)
+    if (kap_action_link_count_use(v->api->users, kap_action_link_get_subject(&v->page.alerts.link), is_silence_action,
+                                  v->page.alerts.now_ns / KAP_S, &err) != KAP_OK)
         kap_log_often(KAP_LOG_WARN, "alert", "cannot count the use of a link", kap_kv_s("err", err.msg));
-    kap_log(KAP_LOG_INFO, "alert", "an alert was answered by a link", kap_kv_n("topic", v->page.topic),
-            kap_kv_n("event", v->page.id), kap_kv_n("by", by), kap_kv_n("handler", v->page.receiver));
-    (void)load_alert(v);
+    kap_log(KAP_LOG_INFO, "alert", "an alert was answered by a link", kap_kv_n("topic", v->page.alerts.v[0].row.topic),
+            kap_kv_n("event", v->page.alerts.v[0].row.id), kap_kv_n("by", by),
+            kap_kv_n("handler", v->page.alerts.receiver));
+    (void)load_alerts(v);
     reply_with_state(v, what, by, true);
 }
 
@@ -391,14 +279,13 @@ static void handle_action(void *ctx, struct kap_request *rq)
     /* Actions run one at a time and reload the alert, so the second of two equal requests sees the change of the
      * first. */
     static kap_mutex lock = KAP_MUTEX("console/answers");
-    struct link_request v = { .api = ctx, .rq = rq, .topics = json_array() };
+    struct link_request v = { .api = ctx, .rq = rq };
     if (open_link(&v)) {
         kap_lock(&lock);
-        (void)load_alert(&v);
+        (void)load_alerts(&v);
         perform_action(&v, action_page_parse_action(kap_request_form(rq, "do")));
         kap_unlock(&lock);
     }
-    json_decref(v.topics);
 }
 
 /* --- Revoking all links --- */

@@ -20,6 +20,8 @@ static const char style[] =
     "color:var(--ink);overflow-wrap:anywhere}"
     "h1{font-size:1.5rem;line-height:1.25;margin:.25rem 0}"
     ".CRITICAL{color:var(--CRITICAL)}.WARNING{color:var(--WARNING)}.INFO{color:var(--INFO)}.OK{color:var(--OK)}"
+    "ul{list-style:none;padding:0}li{border-top:1px solid var(--line);padding:.5rem 0}li p{margin:0}li "
+    "a{font-weight:600}"
     "form{display:grid;gap:.75rem;margin:1.5rem 0}label{color:var(--ink-2)}"
     "input,button{box-sizing:border-box;width:100%;min-height:3rem;font:inherit;border:1px solid var(--line);"
     "border-radius:.375rem;padding:0 .75rem;background:var(--paper);color:var(--ink)}"
@@ -84,29 +86,74 @@ static void end_page(struct kap_buf *out)
     kap_buf_adds(out, "</main>\n</body>\n</html>\n");
 }
 
-void action_page_write_status(const struct action_page *v, struct kap_buf *out)
+static void write_alert_status(const struct action_page *v, const struct linked_alert *a, struct kap_buf *out)
 {
-    const bool silenced = v->is_silenced_by_link || v->state == KAP_ALERT_SILENCED;
-    if (v->state == KAP_ALERT_ENDED)
+    const bool silenced = (v->is_silenced_by_link && v->alerts.n == 1) || a->state == KAP_ALERT_SILENCED;
+    if (a->state == KAP_ALERT_ENDED)
         kap_buf_adds(out, "it is OK again");
-    else if (v->ack_by.n)
-        kap_buf_addf(out, "acknowledged by %.*s%s", KAP_STR_ARG(v->ack_by), silenced ? ", and it is silenced" : "");
+    else if (a->ack_by.n)
+        kap_buf_addf(out, "acknowledged by %.*s%s", KAP_STR_ARG(a->ack_by), silenced ? ", and it is silenced" : "");
     else
         kap_buf_adds(out, silenced ? "it is silenced" : "not acknowledged");
 }
 
-/* Appends a paragraph such as "Critical for 5 min, not acknowledged." */
-static void add_state(const struct action_page *v, struct kap_buf *out)
+void action_page_write_status(const struct action_page *v, struct kap_buf *out)
+{
+    const struct linked_alerts *all = &v->alerts;
+    if (all->nopen <= 1) {
+        write_alert_status(v, &all->v[0], out);
+        return;
+    }
+    if (all->ack_by.n)
+        kap_buf_addf(out, "acknowledged by %.*s", KAP_STR_ARG(all->ack_by));
+    else if (all->nacknowledged)
+        kap_buf_addf(out, "%zu of %zu alerts are acknowledged", all->nacknowledged, all->nopen);
+    else
+        kap_buf_adds(out, "not acknowledged");
+    if (v->is_silenced_by_link || all->nsilenced == all->nopen)
+        kap_buf_adds(out, ", and they are silenced");
+}
+
+/* Appends two paragraphs: the alert's message, and one such as "Critical for 5 min, not acknowledged." */
+static void add_state(const struct action_page *v, const struct linked_alert *a, struct kap_buf *out)
 {
     static const char *const levels[] = { "OK", "Info", "Warning", "Critical" };
     KAP_AUTO_BUF struct kap_buf sentence = { 0 };
-    const enum kap_level level = v->state == KAP_ALERT_ENDED ? KAP_LEVEL_OK : v->level;
-    action_page_write_status(v, &sentence);
-    kap_buf_addf(out, "<p><b class=\"%s\">%s</b> for ", kap_level_name(level), levels[level]);
-    kap_html_duration(out, v->now_ns - v->since_ns);
+    write_alert_status(v, a, &sentence);
+    kap_buf_adds(out, "<p>");
+    kap_html_text(out, a->message);
+    kap_buf_addf(out, "</p>\n<p><b class=\"%s\">%s</b> for ", kap_level_name(a->level), levels[a->level]);
+    kap_html_duration(out, v->alerts.now_ns - a->since_ns);
     kap_buf_adds(out, ", ");
     kap_html_text(out, kap_buf_str(&sentence));
     kap_buf_adds(out, ".</p>\n");
+}
+
+/* Appends a paragraph with a link to the alert's page on the console. */
+static void add_console_link(const struct linked_alert *a, struct kap_str text, struct kap_buf *out)
+{
+    kap_buf_adds(out, "<p><a href=\"../alerts/");
+    kap_url_escape_part(out, a->row.topic);
+    kap_buf_addc(out, '/');
+    kap_url_escape_part(out, a->row.id);
+    kap_buf_adds(out, "\">");
+    kap_html_text(out, text);
+    kap_buf_adds(out, "</a></p>\n");
+}
+
+static void add_list(const struct action_page *v, struct kap_buf *out)
+{
+    enum { LISTED_MAX = 1000 };
+    kap_buf_adds(out, "<ul>\n");
+    for (size_t i = 0; i < KAP_MIN(v->alerts.n, (size_t)LISTED_MAX); i++) {
+        kap_buf_adds(out, "<li>");
+        add_console_link(&v->alerts.v[i], v->alerts.v[i].row.id, out);
+        add_state(v, &v->alerts.v[i], out);
+        kap_buf_adds(out, "</li>\n");
+    }
+    if (v->alerts.n > LISTED_MAX)
+        kap_buf_addf(out, "<li><a href=\"../\">and %zu more</a></li>\n", v->alerts.n - LISTED_MAX);
+    kap_buf_adds(out, "</ul>\n");
 }
 
 /* Appends the button of an action, with the action's usual label if `label` is NULL. The primary button is
@@ -120,7 +167,7 @@ static void add_button(enum link_action a, const char *label, bool is_primary, s
 /* Appends the user's name: as fixed text if the link was sent to a known person, else as an input field. */
 static void add_name(const struct action_page *v, struct kap_str name, struct kap_buf *out)
 {
-    if (v->person.n) {
+    if (v->alerts.person.n) {
         kap_buf_adds(out, "<p>You answer as <b>");
         kap_html_text(out, name);
         kap_buf_adds(out, "</b>.</p>\n");
@@ -135,22 +182,27 @@ static void add_name(const struct action_page *v, struct kap_str name, struct ka
 /* Appends the form. Its hidden field "seen" returns the state that the user has seen. */
 static void add_form(const struct action_page *v, enum link_action preferred, struct kap_str name, struct kap_buf *out)
 {
+    const struct linked_alerts *all = &v->alerts;
     const enum link_action silence = v->is_silenced_by_link ? ACTION_END_SILENCE : ACTION_SILENCE;
     kap_buf_addf(out, "<form method=\"post\">\n<input type=\"hidden\" name=\"seen\" value=\"%u.%u\">\n",
-                 v->link_state.ack_hash, v->link_state.silence_count);
-    if (v->covers_incident)
-        kap_buf_adds(
-            out,
-            "<p>An acknowledgement applies to all alerts of its incident, also to those that join it later.</p>\n");
+                 all->state.ack_hash, all->state.silence_count);
+    if (all->n > 1)
+        kap_buf_adds(out, "<div>The buttons apply to the open alerts below.</div>\n");
+    if (all->incident_receiver.n) {
+        kap_buf_adds(out, "<div>An acknowledgement also applies to later alerts of this incident for ");
+        kap_html_text(out, all->receiver);
+        kap_buf_adds(out, ".</div>\n");
+    }
     add_name(v, name, out);
     if (preferred == ACTION_SILENCE)
         add_button(silence, NULL, true, out);
     /* Show a disabled button in the same position, so that a second tap does not hit another one. */
-    if (v->ack_by.n && kap_str_eq(v->ack_by, name))
+    if (all->ack_by.n && kap_str_eq(all->ack_by, name))
         kap_buf_adds(out, "<button disabled>Acknowledged by you</button>\n");
     else
-        add_button(ACTION_ACKNOWLEDGE, v->ack_by.n ? "Take over" : NULL, preferred != ACTION_SILENCE, out);
-    if (v->ack_by.n)
+        add_button(ACTION_ACKNOWLEDGE, all->nacknowledged == all->nopen ? "Take over" : NULL,
+                   preferred != ACTION_SILENCE, out);
+    if (all->nacknowledged)
         add_button(ACTION_UNACKNOWLEDGE, NULL, false, out);
     if (preferred != ACTION_SILENCE)
         add_button(silence, NULL, false, out);
@@ -160,25 +212,31 @@ static void add_form(const struct action_page *v, enum link_action preferred, st
 void action_page_write(const struct action_page *v, enum link_action preferred, struct kap_str name,
                        const char *outcome, struct kap_buf *out)
 {
-    begin_page(out, v->id);
+    const struct linked_alerts *all = &v->alerts;
+    KAP_AUTO_BUF struct kap_buf title = { 0 };
+    if (all->n == 1)
+        kap_buf_add(&title, all->v[0].row.id);
+    else if (all->nopen)
+        kap_buf_addf(&title, "%zu open alert%s", all->nopen, all->nopen == 1 ? "" : "s");
+    else
+        kap_buf_addf(&title, "%zu alerts are OK again", all->n);
+    begin_page(out, kap_buf_str(&title));
     if (outcome) {
         kap_buf_adds(out, "<p role=\"status\"><b>");
         kap_html_text(out, kap_str(outcome));
         kap_buf_adds(out, "</b></p>\n");
     }
     kap_buf_adds(out, "<h1>");
-    kap_html_text(out, v->id);
-    kap_buf_adds(out, "</h1>\n<p>");
-    kap_html_text(out, v->message);
-    kap_buf_adds(out, "</p>\n");
-    add_state(v, out);
-    if (v->state != KAP_ALERT_ENDED)
+    kap_html_text(out, kap_buf_str(&title));
+    kap_buf_adds(out, "</h1>\n");
+    if (all->n == 1)
+        add_state(v, &all->v[0], out);
+    if (all->nopen)
         add_form(v, preferred, name, out);
-    kap_buf_adds(out, "<p><a href=\"../alerts/");
-    kap_url_escape_part(out, v->topic);
-    kap_buf_addc(out, '/');
-    kap_url_escape_part(out, v->id);
-    kap_buf_adds(out, "\">Open it on the console</a></p>\n");
+    if (all->n == 1)
+        add_console_link(&all->v[0], KAP_STR("Open it on the console"), out);
+    else
+        add_list(v, out);
     end_page(out);
 }
 

@@ -6,8 +6,7 @@
 #ifndef KAP_API_CONSOLE_ACTION_PAGE_H
 #define KAP_API_CONSOLE_ACTION_PAGE_H
 
-#include "alerts/notify/action_link.h"
-#include "api/console/alert_list.h"
+#include "api/console/linked_alerts.h"
 
 /* What a user can do with the alert. It is the parameter "do" of the form and of links. */
 enum link_action { ACTION_NONE, ACTION_ACKNOWLEDGE, ACTION_SILENCE, ACTION_UNACKNOWLEDGE, ACTION_END_SILENCE };
@@ -15,28 +14,11 @@ enum link_action { ACTION_NONE, ACTION_ACKNOWLEDGE, ACTION_SILENCE, ACTION_UNACK
 /* Returns the action with that name, such as "silence", or ACTION_NONE if there is none. */
 enum link_action action_page_parse_action(struct kap_str name);
 
-/* What the page shows: the state of one alert, and who was sent the link. */
+/* What the page shows. */
 struct action_page {
-    /* The topic, the event ID and the latest message of the alert. */
-    struct kap_str topic, id, message;
-    enum kap_level level;
-    enum kap_alert_state state;
-    /* When the alert reached its level, or when it ended. */
-    int64_t since_ns;
-    /* Who has acknowledged the alert; empty if nobody has. */
-    struct kap_str ack_by;
-    /* An acknowledgement applies to all alerts of this alert's incident. */
-    bool covers_incident;
-    /* An action link has silenced the alert, so the page can end that silence. */
+    struct linked_alerts alerts;
+    /* An action link has silenced the alerts, so the page can end that silence. */
     bool is_silenced_by_link;
-    /* Changes when the alert is acknowledged or silenced by a link. The form sends it back, so that an outdated request
-     * can be recognized. */
-    struct kap_action_link_state link_state;
-    /* ID of the handler or contact that sent the link; empty if it is not known. */
-    struct kap_str receiver;
-    /* The person, if the link was sent to a contact of a person; else empty. The form then asks for no name. */
-    struct kap_str person;
-    int64_t now_ns;
 };
 
 /* Appends the status of the alert as plain text, such as "acknowledged by ann", "not acknowledged", "it is silenced" or

@@ -252,6 +252,7 @@ static bool check_no_conflict(const struct targets *t, struct kap_str by)
 /* The removal of alerts from the silences that acknowledge them. */
 struct removal {
     struct kap_map *alerts; /* The alerts to remove, with keys from make_key(). */
+    const json_t *kept;     /* An object whose keys are the IDs of the silences that stay as they are, or NULL. */
     json_t *changed;        /* The JSON definitions of the affected silences, without those alerts. */
 };
 
@@ -274,7 +275,7 @@ static void collect_changed_silence(void *ctx, const struct kap_silence *s)
     size_t nremoved = 0;
     for (size_t i = 0; i < s->nalerts && s->is_acknowledgement; i++)
         nremoved += kap_map_get(r->alerts, make_key(&key, s->alerts[i].topic, s->alerts[i].event)) != NULL;
-    if (nremoved == 0)
+    if (nremoved == 0 || json_object_get(r->kept, s->id.p))
         return;
     kap_json_tree_init(&j, &tree);
     kap_silence_json(s, &j);
@@ -297,11 +298,11 @@ static enum kap_status store_silence(const struct kap_api *api, const json_t *js
     return kap_stored_silences_put(api->silences, &s, now_ns, err);
 }
 
-/* Removes the targets from all acknowledgements, and deletes those that have no alerts left. */
-static enum kap_status remove_acknowledgements(const struct targets *t, struct kap_error *err)
+/* Removes the targets from all acknowledgements that are not in `kept`, and deletes those that have no alerts left. */
+static enum kap_status remove_acknowledgements(const struct targets *t, const json_t *kept, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    struct removal r = { .alerts = kap_map_new(), .changed = json_array() };
+    struct removal r = { .alerts = kap_map_new(), .kept = kept, .changed = json_array() };
     enum kap_status st = KAP_OK;
     json_t *v;
     size_t i;
@@ -438,21 +439,20 @@ static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, 
 }
 
 /* Replaces the acknowledgements of the targets by new ones, which are also written to `j` unless it is NULL. A silence
- * lists at most KAP_SILENCE_ALERTS entries, so several may be needed. */
+ * lists at most KAP_SILENCE_ALERTS entries, so several may be needed. The new ones are stored first, because the leader would page people in any moment without an acknowledgement. */
 static enum kap_status acknowledge_targets(const struct targets *t, struct kap_str by, struct kap_str note,
                                            struct kap_json *j, struct kap_error *err)
 {
     const size_t n = json_array_size(t->entries);
-    json_t *silences = json_array(), *v;
-    size_t i;
-    for (size_t from = 0; from < n; from += KAP_SILENCE_ALERTS)
-        json_array_append_new(silences, make_acknowledgement(t, by, note, from, KAP_MIN(n, from + KAP_SILENCE_ALERTS)));
-    enum kap_status st = remove_acknowledgements(t, err);
-    json_array_foreach(silences, i, v)
-    {
-        if (st == KAP_OK)
-            st = store_silence(t->api, v, j, err);
+    json_t *silences = json_object();
+    enum kap_status st = KAP_OK;
+    for (size_t from = 0; from < n && st == KAP_OK; from += KAP_SILENCE_ALERTS) {
+        json_t *silence = make_acknowledgement(t, by, note, from, KAP_MIN(n, from + KAP_SILENCE_ALERTS));
+        st = store_silence(t->api, silence, j, err);
+        json_object_set_new(silences, kap_json_get_str(silence, "id").p, silence);
     }
+    if (st == KAP_OK)
+        st = remove_acknowledgements(t, silences, err);
     json_decref(silences);
     return st;
 }
@@ -531,7 +531,7 @@ static void handle_unacknowledge(void *ctx, struct kap_request *rq)
     json_t *body = read_body(rq);
     struct kap_error err;
     if (body && find_targets(&t, body, false)) {
-        if (remove_acknowledgements(&t, &err) == KAP_OK)
+        if (remove_acknowledgements(&t, NULL, &err) == KAP_OK)
             kap_reply(rq, 204);
         else
             kap_reply_failure(rq, err.status, &err);
@@ -570,26 +570,20 @@ static void escalate_alerts(void *ctx, struct kap_request *rq)
     run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_escalate_command });
 }
 
-/* --- Single alerts, for action links --- */
+/* --- The alerts of action links --- */
 
-static void add_incident_alert(void *ctx, const struct kap_listed_alert *a)
-{
-    add_target(ctx, a);
-}
-
-/* Adds the chosen alert, or all open alerts of its incident, to the targets. Returns KAP_ENOTFOUND if none is open. */
+/* Adds the chosen alerts that are open to the targets. Returns KAP_ENOTFOUND if none is. */
 static enum kap_status find_chosen_alerts(struct targets *t, struct kap_alert_choice which, struct kap_error *err)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct alert_selection s;
-    KAP_TRY(alert_select(t->api, NULL, arena, &s, err));
-    const struct kap_listed_alert *a = kap_listing_find(s.listing, which.topic, which.id);
-    t->entry_flags.covers_incident = which.covers_incident;
-    if (a && which.covers_incident)
-        alert_each_of_incident(&s, a, add_incident_alert, t);
-    else if (a && !a->ended_ns)
-        add_target(t, a);
-    alert_select_done(&s);
+    struct kap_listing *listing = kap_listing_new(t->api->topics);
+    t->entry_flags.covers_incident = which.incident_receiver.n > 0;
+    t->entry_flags.sent_to = which.incident_receiver;
+    for (size_t i = 0; i < which.n; i++) {
+        const struct kap_listed_alert *a = kap_listing_find(listing, which.rows[i].topic, which.rows[i].id);
+        if (a && !a->ended_ns)
+            add_target(t, a);
+    }
+    kap_listing_free(listing);
     return t->nalerts ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the alert is not open");
 }
 
@@ -611,7 +605,7 @@ enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_al
     struct targets t = { .api = api, .entries = json_array() };
     enum kap_status st = find_chosen_alerts(&t, which, err);
     if (st == KAP_OK)
-        st = remove_acknowledgements(&t, err);
+        st = remove_acknowledgements(&t, NULL, err);
     json_decref(t.entries);
     return st;
 }

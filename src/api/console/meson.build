@@ -27,6 +27,7 @@ sources += files(
     'incident_sent.c',
     'incidents.c',
     'inhibitions.c',
+    'linked_alerts.c',
     'oncall.c',
     'receivers.c',
     'sent_texts.c',

@@ -34,12 +34,12 @@ struct incident_ack {
     struct incident_ack *next;
     struct kap_arena *arena;
     struct kap_row_name row;
-    struct kap_str by, note;
+    struct kap_str by, note, sent_to;
     int64_t expires_ns;
 };
 
 void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
-                               int64_t expires_ns)
+                               struct kap_str sent_to, int64_t expires_ns)
 {
     struct kap_alerts *a = ctx;
     struct kap_arena *arena = kap_arena_new_small();
@@ -49,6 +49,7 @@ void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_st
                                 { row.topic, kap_arena_str(arena, row.id) },
                                 kap_arena_str(arena, by),
                                 kap_arena_str(arena, note),
+                                kap_arena_str(arena, sent_to),
                                 expires_ns };
     kap_lock(&a->lock);
     c->next = a->incident_acks;
@@ -64,7 +65,8 @@ static void acknowledge_alert(struct kap_alerts *a, const struct incident_ack *c
     struct kap_silence s;
     struct kap_error err;
     json_t *entries = json_array();
-    kap_listed_alert_add_to_silence(alert, (struct kap_silence_alert){ .covers_incident = true }, entries);
+    kap_listed_alert_add_to_silence(alert, (struct kap_silence_alert){ .covers_incident = true, .sent_to = c->sent_to },
+                                    entries);
     json_t *json = json_pack("{s:s, s:s, s:s%, s:s%, s:o}", "kind", "on-it", "until", "ok", "author", c->by.p, c->by.n,
                              "comment", c->note.p, c->note.n, "alerts", entries);
     enum kap_status status = kap_silence_read(json, now_ns, &s, &err);

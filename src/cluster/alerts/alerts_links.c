@@ -5,6 +5,7 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/link.h"
+#include "alerts/state/receivers.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -69,19 +70,40 @@ void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_ar
 
 /* --- Tokens of action links --- */
 
+/* Sets which alerts the link of a notification acts on. Returns false if there are none. */
+static bool set_link_scope(const struct kap_alerts *a, const struct kap_link_env *links, const struct kap_event *ev,
+                           struct kap_action_link *link)
+{
+    struct kap_message_scope message;
+    if (!links->is_summary || links->is_incident) {
+        link->scope = links->is_incident ? KAP_LINK_INCIDENT : KAP_LINK_ALERT;
+        link->alert = kap_action_link_alert(ev->topic, ev->id);
+        return true;
+    }
+    if (!kap_topics_get_message_scope(a->topics, links->handler, links->events, links->nevents, &message))
+        return false;
+    link->scope = KAP_LINK_MESSAGE;
+    link->alert = message.key;
+    link->first_ms = message.first_ms;
+    link->last_ms = message.last_ms;
+    return true;
+}
+
 /* Writes the signed token for the action links of an event to `ret`. Returns false if there is no store for the keys,
  * or no handler ID, as in the test of a handler. */
 static bool make_token(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret)
 {
     struct kap_alerts *a = ctx;
     const int64_t now_ns = kap_clock_wall(a->opts.clock);
-    struct kap_action_link link = { .receiver = kap_action_link_receiver(links->handler),
-                                    .covers_incident = links->is_incident };
+    struct kap_action_link link = { .receiver = kap_action_link_receiver(links->handler) };
+    if (!set_link_scope(a, links, ev, &link))
+        return false;
     kap_lock(&a->links.lock);
     struct kap_users *users = links->handler.n ? a->links.users : NULL;
     if (users) {
-        link.alert = kap_action_link_alert(ev->topic, ev->id);
-        link.state = kap_action_link_get_state(users, a->silences, a->topics, ev->topic, ev->id, now_ns);
+        link.state = link.scope == KAP_LINK_MESSAGE
+                         ? kap_action_link_get_uses(users, &link)
+                         : kap_action_link_get_state(users, a->silences, a->topics, ev->topic, ev->id, now_ns);
         if (!kap_action_link_sign(users, &link, now_ns / KAP_S, ret))
             a->links.has_new_key = true;
     }

@@ -76,7 +76,7 @@ static uint16_t get_key_number(const struct entry *key)
 }
 
 bool kap_action_link_sign(struct kap_users *u, struct kap_action_link *a, int64_t now_s,
-                          char ret[KAP_ACTION_LINK_TOKEN_LEN + 1])
+                          char ret[KAP_ACTION_LINK_TOKEN_MAX + 1])
 {
     kap_lock(&u->lock);
     const struct entry *key = find_signing_key(u, now_s);
@@ -223,6 +223,13 @@ struct kap_action_link_state kap_action_link_get_state(struct kap_users *u, stru
     if (kap_topics_get_timestamps(topics, (struct kap_row_name){ topic, event }, &timestamps))
         (void)kap_silences_find_ack(silences, topic, event, &timestamps, now_ns, add_acknowledgement, &text);
     return (struct kap_action_link_state){ (uint16_t)kap_str_hash(kap_buf_str(&text)), (uint8_t)counts.silenced };
+}
+
+struct kap_action_link_state kap_action_link_get_uses(struct kap_users *u, const struct kap_action_link *a)
+{
+    KAP_AUTO_FREE char *id = make_count_id(kap_action_link_get_subject(a));
+    const struct counts counts = get_counts(u, id);
+    return (struct kap_action_link_state){ (uint16_t)counts.acknowledged, (uint8_t)counts.silenced };
 }
 
 enum kap_status kap_action_link_count_use(struct kap_users *u, uint64_t alert, bool silenced, int64_t now_s,

@@ -1,5 +1,5 @@
 /* The stored state behind action links. An action link is a signed URL in a notification, which acknowledges or
- * silences one alert without a login; alerts/notify/action_link.h has the format of its token. This module keeps the
+ * silences its alerts without a login; alerts/notify/action_link.h has the format of its token. This module keeps the
  * signing keys, and counts how often the links of each alert were used, so that a repeated request can be recognised
  * and ignored. Both are stored as entries of struct kap_users, so every member has them and they survive a restart.
  *
@@ -18,7 +18,7 @@
  * one. Returns false if the key is not stored yet; the token is usable, but the caller has to arrange a call of
  * kap_action_link_keys_store(). */
 bool kap_action_link_sign(struct kap_users *u, struct kap_action_link *a, int64_t now_s,
-                          char ret[KAP_ACTION_LINK_TOKEN_LEN + 1]);
+                          char ret[KAP_ACTION_LINK_TOKEN_MAX + 1]);
 /* Verifies a token, and decodes it into *ret. Returns false if it was not signed by a key of this cluster, was altered,
  * or has expired. */
 bool kap_action_link_check(struct kap_users *u, struct kap_str token, int64_t now_s, struct kap_action_link *ret);
@@ -33,8 +33,10 @@ enum kap_status kap_action_link_keys_drop(struct kap_users *u, struct kap_error 
 struct kap_action_link_state kap_action_link_get_state(struct kap_users *u, struct kap_silences *silences,
                                                        struct kap_topics *topics, struct kap_str topic,
                                                        struct kap_str event, int64_t now_ns);
+/* Returns the fingerprint of a link with KAP_LINK_MESSAGE, which consists of the counts of its uses. */
+struct kap_action_link_state kap_action_link_get_uses(struct kap_users *u, const struct kap_action_link *a);
 /* Counts one use of a link, which has silenced the alert if `silenced` is true, and has changed its acknowledgement
- * otherwise. `alert` is the result of kap_action_link_alert(). */
+ * otherwise. `alert` is the result of kap_action_link_get_subject(). */
 enum kap_status kap_action_link_count_use(struct kap_users *u, uint64_t alert, bool silenced, int64_t now_s,
                                           struct kap_error *err);
 

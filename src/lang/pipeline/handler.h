@@ -65,6 +65,10 @@ struct kap_http_out {
     /* The server's TLS certificate is not verified. */
     bool skip_verify;
     const char *ca_file, *cert_file, *key_file;
+    /* The body of a second request that belongs to the same attempt, for amend(). Empty if there is none. */
+    struct kap_str next_body;
+    /* If the request starts a phone call, the time until the same number may be called again. */
+    int64_t call_ns;
 };
 
 /* What alerts/notify/link.h needs to put links to the web console into a notification. */
@@ -290,6 +294,9 @@ struct kap_handler_type {
     /* Returns the service's ID of the thread that an accepted message has begun or joined, or 0 if the response has
      * none (alerts/state/threads.h). NULL if the service has no such IDs. */
     uint64_t (*read_thread)(struct kap_str response);
+    /* Returns whether the handler makes phone calls with these options. Such a handler gets all waiting alerts in one
+     * call, and neither recoveries nor lower levels. NULL if the kind makes no calls. */
+    bool (*makes_calls)(const void *options);
     /* Number of concurrent requests that the service accepts, or 0 if that is unknown. */
     unsigned max_concurrency;
     /* A warning for those who define the handler, such as "HipChat ended in 2019". NULL if the service still exists. */

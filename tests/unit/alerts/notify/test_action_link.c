@@ -13,7 +13,7 @@ static const struct kap_action_link answer = { .key = 0x1234,
 
 TEST(a_token_has_what_was_signed)
 {
-    char token[KAP_ACTION_LINK_TOKEN_LEN + 1];
+    char token[KAP_ACTION_LINK_TOKEN_MAX + 1];
     struct kap_action_link got;
     kap_action_link_write(&answer, KAP_STR("key"), token);
     assert_int_equal(strlen(token), KAP_ACTION_LINK_TOKEN_LEN);
@@ -30,7 +30,7 @@ TEST(a_token_has_what_was_signed)
 
 TEST(each_change_of_a_token_is_noticed)
 {
-    char token[KAP_ACTION_LINK_TOKEN_LEN + 1];
+    char token[KAP_ACTION_LINK_TOKEN_MAX + 1];
     struct kap_action_link got;
     kap_action_link_write(&answer, KAP_STR("key"), token);
     for (size_t i = 0; i < KAP_ACTION_LINK_TOKEN_LEN; i++) {
@@ -45,6 +45,26 @@ TEST(each_change_of_a_token_is_noticed)
     }
     assert_false(kap_action_link_read(kap_strn(token, KAP_ACTION_LINK_TOKEN_LEN - 1), &got));
     assert_false(kap_action_link_read(KAP_STR(""), &got));
+}
+
+TEST(the_token_of_a_message_signs_its_period_too)
+{
+    char token[KAP_ACTION_LINK_TOKEN_MAX + 1];
+    struct kap_action_link got, link = answer;
+    link.scope = KAP_LINK_MESSAGE;
+    link.first_ms = INT64_C(1798840000001);
+    link.last_ms = INT64_C(1798840000999);
+    kap_action_link_write(&link, KAP_STR("key"), token);
+    assert_true(kap_action_link_read(kap_str(token), &got) &&
+                kap_action_link_is_signed(kap_str(token), KAP_STR("key")));
+    assert_true(got.scope == KAP_LINK_MESSAGE && got.first_ms == link.first_ms && got.last_ms == link.last_ms);
+    assert_false(kap_action_link_read(kap_strn(token, KAP_ACTION_LINK_TOKEN_LEN), &got));
+    for (size_t i = 0; i < KAP_ACTION_LINK_TOKEN_MAX; i++) {
+        const char was = token[i];
+        token[i] = was == 'A' ? 'B' : 'A';
+        assert_false(kap_action_link_is_signed(kap_str(token), KAP_STR("key")));
+        token[i] = was;
+    }
 }
 
 TEST(names_of_alerts_do_not_run_into_each_other)
@@ -67,6 +87,8 @@ TEST(tokens_are_hidden_in_texts)
     hides("see http://x/a/" TOKEN "?do=take and http://y/a/" TOKEN " now",
           "see http://x/a/***?do=take and http://y/a/*** now");
     hides("url=http%3A%2F%2Fx%2Fa%2F" TOKEN "&user=u", "url=http%3A%2F%2Fx%2Fa%2F***&user=u");
+    hides("http://x/a/" TOKEN "0123456789abcdef?do=take", "http://x/a/***?do=take");
+    hides("x%2Fa%2Ftwilio%2F" TOKEN "&a=http://x/a/twilio/" TOKEN "?", "x%2Fa%2Ftwilio%2F***&a=http://x/a/twilio/***?");
     hides("cut at http://x/a/AAAAAA", "cut at http://x/a/***");
     hides("http://x/a/b/c", "http://x/a/b/c");
     hides("", "");

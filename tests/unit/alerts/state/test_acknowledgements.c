@@ -84,6 +84,82 @@ WORLD_TEST(the_page_of_a_hand_over_rings_until_it_is_answered)
     SENT(w, "cyd/chat:acknowledged");
 }
 
+/* Returns whether a critical event of the alert would replace the incident of the handler "duty". */
+static bool needs_new_incident(struct world *w, const char *topic)
+{
+    const struct kap_event ev = { .topic = kap_str(topic), .id = KAP_STR("x"), .level = KAP_LEVEL_CRITICAL };
+    return kap_topics_needs_new_incident(leader(w), &ev, KAP_STR("duty"));
+}
+
+WORLD_TEST(a_worse_alert_needs_a_new_incident_until_one_was_accepted)
+{
+    add_handler(w, "duty", "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    assert_false(needs_new_incident(w, "t"));
+    acknowledge_in(w, "t");
+    assert_false(needs_new_incident(w, "t"));
+    w->failing = "duty";
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    change_leader(w);
+    restart(w, w->leader);
+    assert_true(needs_new_incident(w, "t"));
+    w->failing = NULL;
+    (void)deliver(w);
+    assert_false(needs_new_incident(w, "t"));
+}
+
+WORLD_TEST(the_end_of_an_acknowledgement_pages_again_once)
+{
+    add_handler(w, "chat", "");
+    add_handler(w, "duty", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    acknowledge_in(w, "t");
+    SENT(w, "chat:CRITICAL duty:CRITICAL duty:acknowledged");
+    drop_silence(w, "t-x");
+    advance(w, KAP_MINUTE);
+    change_leader(w);
+    advance(w, KAP_MINUTE);
+    SENT(w, "duty:CRITICAL");
+}
+
+WORLD_TEST(an_alert_that_joins_an_acknowledged_incident_replaces_it)
+{
+    add_handler(w, "duty", "");
+    define(w, "u", "duty", "duty", "duty", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    acknowledge_in(w, "t");
+    w->failing = "duty";
+    struct kap_event *other = event_now(w, "u", "x", KAP_LEVEL_CRITICAL);
+    other->task = KAP_STR("other");
+    submit(w, other);
+    assert_true(needs_new_incident(w, "u"));
+    w->failing = NULL;
+    (void)deliver(w);
+    assert_false(needs_new_incident(w, "u"));
+    acknowledge_in(w, "u");
+    SENT(w, "duty:CRITICAL duty:acknowledged duty:CRITICAL duty:acknowledged");
+}
+
+WORLD_TEST(a_group_is_acknowledged_when_all_its_open_alerts_are)
+{
+    add_handler(w, "duty", ", group: {by: [alertname], wait: 1s, interval: 5m}");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    submit(w, event_now(w, "t", "y", KAP_LEVEL_CRITICAL));
+    advance(w, 2 * KAP_S);
+    acknowledge_in(w, "t");
+    SENT(w, "duty:CRITICAL(x y)");
+    acknowledge(w, row_of("t", "y"), "ben", (struct kap_silence_alert){ 0 });
+    advance(w, 5 * KAP_S);
+    SENT(w, "duty:acknowledged(x)");
+    change_leader(w);
+    submit(w, event_now(w, "t", "z", KAP_LEVEL_CRITICAL));
+    advance(w, 6 * KAP_MINUTE);
+    SENT(w, "duty:CRITICAL(z)");
+    submit(w, event_now(w, "t", "z", KAP_LEVEL_OK));
+    advance(w, 6 * KAP_MINUTE);
+    SENT(w, "duty:acknowledged(x)");
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);

@@ -14,7 +14,7 @@ static struct kap_silences *silences;
 static struct kap_topics *topics;
 static struct kap_arena *arena;
 static struct kap_error err;
-static char token[KAP_ACTION_LINK_TOKEN_LEN + 1];
+static char token[KAP_ACTION_LINK_TOKEN_MAX + 1];
 static struct kap_action_link answer, got;
 
 static int64_t now(void *ctx)
@@ -73,7 +73,7 @@ TEST_WITH(keys_are_replaced, start, stop)
     assert_true(kap_action_link_sign(users, &answer, 100 + 29 * DAY_S, token));
     assert_int_equal(answer.key, first);
     struct kap_action_link later = answer;
-    char another[KAP_ACTION_LINK_TOKEN_LEN + 1];
+    char another[KAP_ACTION_LINK_TOKEN_MAX + 1];
     assert_false(kap_action_link_sign(users, &later, 100 + 31 * DAY_S, another));
     assert_int_not_equal(later.key, first);
     assert_true(is_valid(100 + 31 * DAY_S)); /* the former key is still valid */
