@@ -1702,6 +1702,22 @@ paths:
         '200': {description: The alert is in the state that was asked for., content: {text/html: {schema: {type: string}}, text/plain: {schema: {type: string}}}}
         '404': {description: The link was altered or has ended., content: {text/html: {schema: {type: string}}}}
         '409': {description: The alert was answered since. Nothing was changed., content: {text/html: {schema: {type: string}}, text/plain: {schema: {type: string}}}}
+  /a/twilio/{token}:
+    parameters:
+    - {name: token, in: path, required: true, schema: {type: string, minLength: 48, maxLength: 64}, description: From the request to Twilio.}
+    post:
+      operationId: receiveTwilioCallback
+      tags: [alerts]
+      summary: Twilio reports a key that was pressed in a call, or what became of a call or an SMS.
+      description: The body is Twilio's form, and the header X-Twilio-Signature must be valid.
+      security: [{}]
+      parameters:
+        - {name: 'on', in: query, schema: {type: string, enum: [key, status]}, description: What is reported.}
+        - {name: level, in: query, schema: {type: string}, description: The highest level that the person was told of.}
+      responses:
+        '200': {description: What the call says next., content: {text/xml: {schema: {type: string}}}}
+        '204': {description: The status was received.}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/take:
     post:
       operationId: takeAlerts
@@ -5077,7 +5093,7 @@ components:
           description: When the event came.
         attempts:
           type: integer
-          description: Those that have failed.
+          description: Those that have failed. An ended delivery with 0 is a later receipt of the service, such as that nobody answered a call.
         error:
           type: string
           description: What the endpoint said last.

@@ -28,7 +28,7 @@ JUDGE = f'{PYTHON} tests/judges/run'
 JUDGED = {'rig.balancer': '1 --untimed', 'rig.subscription': '4 --untimed', 'rig.telegraf': '94 --untimed',
           'twin.telegraf': '7 --untimed', 'twin.subscription': '8 --untimed --without redundancy',
           'twin.unplugged': 'unplugged --untimed', 'twin.backup': 'backup --untimed',
-          'night.oncall': '100', 'night.restarts': '101 --without oncall',
+          'night.oncall': '100', 'night.restarts': '101 --without oncall', 'night.calls': '1 --calls',
           'site': 'short --hosts 60 --behind 200 --untimed', 'year': '1 --weeks 4'}
 # This case runs by itself, because it fails if a pause is longer than the manual promises.
 TIMED = {'rig.failover': 'failover'}
@@ -198,6 +198,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
               'site.kafka': 'kafka --hosts 60',
               'year.single': f'{seed}..{seed + 4}', 'year.cluster': f'{seed}..{seed + 1} --weeks 13 --members 3',
               'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
+              'night.calls': f'{seed}..{seed + 4} --calls',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',
               # A task changes while it moves, and beside a broken connection; a batch task continues without a state; a member
               # is removed while an `aggregate` handler collects; a task changes on the losing side of a partition.

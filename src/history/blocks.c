@@ -382,6 +382,8 @@ static bool read_delivery(const struct block_reader *ch, struct kap_reader *name
         d.last.answer = kap_get_bytes(body, "answer");
         d.last.error = kap_get_bytes(body, "error");
     }
+    if (d.attempts == 0 && !ch->rd->q->with_receipts)
+        return true;
     return names->bad || body->bad || ch->rd->delivery(ch->rd->ctx, &d);
 }
 

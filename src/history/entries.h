@@ -42,6 +42,8 @@ struct kap_recorded_delivery {
     enum kap_level level;
     /* Time of the event's data, and the wall-clock time at which the event arrived for delivery. */
     int64_t time_ns, since_ns;
+    /* This is 0 for a *receipt*: what a service has reported later about a delivery that it had accepted, such as that
+     * nobody answered a call. */
     uint64_t attempts;
     /* The delivery succeeded. Otherwise it was given up. */
     bool sent;
@@ -121,6 +123,8 @@ struct kap_history_query {
     bool with_absent;
     kap_uuid *present;
     size_t npresent;
+    /* The deliveries include receipts (see struct kap_recorded_delivery), which must not be counted as messages. */
+    bool with_receipts;
 };
 
 #endif

@@ -590,6 +590,15 @@ static void count_message(struct kap_history *h, struct kap_str task, int64_t at
     kap_journal_add(h->journal, at_ns, kap_buf_str(&record));
 }
 
+void kap_history_add_receipt(struct kap_history *h, const struct kap_recorded_delivery *d)
+{
+    struct kap_recorded_delivery receipt = *d;
+    receipt.message = truncate_text(d->message);
+    receipt.attempts = 0;
+    if (h->blocks)
+        kap_history_blocks_add_delivery(h->blocks, &receipt);
+}
+
 void kap_history_add_attempt(struct kap_history *h, const struct kap_dispatch_attempt *t)
 {
     const int64_t at_ns = kap_clock_wall(h->clock);

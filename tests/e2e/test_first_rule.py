@@ -16,6 +16,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Member, Sink, soak_only, wait_for  # noqa: E402
 from telegraf import Host  # noqa: E402
 from test_console import CUT, TASK, chromium  # noqa: E402
+from twilio_service import ACCOUNT, NUMBER, TOKEN, Twilio  # noqa: E402
 
 BUILD = pathlib.Path((sys.argv[2:] or sys.argv[1:])[0]).resolve()
 SHOTS = os.environ.get('SHOTS')
@@ -552,6 +553,25 @@ class Receivers(Page):
         self.assert_chat(chats['web'], 'Test message web-chat', 'Test message web-chat')
         self.assertEqual(phones['ben'].all() + phones['eva'].all(), [])
         self.remove_teams()
+
+    def test_a_phone_number_is_added_and_called(self):
+        twilio = Twilio()
+        self.addCleanup(twilio.close)
+        self.member.post('/config/twilio/', {'set': {'url': twilio.url}})
+        self.open('/oncall')
+        self.click('New person')
+        self.choose('kind', 'twilio')
+        self.b.sees('account-sid', 'Call the number')
+        self.click('[name="call"]')
+        for name, text in {'id': 'ann', 'to': '555 0111', 'account-sid': ACCOUNT, 'auth-token': TOKEN, 'from': NUMBER}.items():
+            self.fill(name, text)
+        self.click('Save')
+        self.b.sees('to must be a phone number')
+        self.shown('phone-contact')
+        self.submit('Test ann’s contacts', to='+1 (202) 555-0111')
+        self.click('Test ann’s contacts')
+        self.b.sees('twilio: accepted the test message')
+        self.assertEqual([(sent.kind, sent.to) for sent in twilio.sent], [('Call', '+12025550111')])
 
     def test_a_form_keeps_what_it_does_not_show_and_what_others_use(self):
         handlers, other = '/alerts/topics/ops/handlers', self.make_sink()

@@ -9,6 +9,7 @@ unit_tests = {
         'secrets',
         'services',
         'sinks',
+        'twilio',
     ],
     'alerts/incidents': [
         'incidents',

@@ -18,7 +18,8 @@ extern const struct kap_handler_type kap_handler_aggregate, kap_handler_alerta, 
     kap_handler_opsgenie, kap_handler_opsgenie2, kap_handler_pagerduty, kap_handler_pagerduty2, kap_handler_post,
     kap_handler_oncall, kap_handler_publish, kap_handler_pushover, kap_handler_rocketchat, kap_handler_sensu,
     kap_handler_servicenow, kap_handler_slack, kap_handler_smtp, kap_handler_snmptrap, kap_handler_talk,
-    kap_handler_tcp, kap_handler_teams, kap_handler_telegram, kap_handler_victorops, kap_handler_zenoss;
+    kap_handler_tcp, kap_handler_teams, kap_handler_telegram, kap_handler_twilio, kap_handler_victorops,
+    kap_handler_zenoss;
 
 /* Sets the folder in which mails to temporarily rejected recipients wait for a retry, so that they survive a restart.
  * Resumes the mails that are already there. The server calls it at its start. `env` is the environment of the `smtp`

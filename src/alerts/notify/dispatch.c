@@ -413,7 +413,7 @@ static int64_t get_earliest_start(const struct handler_queue *hq, const struct t
 static bool combines_alerts(const struct kap_dispatch *d, const struct kap_handler *h)
 {
     return d->opts.single_messages && h && h->rules.deliver == KAP_DELIVER_NEWEST && !h->type->send_many &&
-           !h->has_option_templates && !kap_handler_has_groups(h);
+           !h->has_option_templates && !kap_handler_has_groups(h) && !kap_handler_makes_calls(h);
 }
 
 /* Returns the track that may start a job earlier, and sets `at_ns` to that time. If both times are equal, the tracks
@@ -449,9 +449,13 @@ static bool try_start_job(struct kap_dispatch *d, struct handler_queue *hq, stru
     const bool combines = combines_alerts(d, h) && !kap_event_is_announcement(next->ev) &&
                           !(next->is_sent_alone && t == &hq->first_attempts);
     size_t max = max_deliveries(t, h);
-    const int64_t burst_ns = combines ? kap_burst_next(&hq->burst, d->opts.single_messages, t->ready.n, oldest_ns,
-                                                       dispatch_now(d), &max)
-                                      : 0;
+    int64_t burst_ns = 0;
+    if (combines) {
+        burst_ns = kap_burst_next(&hq->burst, d->opts.single_messages, t->ready.n, oldest_ns, dispatch_now(d), &max);
+    } else if (h && kap_handler_makes_calls(h)) {
+        burst_ns = dispatch_plan_call(d, hq, h, oldest_ns);
+        max = kap_handler_has_groups(h) ? 1 : t->ready.n;
+    }
     const int64_t rate_ns = check_rate_limit(d, hq, h), pause_end_ns = KAP_MAX(burst_ns, rate_ns);
     /* A working handler is not stuck while the dispatcher itself holds its events back. */
     if (pause_end_ns > dispatch_now(d) && !hq->running && !hq->failing_since_ns)

@@ -150,6 +150,9 @@ struct handler_queue {
     int64_t failing_since_ns, last_failure_ns;
     /* Since when deliveries have been pending without a success. During a pause between messages, this is its end. */
     int64_t stuck_since_ns;
+    /* If the handler makes phone calls, the address of its destination, and when its latest call counts as over. */
+    uint64_t called_number;
+    int64_t call_ends_ns;
     /* For how long connections to the endpoint have succeeded. Used while other members are unreachable. */
     struct kap_reachability reachability;
     /* When the latest delivery succeeded. */
@@ -347,6 +350,11 @@ void dispatch_forget_failure(struct id_queue *q);
  * as with dispatch_abort_job() instead. */
 void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                          bool has_response);
+
+/* --- Phone calls (dispatch_calls.c) --- */
+/* Returns the earliest time for the next call of the handler `h`, whose first waiting alert arrived at `oldest_ns`. */
+int64_t dispatch_plan_call(struct kap_dispatch *d, struct handler_queue *hq, const struct kap_handler *h,
+                           int64_t oldest_ns);
 
 /* --- Quotas of the pool (dispatch_quotas.c) --- */
 /* Counts a job against the quota of its destination server. Returns false if that is used up. The job then waits in the

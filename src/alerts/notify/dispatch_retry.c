@@ -129,6 +129,14 @@ static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, con
         if (verdict == KAP_RETRY && !is_passed_on) /* A refusal says nothing about the endpoint's health. */
             note_track_failure(d, hq, q->track, error, has_response);
     }
+    if (verdict == KAP_RETRY && !is_passed_on && hq->called_number) {
+        /* The alerts of a phone call wait together, since a backoff for each would split them into several calls. */
+        note_failure(d, q, error);
+        hq->retry_after_ns = KAP_MAX(hq->retry_after_ns,
+                                     dispatch_now(d) + KAP_MAX(pause_ns, compute_backoff(d, q->attempts)));
+        dispatch_make_ready(d, q);
+        return;
+    }
     if (verdict == KAP_RETRY && !is_passed_on) {
         note_failure(d, q, error);
         dispatch_set_wakeup(d, &q->wakeup, dispatch_now(d) + KAP_MAX(pause_ns, compute_backoff(d, q->attempts)));
@@ -256,6 +264,8 @@ void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_v
         outcomes[i].is_unreached = verdict == KAP_RETRY && verdicts[i] == KAP_RETRY && !has_response &&
                                    dispatch_now(d) - j->began_ns >= KAP_FRESH_NS;
     }
+    if (j->http && j->http->out.call_ns && verdicts[0] == KAP_SENT)
+        hq->call_ends_ns = dispatch_now(d) + j->http->out.call_ns;
     kap_clock_unfreeze();
     dispatch_start_jobs(d, hq);
     kap_unlock(&d->lock);

@@ -73,6 +73,11 @@ static inline bool kap_handler_has_groups(const struct kap_handler *h)
     return h->rules.group.interval_ns > 0;
 }
 
+static inline bool kap_handler_makes_calls(const struct kap_handler *h)
+{
+    return h->type->makes_calls && h->type->makes_calls(h->options);
+}
+
 /* Creates a handler from its definition, and validates that. The caller owns the reference. If `env` is NULL, the
  * handler is only good for validation, and the configuration is assumed to have the sections that the options name. */
 enum kap_status kap_handler_new(const struct kap_handler_type *type, const struct kap_handler_spec *spec,

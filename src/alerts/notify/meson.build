@@ -4,6 +4,7 @@ sources += files(
     'burst.c',
     'destination.c',
     'dispatch.c',
+    'dispatch_calls.c',
     'dispatch_quotas.c',
     'dispatch_retry.c',
     'dispatch_run.c',

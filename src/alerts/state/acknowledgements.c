@@ -290,11 +290,7 @@ static struct incident find_incident_of_event(struct kap_topics *ts, const struc
         return ret;
     }
     struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_nflog_entry *latest = NULL;
-    for (size_t i = 0; o && i < o->nflog_count; i++)
-        if (kap_str_eq(kap_sym_str(o->nflog[i].handler), handler) &&
-            (!latest || o->nflog[i].queued_ns > latest->queued_ns))
-            latest = &o->nflog[i];
+    const struct kap_nflog_entry *latest = o ? kap_nflog_find_latest(o, handler) : NULL;
     return latest ? find_incident(ts, o, latest->destination.address) : ret;
 }
 

@@ -29,7 +29,8 @@ enum command {
     ARRIVED_LATE,
     DELETE_TOPIC,
     FORGET_TASK,
-    SET_THREAD = 17
+    UNANSWERED,
+    SET_THREAD
 };
 
 /* Appends the start of a command about a group of an alert node. */
@@ -376,6 +377,34 @@ static void execute_escalate(struct kap_topics *ts, struct kap_reader *r, struct
         kap_effects_add_change(ts, effects, o);
 }
 
+/* --- Calls that nobody has answered --- */
+
+void kap_command_unanswered(struct kap_row_name row, struct kap_str contact, int64_t sent_ns, struct kap_buf *out)
+{
+    kap_add_u64(out, UNANSWERED);
+    kap_add_str(out, row.topic);
+    kap_add_str(out, row.id);
+    kap_add_str(out, contact);
+    add_time(out, sent_ns);
+}
+
+/* Records the contact's notification as refused, so that the escalation turns to the next contact or step at once. */
+static void execute_unanswered(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    struct kap_active_alert *o = get_row(ts, r);
+    const struct kap_str contact = kap_get_bytes(r, "handler");
+    const int64_t sent_ns = get_wall_time(r);
+    struct kap_nflog_entry *entry = o && !r->bad && o->level != KAP_LEVEL_OK ? kap_nflog_find_latest(o, contact) : NULL;
+    if (!entry || !entry->is_open || entry->queued_ns > sent_ns)
+        return;
+    entry->result = entry->listed_result = KAP_RESULT_REFUSED;
+    entry->listed_result_ns = kap_clock_wall(ts->opts.clock);
+    entry->level = entry->confirmed_level = KAP_LEVEL_OK;
+    entry->is_open = false;
+    kap_effects_add_change(ts, effects, o);
+    kap_row_set_timer(ts, o, 0);
+}
+
 /* --- Replayed dead letters --- */
 
 /* Appends one alert of the replayed notification. A grouped message has several. */
@@ -686,6 +715,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [END_GROUP] = execute_end_group,
         [END] = execute_end,
         [ESCALATE] = execute_escalate,
+        [UNANSWERED] = execute_unanswered,
         [POST] = execute_post,
         [REPLAYED] = execute_replayed,
         [SET_THREAD] = execute_set_thread,

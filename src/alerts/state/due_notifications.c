@@ -296,7 +296,7 @@ static bool has_incidents(const struct kap_topics *ts, const struct kap_nflog_en
 static bool needs_recovery(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r,
                            struct kap_handler *h, const struct kap_event *ev)
 {
-    if (!r->is_open && !r->is_uncertain)
+    if ((!r->is_open && !r->is_uncertain) || (h && kap_handler_makes_calls(h)))
         return false;
     if (h && !kap_is_contact(h->id) && h->rules.end != KAP_END_ALWAYS && !kap_topic_matches_event(o->topic, h, ev))
         return false;

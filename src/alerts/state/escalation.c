@@ -98,6 +98,12 @@ static bool is_contact_eligible(struct kap_reconcile *v, struct kap_handler *h)
     return !h->disabled && kap_due_check_hours(v, h) && kap_due_matches(v, h, v->alert->previous);
 }
 
+/* Returns whether the contact has to be told the alert's level. Nobody is called because a level has fallen. */
+static bool lacks_level(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h)
+{
+    return r->is_uncertain || (kap_handler_makes_calls(h) ? r->level < v->alert->level : r->level != v->alert->level);
+}
+
 /* Returns whether the contact has to be notified. `since_ns` is when its turn came, so earlier notifications do not
  * count. */
 static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
@@ -107,7 +113,7 @@ static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *
         return true;
     if (r->result == KAP_RESULT_REFUSED)
         return !kap_due_is_refused(r, h);
-    return !r->is_open || r->is_uncertain || r->level != v->alert->level ||
+    return !r->is_open || lacks_level(v, r, h) ||
            (h->rules.repeat_ns && v->now_ns - r->queued_ns >= h->rules.repeat_ns);
 }
 
@@ -166,8 +172,8 @@ static void update_contacts(struct kap_reconcile *v)
         struct kap_handler *h = differs && kap_is_contact(kap_sym_str(r->handler))
                                     ? kap_topics_find_contact(v->ts, kap_sym_str(r->handler))
                                     : NULL;
-        if (h && h->destination.address == r->destination.address && !kap_due_is_refused(r, h) &&
-            is_contact_eligible(v, h))
+        if (h && lacks_level(v, r, h) && h->destination.address == r->destination.address &&
+            !kap_due_is_refused(r, h) && is_contact_eligible(v, h))
             kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
         kap_handler_unref(h);
     }

@@ -15,6 +15,16 @@ static bool was_sent(const struct kap_active_alert *o, const struct kap_nflog_en
     return r->is_open || r->result == KAP_RESULT_REFUSED || (o->level == KAP_LEVEL_OK && r->queued_ns);
 }
 
+struct kap_nflog_entry *kap_nflog_find_latest(const struct kap_active_alert *o, struct kap_str handler)
+{
+    struct kap_nflog_entry *latest = NULL;
+    for (size_t i = 0; i < o->nflog_count; i++)
+        if (kap_str_eq(kap_sym_str(o->nflog[i].handler), handler) &&
+            (!latest || o->nflog[i].queued_ns > latest->queued_ns))
+            latest = &o->nflog[i];
+    return latest;
+}
+
 /* --- Receivers --- */
 
 struct kap_str kap_receiver_make_name(struct kap_str topic, struct kap_str handler, struct kap_arena *arena)
@@ -126,4 +136,43 @@ struct kap_message_rows kap_topics_find_message_rows(struct kap_topics *ts, cons
     }
     kap_unlock(&ts->lock);
     return ret;
+}
+
+/* --- Phone calls --- */
+
+/* What the alerts of one event need. A group event has several. */
+struct call_check {
+    struct kap_topics *ts;
+    /* Whether an alert is open and unacknowledged, whether such an alert has a higher level than its previous call, and
+     * whether the event reports a recovery. */
+    bool has_open, has_news, has_recovery;
+};
+
+static void check_called_alert(void *ctx, const struct kap_notification_result *alert)
+{
+    struct call_check *c = ctx;
+    const struct kap_active_alert *o = kap_row_find(c->ts, alert->row.topic, alert->row.id);
+    const struct kap_nflog_entry *r = o ? kap_nflog_find_latest(o, alert->handler) : NULL;
+    c->has_recovery |= alert->level == KAP_LEVEL_OK;
+    if (alert->level == KAP_LEVEL_OK || (o && o->level == KAP_LEVEL_OK))
+        return;
+    const bool is_replaced = r && r->level > alert->level && kap_nflog_is_pending(r);
+    if (is_replaced || (r && kap_nflog_is_acknowledged(c->ts, o, r, kap_clock_wall(c->ts->opts.clock))))
+        return;
+    c->has_open = true;
+    c->has_news |= !r || r->confirmed_level < alert->level;
+}
+
+bool kap_topics_is_call_due(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+{
+    struct call_check c = { .ts = ts };
+    if (!ts || handler.n == 0)
+        return true;
+    kap_lock(&ts->lock);
+    kap_event_spread_result(ev, handler, KAP_RESULT_QUEUED, 0, check_called_alert, &c);
+    kap_unlock(&ts->lock);
+    /* Escalations and `repeat` call again on purpose. A rule that raises an event for each point does not. */
+    const bool may_repeat = kap_event_is_group(ev) ? !c.has_recovery && ev->level >= ev->previous
+                                                   : kap_is_contact(handler) || ev->level > ev->previous;
+    return c.has_news || (c.has_open && may_repeat);
 }

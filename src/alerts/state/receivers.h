@@ -37,4 +37,9 @@ struct kap_message_rows {
 struct kap_message_rows kap_topics_find_message_rows(struct kap_topics *ts, const struct kap_message_scope *scope,
                                                      struct kap_arena *arena);
 
+/* Returns whether the event, which has waited for the handler's next phone call, still needs one. It does not if its
+ * alert has ended or was acknowledged meanwhile, or if another call has the same news. Returns true if `ts` is NULL or
+ * does not have the alert, as for a test message. */
+bool kap_topics_is_call_due(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
+
 #endif

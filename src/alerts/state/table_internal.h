@@ -227,6 +227,8 @@ bool kap_nflog_is_acknowledged(struct kap_topics *ts, const struct kap_active_al
                                int64_t wall_ns);
 
 /* --- receivers.c: who was sent an alert --- */
+/* Returns the entry with the handler's latest notification, whatever its destination, or NULL. */
+struct kap_nflog_entry *kap_nflog_find_latest(const struct kap_active_alert *o, struct kap_str handler);
 /* Returns whether the receiver (receivers.h) was sent the row's alert, in any of the alert's topics. */
 bool kap_row_was_sent_to(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str receiver);
 

@@ -189,7 +189,7 @@ static bool write_ended(void *ctx, const struct kap_recorded_delivery *d)
     const struct kap_str state = d->sent ? KAP_STR("sent") : KAP_STR("given-up");
     if ((l->result.n && !kap_str_eq(l->result, state)) || l->n++ >= l->limit)
         return true;
-    const json_int_t letter = d->sent || d->member.n ? 0 : claim_dead_letter(l, d);
+    const json_int_t letter = d->sent || d->member.n || d->attempts == 0 ? 0 : claim_dead_letter(l, d);
     begin_delivery(j, d, state);
     kap_json_member_str(j, "message", d->message);
     kap_json_member_time(j, "ended", d->last.at_ns);
@@ -268,6 +268,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     kap_json_link(&l.j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
     kap_json_key(&l.j, "deliveries");
     kap_json_array(&l.j);
+    q.with_receipts = true;
     kap_history_read(api->history, &q, &l, NULL, write_ended);
     kap_json_array_end(&l.j);
     kap_json_member_u64(&l.j, "total", l.n);

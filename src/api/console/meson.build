@@ -35,5 +35,6 @@ sources += files(
     'silence_list.c',
     'silence_preview.c',
     'silences.c',
+    'twilio_callbacks.c',
     'watching.c',
 )

@@ -9,10 +9,10 @@
 #include "api/http/httpd.h"
 
 extern const struct kap_route kap_routes_silences[], kap_routes_alert_events[], kap_routes_alert_acknowledge[],
-    kap_routes_alert_explain[], kap_routes_inhibitions[], kap_routes_action_links[], kap_routes_handler_test[],
-    kap_routes_session[], kap_routes_changes[], kap_routes_history[], kap_routes_deliveries[],
-    kap_routes_cluster_stats[], kap_routes_activity[], kap_routes_watching[], kap_routes_explain[],
-    kap_routes_incidents[], kap_routes_oncall[], kap_routes_handler_kinds[], kap_routes_alert_route[],
-    kap_routes_receivers[];
+    kap_routes_alert_explain[], kap_routes_inhibitions[], kap_routes_action_links[], kap_routes_twilio_callbacks[],
+    kap_routes_handler_test[], kap_routes_session[], kap_routes_changes[], kap_routes_history[],
+    kap_routes_deliveries[], kap_routes_cluster_stats[], kap_routes_activity[], kap_routes_watching[],
+    kap_routes_explain[], kap_routes_incidents[], kap_routes_oncall[], kap_routes_handler_kinds[],
+    kap_routes_alert_route[], kap_routes_receivers[];
 
 #endif

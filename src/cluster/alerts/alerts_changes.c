@@ -174,6 +174,11 @@ static void record_group_attempt(struct kap_history *history, struct kap_dispatc
     kap_history_add_attempt(history, &t);
 }
 
+void kap_alerts_wake_history(struct kap_alerts *a)
+{
+    kap_alert_changes_wake(a->changes);
+}
+
 void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t)
 {
     struct kap_alerts *a = ctx;

@@ -15,6 +15,7 @@ from members import API, DOWN, NO_CONNECTION, NO_RESPONSE, Broken, Cluster, Memb
 from network import HUB
 from verdict import Verdict
 
+from .calls import CallNight
 from .judge import ALLOWANCE, Fault, judge, timeline
 from .record import CRITICAL, EVER, KINDS, LEVELS, OK, PEOPLE, STEPS, WARNING, Alert, Receiver, Record, Rule, Span, length, without
 from .services import Services
@@ -474,24 +475,32 @@ class Night:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument('--members', type=int, default=3)
+    parser.add_argument('--calls', action='store_true', help='play phone calls with killed leaders instead')
 
 
-def play(options: argparse.Namespace, case: str, without: set[str], folder: Path, verdict: Verdict) -> None:
-    night = Night(Cluster(options.build, folder, options.members), int(case), without)
+def play_night(night: Night, verbose: bool, verdict: Verdict) -> None:
     faults, alerts = night.play(), night.record.alerts.values()
     kinds = collections.defaultdict(list)
     for fault in sorted((f for f in faults if not f.late), key=lambda f: (f.promise, f.at)):
         kinds[f'promise {fault.promise}, {fault.what}'].append(fault)
     for kind, same in kinds.items():
         lines = [f'{len(same)} times']
-        for fault in same if options.verbose else same[:1]:
+        for fault in same if verbose else same[:1]:
             lines += [f'{fault.alert.id if fault.alert else ""} at {fault.to}' + f', by {fault.at:.1f}' * (fault.at < EVER)]
             lines += timeline(night.record, fault)
         verdict.find(kind, '\n    '.join(lines))
     verdict.note_excused(collections.Counter(kind for kind, *_ in night.record.excused))
     verdict.notes.append(f'{sum(len(a.occurrences()) for a in alerts)} occurrences, {sum(len(a.messages) for a in alerts)} messages, '
                          f'{sum(f.late for f in faults)} late')
-    for member in night.members:
+
+
+def play(options: argparse.Namespace, case: str, without: set[str], folder: Path, verdict: Verdict) -> None:
+    cluster = Cluster(options.build, folder, options.members)
+    if options.calls:
+        CallNight(cluster, int(case)).play(verdict)
+    else:
+        play_night(Night(cluster, int(case), without), options.verbose, verdict)
+    for member in cluster.members:
         member.stop()
-    for defect in night.cluster.defects():
+    for defect in cluster.defects():
         verdict.find('defect', defect)

@@ -41,7 +41,7 @@ export function useDestination(kinds: HandlerKind[] | undefined, firstKind: stri
   // Descriptors list the destination first. Handlers that send nothing themselves need all their options.
   const all = (stored && kind?.options.filter((o) => o.name !== service.chosenBy)) || []
   const main = all.find((o) => o.name !== kind?.service?.['named-by'])
-  const usual = all.filter((o) => o === main || !kind?.testable || stored?.[o.name] !== undefined)
+  const usual = all.filter((o) => o === main || o.name === 'call' || !kind?.testable || stored?.[o.name] !== undefined)
   const values = { stored: stored ?? {}, typed, set: (next: Typed) => setDraft({ ...draft, typed: next }) }
   return {
     kind,

@@ -7,7 +7,12 @@ import { type Options, type Typed, textOf } from './options'
 
 const HOUR = 3_600_000
 export const WEBHOOK = 'post'
-const PLAIN_NAMES: Record<string, string> = { [WEBHOOK]: ' (webhook)', smtp: ' (mail)', oncall: ' (schedule)' }
+const PLAIN_NAMES: Record<string, string> = {
+  [WEBHOOK]: ' (webhook)',
+  smtp: ' (mail)',
+  oncall: ' (schedule)',
+  twilio: ' (phone call or SMS)'
+}
 
 export const useKinds = (): HandlerKind[] | undefined => useAnswer<Responses['listHandlerKinds']>('/alerts/kinds', '', HOUR).value?.kinds
 

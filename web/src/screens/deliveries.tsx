@@ -13,6 +13,14 @@ import { go, path, place, withQuery } from '../route'
 import { call, drop, isGone, mayChange, useAnswer, useMembers } from '../server'
 import type { Delivery, Handler, Missing, Receiver } from '../types'
 
+/* A receipt is a later report of the service, such as that nobody answered a call. */
+const isReceipt = (d: Delivery) => !!d.ended && d.attempts === 0
+
+function describeResult(d: Delivery) {
+  if (isReceipt(d)) return d.state === 'sent' ? 'reached' : 'not reached'
+  return d.state === 'sent' ? `${(d.attempts ?? 1) > 1 ? `${d.attempts} tries, ` : ''}${took(d.duration)}` : (d.status ?? d.state)
+}
+
 const SHOWN = 50
 const TOPIC = 'ops' // that of new rules
 
@@ -110,7 +118,7 @@ function Rows({
               <td class="desk">{d.message}</td>
               <td>{d.handler}</td>
               <td class="r muted">
-                {d.state === 'sent' ? `${(d.attempts ?? 1) > 1 ? `${d.attempts} tries, ` : ''}${took(d.duration)}` : (d.status ?? d.state)}
+                {describeResult(d)}
               </td>
             </tr>
           )
@@ -179,7 +187,7 @@ function One({ d }: { d: Delivery }) {
           <div>
             <time>{clock(d.since, true)}</time>
             <span>
-              {by ? `${nameOf(by)} sent it` : 'Sent'} to {d.handler} {d.kind && `(${d.kind})`}
+              {isReceipt(d) ? 'Receipt for a message' : by ? `${nameOf(by)} sent it` : 'Sent'} to {d.handler} {d.kind && `(${d.kind})`}
               {(d.attempts ?? 1) > 1 && `, ${d.attempts} tries`}
             </span>
           </div>
@@ -193,7 +201,7 @@ function One({ d }: { d: Delivery }) {
                   </>
                 )}
                 <code>{d.answer || (!d.status && d.error)}</code>
-                {d.state === 'given-up' ? ' Dead letter.' : ` after ${took(d.duration)}`}
+                {!isReceipt(d) && (d.state === 'given-up' ? ' Dead letter.' : ` after ${took(d.duration)}`)}
               </span>
             </div>
           )}

@@ -43,6 +43,7 @@ function Details({ text = '' }: { text?: string | undefined }) {
 /* "pager and chat accepted it within 0.4 s". The contacts of people are notified step by step, so each has its time. */
 function told(all: Delivery[]): string[] {
   const isContact = (d: Delivery) => d.handler.includes('/')
+  const isReceipt = (d: Delivery) => d.attempts === 0 // a later report of the service, such as that nobody answered a call
   const sent = all.filter((d) => d.state === 'sent' && !isContact(d))
   const slowest = Math.max(...sent.map((d) => duration(d.duration)))
   return [
@@ -50,12 +51,14 @@ function told(all: Delivery[]): string[] {
     ...all
       .filter((d) => d.state === 'sent' && isContact(d))
       .reverse()
-      .map((d) => `${d.handler} accepted it at ${clock(d.ended, true)}`),
+      .map((d) => (isReceipt(d) ? `${d.handler}: ${d.answer}` : `${d.handler} accepted it at ${clock(d.ended, true)}`)),
     ...new Set(
       all
         .filter((d) => d.state !== 'sent')
         .map((d) =>
-          d.state === 'given-up' ? `${d.handler} did not: ${d.status ?? ''} ${d.answer || d.error || ''}` : `sending to ${d.handler}`
+          d.state === 'given-up'
+            ? `${d.handler}${isReceipt(d) ? '' : ' did not'}: ${d.status ?? ''} ${d.answer || d.error || ''}`
+            : `sending to ${d.handler}`
         )
     )
   ]

@@ -807,7 +807,8 @@ TEST(every_service)
         types++;
         for (size_t i = 0; i < KAP_COUNT(rows); i++) {
             struct vendor *v = vendor_open(rows[i].answers);
-            struct made m = at_vendor(*t, "{}", NULL, v->port);
+            struct made m = at_vendor(*t, *t == &kap_handler_twilio ? "{\"to\":\"+12025550123\"}" : "{}", NULL,
+                                      v->port);
             struct kap_event *ev = event("ID", KAP_LEVEL_CRITICAL, 2);
             struct kap_error err = { 0 };
             int64_t pause_ns = 0;

@@ -1,0 +1,211 @@
+#!/usr/bin/env python3
+"""Phone calls and SMS through a stand-in for Twilio. Twilio's own npm package signs the callbacks.
+
+usage: test_phone.py DEBUG_BUILD
+"""
+import json
+import pathlib
+import subprocess
+import sys
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE))
+import npm  # noqa: E402
+from cluster import Cluster, wait_delivered, wait_for, wait_one_view  # noqa: E402
+from twilio_service import TOKEN, Twilio, compute_signature, post  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+ANN, BEN = '+12025550111', '+12025550122'
+SIGNER = """const { getExpectedTwilioSignature } = require(process.argv[1])
+require('readline').createInterface(process.stdin).on('line', (line) => console.log(getExpectedTwilioSignature(...JSON.parse(line))))"""
+
+
+def make_contact(to, call=True, **more):
+    return {'kind': 'twilio', 'options': {'to': to, 'call': call}, **more}
+
+
+class WithTwilio(unittest.TestCase):
+    def setUp(self):
+        module = npm.install(HERE, BUILD / 'npm') / 'twilio/lib/webhooks/webhooks.js'
+        self.signer = self.enterContext(subprocess.Popen(['node', '-e', SIGNER, module], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        self.twilio, self.seen = Twilio(self.sign), 0
+        self.addCleanup(self.twilio.close)
+
+    def sign(self, url, form, token=TOKEN):
+        print(json.dumps([token, url, form]), file=self.signer.stdin, flush=True)
+        return self.signer.stdout.readline().strip()
+
+    def start(self, names=('server',), console=None, interval='0s', **people):
+        """`people` has the contacts of each person. Their steps are an hour apart."""
+        cluster = self.enterContext(Cluster(BUILD, names, f'{self.twilio.config}call-interval = "{interval}"\n'))
+        self.members, self.server = cluster.members, cluster.members[0]
+        urls = ', '.join(m.url for m in self.members) if console is None else console
+        for member in self.members:
+            member.config.write_text(member.config.read_text().replace('[http]\n', f'[http]\nconsole-url = "{urls}"\n'))
+        cluster.start()
+        if names[1:]:
+            wait_one_view(cluster.join().members)
+        for name, contacts in people.items():
+            self.server.post('/oncall/people', {'id': name, 'contacts': contacts})
+        if people:
+            self.server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}],
+                                                   'steps': [{'notify': [name], 'after': f'{i}h'} for i, name in enumerate(people)]})
+        self.define('disk', ".onCall('db')" * bool(people))
+
+    def define(self, name, tail):
+        script = (f"stream|from().measurement('{name}').groupBy('host')|alert().id('{{{{ .Tags.host }}}}')"
+                  f""".warn(lambda: "used" > 80).crit(lambda: "used" > 90).topic('{name}'){tail}""")
+        self.server.post('/tasks', {'id': name, 'status': 'enabled', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'script': script})
+        wait_for('the task runs', lambda: all(name in m.running() for m in self.members))
+
+    def write(self, used, *hosts):
+        self.server.write('\n'.join(f'disk,host={host} used={used}' for host in hosts))
+
+    def expect(self, kind, to, text):
+        """Returns the next call or SMS, which must be this one."""
+        sent = wait_for(f'{kind} to {to}: {text}', lambda: self.twilio.sent[self.seen:], 40)[0]
+        self.seen += 1
+        self.assertEqual((sent.kind, sent.to), (kind, to), sent.text)
+        self.assertRegex(sent.text, text)
+        return sent
+
+    def expect_no_further_call(self):
+        wait_delivered(self.members)
+        self.write(97, 'marker')
+        self.expect('Call', ANN, r'^This is Kapacitor\. CRITICAL: marker')
+
+    def get_owners(self, member=None):
+        return {e['id']: e['by']['name'] for e in (member or self.server).get('/alerts/events?state=taken&limit=1000')['events']}
+
+    def get_receipts(self):
+        return sorted((d['handler'], d['state'], d.get('error') or d['answer'])
+                      for d in self.server.get('/alerts/deliveries?done=true')['deliveries'] if d.get('ended') and d['attempts'] == 0)
+
+
+class Calls(WithTwilio):
+    def test_pressing_1_acknowledges_and_only_a_worse_level_rings_again(self):
+        self.start(ann=[make_contact('+1 (202) 555-0111')])
+        self.write(85, 'db-1')
+        warning = self.expect('Call', ANN, r'^This is Kapacitor\. WARNING: db-1, used is 85\. Press 1 to acknowledge\.$')
+        self.assertEqual(warning.press('2'), 'Press 1 to acknowledge.')
+        self.write(97, 'db-1')
+        call = self.expect('Call', ANN, 'CRITICAL: db-1')
+        self.assertIn('has got worse', warning.press('1'))
+        self.assertEqual(self.get_owners(), {})
+        self.write(85, 'db-1')
+        self.expect_no_further_call()
+        self.assertEqual(call.press('1'), 'Acknowledged.')
+        self.assertEqual(self.get_owners(), {'db-1': 'ann'})
+        self.write(1, 'db-1', 'marker')
+        wait_for('they have ended', lambda: not self.server.get('/alerts/events')['events'])
+        self.assertEqual(call.end('completed', CallDuration='23'), 204)
+        self.assertEqual(self.get_receipts(), [('ann/twilio', 'sent', 'the call was answered, and lasted 23 s')])
+        self.expect_no_further_call()
+        history = self.server.request('GET', '/kapacitor/v1/alerts/deliveries?done=true&body=true&event=db-1')[1]
+        self.assertIn('twilio%2F***', history)
+        for secret in TOKEN, call.request['FallbackUrl'].partition('?')[0][-48:]:
+            self.assertNotIn(secret, history + self.server.log.read_text())
+
+    def test_a_callback_needs_the_signature_of_its_public_url(self):
+        public = 'https://alerts.example.org/kapacitor'
+        self.start(console=public, ann=[make_contact(ANN)])
+        self.write(97, 'db-1')
+        call = self.expect('Call', ANN, 'db-1')
+        url, form = call.key_url, call.make_form(Digits='1')
+        behind_proxy = url.replace(public, self.server.url)
+        self.assertEqual(compute_signature(url, form), self.sign(url, form))
+        for wrong in None, 'x', self.sign(url, form, 'another token'), self.sign(url, form | {'Digits': '2'}), self.sign(behind_proxy, form):
+            self.assertEqual(post(behind_proxy, form, wrong)[0], 403)
+        self.assertEqual(self.get_owners(), {})
+        for signed, heard in (url, '>Acknowledged.'), (url.replace('.org', '.org:443'), 'Already acknowledged by ann.'):
+            self.assertIn(heard, post(behind_proxy, form, self.sign(signed, form))[1])
+        self.assertEqual(self.get_owners(), {'db-1': 'ann'})
+
+    def test_the_escalation_goes_on_at_once_if_nobody_answers(self):
+        self.start(ann=[make_contact(ANN), make_contact(ANN, call=False, after='30m')], ben=[make_contact(BEN)])
+        self.write(97, 'db-1')
+        first = self.expect('Call', ANN, 'db-1')
+        first.end('no-answer')
+        self.expect('Message', ANN, 'db-1').end('undelivered', ErrorCode='30003')
+        self.assertEqual(self.expect('Call', BEN, 'db-1').press('1'), 'Acknowledged.')
+        self.assertEqual(first.press('1'), 'Already acknowledged by ben.')
+        self.assertEqual([r[1:] for r in self.get_receipts()],
+                         [('given-up', 'nobody answered the call'), ('given-up', "the SMS was not delivered (Twilio's error 30003)")])
+        self.assertEqual(self.server.get('/alerts/dead-letters')['dead-letters'], [])
+        self.expect_no_further_call()
+
+    def test_a_storm_is_one_call_also_after_a_rate_limit(self):
+        hosts = [f'web-{i:02}' for i in range(40)]
+        self.start(ann=[make_contact(ANN)])
+        self.twilio.throttled = 2
+        self.write(97, *hosts)
+        call = self.expect('Call', ANN, r'Kapacitor\. 40 alerts\. (CRITICAL: web-\d+, used is 97\. ){3}And 37 more\. Press 1')
+        self.assertEqual(call.press('1'), '40 alerts are acknowledged.')
+        self.assertEqual(self.get_owners(), dict.fromkeys(hosts, 'ann'))
+        self.write(1, *hosts)
+        self.expect_no_further_call()
+
+    def test_calls_of_all_topics_wait_for_the_phone_and_leave_out_what_is_over(self):
+        self.start(interval='10s', ann=[make_contact(ANN)])
+        self.define('raid', ".onCall('db')")
+        self.server.write('raid,host=first used=97')
+        first = self.expect('Call', ANN, 'first')
+        self.write(97, 'ended', 'taken', 'open')
+        wait_for('they wait', lambda: {'ended', 'taken', 'open'} <= {d['event'] for d in self.server.get('/alerts/deliveries')['deliveries']})
+        self.write(1, 'ended')
+        self.server.post('/alerts/take', {'alerts': [{'topic': 'disk', 'id': 'taken'}], 'by': 'ben'})
+        second = self.expect('Call', ANN, r'^This is Kapacitor\. CRITICAL: open, used is 97\. Press')
+        self.assertGreater(second.time - first.time, 9.9)
+
+    def test_the_handler_of_a_topic_does_not_call_for_each_point(self):
+        self.start(console='')
+        self.server.post('/alerts/topics/disk/handlers', make_contact(ANN, id='phone'))
+        for used in 97, 98, 99, 85:
+            self.write(used, 'db-1')
+        self.assertIsNone(self.expect('Call', ANN, r'db-1, used is 97\.$').key_url)
+        self.write(1, 'db-1')
+        self.expect_no_further_call()
+
+    def test_another_member_takes_the_key_if_the_first_one_dies_in_the_call(self):
+        self.start(('serverA', 'serverB'), ann=[make_contact(ANN)])
+        a, b = self.members
+        self.write(97, 'db-1')
+        call = self.expect('Call', ANN, 'db-1')
+        wait_for('the other member has the key of links', lambda: 'Press 1' in call.call_back(call.request['FallbackUrl'])[1])
+        a.kill()
+        self.assertEqual([call.press('1'), call.press('1')], ['Press 1 to acknowledge.', 'Acknowledged.'])
+        self.assertEqual(self.get_owners(b), {'db-1': 'ann'})
+
+
+class Sms(WithTwilio):
+    def test_it_has_the_essentials_and_the_link(self):
+        self.start(ann=[make_contact(ANN, call=False)])
+        self.write(97, 'db-1')
+        sms = self.expect('Message', ANN, rf'^CRITICAL: db-1, used is 97\n{self.server.url}/a/[\w-]+$')
+        self.assertEqual([sms.end('sent'), sms.end('delivered')], [204, 204])
+        self.assertEqual(self.get_receipts(), [('ann/twilio', 'sent', 'the SMS was delivered')])
+        self.assertEqual(self.server.request('POST', sms.text.partition(self.server.url)[2], 'do=take'), (200, 'Done: acknowledged by ann.\n'))
+        self.write(1, 'db-1')
+        self.expect('Message', ANN, '^Resolved: db-1, used is 1$')
+
+    def test_a_refused_number_is_a_dead_letter_and_a_refused_callback_is_left_out(self):
+        self.start(console='http://kap_a:9092', ann=[make_contact('+1202555', call=False)], ben=[make_contact(BEN, call=False)])
+        self.write(97, 'db-1')
+        self.assertNotIn('StatusCallback', self.expect('Message', BEN, 'db-1').request)
+        letter, = wait_for('the dead letter', lambda: self.server.get('/alerts/dead-letters')['dead-letters'])
+        self.assertIn("answered 400: 21211: Invalid 'To' Phone Number", letter['error'])
+
+    def test_the_example_of_the_manual(self):
+        self.start()
+        folder = self.server.config.parent / 'site'
+        (folder / 'people').mkdir(parents=True)
+        (folder / 'people/ann.yaml').write_text((HERE / '../../docs/guides/phone.md').read_text().split('```yaml')[1].split('```')[0])
+        self.server.client('kapacitor', 'apply', str(folder))
+        self.server.client('kapacitor', 'oncall', 'test', 'ann')
+        self.expect('Message', ANN, 'Test message')
+        self.assertIsNone(self.expect('Call', ANN, 'Test message').key_url)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1])
