@@ -5,18 +5,23 @@ usage: test_phone.py DEBUG_BUILD
 """
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import unittest
+import urllib.parse
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE))
 import npm  # noqa: E402
 from cluster import Cluster, wait_delivered, wait_for, wait_one_view  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 from twilio_service import TOKEN, Twilio, compute_signature, post  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 ANN, BEN = '+12025550111', '+12025550122'
+MANUAL = (HERE / '../../docs/guides/phone.md').read_text()
+EXAMPLES = re.findall('(?s)```yaml(.*?)```', MANUAL)
 SIGNER = """const { getExpectedTwilioSignature } = require(process.argv[1])
 require('readline').createInterface(process.stdin).on('line', (line) => console.log(getExpectedTwilioSignature(...JSON.parse(line))))"""
 
@@ -196,12 +201,33 @@ class Sms(WithTwilio):
         letter, = wait_for('the dead letter', lambda: self.server.get('/alerts/dead-letters')['dead-letters'])
         self.assertIn("answered 400: 21211: Invalid 'To' Phone Number", letter['error'])
 
+    def apply_person(self, name, text):
+        folder = self.server.config.parent / 'site'
+        (folder / 'people').mkdir(parents=True, exist_ok=True)
+        (folder / f'people/{name}.yaml').write_text(text)
+        self.server.client('kapacitor', 'apply', str(folder))
+
+    def test_the_recipe_for_other_providers(self):
+        requests = {}
+        gateway = Endpoint(lambda request: requests.setdefault(request.headers.get_content_type(), request) and 200)
+        self.addCleanup(gateway.close)
+        self.start()
+        recipe = EXAMPLES[1].replace('https://sms.example.org/', gateway.url)
+        self.apply_person('ben', recipe)
+        self.apply_person('eva', re.sub('body: .*', re.search("`(body: 'to=.*?)`", MANUAL)[1], recipe))
+        self.server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ben']}], 'steps': [{'notify': ['ben', 'eva']}]})
+        self.define('raid', ".message('{{ .Fields.text }}').onCall('db')")
+        self.server.write(r'raid,host=a used=97,text="\",\"to\":\"1 &to=2 + 50% ü"'.encode())
+        wait_for('both requests', lambda: len(requests) == 2)
+        for kind, parse in ('json', json.loads), ('x-www-form-urlencoded', lambda body: dict(urllib.parse.parse_qsl(body.decode()))):
+            request = requests[f'application/{kind}']
+            fields = parse(request.body)
+            self.assertEqual((request.headers['Authorization'], fields['to']), ('Bearer KEY', BEN))
+            self.assertRegex(fields['text'], '^' + re.escape(f'CRITICAL: ","to":"1 &to=2 + 50% ü {self.server.url}/alerts/'))
+
     def test_the_example_of_the_manual(self):
         self.start()
-        folder = self.server.config.parent / 'site'
-        (folder / 'people').mkdir(parents=True)
-        (folder / 'people/ann.yaml').write_text((HERE / '../../docs/guides/phone.md').read_text().split('```yaml')[1].split('```')[0])
-        self.server.client('kapacitor', 'apply', str(folder))
+        self.apply_person('ann', EXAMPLES[0])
         self.server.client('kapacitor', 'oncall', 'test', 'ann')
         self.expect('Message', ANN, 'Test message')
         self.assertIsNone(self.expect('Call', ANN, 'Test message').key_url)

@@ -5,6 +5,7 @@ unit_tests = {
         'answers',
         'internal',
         'links',
+        'post_body',
         'reports',
         'secrets',
         'services',

@@ -32,6 +32,7 @@ sources += files(
     'pagerduty.c',
     'pagerduty2.c',
     'post.c',
+    'post_body.c',
     'publish.c',
     'pushover.c',
     'report_mail.c',

@@ -1,11 +1,12 @@
 /* The `post` handler, which sends each event in an HTTP POST request. The destination is a URL in the options, or a
  * named "endpoint" from an [[httppost]] section (httppost.c). The body is the event as JSON, the result of the
- * endpoint's template, or the payload of Alertmanager's webhook.
+ * handler's or the endpoint's template, or the payload of Alertmanager's webhook.
  *
  * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
  * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
  * retries it if needed. */
 #include "alerts/handlers/handlers.h"
+#include "alerts/handlers/post_body.h"
 #include "alerts/notify/group_data.h"
 #include "alerts/notify/httppost.h"
 #include "base/text.h"
@@ -13,7 +14,7 @@
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
-    struct kap_str url, endpoint, format;
+    struct kap_str url, endpoint, format, body;
     struct kap_pairs headers;
     bool capture_response, skip_verify;
     /* The handler is defined in a TICKscript, which changes some error messages. */
@@ -24,7 +25,9 @@ struct options {
 
 static void init_options(void *options)
 {
-    *(struct options *)options = (struct options){ .url = KAP_STR(""), .endpoint = KAP_STR(""), .format = KAP_STR("") };
+    *(struct options *)options = (struct options){
+        .url = KAP_STR(""), .endpoint = KAP_STR(""), .format = KAP_STR(""), .body = KAP_STR("")
+    };
 }
 
 static enum kap_status read_args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
@@ -62,6 +65,10 @@ static enum kap_status check_options(const void *options, const struct kap_handl
         return kap_fail(err, KAP_EINVAL, "format must be \"kapacitor\" or \"alertmanager\"");
     if (o->max_alerts < 0 || (o->max_alerts && !uses_alertmanager_format(o)))
         return kap_fail(err, KAP_EINVAL, "max-alerts needs the format \"alertmanager\", and must not be negative");
+    if (o->body.n && uses_alertmanager_format(o))
+        return kap_fail(err, KAP_EINVAL, "body cannot be combined with the format \"alertmanager\"");
+    if (o->body.n)
+        KAP_TRY(kap_event_render_check("body", o->body, err));
     if (find_endpoint(o, env))
         return KAP_OK;
     if (o->url.n == 0)
@@ -125,6 +132,18 @@ static struct kap_str make_webhook_body(const struct options *o, const struct ka
                                         is_fallback ? FEW_ALERTS : (size_t)o->max_alerts, arena);
 }
 
+/* Returns the media type of the option `body`: the Content-Type of the handler or the endpoint, or else a guess. */
+static struct kap_str find_body_type(const struct options *o, const struct kap_httppost_endpoint *e)
+{
+    for (size_t i = 0; i < o->headers.n; i++)
+        if (kap_str_is_nocase(o->headers.v[i].key, "Content-Type"))
+            return o->headers.v[i].value.s;
+    for (size_t i = 0; e && i < e->nheaders; i++)
+        if (kap_str_is_nocase(e->headers[i].name, "Content-Type"))
+            return e->headers[i].value;
+    return kap_post_body_guess_type(o->body);
+}
+
 /* Returns the request's headers, with the precedence of Kapacitor 1.5.7: those of the handler replace those of the
  * endpoint, and for a JSON body the Content-Type replaces both. */
 static const char **make_headers(const struct options *o, const struct kap_httppost_endpoint *e,
@@ -144,7 +163,9 @@ static const char **make_headers(const struct options *o, const struct kap_httpp
         (void)kap_event_render("header", value, ev, env, arena, &value, NULL);
         kap_headers_set(&all, arena, o->headers.v[i].key, value);
     }
-    if (is_json)
+    if (o->body.n)
+        kap_headers_set(&all, arena, KAP_STR("Content-Type"), find_body_type(o, e));
+    else if (is_json)
         kap_headers_set(&all, arena, KAP_STR("Content-Type"), KAP_STR("application/json"));
     return kap_headers_lines(&all, arena);
 }
@@ -162,14 +183,16 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     if (e) {
         ret->body = KAP_STR("");
         is_json = uses_alertmanager_format(o) || (e->alert_template.n == 0 && e->alert_template_file.n == 0);
-        if (!is_json)
+        if (!is_json && o->body.n == 0)
             KAP_TRY(render_endpoint_body(e, ev, env, arena, &ret->body, err));
         if (e->username.n) {
             ret->username = kap_cstr(arena, e->username);
             ret->password = kap_cstr(arena, e->password);
         }
     }
-    if (is_json)
+    if (o->body.n)
+        KAP_TRY(kap_post_body_render(o->body, find_body_type(o, e), ev, env, arena, &ret->body, err));
+    else if (is_json)
         ret->body = uses_alertmanager_format(o) ? make_webhook_body(o, ev, env, arena) : kap_event_body(ev, arena);
     ret->headers = make_headers(o, e, ev, env, is_json, arena);
     ret->timeout_ns = o->timeout_ns;
@@ -200,6 +223,12 @@ static const struct kap_prop props[] = {
     KAP_PROP_AT(DURATION, struct options, timeout_ns, "timeout", "timeout", "Time limit of a request."),
     KAP_PROP_AT(FLAG, struct options, skip_verify, "skipSSLVerification", "skip-ssl-verification",
                 "Accept any certificate."),
+    { .kind = KAP_PROP_STRING,
+      .sensitive = true,
+      .is_template = true,
+      .option = "body",
+      .offset = offsetof(struct options, body),
+      .doc = "Template of the body. Values are escaped for JSON, a form or XML. Default: the event as JSON." },
     KAP_OPTION(STRING, format, NULL, "format",
                "`alertmanager` sends the payload of Alertmanager's webhook, version 4. Default: `kapacitor`."),
     KAP_OPTION(INT, max_alerts, NULL, "max-alerts", "The most alerts in that payload. Default: all."),
@@ -227,7 +256,7 @@ const struct kap_handler_type kap_handler_post = {
     .kind = "post",
     .method = "post",
     .shown = "AlertHTTPPostHandler",
-    .doc = "Posts each event to a URL, as JSON or by the template of an endpoint.",
+    .doc = "Posts each event to a URL, as JSON or by a template.",
     .signature = "(urls ...string)",
     .options_size = sizeof(struct options),
     .init = init_options,

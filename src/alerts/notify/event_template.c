@@ -127,6 +127,13 @@ enum kap_status kap_event_render(const char *name, struct kap_str text, const st
                                  const struct kap_handler_env *env, struct kap_arena *arena, struct kap_str *ret,
                                  struct kap_error *err)
 {
+    return kap_event_render_with(name, text, ev, env, NULL, arena, ret, err);
+}
+
+enum kap_status kap_event_render_with(const char *name, struct kap_str text, const struct kap_event *ev,
+                                      const struct kap_handler_env *env, const struct kap_template_printer *printer,
+                                      struct kap_arena *arena, struct kap_str *ret, struct kap_error *err)
+{
     if (!memmem(text.p, text.n, "{{", 2)) {
         *ret = text;
         return KAP_OK;
@@ -134,8 +141,8 @@ enum kap_status kap_event_render(const char *name, struct kap_str text, const st
     struct kap_template *t;
     KAP_TRY(parse_template(name, text, ev->group_data != NULL, &t, err));
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    const enum kap_status status = kap_template_render(t, kap_event_tvalue(ev, env, kap_template_has_link(text), arena),
-                                                       arena, &out, err);
+    const enum kap_status status = kap_template_render_with(
+        t, kap_event_tvalue(ev, env, kap_template_has_link(text), arena), printer, arena, &out, err);
     kap_template_free(t);
     if (status == KAP_OK)
         *ret = kap_arena_str(arena, kap_buf_str(&out));

@@ -7,7 +7,7 @@
 
 #include "alerts/state/event.h"
 #include "lang/pipeline/handler.h"
-#include "lang/template/template.h"
+#include "lang/template/printer.h"
 
 /* Returns the event as the data of a template. It has ID, Name, TaskName, Group, Tags, Fields, Level, Time, Duration,
  * Message, Details, Data (with Series), PreviousLevel, Recoverable, ServerInfo and, if `with_link` is set, Link. As
@@ -18,6 +18,10 @@ struct kap_tvalue kap_event_tvalue(const struct kap_event *ev, const struct kap_
 enum kap_status kap_event_render(const char *name, struct kap_str text, const struct kap_event *ev,
                                  const struct kap_handler_env *env, struct kap_arena *arena, struct kap_str *ret,
                                  struct kap_error *err);
+/* Does the same, but lets `printer` write the values of the actions, unless it is NULL. */
+enum kap_status kap_event_render_with(const char *name, struct kap_str text, const struct kap_event *ev,
+                                      const struct kap_handler_env *env, const struct kap_template_printer *printer,
+                                      struct kap_arena *arena, struct kap_str *ret, struct kap_error *err);
 /* Renders a URL, and escapes the event's data so that each value stays within its part of it. A template that does not
  * begin with a scheme is rendered without escapes. */
 enum kap_status kap_event_render_url(const char *name, struct kap_str text, const struct kap_event *ev,

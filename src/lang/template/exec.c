@@ -14,6 +14,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "lang/template/marks.h"
+#include "lang/template/printer.h"
 #include "lang/template/tracker.h"
 
 struct variable {
@@ -30,6 +31,8 @@ struct state {
     const struct kap_rule_data *rule;
     /* Follows the data if the output is to be marked. Otherwise NULL. */
     struct kap_tracker *tracker;
+    /* Prints the values of actions for kap_template_render_with(). Otherwise NULL. */
+    const struct kap_template_printer *printer;
     /* Memory for intermediate values. */
     struct kap_arena *arena;
     struct kap_buf *out;
@@ -317,6 +320,11 @@ static enum kap_status eval_pipe(struct state *s, struct kap_tvalue dot, const s
 /* Appends the result of an action to the output, after passing it through the action's HTML escapers if it has any. */
 static void print_value(struct state *s, const struct kap_tnode *action, struct kap_tvalue v)
 {
+    if (s->printer) {
+        const struct kap_tnode *last = action->pipe->items[action->pipe->nitems - 1]->items[0];
+        s->printer->print(s->printer->ctx, s->out, v, last->kind == KAP_N_FUNCTION ? last->fn->name : "");
+        return;
+    }
     if (action->escapers[0] == KAP_ESC_NONE) {
         if (kap_t_is_nil(v))
             kap_buf_adds(s->out, "<no value>");
@@ -469,6 +477,16 @@ enum kap_status kap_template_run(const struct kap_template *t, struct kap_tvalue
 {
     struct state s = {
         .t = t, .name = t->name, .rule = rule, .arena = scratch, .out = out, .out_start = out->n, .err = err
+    };
+    return walk_root(&s, dot);
+}
+
+enum kap_status kap_template_render_with(const struct kap_template *t, struct kap_tvalue dot,
+                                         const struct kap_template_printer *printer, struct kap_arena *scratch,
+                                         struct kap_buf *out, struct kap_error *err)
+{
+    struct state s = {
+        .t = t, .name = t->name, .printer = printer, .arena = scratch, .out = out, .out_start = out->n, .err = err
     };
     return walk_root(&s, dot);
 }
