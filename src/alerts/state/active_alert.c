@@ -52,7 +52,8 @@ static void begin_episode(struct kap_active_alert *alert, int64_t began_ns)
             (entry->is_from_reconcile && is_pending))
             continue;
         const unsigned open_levels = is_pending && entry->destination.options ? kap_nflog_get_levels(entry) : 0;
-        if (open_levels && !kap_is_contact(kap_sym_str(entry->handler)))
+        /* An acknowledged incident that was not resolved, as with noRecoveries(), has to be replaced. */
+        if (entry->was_acknowledged || (open_levels && !kap_is_contact(kap_sym_str(entry->handler))))
             *entry = (struct kap_nflog_entry){ entry->handler, entry->destination,
                                                .was_acknowledged = entry->was_acknowledged,
                                                .possible_levels = open_levels & 0xf };

@@ -442,7 +442,7 @@ static bool apply_result(struct kap_nflog_entry *r, const struct kap_notificatio
     if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !r->is_from_reconcile))
         r->confirmed_level = n->level;
     if (n->result == KAP_RESULT_SENT && n->tag != KAP_TAG_ACKNOWLEDGEMENT)
-        r->was_acknowledged = r->is_acknowledged;
+        r->was_acknowledged = r->is_acknowledged = r->is_acknowledged && n->level != KAP_LEVEL_OK;
     if (!is_latest)
         return false;
     r->result = n->result;

@@ -108,6 +108,24 @@ WORLD_TEST(a_worse_alert_needs_a_new_incident_until_one_was_accepted)
     assert_false(needs_new_incident(w, "t"));
 }
 
+WORLD_TEST(the_next_alert_replaces_an_acknowledged_incident_that_got_no_recovery)
+{
+    add_handler(w, "duty", "");
+    for (int is_quiet = 0; is_quiet < 2; is_quiet++) {
+        raise_level(w, KAP_LEVEL_CRITICAL);
+        acknowledge_in(w, "t");
+        struct kap_event *recovery = event_now(w, "t", "x", KAP_LEVEL_OK);
+        recovery->is_quiet = is_quiet;
+        submit(w, recovery);
+        advance(w, KAP_MINUTE);
+        w->failing = "duty";
+        raise_level(w, KAP_LEVEL_CRITICAL);
+        assert_int_equal(needs_new_incident(w, "t"), is_quiet);
+        w->failing = NULL;
+        (void)deliver(w);
+    }
+}
+
 WORLD_TEST(the_end_of_an_acknowledgement_pages_again_once)
 {
     add_handler(w, "chat", "");
