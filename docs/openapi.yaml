@@ -1718,6 +1718,7 @@ paths:
         '200': {description: What the call says next., content: {text/xml: {schema: {type: string}}}}
         '204': {description: The status was received.}
         '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
   /kapacitor/v1/alerts/take:
     post:
       operationId: takeAlerts

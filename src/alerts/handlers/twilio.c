@@ -45,7 +45,7 @@ struct config {
 };
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, to, "to", "to", "Phone number with its country code, such as +1 555 010 0123."),
+    KAP_OPTION(STRING, to, "to", "to", "Phone number with its country code, such as +1 202 555 0123."),
     KAP_OPTION(FLAG, call, "call", "call", "Call the number instead of sending an SMS."),
     KAP_OPTION(STRING, from, "sender", "sender", "Another sender than `from` of the configuration."),
     KAP_PROPS_END,
@@ -124,8 +124,7 @@ static enum kap_status check_number(const void *options, struct kap_error *err)
     if (normalize_number(o->to, arena).n)
         return KAP_OK;
     return kap_fail(err, KAP_EINVAL,
-                    "twilio: to must be a phone number with its country code, such as '+15550100123' (in YAML with the "
-                    "quotes), not \"%.*s\"",
+                    "twilio: to must be a phone number with its country code, such as +1 202 555 0123, not \"%.*s\"",
                     KAP_STR_ARG(o->to));
 }
 

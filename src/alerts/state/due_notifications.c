@@ -568,6 +568,9 @@ static void inherit_entry(struct kap_active_alert *o, struct kap_nflog_entry *r)
         r->level = r->confirmed_level = other->level;
         r->is_open = true;
         r->queued_ns = other->queued_ns;
+        r->is_acknowledged = other->is_acknowledged;
+        r->was_acknowledged = other->was_acknowledged;
+        r->is_uncertain |= other->was_acknowledged && other->is_uncertain; /* Its new incident is still due. */
     }
 }
 

@@ -163,6 +163,10 @@ static void handle_status(const struct callback *c)
 static void handle_callback(void *ctx, struct kap_request *rq)
 {
     struct callback c = { .api = ctx, .rq = rq };
+    if (!kap_action_link_read(kap_request_tail(rq), &c.alerts.link)) {
+        kap_reply_error(rq, 404, "the path does not end with a token");
+        return;
+    }
     if (!verify_request(&c)) {
         kap_log_often(KAP_LOG_WARN, "alert", "refused a callback without Twilio's signature",
                       kap_kv_s("check", "[twilio] auth-token and [http] console-url"));

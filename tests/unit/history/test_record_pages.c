@@ -77,7 +77,6 @@ static void raise_event(const struct member *members, int event, unsigned presen
                                             .level = KAP_LEVEL_CRITICAL,
                                             .time_ns = event };
     const struct kap_recorded_delivery d = { .topic = KAP_STR("t"),
-                                             .attempts = 1,
                                              .event = alert.id,
                                              .handler = KAP_STR("h"),
                                              .kind = KAP_STR("post"),

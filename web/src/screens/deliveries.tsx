@@ -117,9 +117,7 @@ function Rows({
               </td>
               <td class="desk">{d.message}</td>
               <td>{d.handler}</td>
-              <td class="r muted">
-                {describeResult(d)}
-              </td>
+              <td class="r muted">{describeResult(d)}</td>
             </tr>
           )
         })}

@@ -126,6 +126,16 @@ WORLD_TEST(the_next_alert_replaces_an_acknowledged_incident_that_got_no_recovery
     }
 }
 
+WORLD_TEST(a_further_handler_of_the_destination_knows_the_acknowledgement)
+{
+    add_handler(w, "duty", "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    acknowledge_in(w, "t");
+    define(w, "t", "renamed", "duty", "duty", "");
+    advance(w, KAP_MINUTE);
+    SENT(w, "duty:WARNING duty:acknowledged");
+}
+
 WORLD_TEST(the_end_of_an_acknowledgement_pages_again_once)
 {
     add_handler(w, "chat", "");
