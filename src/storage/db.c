@@ -9,6 +9,7 @@
 #include "base/files.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "storage/stall.h"
 #include "storage/sync.h"
 #include <endian.h>
 #include <errno.h>
@@ -192,6 +193,7 @@ static void make_files_private(const char *path)
  * it is. */
 static void truncate_wal(struct kap_db *db)
 {
+    KAP_WATCH_DISK_CALL();
     (void)sqlite3_wal_checkpoint_v2(db->sqlite, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
 }
 
@@ -314,6 +316,7 @@ static void run_operation(struct kap_db *db, struct operation *op, struct kap_er
 static enum kap_status write_group(struct kap_db *db, struct operation *group, struct kap_error *err)
 {
     kap_lock(&db->connection);
+    KAP_WATCH_DISK_CALL();
     db->is_disk_full = false;
     enum kap_status group_status = exec(db, "BEGIN IMMEDIATE", "begin", err);
     for (struct operation *op = group; op && group_status == KAP_OK; op = op->next) {
@@ -665,8 +668,8 @@ void kap_db_run(struct kap_db *db, const struct kap_db_operation *from)
 {
     struct operation *op = copy_operation(from);
     kap_lock(&db->lock);
-    while (db->queued_bytes > QUEUE_BYTES && !db->is_failing && !kap_on_loop())
-        kap_cond_wait(&db->space, &db->lock);
+    while (db->queued_bytes > QUEUE_BYTES && !kap_db_is_failing(db) && !kap_on_loop())
+        (void)kap_cond_wait_for(&db->space, &db->lock, KAP_STALL_TICK_NS);
     if (!db->first) /* If the queue is not empty, the writer has been woken already. */
         pthread_cond_signal(&db->work);
     *db->last = op;
@@ -697,16 +700,16 @@ bool kap_db_is_synced(struct kap_db *db)
 
 bool kap_db_is_failing(const struct kap_db *db)
 {
-    return db->is_failing;
+    return db->is_failing || kap_disk_is_stalled();
 }
 
 enum kap_status kap_db_flush(struct kap_db *db, struct kap_error *err)
 {
     kap_lock(&db->lock);
     pthread_cond_signal(&db->work);
-    while ((db->first || db->in_progress) && !db->is_failing)
-        kap_cond_wait(&db->idle, &db->lock);
-    const bool failing = db->is_failing;
+    while ((db->first || db->in_progress) && !kap_db_is_failing(db))
+        (void)kap_cond_wait_for(&db->idle, &db->lock, KAP_STALL_TICK_NS);
+    const bool failing = db->is_failing || db->first || db->in_progress;
     const uint64_t failures = db->failures_since_flush;
     db->failures_since_flush = 0;
     kap_unlock(&db->lock);
@@ -720,6 +723,8 @@ enum kap_status kap_db_flush(struct kap_db *db, struct kap_error *err)
 enum kap_status kap_db_read(struct kap_db *db, const char *sql, const struct kap_db_value *values, size_t n,
                             kap_db_row_fn row, void *ctx, struct kap_error *err)
 {
+    if (kap_disk_is_stalled()) /* The writer may hang while it has the connection. */
+        return kap_fail(err, KAP_EIO, "%s cannot be read: the disk does not respond", db->path);
     kap_lock(&db->connection);
     sqlite3_stmt *st = NULL;
     int code = sqlite3_prepare_v2(db->sqlite, sql, -1, &st, NULL);

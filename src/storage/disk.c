@@ -1,11 +1,13 @@
-/* Implements the monitor of the data directory's disk (storage/disk.h). A timer polls the free space, and logs when the
- * disk becomes full and when it recovers. Status and statistics poll the disk themselves, so they share no mutable
- * state with the timer. */
+/* Implements the monitor of the data directory's disk (storage/disk.h). A timer in the background measures the free
+ * space, as even that may hang. A timer on the control loop looks for stalled calls (stall.h), and logs when the disk
+ * fails and when it recovers. */
 #include "storage/disk.h"
 
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timer.h"
+#include "storage/stall.h"
 
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -15,11 +17,14 @@
 #define LOG_INTERVAL_NS (10 * KAP_MINUTE)
 /* How long the disk must be writable to count as recovered. A full disk often has space for a moment. */
 #define RECOVERY_NS (3 * KAP_S)
-enum { POLL_MS = 500 };
+enum { POLL_MS = KAP_STALL_TICK_NS / KAP_MS };
 
 struct kap_disk {
     struct kap_disk_options opts;
     uv_timer_t timer;
+    struct kap_timer space_timer;
+    /* The latest measurement, as in struct disk_space. Any thread may read it. */
+    _Atomic uint64_t bytes, free_bytes;
     /* The log has reported a full disk, and no recovery yet. */
     bool is_full;
     /* When the error was last logged, and since when the disk has been writable again (0 if it is not). Monotonic
@@ -35,15 +40,26 @@ struct disk_space {
     bool is_full;
 };
 
+/* Measures the size and the free space, and returns the delay until the next measurement. */
+static int64_t measure_space(void *disk)
+{
+    KAP_WATCH_DISK_CALL();
+    struct kap_disk *d = disk;
+    struct statvfs fs;
+    if (statvfs(d->opts.data_dir, &fs) == 0 && fs.f_blocks > 0) {
+        d->free_bytes = (uint64_t)(geteuid() == 0 ? fs.f_bfree : fs.f_bavail) * fs.f_frsize;
+        d->bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
+    } else {
+        d->bytes = 0;
+        d->free_bytes = UINT64_MAX;
+    }
+    return POLL_MS * KAP_MS;
+}
+
 static struct disk_space poll_disk(const struct kap_disk *d)
 {
-    struct statvfs fs;
-    struct disk_space r = { .free_bytes = UINT64_MAX };
-    if (statvfs(d->opts.data_dir, &fs) == 0 && fs.f_blocks > 0) {
-        r.bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
-        r.free_bytes = (uint64_t)(geteuid() == 0 ? fs.f_bfree : fs.f_bavail) * fs.f_frsize;
-    }
-    r.is_full = r.free_bytes < MIN_FREE_BYTES || d->opts.is_store_failing(d->opts.ctx);
+    struct disk_space r = { .bytes = d->bytes, .free_bytes = d->free_bytes };
+    r.is_full = r.free_bytes < MIN_FREE_BYTES || kap_disk_is_stalled() || d->opts.is_store_failing(d->opts.ctx);
     return r;
 }
 
@@ -53,10 +69,14 @@ static void log_full(struct kap_disk *d, const struct disk_space *r, int64_t now
         return;
     d->is_full = true;
     d->logged_ns = now_ns;
-    kap_log(KAP_LOG_ERROR, "store",
-            "nothing can be written to data_dir: is the disk full? Alerts are sent from memory; a restart would lose "
-            "those that are not delivered",
-            kap_kv_s("data_dir", d->opts.data_dir), kap_kv_i("bytes_left", (int64_t)r->free_bytes));
+    kap_log(
+        KAP_LOG_ERROR, "store",
+        kap_disk_is_stalled()
+            ? "the disk of data_dir does not respond. Alerts are sent from memory; a restart would lose those that are "
+              "not delivered"
+            : "nothing can be written to data_dir: is the disk full? Alerts are sent from memory; a restart would lose "
+              "those that are not delivered",
+        kap_kv_s("data_dir", d->opts.data_dir), kap_kv_i("bytes_left", (int64_t)r->free_bytes));
 }
 
 /* Logs the recovery once the disk has been writable for RECOVERY_NS. */
@@ -73,6 +93,7 @@ static void log_recovery(struct kap_disk *d, int64_t now_ns)
 static void on_timer(uv_timer_t *timer)
 {
     struct kap_disk *d = timer->data;
+    kap_stall_tick();
     const struct disk_space r = poll_disk(d);
     const int64_t now_ns = kap_clock_mono(d->opts.clock);
     if (r.is_full) {
@@ -87,6 +108,7 @@ struct kap_disk *kap_disk_new(const struct kap_disk_options *options)
 {
     struct kap_disk *d = KAP_NEW(struct kap_disk);
     d->opts = *options;
+    kap_timer_start(&d->space_timer, "disk space", measure_space, d, measure_space(d));
     uv_timer_init(kap_loop_uv(options->loop), &d->timer);
     d->timer.data = d;
     uv_timer_start(&d->timer, on_timer, POLL_MS, POLL_MS);
@@ -101,13 +123,17 @@ void kap_disk_close(struct kap_disk *d)
 
 void kap_disk_free(struct kap_disk *d)
 {
+    if (d)
+        (void)kap_timer_stop(&d->space_timer);
     kap_free(d);
 }
 
 bool kap_disk_describe_problem(const struct kap_disk *d, struct kap_buf *ret)
 {
     const struct disk_space r = poll_disk(d);
-    if (r.free_bytes < MIN_FREE_BYTES)
+    if (r.is_full && kap_disk_is_stalled())
+        kap_buf_addf(ret, "the disk of %s does not respond", d->opts.data_dir);
+    else if (r.free_bytes < MIN_FREE_BYTES)
         kap_buf_addf(ret, "the disk of %s is full: %llu bytes are left", d->opts.data_dir,
                      (unsigned long long)r.free_bytes);
     else if (r.is_full)

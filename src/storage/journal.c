@@ -6,7 +6,9 @@
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "storage/journal_file.h"
+#include "storage/stall.h"
 
 #include <stdlib.h>
 
@@ -26,6 +28,8 @@ struct kap_journal {
     kap_mutex files_lock;
     struct kap_seglog log;
     struct kap_retention retention;
+    /* A flush holds `files_lock`. It may be read without a lock. */
+    _Atomic bool is_flushing;
     /* Protects `log.waiting` and `latest_ns`. */
     kap_mutex lock;
     /* The highest time of any record so far. */
@@ -68,8 +72,11 @@ int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str r
 
 enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
 {
+    if (kap_disk_is_stalled())
+        return kap_fail(err, KAP_EIO, "the disk does not respond");
     enum kap_status st = KAP_OK;
     kap_lock(&j->files_lock);
+    j->is_flushing = true;
     /* The first pass may only write what the previous flush has left over. */
     for (int i = 0; i < 2 && st == KAP_OK; i++) {
         kap_lock(&j->lock);
@@ -80,11 +87,21 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
         if (has_records && st == KAP_OK && !j->clock && j->age_ns)
             kap_seglog_trim(&j->log, UINT64_MAX, j->log.v[j->log.n - 1].newest_ns - j->age_ns);
     }
+    j->is_flushing = false;
     kap_unlock(&j->files_lock);
     return st;
 }
 
 /* --- Reading --- */
+
+/* Waits for a flush in progress, and returns false if the disk stalls. Requests of the API must not wait for
+ * `files_lock` then, or a few of them would take all threads, and nobody could acknowledge an alert. */
+static bool await_readable(const struct kap_journal *j)
+{
+    while (j->is_flushing && !kap_disk_is_stalled() && !kap_on_loop())
+        kap_sleep(KAP_MS);
+    return !kap_disk_is_stalled();
+}
 
 /* A file that a reader will visit. */
 struct listed_file {
@@ -213,7 +230,7 @@ void kap_journal_read_newest(struct kap_journal *const *journals, size_t n, int6
 {
     struct listing files = { 0 };
     struct record_stack records = { 0 };
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n && await_readable(journals[i]); i++)
         list_files(journals[i], KAP_MAX(from_ns, get_age_limit(journals[i])), &files);
     if (files.n)
         qsort(files.v, files.n, sizeof *files.v, compare_newest_times);
@@ -279,6 +296,8 @@ static int64_t find_oldest_time(const struct kap_journal *j, int64_t from_ns)
 
 int64_t kap_journal_oldest(struct kap_journal *j)
 {
+    if (!await_readable(j))
+        return 0;
     kap_lock(&j->files_lock);
     const int64_t oldest_ns = find_oldest_time(j, get_age_limit(j));
     kap_unlock(&j->files_lock);

@@ -50,7 +50,7 @@ typedef bool (*kap_journal_fn)(void *ctx, int64_t time_ns, struct kap_str record
  * but not deleted yet. */
 void kap_journal_read(struct kap_journal *j, int64_t from_ns, kap_journal_fn fn, void *ctx);
 /* Calls `fn` for the records of `n` journals from `from_ns` on, merged by time with the newest first. Records that are
- * too old are left out. */
+ * too old are left out, and so are all while the disk stalls (storage/stall.h). */
 void kap_journal_read_newest(struct kap_journal *const *journals, size_t n, int64_t from_ns, kap_journal_fn fn,
                              void *ctx);
 
@@ -67,7 +67,7 @@ bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *
                             int64_t to_ns, kap_journal_fn fn, void *ctx);
 
 /* Returns the time from which on the journal has records, but no time before the age limit. Returns 0 if it has no such
- * records. */
+ * records, or the disk stalls. */
 int64_t kap_journal_oldest(struct kap_journal *j);
 /* Returns the time before which a record is not worth adding, because it is too old or the journal is full of newer
  * ones. */

@@ -15,6 +15,7 @@ sources += files(
     'salvage.c',
     'seglog.c',
     'segment.c',
+    'stall.c',
     'sync.c',
     'write_behind.c',
 )

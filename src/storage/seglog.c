@@ -5,6 +5,7 @@
 
 #include "base/files.h"
 #include "base/mem.h"
+#include "storage/stall.h"
 #include "storage/sync.h"
 
 #include <errno.h>
@@ -151,6 +152,7 @@ void kap_seglog_end_segment(struct kap_seglog *log)
 /* Ends the current segment, and creates the next one with its header. */
 static enum kap_status begin_segment(struct kap_seglog *log, struct kap_error *err)
 {
+    KAP_WATCH_DISK_CALL();
     KAP_AUTO_BUF struct kap_buf head = { 0 };
     if (log->opts.syncs_full_segments)
         /* A failure is reported as a problem, and must not keep later records from being written. */
@@ -198,6 +200,7 @@ static bool belongs_to(const struct kap_seglog *log, const struct kap_segment *s
 static enum kap_status append_records(struct kap_seglog *log, uint64_t offset, struct kap_str records,
                                       struct kap_error *err)
 {
+    KAP_WATCH_DISK_CALL();
     if (log->unchecked_bytes + records.n > CHECK_SPACE_BYTES)
         KAP_TRY(free_disk_space(log, err));
     if (!kap_write_at(log->fd, offset, records)) {

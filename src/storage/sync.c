@@ -5,6 +5,7 @@
 #include "base/files.h"
 #include "base/log.h"
 #include "base/problems.h"
+#include "storage/stall.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -31,6 +32,7 @@ static void report_failure(const char *path, const char *error)
 
 bool kap_sync_log_file(int fd, const char *path, kap_mutex *writers)
 {
+    KAP_WATCH_DISK_CALL();
     bool is_written = true;
     for (int i = 0; i < ATTEMPTS && is_written; i++) {
         if (fdatasync(fd) == 0 || errno == EINVAL) /* EINVAL means that the file system does not support syncing. */

@@ -17,6 +17,7 @@
 #include "base/free_list.h"
 #include "base/thread.h"
 #include "storage/redo.h"
+#include "storage/stall.h"
 #include "storage/sync.h"
 #include <fcntl.h>
 #include <sqlite3.h>
@@ -413,6 +414,7 @@ static enum kap_status write_group(struct kap_write_behind *b, const uint64_t *c
     for (const struct operation *op = b->logging.first; op; op = op->next)
         if (op->n)
             kap_redo_add(b->redo, op->number, op->steps, op->n);
+    KAP_WATCH_DISK_CALL();
     return kap_redo_write(b->redo, err);
 }
 
@@ -682,8 +684,8 @@ void kap_write_behind_close(struct kap_write_behind *b)
 bool kap_write_behind_run(struct kap_write_behind *b, const struct kap_db_operation *from)
 {
     kap_lock(&b->lock);
-    while (b->bytes > QUEUE_BYTES && !b->is_failing && !kap_on_loop())
-        kap_cond_wait(&b->space, &b->lock);
+    while (b->bytes > QUEUE_BYTES && !b->is_failing && !kap_disk_is_stalled() && !kap_on_loop())
+        (void)kap_cond_wait_for(&b->space, &b->lock, KAP_STALL_TICK_NS);
     struct operation *op = copy_operation(b, from);
     b->bytes += op->bytes;
     b->arrived_bytes += op->bytes;
@@ -753,7 +755,7 @@ static enum kap_status wait_idle(struct kap_write_behind *b, bool until_applied,
     ++*callers;
     pthread_cond_signal(&b->work);
     while (!is_idle(b, until_applied) && !kap_write_behind_is_failing(b))
-        kap_cond_wait(&b->idle, &b->lock);
+        (void)kap_cond_wait_for(&b->idle, &b->lock, KAP_STALL_TICK_NS);
     --*callers;
     const bool idle = is_idle(b, until_applied);
     kap_unlock(&b->lock);

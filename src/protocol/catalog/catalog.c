@@ -531,6 +531,15 @@ void kap_catalog_store_done(struct kap_catalog *c, uint64_t token, bool ok)
         catalog_send_due_digests(c);
 }
 
+void kap_catalog_abandon_stores(struct kap_catalog *c)
+{
+    for (size_t left = c->nstores; left > 0 && c->nstores > 0; left--) {
+        if (c->stores[0].undo)
+            c->stores[0].undo->was_unstored = true;
+        kap_catalog_store_done(c, c->stores[0].token, false);
+    }
+}
+
 /* Returns the time of the earliest retry of a failed store, or INT64_MAX. */
 static int64_t find_next_retry(const struct kap_catalog *c)
 {

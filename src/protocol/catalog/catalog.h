@@ -187,6 +187,9 @@ void kap_catalog_each(struct kap_catalog *c, enum kap_catalog_kind kind,
 void kap_catalog_receive(struct kap_catalog *c, struct kap_str member, struct kap_str bytes);
 /* Reports the result of the `io.store` call with this token. */
 void kap_catalog_store_done(struct kap_catalog *c, uint64_t token, bool ok);
+/* Counts all stores in progress as failed, because the disk does not respond. Their results are ignored if they still
+ * arrive. A refused change may yet reach the disk, so the previous version is stored again after it. */
+void kap_catalog_abandon_stores(struct kap_catalog *c);
 /* Returns true if the current version of an entry is durable here, and is known to be durable at `member`. */
 bool kap_catalog_is_durable_at(const struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,
                                struct kap_str member);
