@@ -21,7 +21,7 @@ CORES = len(os.sched_getaffinity(0))
 PYTHON = sys.executable
 RELEASE, DEBUG = 'build/programs', 'build/sanitizers'
 NETWORKS = ('namespaces', 'virtual networks')
-SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30, 'tasks': 30}  # random runs in `make check`
+SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30, 'tasks': 30, 'health': 8}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
 # The cases of the judges in `make check-all`. Each takes less than two minutes. Seed 7 of twin has task-redundancy = 2,
 # so seed 8 runs with the default.

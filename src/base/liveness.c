@@ -30,7 +30,9 @@ struct kap_member_life kap_life_evaluate(struct kap_str id, struct kap_life_sign
                                      .life = classify_life(signs),
                                      .linked = signs.link_is_up,
                                      .refuses = link_is_down && signs.hard_failures >= 2,
-                                     .silent = link_is_down && signs.hard_failures == 0 };
+                                     .silent = link_is_down && signs.hard_failures == 0,
+                                     .gossips = signs.gossip == KAP_GOSSIP_ALIVE ||
+                                                signs.gossip == KAP_GOSSIP_SUSPECT };
 }
 
 bool kap_life_is_gone(enum kap_life life, bool is_starting)

@@ -52,6 +52,8 @@ struct kap_member_life {
     bool refuses;
     /* The connection is down without a reset or refusal, because nothing arrived on it any more. */
     bool silent;
+    /* Gossip reports the member as alive or suspected. */
+    bool gossips;
 };
 
 /* Derives the state of the member `id` from the observations about it. */
@@ -88,5 +90,22 @@ enum kap_liveness {
 enum kap_liveness kap_liveness_of(const struct kap_failure_report *r, int64_t heard_ns, int64_t now_ns);
 /* Like kap_liveness_of(), but uses only the time of the latest message, so the result is at most KAP_SILENT. */
 enum kap_liveness kap_liveness_by_time(int64_t heard_ns, int64_t now_ns);
+
+/* --- Members that are alive, but do not do their share --- */
+
+/* What the replicated log has found out about a member (protocol/replicated_log/health.h). */
+enum kap_member_condition {
+    KAP_MEMBER_WELL,
+    /* The member is much slower than the others. */
+    KAP_MEMBER_STARVED,
+    /* The member cannot exchange the log with the others, and leaves all work to them. */
+    KAP_MEMBER_STANDS_BACK,
+};
+
+struct kap_unwell_member {
+    /* ID of the member, borrowed. */
+    struct kap_str id;
+    enum kap_member_condition condition;
+};
 
 #endif

@@ -91,12 +91,22 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
+static bool can_read_inputs(void *daemon)
+{
+    const struct kap_inputs *in = atomic_load(&((struct kap_daemon *)daemon)->inputs);
+    return in && kap_inputs_can_lead(in);
+}
+
 /* Creates the alert path, the cluster membership and the configuration overrides. Nothing is sent to other members
  * yet. */
 static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
 {
-    d->replog_driver = kap_replog_driver_new(&(struct kap_replog_driver_options){
-        .loop = d->loop, .clock = &kap_clock_system, .config = d->config, .identity = &d->identity });
+    d->replog_driver = kap_replog_driver_new(&(struct kap_replog_driver_options){ .loop = d->loop,
+                                                                                  .clock = &kap_clock_system,
+                                                                                  .config = d->config,
+                                                                                  .identity = &d->identity,
+                                                                                  .can_read_inputs = can_read_inputs,
+                                                                                  .ctx = d });
     const struct kap_alerts_options options = { .loop = d->loop,
                                                 .replog_driver = d->replog_driver,
                                                 .history = d->history,
@@ -491,6 +501,7 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
                                                 .default_rp = d->root->default_retention_policy,
                                                 .log = d->input_log,
                                                 .has_set_up = &d->has_set_up,
+                                                .replog_driver = d->replog_driver,
                                                 .http_port = kap_httpd_port(d->httpd) };
     struct kap_inputs *in;
     KAP_TRY(kap_inputs_new(&options, &in, err));

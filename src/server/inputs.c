@@ -7,6 +7,7 @@
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster_api.h"
 #include "server/kafka_inputs.h"
+#include "stream/engine/control_entries.h"
 #include "server/services.h"
 #include "inputs/listeners/collectd.h"
 #include "inputs/listeners/graphite.h"
@@ -335,6 +336,12 @@ void kap_inputs_wake(struct kap_inputs *in)
 }
 
 /* --- subscriptions and statistics for the API --- */
+
+bool kap_inputs_can_lead(const struct kap_inputs *in)
+{
+    KAP_AUTO_BUF struct kap_buf missing = { 0 };
+    return kap_kafka_inputs_can_read(in->kafka) && !kap_engine_find_missing_input(in->opt.engine, &missing);
+}
 
 struct kap_subscriptions *kap_inputs_subscriptions(struct kap_inputs *in)
 {

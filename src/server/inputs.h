@@ -11,6 +11,7 @@
 #include "config/config.h"
 
 struct kap_inputs;
+struct kap_replog_driver;
 struct kap_users;
 struct kap_shared_calls;
 
@@ -37,6 +38,8 @@ struct kap_inputs_options {
     struct kap_input_log *log;
     /* Becomes true when the tasks of the [load] directory have been defined. Kafka is not read before that. */
     const _Atomic bool *has_set_up;
+    /* Shows whether the leader is impaired. The Kafka readers then test whether this member could take over. */
+    const struct kap_replog_driver *replog_driver;
 };
 
 /* Opens the listeners, starts the other inputs, and begins to subscribe. The caller owns *ret. */
@@ -49,6 +52,9 @@ void kap_inputs_free(struct kap_inputs *in); /* Accepts NULL. */
 /* Has subscriptions and scrapers check again after the configuration or the members have changed. Any thread; does not
  * wait. */
 void kap_inputs_wake(struct kap_inputs *in);
+/* Returns whether this member has all inputs that only the leader reads, and is known to be able to read them. Any
+ * thread; does not wait. */
+bool kap_inputs_can_lead(const struct kap_inputs *in);
 /* Returns the subscriptions, which `in` owns. */
 struct kap_subscriptions *kap_inputs_subscriptions(struct kap_inputs *in);
 /* Writes the statistics of the listeners and the Kafka readers. */

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "cluster/input/writes.h"
+#include "cluster/log/driver.h"
 #include "cluster/membership/cluster.h"
 #include "cluster/membership/cluster_api.h"
 #include "config/section_input.h"
@@ -61,6 +62,11 @@ static bool is_leading(void *inputs)
     const struct kap_inputs_options *o = ((const struct kap_kafka_inputs *)inputs)->opt;
     return *o->has_set_up && kap_cluster_readiness(o->cluster, NULL) == KAP_CLUSTER_WORKS &&
            kap_cluster_input_is_leading(o->cluster_input);
+}
+
+static bool is_leader_impaired(void *inputs)
+{
+    return kap_replog_driver_is_leader_impaired(((const struct kap_kafka_inputs *)inputs)->opt->replog_driver);
 }
 
 /* The outcome of a write to the cluster, for which a reader's thread waits. */
@@ -119,6 +125,7 @@ enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, s
                                                     .log = options->log,
                                                     .ctx = all,
                                                     .is_leading = is_leading,
+                                                    .is_leader_impaired = is_leader_impaired,
                                                     .send = send_points };
         if (!c->enabled)
             continue;
@@ -152,6 +159,14 @@ void kap_kafka_inputs_write_stats(const struct kap_kafka_inputs *all, struct kap
         kap_kafka_reader_write_stats(all->readers[i], w);
 }
 
+bool kap_kafka_inputs_can_read(const struct kap_kafka_inputs *all)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (!kap_kafka_reader_can_read(all->readers[i]))
+            return false;
+    return true;
+}
+
 #else /* kap_kafka_inputs_prepare() has refused every enabled section, so there is nothing to do. */
 
 enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, struct kap_kafka_inputs **ret,
@@ -171,6 +186,11 @@ void kap_kafka_inputs_free(struct kap_kafka_inputs *all)
 
 void kap_kafka_inputs_write_stats(const struct kap_kafka_inputs *all, struct kap_stat_writer *w)
 {
+}
+
+bool kap_kafka_inputs_can_read(const struct kap_kafka_inputs *all)
+{
+    return true;
 }
 
 #endif

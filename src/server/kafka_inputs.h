@@ -20,6 +20,8 @@ enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, s
 /* Stops all readers, and waits for them. Must not be called on the control loop. */
 void kap_kafka_inputs_stop(struct kap_kafka_inputs *all);
 void kap_kafka_inputs_free(struct kap_kafka_inputs *all); /* Accepts NULL. */
+/* Returns whether kap_kafka_reader_can_read() holds for all readers. */
+bool kap_kafka_inputs_can_read(const struct kap_kafka_inputs *all);
 void kap_kafka_inputs_write_stats(const struct kap_kafka_inputs *all, struct kap_stat_writer *w);
 
 #endif

@@ -1,4 +1,4 @@
-/* Impairs a server, for problem_cases.py. It is loaded by LD_PRELOAD. Each impairment lasts while a file with its name
+/* Impairs a server, for end-to-end tests and judges. It is loaded by LD_PRELOAD. Each impairment lasts while a file with its name
  * exists in the folder KAP_IMPAIRMENTS. */
 #include <errno.h>
 #include <stdbool.h>
@@ -24,8 +24,28 @@ static bool is_thread(const char *prefix)
     return prctl(PR_GET_NAME, name) == 0 && strncmp(name, prefix, strlen(prefix)) == 0;
 }
 
+static void wait_for_disk(void)
+{
+    while (is_impaired("stalled-disk"))
+        usleep(100000);
+}
+
+/* The server uses this call only for the files of its stores. */
+ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
+{
+    wait_for_disk();
+    return syscall(SYS_pwrite64, fd, buf, n, offset);
+}
+
+int fsync(int fd)
+{
+    wait_for_disk();
+    return (int)syscall(SYS_fsync, fd);
+}
+
 int fdatasync(int fildes)
 {
+    wait_for_disk();
     if (!is_impaired("failing-sync"))
         return (int)syscall(SYS_fdatasync, fildes);
     errno = EIO;

@@ -29,6 +29,7 @@ class Network:
         self.address = {HUB: f'{subnet}.254'}
         self.cuts: set[tuple[str, str]] = set()  # source and target
         self.losses: dict[str, str] = {}  # target: the condition of nftables for packets that are lost
+        self.filters: dict[str, list[str]] = {}  # machine: the conditions for packets between it and the others that are lost
         sh('ip', 'netns', 'add', self.switch)
         sh('ip', '-n', self.switch, 'link', 'add', 'br0', 'up', 'type', 'bridge')
         sh('ip', 'link', 'add', self.prefix, 'type', 'veth', 'peer', 'name', HUB, 'netns', self.switch)
@@ -64,6 +65,8 @@ class Network:
     def apply(self) -> None:
         rules = [f'iifname "{source}" oifname "{target}"' for source, target in self.cuts]
         rules += [f'iifname != "{HUB}" oifname "{target}" {condition}' for target, condition in self.losses.items()]
+        rules += [f'{near} "{machine}" {far} != "{HUB}" {condition}' for machine, conditions in self.filters.items()
+                  for condition in conditions for near, far in (('iifname', 'oifname'), ('oifname', 'iifname'))]
         chain = 'type filter hook forward priority 0;\n' + ''.join(f'ether type ip {rule} drop\n' for rule in rules)
         sh('ip', 'netns', 'exec', self.switch, 'nft', '-f', '-',
            input=f'add table bridge t\ndelete table bridge t\ntable bridge t {{\nchain forward {{\n{chain}}}\n}}\n')
@@ -81,9 +84,20 @@ class Network:
         self.losses[target] = (f'ip protocol {protocol} ' if protocol else '') + f'numgen random mod 100 < {percent}'
         self.apply()
 
+    def block_port(self, machine: str, port: int) -> None:
+        """Drops the TCP connections to this port between the machine and the others, except HUB."""
+        self.filters[machine] = [f'tcp dport {port}', f'tcp sport {port}']
+        self.apply()
+
+    def lose_large_packets(self, machine: str) -> None:
+        """Drops the packets above 1,400 bytes between the machine and the others, except HUB, as a tunnel with a wrong MTU does."""
+        self.filters[machine] = ['ip length > 1400']
+        self.apply()
+
     def heal(self, target: str | None = None) -> None:
         """Packets to this machine, or to all, arrive again."""
         self.cuts = {cut for cut in self.cuts if target not in (None, cut[1])}
+        self.filters = {machine: conditions for machine, conditions in self.filters.items() if target not in (None, machine)}
         self.losses = {machine: loss for machine, loss in self.losses.items() if target not in (None, machine)}
         self.apply()
 

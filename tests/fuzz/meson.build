@@ -3,6 +3,7 @@
 fuzz_targets = ['toml', 'bolt', 'gob', 'event', 'flux', 'line', 'overrides', 'tick', 'gossip', 'influxql', 'inputs', 'lambda', 'recording', 'regex', 'result', 'rpc', 'template', 'text', 'udf', 'yaml']
 fuzz_targets += ['calendar', 'inhibition', 'known', 'prom_response', 'redact', 'rule_file', 'spool', 'table', 'time_layout', 'url']
 fuzz_targets += ['calendar', 'inhibition', 'known', 'prom_response', 'rule_file', 'spool', 'table', 'twilio', 'url']
+fuzz_targets += ['beacon', 'calendar', 'inhibition', 'known', 'prom_response', 'rule_file', 'spool', 'table', 'url']
 foreach name : fuzz_targets
     file = 'fuzz_' + name + '.c'
     if get_option('fuzz')

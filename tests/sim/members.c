@@ -553,9 +553,15 @@ static bool is_stalled(const struct node *n, const struct node *other)
     return stalled_until > m->sim->now_ns + n->slow_ns + other->slow_ns;
 }
 
+static bool is_blocked(const struct node *n, const struct node *other, size_t bytes)
+{
+    return (n->blocked_bytes && bytes >= n->blocked_bytes) || (other->blocked_bytes && bytes >= other->blocked_bytes);
+}
+
 bool node_reaches(const struct node *n, const struct node *other)
 {
-    return other->core && !other->frozen && is_linked(n, other) && !is_stalled(n, other);
+    return !is_blocked(n, other, SIZE_MAX) && other->core && !other->frozen && is_linked(n, other) &&
+           !is_stalled(n, other);
 }
 
 bool node_awaits_answer(const struct node *n, const struct node *other)
@@ -568,7 +574,10 @@ static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
     const struct node *n = ctx;
     const int to = member.p[1] - '0';
     const struct node *other = &n->m->nodes[to];
-    if (!is_linked(n, other))
+    int64_t *blocked_until = &n->m->blocked_until[n->number][to];
+    if (is_blocked(n, other, bytes.n) && *blocked_until <= n->m->sim->now_ns)
+        *blocked_until = n->m->sim->now_ns + SILENCE_NS;
+    if (!is_linked(n, other) || n->m->sim->now_ns < *blocked_until)
         return;
     n->m->messages++;
     if (n->slow_ns || other->slow_ns || n->m->lost_percent[n->number][to] ||
@@ -599,8 +608,10 @@ static void on_wake(void *ctx)
 
 static void notice(void *ctx, const struct kap_replog_notice *what)
 {
-    static const char *const names[] = { "leads", "follows", "is left out:", "bad message" };
+    static const char *const names[] = { "leads",       "follows",       "is left out:",
+                                         "bad message", "hands over to", "stands back for" };
     const struct node *n = ctx;
+    n->m->hand_overs += what->kind == KAP_REPLOG_HANDS_OVER;
     sim_trace(n->m->sim, "member %d %s %.*s %s", n->number, names[what->kind], KAP_STR_ARG(what->member), what->text);
 }
 
@@ -621,10 +632,20 @@ static void report_members(struct node *n)
         const bool is_down = !other->core && !n->dark && away > m->options.gone_ns + 3 * m->sim->link.delay_ns;
         list[count++] = (struct kap_member_life){ .id = kap_str(other->id),
                                                   .life = other != n && is_silent ? KAP_LIFE_DEAD : KAP_LIFE_ALIVE,
-                                                  .refuses = other != n && is_down };
+                                                  .refuses = other != n && is_down,
+                                                  .gossips = m->options.gossips && !is_silent && !is_down };
     }
     kap_replog_set_members(n->core, list, count);
     input_members(n, count > 1);
+}
+
+/* Passes the current beacons of the others to a member, each after a random delay. That of a suspended member is
+ * repeated. */
+static void gossip_to(struct node *n)
+{
+    for (const struct node *from = n->m->nodes; from < n->m->nodes + n->m->n; from++)
+        if (from != n && from->core && is_linked(from, n) && kap_random_below(&n->m->random, 5) == 0)
+            kap_replog_receive_beacon(n->core, kap_str(from->id), kap_replog_get_beacon(from->core));
 }
 
 static void look_around(void *ctx)
@@ -635,6 +656,8 @@ static void look_around(void *ctx)
         if (!n->core || n->frozen)
             continue;
         report_members(n);
+        if (m->options.gossips)
+            gossip_to(n);
         if (n->leaves && !n->leave_by && input_stop(n)) {
             n->leave_by = m->sim->now_ns + 10 * KAP_S;
             kap_replog_leave(n->core);
@@ -971,6 +994,32 @@ void members_bar(struct members *m, int member, bool barred)
 {
     sim_trace(m->sim, "member %d %s the endpoint", member, barred ? "does not reach" : "reaches");
     m->nodes[member].barred = barred;
+}
+
+void members_impair(struct members *m, int member, unsigned impairments)
+{
+    if (m->nodes[member].core)
+        kap_replog_set_impairments(m->nodes[member].core, impairments);
+}
+
+void members_block(struct members *m, int member, size_t bytes)
+{
+    sim_trace(m->sim, "member %d is blocked from %zu bytes on", member, bytes);
+    m->nodes[member].blocked_bytes = bytes;
+    strike(m, member);
+}
+
+bool members_stands_back(const struct members *m, int member)
+{
+    const struct node *n = &m->nodes[member];
+    struct kap_unwell_member unwell[KAP_MEMBERS_MAX + 1];
+    return n->core && kap_replog_list_unwell(n->core, unwell) > 0 && kap_str_is(unwell[0].id, n->id) &&
+           unwell[0].condition == KAP_MEMBER_STANDS_BACK;
+}
+
+int members_count_hand_overs(const struct members *m)
+{
+    return m->hand_overs;
 }
 
 void members_add(struct members *m, int member)

@@ -11,7 +11,7 @@
 
 #include "net.h"
 #include "alerts/notify/reachability.h"
-#include "protocol/replicated_log/replog.h"
+#include "protocol/replicated_log/health.h"
 
 enum { MEMBERS_MAX = 8, MEMBERS_HANDLERS = 2 };
 #define MEMBERS_RETURN_NS (3500 * KAP_MS) /* in which a member that is back opens its connections and joins */
@@ -46,6 +46,7 @@ struct members_options {
     size_t state_bytes;  /* additional size of each state */
     size_t event_bytes;  /* additional size of each event */
     bool silences;       /* see members_silence() */
+    bool gossips;        /* The members exchange their beacons. */
     uint32_t without;    /* disabled rules: see enum kap_replog_rule */
 };
 
@@ -98,6 +99,13 @@ void members_silence(struct members *m, int id, int64_t for_ns);
 void members_refuse(struct members *m, bool refuses);         /* the endpoint refuses requests */
 void members_slow(struct members *m, int64_t endpoint_ns);    /* requests take this long from now on */
 void members_bar(struct members *m, int member, bool barred); /* only this member does not reach the endpoint */
+/* Sets the impairments that the member's driver reports, as bits of enum kap_impairment. */
+void members_impair(struct members *m, int member, unsigned impairments);
+/* Drops the messages of the log from and to this member that have at least `bytes`, while gossip still works. The
+ * value 0 ends that. It needs the option `gossips`. */
+void members_block(struct members *m, int member, size_t bytes);
+bool members_stands_back(const struct members *m, int member);
+int members_count_hand_overs(const struct members *m); /* Returns how often an impaired leader has handed over. */
 void members_add(struct members *m, int member);
 void members_remove(struct members *m, int member);
 bool members_is_up(const struct members *m, int member);

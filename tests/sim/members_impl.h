@@ -65,6 +65,7 @@ struct node {
     uint64_t executed; /* its latest command that the leader has executed */
     bool frozen, dark, leaves, listed, barred;
     int64_t slow_ns;
+    size_t blocked_bytes; /* see members_block() */
     int64_t away_since;
     int64_t linked_at; /* connections are opened again after a while without any */
     struct input *input;
@@ -106,11 +107,12 @@ struct members {
     bool has_ended;                    /* no more points are made */
     struct members_input_verdict seen; /* what is counted as it happens */
     bool has_late_merge;               /* Newer writes have not waited for the points that a member has brought. */
-    int deliveries;
+    int deliveries, hand_overs;
     size_t link_bytes; /* the largest amount that it had for others */
     bool refuses, broken[MEMBERS_MAX][MEMBERS_MAX];
     int lost_percent[MEMBERS_MAX][MEMBERS_MAX];
     int64_t stalled_until[MEMBERS_MAX][MEMBERS_MAX]; /* a connection that has lost packets */
+    int64_t blocked_until[MEMBERS_MAX][MEMBERS_MAX]; /* A blocked message holds up its connection until it is closed. */
     uint64_t messages;                               /* see members_messages() */
     int connection[MEMBERS_MAX][MEMBERS_MAX];        /* packets of an earlier connection never arrive */
     unsigned left;

@@ -19,6 +19,15 @@
 
 bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf *why)
 {
+    const enum kap_member_condition condition = kap_cluster_get_condition(api->cluster);
+    if (condition != KAP_MEMBER_WELL) {
+        if (for_data)
+            kap_cluster_note_refused_data(api->cluster);
+        kap_buf_adds(why, condition == KAP_MEMBER_STARVED
+                              ? "this member is much slower than the others"
+                              : "this member stands back: it has no working RPC connection to the others");
+        return true;
+    }
     const enum kap_cluster_readiness readiness = kap_cluster_readiness(api->cluster, NULL);
     if (readiness == KAP_CLUSTER_WORKS && !*api->is_setting_up)
         return !for_data && api->cluster_input && kap_cluster_input_is_not_ready(api->cluster_input, why);

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/problems.h"
 #include "cluster/input/writes.h"
+#include "cluster/membership/cluster.h"
 #include "config/config.h"
 #include "stream/engine/control_entries.h"
 #include "stream/engine/ordered_input.h"
@@ -240,6 +241,9 @@ static bool is_traced(const struct kap_api *api)
 void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, const struct kap_write *given)
 {
     struct kap_write w = *given;
+    /* The write will be refused, and parsing it would take the little time that a starved member has. */
+    if (kap_cluster_get_condition(api->cluster) != KAP_MEMBER_WELL)
+        return NULL;
     if (is_traced(api)) /* Tracing logs the whole body, so it must be kept. */
         return NULL;
     w.rp = w.rp.n ? w.rp : api->default_rp;

@@ -5,9 +5,13 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/random.h"
-#include "protocol/replicated_log/replog.h"
+#include "protocol/replicated_log/health.h"
+#include "storage/stall.h"
 
 #include <assert.h>
+
+/* Shortest interval at which the log and the rest of the server exchange what they know about health. */
+#define HEALTH_INTERVAL_NS (50 * KAP_MS)
 
 struct kap_replog_driver {
     struct kap_replog_driver_options opts;
@@ -17,6 +21,10 @@ struct kap_replog_driver {
     struct kap_cluster *cluster;
     /* The log's count of views when the cluster was last given the current view. */
     uint64_t shown_views;
+    /* When exchange_health() last ran, by the monotonic clock. */
+    int64_t health_exchanged_ns;
+    /* The result of kap_replog_driver_is_leader_impaired(). */
+    _Atomic bool is_leader_impaired;
     /* Fires when the next run is due. */
     uv_timer_t timer;
     /* A call of run_due_work() is posted to the loop. */
@@ -44,6 +52,8 @@ static void log_notice(void *ctx, const struct kap_replog_notice *n)
         [KAP_REPLOG_FOLLOWS] = { KAP_LOG_INFO, "another member delivers the cluster's alerts" },
         [KAP_REPLOG_LEFT_OUT] = { KAP_LOG_INFO, "this member joins the alert delivery again" },
         [KAP_REPLOG_BAD_MESSAGE] = { KAP_LOG_WARN, "invalid message about alert events" },
+        [KAP_REPLOG_HANDS_OVER] = { KAP_LOG_WARN, "this member is impaired, and hands the lead to another one" },
+        [KAP_REPLOG_STANDS_BACK] = { KAP_LOG_WARN, "this member stands back, as others work without it" },
     };
     static struct kap_log_limit limits[KAP_COUNT(texts)];
     kap_log_limited(&limits[n->kind], texts[n->kind].level, "alert", texts[n->kind].text, kap_kv_n("member", n->member),
@@ -64,6 +74,37 @@ static void publish_view(struct kap_replog_driver *d)
     kap_cluster_set_alert_members(d->cluster, ids, kap_replog_view(d->replog, ids, KAP_COUNT(ids)));
 }
 
+static void receive_beacon(void *driver, struct kap_str member, struct kap_str bytes)
+{
+    struct kap_replog_driver *d = driver;
+    kap_replog_receive_beacon(d->replog, member, bytes);
+    kap_replog_driver_schedule_run(d);
+}
+
+/* Gives the log this member's impairments, and the cluster the log's beacon and findings. In a cluster the log ticks
+ * ten times a second, so this needs no timer. */
+static void exchange_health(struct kap_replog_driver *d, int64_t now_ns)
+{
+    struct kap_unwell_member unwell[KAP_MEMBERS_MAX + 1];
+    /* This is not delayed, as the run may be the last one of a member that is left alone. */
+    kap_cluster_set_unwell_members(d->cluster, unwell, kap_replog_list_unwell(d->replog, unwell));
+    if (now_ns - d->health_exchanged_ns < HEALTH_INTERVAL_NS)
+        return;
+    d->health_exchanged_ns = now_ns;
+    const bool can_read = !d->opts.can_read_inputs || d->opts.can_read_inputs(d->opts.ctx);
+    kap_replog_set_impairments(d->replog,
+                               (can_read ? 0 : KAP_IMPAIRED_INPUT) | (kap_disk_is_stalled() ? KAP_IMPAIRED_DISK : 0));
+    d->is_leader_impaired = kap_replog_get_leader_impairments(d->replog) != 0;
+    if (kap_cluster_take_refused_data(d->cluster))
+        kap_replog_note_refused_data(d->replog);
+    kap_cluster_set_beacon(d->cluster, kap_replog_get_beacon(d->replog));
+}
+
+bool kap_replog_driver_is_leader_impaired(const struct kap_replog_driver *d)
+{
+    return d->is_leader_impaired;
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     kap_replog_driver_schedule_run(timer->data);
@@ -82,6 +123,7 @@ static void run_due_work(void *driver)
         kap_replog_tick(d->replog);
     const int64_t client_deadline_ns = d->hooks.after_run(d->hooks.ctx, now_ns, is_tick_due);
     publish_view(d);
+    exchange_health(d, now_ns);
     const int64_t deadline_ns = KAP_MIN(kap_replog_deadline(d->replog), client_deadline_ns);
     if (deadline_ns == INT64_MAX) {
         uv_timer_stop(&d->timer);
@@ -154,6 +196,7 @@ void kap_replog_driver_start(struct kap_replog_driver *d, struct kap_cluster *cl
 {
     assert(d->replog && !d->cluster);
     d->cluster = cluster;
+    kap_cluster_on_beacon(cluster, receive_beacon, d);
     kap_replog_driver_schedule_run(d);
 }
 

@@ -26,6 +26,9 @@ struct kap_replog_driver_options {
     const struct kap_clock *clock;
     const struct kap_config *config;
     const struct kap_identity *identity;
+    /* Returns whether this member is known to be able to read the inputs that only the leader reads. May be NULL. */
+    bool (*can_read_inputs)(void *ctx);
+    void *ctx;
 };
 
 /* The work of a client that has to stay in order with the work of the log. */
@@ -55,6 +58,8 @@ void kap_replog_driver_schedule_run(struct kap_replog_driver *d);
 void kap_replog_driver_set_members(struct kap_replog_driver *d, const struct kap_member_life *members, size_t n);
 /* Passes a message of another member to the log. */
 void kap_replog_driver_receive_message(struct kap_replog_driver *d, struct kap_str member, struct kap_str bytes);
+/* Returns whether this member follows an impaired leader, and so may have to take over. Any thread may call this. */
+bool kap_replog_driver_is_leader_impaired(const struct kap_replog_driver *d);
 
 /* Stops running the log. Its clients can still read and save it. */
 void kap_replog_driver_close(struct kap_replog_driver *d);

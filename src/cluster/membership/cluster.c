@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/timeouts.h"
 #include "protocol/members/keyring.h"
+#include "storage/stall.h"
 #include <stdio.h>
 #include <unistd.h>
 #include <limits.h>
@@ -219,6 +220,18 @@ int64_t kap_cluster_get_link_deadline(struct kap_cluster *c, const char *id)
     return KAP_MAX(link->down_since_ns, seen->since_ns) + LINK_GRACE_NS;
 }
 
+/* Counts the links in a row that timed out soon after they came up. A reset does not count, and a refused connection
+ * ends the row, as the member was then restarted. */
+static void count_short_lives(struct kap_cluster_link *link, bool up, bool hard, int64_t now_ns)
+{
+    if (up && !link->is_up)
+        link->up_since_ns = now_ns;
+    else if (!up && link->is_up)
+        link->short_lives = now_ns - link->up_since_ns < KAP_CLUSTER_STABLE_LINK_NS ? link->short_lives + !hard : 0;
+    else if (!up && hard)
+        link->short_lives = 0;
+}
+
 /* Handles a link that came up or went down, or a failed attempt to connect. `hard` means that the connection was reset
  * or refused, rather than timed out. */
 static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, const char *why)
@@ -233,6 +246,7 @@ static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, co
         kap_log(KAP_LOG_INFO, "rpc", "link down", kap_kv_n("member", member), kap_kv_s("why", why ? why : ""));
     if (up)
         kap_cluster_learn_own_address(c, member);
+    count_short_lives(link, up, hard, kap_clock_mono(c->opts.clock));
     snprintf(link->refusal, sizeof link->refusal, "%s", why && kap_tls_is_refusal(why) ? why : "");
     /* Further failed attempts do not change the member's liveness (base/liveness.c), so they cause no update. */
     c->liveness_dirty |= up || link->is_up || link->is_leaving || !link->is_reported ||
@@ -290,8 +304,9 @@ static void publish_liveness(struct kap_cluster *c, const struct kap_member_life
     c->nothers = n - (n > 0);
     for (size_t i = 0; i < n; i++) {
         const struct kap_cluster_link *link = i > 0 ? kap_cluster_find_link(c, lives[i].id) : NULL;
+        const bool stands_back = link && link->condition == KAP_MEMBER_STANDS_BACK;
         const bool is_alive = i == 0 ? !c->is_disabling_tasks && c->readiness != KAP_CLUSTER_EXCLUDED
-                                     : kap_life_keeps_tasks(lives[i].life, is_starting);
+                                     : kap_life_keeps_tasks(lives[i].life, is_starting) && !stands_back;
         candidates[i] = (struct kap_placement_member){ lives[i].id, is_alive,
                                                        i == 0 ? c->is_leaving : link && link->is_leaving };
         if (i == 0)
@@ -411,8 +426,10 @@ static void on_timer(uv_timer_t *timer)
 static void arm_timer(struct kap_cluster *c)
 {
     const int64_t grace_until_ns = kap_clock_mono(c->opts.clock) < c->grace_until_ns ? c->grace_until_ns : INT64_MAX;
+    const int64_t stall_check_ns = c->running_stores ? kap_clock_mono(c->opts.clock) + KAP_STALL_TICK_NS : INT64_MAX;
+    const int64_t own_deadline_ns = KAP_MIN(grace_until_ns, stall_check_ns);
     const int64_t deadline = KAP_MIN(
-        KAP_MIN(kap_catalog_deadline(c->catalog), grace_until_ns),
+        KAP_MIN(kap_catalog_deadline(c->catalog), own_deadline_ns),
         KAP_MIN(KAP_MIN(c->check_entry_at_ns, c->all_agree_at_ns), kap_members_deadline(c->members)));
     if (deadline == INT64_MAX) {
         uv_timer_stop(&c->timer);
@@ -461,6 +478,8 @@ static void run_update(void *arg)
     c->is_update_posted = false;
     if (c->is_closed || !c->is_started)
         return;
+    if (kap_disk_is_stalled())
+        kap_catalog_abandon_stores(c->catalog);
     if (kap_catalog_deadline(c->catalog) <= kap_clock_mono(c->opts.clock))
         kap_catalog_tick(c->catalog);
     if (c->check_entry_at_ns <= kap_clock_mono(c->opts.clock)) {
@@ -661,6 +680,7 @@ void kap_cluster_leave(struct kap_cluster *c, void (*done)(void *ctx), void *ctx
         kap_loop_post(c->opts.loop, done, ctx);
         return;
     }
+    c->has_begun_leave = true;
     c->on_left = done;
     c->on_left_ctx = ctx;
     kap_gossip_leave(c->gossip);
@@ -695,6 +715,7 @@ void kap_cluster_free(struct kap_cluster *c)
     kap_buf_done(&c->rpc_address);
     kap_buf_done(&c->api_address);
     kap_buf_done(&c->api_addresses);
+    kap_buf_done(&c->beacon);
     kap_mutex_destroy(&c->lock);
     pthread_cond_destroy(&c->finished);
     kap_free(c);

@@ -137,6 +137,20 @@ void kap_cluster_set_alert_members(struct kap_cluster *c, const struct kap_str *
  * sent may be lost. */
 bool kap_cluster_send(struct kap_cluster *c, struct kap_str member, struct kap_str bytes);
 
+/* Announces the beacon of the replicated log (protocol/replicated_log/health.h) by gossip, if it has changed. */
+void kap_cluster_set_beacon(struct kap_cluster *c, struct kap_str bytes);
+/* Sets the one function that receives the beacons of the members. It must not call the cluster. */
+void kap_cluster_on_beacon(struct kap_cluster *c, void (*fn)(void *ctx, struct kap_str member, struct kap_str bytes),
+                           void *ctx);
+/* Sets the conditions that the replicated log has found. All members that are not in the list are well. */
+void kap_cluster_set_unwell_members(struct kap_cluster *c, const struct kap_unwell_member *unwell, size_t n);
+/* Returns the condition of this member. It is ready and accepts data only if it is well. Any thread. */
+enum kap_member_condition kap_cluster_get_condition(const struct kap_cluster *c);
+/* Notes that a client's data were refused for that reason. Any thread. */
+void kap_cluster_note_refused_data(struct kap_cluster *c);
+/* Returns whether that has happened since the previous call. */
+bool kap_cluster_take_refused_data(struct kap_cluster *c);
+
 /* Marks a member as leaving, so that placement gives it no tasks unless all running members are leaving, or revokes
  * that mark. An empty `member` means this one. */
 void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool is_leaving);

@@ -32,8 +32,6 @@ static bool update_address(struct kap_buf *to, struct kap_str from)
 void kap_cluster_announce_addresses(struct kap_cluster *c)
 {
     const struct kap_member_info *self = kap_members_at(c->members, 0);
-    struct kap_wire_tag tags[3];
-    struct kap_error err;
     if (!self)
         return;
     update_address(&c->gossip_address, self->gossip_address);
@@ -44,8 +42,7 @@ void kap_cluster_announce_addresses(struct kap_cluster *c)
     kap_log(KAP_LOG_INFO, "cluster", "others reach this member at", kap_kv_n("rpc", self->rpc_address),
             kap_kv_n("api", self->api_address));
     kap_rpc_net_set_advertise(c->rpc, self->rpc_address);
-    if (kap_gossip_set_tags(c->gossip, tags, kap_cluster_gossip_tags(c, tags), &err) != KAP_OK)
-        kap_log(KAP_LOG_WARN, "cluster", "the addresses are too long for gossip", kap_kv_s("err", err.msg));
+    kap_cluster_announce_tags(c);
 }
 
 /* Returns true if the host of our listed RPC address is an IP address that this machine no longer has. */

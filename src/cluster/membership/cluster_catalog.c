@@ -7,6 +7,7 @@
  * runs on the control loop. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/mem.h"
+#include "storage/stall.h"
 #include <jansson.h>
 
 /* --- Outputs of the catalog (struct kap_catalog_io) --- */
@@ -27,9 +28,17 @@ struct store_result {
 static void stored_on_loop(void *arg)
 {
     struct store_result *s = arg;
+    s->c->running_stores--;
     kap_catalog_store_done(s->c->catalog, s->token, s->ok);
     kap_cluster_schedule_update(s->c);
     kap_free(s);
+}
+
+static void post_store_result(struct kap_cluster *c, uint64_t token, bool ok)
+{
+    struct store_result *s = KAP_NEW(struct store_result);
+    *s = (struct store_result){ c, token, ok };
+    kap_loop_post(c->opts.loop, stored_on_loop, s);
 }
 
 /* Receives the result of a store on the database's thread, and posts it to the control loop. */
@@ -38,9 +47,7 @@ static void on_stored(void *ctx, uint64_t token, enum kap_status status, const s
     struct kap_cluster *c = ctx;
     if (status != KAP_OK)
         kap_log(KAP_LOG_ERROR, "store", "a definition could not be stored", kap_kv_s("err", err->msg));
-    struct store_result *s = KAP_NEW(struct store_result);
-    *s = (struct store_result){ c, token, status == KAP_OK };
-    kap_loop_post(c->opts.loop, stored_on_loop, s);
+    post_store_result(c, token, status == KAP_OK);
 }
 
 static struct kap_catalog_row entry_to_row(const struct kap_catalog_entry *e)
@@ -58,7 +65,11 @@ static void catalog_store(void *ctx, const struct kap_catalog_entry *e, uint64_t
 {
     struct kap_cluster *c = ctx;
     const struct kap_catalog_row row = entry_to_row(e);
-    kap_catalog_db_put(c->db, &row, on_stored, c, token);
+    c->running_stores++;
+    if (kap_disk_is_stalled())
+        post_store_result(c, token, false);
+    else
+        kap_catalog_db_put(c->db, &row, on_stored, c, token);
 }
 
 static void catalog_forget(void *ctx, enum kap_catalog_kind kind, struct kap_str id)

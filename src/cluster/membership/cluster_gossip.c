@@ -78,6 +78,8 @@ static void on_gossip_event(void *ctx, const struct kap_swim_event *ev)
                 kap_kv_s("addr", kap_swim_addr_text(&ev->addr, addr)), kap_kv_s("detail", ev->text));
     if (ev->kind == KAP_SWIM_EV_ALIVE || ev->kind == KAP_SWIM_EV_UPDATED)
         kap_cluster_hint_address(c, ev->member);
+    if (ev->kind == KAP_SWIM_EV_UPDATED && kap_cluster_read_beacon(c, ev->member))
+        return; /* Beacons change twice a second, and do not affect the liveness. */
     if ((ev->kind == KAP_SWIM_EV_ALIVE || ev->kind == KAP_SWIM_EV_RECOVERED) && !c->is_closed)
         kap_rpc_net_redial(c->rpc, kap_str(ev->member->name));
     c->liveness_dirty = true;
@@ -192,12 +194,22 @@ static enum kap_status read_keys(struct kap_cluster *c, struct kap_seal *seal, s
     return KAP_OK;
 }
 
-size_t kap_cluster_gossip_tags(const struct kap_cluster *c, struct kap_wire_tag ret[3])
+/* Fills in the tags that gossip announces for this member, and returns their number. They borrow from `c`. */
+static size_t list_tags(const struct kap_cluster *c, struct kap_wire_tag ret[KAP_CLUSTER_TAGS_MAX])
 {
     ret[0] = (struct kap_wire_tag){ KAP_STR("role"), KAP_STR("worker") };
     ret[1] = (struct kap_wire_tag){ KAP_STR("rpc"), kap_buf_str(&c->rpc_address) };
     ret[2] = (struct kap_wire_tag){ KAP_STR("api"), kap_buf_str(&c->api_address) };
-    return 3;
+    ret[3] = (struct kap_wire_tag){ KAP_STR(KAP_CLUSTER_BEACON_TAG), kap_buf_str(&c->beacon) };
+    return c->beacon.n ? 4 : 3;
+}
+
+void kap_cluster_announce_tags(struct kap_cluster *c)
+{
+    struct kap_wire_tag tags[KAP_CLUSTER_TAGS_MAX];
+    struct kap_error err;
+    if (kap_gossip_set_tags(c->gossip, tags, list_tags(c, tags), &err) != KAP_OK)
+        kap_log_often(KAP_LOG_WARN, "cluster", "the addresses are too long for gossip", kap_kv_s("err", err.msg));
 }
 
 enum kap_status kap_cluster_open_gossip(struct kap_cluster *c, struct kap_error *err)
@@ -205,7 +217,7 @@ enum kap_status kap_cluster_open_gossip(struct kap_cluster *c, struct kap_error 
     const struct kap_config_cluster *cluster = kap_config_section(c->opts.config, "cluster");
     kap_config_advertised_address(cluster->advertise_address, cluster->bind_address, c->opts.hostname,
                                   &c->gossip_address);
-    struct kap_wire_tag tags[3];
+    struct kap_wire_tag tags[KAP_CLUSTER_TAGS_MAX];
     struct kap_gossip_config config = { .bind = cluster->bind_address.p,
                                         .advertise = c->gossip_address.p,
                                         .is_advertise_fixed = cluster->advertise_address.n > 0,
@@ -222,7 +234,7 @@ enum kap_status kap_cluster_open_gossip(struct kap_cluster *c, struct kap_error 
     c->task_redundancy = (size_t)KAP_MAX(cluster->task_redundancy, 0);
     config.swim.name = c->opts.identity->server_id;
     config.swim.tags = tags;
-    config.swim.n_tags = kap_cluster_gossip_tags(c, tags);
+    config.swim.n_tags = list_tags(c, tags);
     config.swim.seed = kap_random_system_seed();
     if (cluster->gossip_interval_ns > 0)
         config.swim.gossip_interval_ns = cluster->gossip_interval_ns;

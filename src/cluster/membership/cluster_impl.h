@@ -13,7 +13,14 @@
 #include "net/rpc/tls.h"
 #include "cluster/membership/cluster.h"
 #include "storage/catalog_db.h"
+#include "base/duration.h"
 #include "base/lock.h"
+
+/* A link that times out sooner than this after it came up is short-lived. */
+#define KAP_CLUSTER_STABLE_LINK_NS (15 * KAP_S)
+/* The tag of gossip that carries the beacon of the replicated log, and the most tags of a member. */
+#define KAP_CLUSTER_BEACON_TAG "log"
+enum { KAP_CLUSTER_TAGS_MAX = 4 };
 
 /* The state of the link to another listed member. */
 struct kap_cluster_link {
@@ -24,6 +31,11 @@ struct kap_cluster_link {
     bool is_reported;
     /* Time since which the link has been down. */
     int64_t down_since_ns;
+    /* Time at which the link last came up, and the number of short-lived links in a row before that. */
+    int64_t up_since_ns;
+    unsigned short_lives;
+    /* What the replicated log has found out about the member. */
+    enum kap_member_condition condition;
     /* The member is leaving, and gets no tasks. */
     bool is_leaving;
     kap_uuid id;
@@ -116,6 +128,18 @@ struct kap_cluster {
     /* The function that kap_cluster_on_durable() has set. */
     void (*on_durable)(void *ctx, uint64_t token, enum kap_status status);
     void *on_durable_ctx;
+    /* Number of the catalog's stores whose result has not arrived. */
+    size_t running_stores;
+    /* The value of our tag KAP_CLUSTER_BEACON_TAG, or empty if there is no such tag. */
+    struct kap_buf beacon;
+    /* The function that kap_cluster_on_beacon() has set. */
+    void (*on_beacon)(void *ctx, struct kap_str member, struct kap_str bytes);
+    void *on_beacon_ctx;
+    /* The results of kap_cluster_get_condition() and kap_cluster_take_refused_data(). Any thread may use them. */
+    _Atomic enum kap_member_condition condition;
+    _Atomic bool has_refused_data;
+    /* Gossip has been told to leave. New tags would announce this member as alive again. */
+    bool has_begun_leave;
     struct kap_cluster_logged logged[KAP_CLUSTER_WARNINGS_MAX];
     /* The callback of kap_cluster_leave(), while the leave is in progress. */
     void (*on_left)(void *ctx);
@@ -216,9 +240,12 @@ void kap_cluster_learn_own_address(struct kap_cluster *c, struct kap_str member)
 /* Gives RPC the IP address at which gossip sees a member, which works even if the member's name does not resolve
  * here. */
 void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_member *seen);
+/* --- cluster_conditions.c --- */
+/* Passes the beacon in a member's tags to the replicated log. Returns false if the member has none. */
+bool kap_cluster_read_beacon(struct kap_cluster *c, const struct kap_swim_member *from);
 /* --- cluster_gossip.c --- */
-/* Fills in the tags that gossip announces for this member, and returns their number. They borrow from `c`. */
-size_t kap_cluster_gossip_tags(const struct kap_cluster *c, struct kap_wire_tag ret[3]);
+/* Announces this member's tags, which have its addresses and its beacon, after one of them has changed. */
+void kap_cluster_announce_tags(struct kap_cluster *c);
 /* Reads the gossip settings, and binds the gossip port. */
 enum kap_status kap_cluster_open_gossip(struct kap_cluster *c, struct kap_error *err);
 /* Passes the current keys to gossip, and enables or disables it. Call it after a change of members or keys. */

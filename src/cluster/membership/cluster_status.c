@@ -189,6 +189,7 @@ void kap_cluster_write_status(struct kap_cluster *c, struct kap_json *j)
 /* A problem is raised after this many consecutive gossip probes that reached a member only through another member or by
  * TCP. */
 enum { DETOURS_TO_REPORT = 3 };
+enum { SHORT_LIVES_TO_REPORT = 2 };   /* A problem is raised after this many short-lived links in a row. */
 #define LAG_TO_REPORT_NS (30 * KAP_S) /* Definitions reach every healthy member within this time. */
 
 static void raise_problem(struct status_query *l, enum kap_problem_kind kind, const struct kap_member_info *m,
@@ -260,7 +261,15 @@ static bool report_other_protocol(struct status_query *l, const struct kap_membe
     return true;
 }
 
-/* Raises the problems of another member: it is unreachable by RPC or gossip, has another time zone, or lacks
+/* Returns true if the link to a member comes up again and again, but does not work. That is one lasting problem. */
+static bool is_link_unstable(const struct kap_cluster *c, const struct kap_cluster_link *link)
+{
+    const bool is_new = kap_clock_mono(c->opts.clock) - link->up_since_ns < KAP_CLUSTER_STABLE_LINK_NS;
+    return (link->is_up && link->condition == KAP_MEMBER_STANDS_BACK) ||
+           (is_new && link->short_lives >= SHORT_LIVES_TO_REPORT);
+}
+
+/* Raises the problems of another member: it is unreachable by RPC or gossip, is slow, has another time zone, or lacks
  * definitions. */
 static void check_member(struct status_query *l, const struct kap_member_info *m)
 {
@@ -274,6 +283,11 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
     if (!linked && link && link->refusal[0])
         raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false, "there is no RPC connection to member %s (%.*s): %s", m->id,
                       KAP_STR_ARG(m->rpc_address), link->refusal);
+    else if (link && is_link_unstable(c, link))
+        raise_problem(
+            l, KAP_PROBLEM_MEMBER_DOWN, m, false,
+            "the RPC connection to member %s (%.*s) keeps breaking: does the network lose large packets (MTU)?", m->id,
+            KAP_STR_ARG(m->rpc_address));
     else if (strcmp(status, "alive") != 0)
         report_not_alive(l, m, status, linked);
     else if (!linked && report_other_protocol(l, m))
@@ -294,7 +308,11 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
                       "%.*s and %.*s have different time zones, so replicas disagree about hour() and cron(): give all "
                       "members the same TZ",
                       KAP_STR_ARG(kap_members_at(c->members, 0)->rpc_address), KAP_STR_ARG(m->rpc_address));
-    if (lags)
+    if (link && link->condition == KAP_MEMBER_STARVED)
+        raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, m, false,
+                      "member %s (%.*s) is much slower than the others: does it lack processor time or memory?", m->id,
+                      KAP_STR_ARG(m->rpc_address));
+    else if (lags)
         raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, m, true, "member %s (%.*s) lacks %llu changes of definitions",
                       m->id, KAP_STR_ARG(m->rpc_address),
                       (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));

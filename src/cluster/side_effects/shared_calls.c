@@ -221,6 +221,8 @@ static bool is_reachable(const struct kap_shared_calls *s, const char *member)
 bool kap_shared_calls_is_first(struct kap_shared_calls *s, struct kap_str name)
 {
     uint32_t order[KAP_MEMBERS_MAX];
+    if (kap_cluster_get_condition(s->opts.cluster) == KAP_MEMBER_STANDS_BACK)
+        return false;
     const struct kap_placement p = kap_cluster_get_placement(s->opts.cluster);
     const size_t n = kap_placement_rank(&p, name, order);
     for (size_t i = 0; i < n && strcmp(p.members[order[i]], s->opts.self) != 0; i++)

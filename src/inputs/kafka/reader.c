@@ -2,6 +2,9 @@
  * messages from the consumer, parses them, and sends the points to the cluster with a bookmark: the offsets at which to
  * continue. A timer commits the offsets to the consumer group once they are synced to the input log.
  *
+ * While another member leads and is impaired, the thread runs a *trial*: a consumer that fetches but takes no messages.
+ * It shows whether this member could take over.
+ *
  * Faults are raised as problems (base/problems.h), which the server reports about itself. Control entries announce a
  * condition of the input to the tasks on all members. */
 #include "inputs/kafka/reader.h"
@@ -24,6 +27,7 @@
 #define SPACE_POLL_NS (10 * KAP_MS) /* Interval for polling the workers' queues while they are full. */
 #define RETRY_NS KAP_S
 #define COMMIT_NS (5 * KAP_S)
+#define UNREADABLE_NS (5 * KAP_S) /* After failing for this long, the leader counts as unable to read. */
 #define ANNOUNCE_NS (5 * KAP_S)
 /* How long a member remembers the points that it has received, in order to count equal ones
  * (cluster/input/arrivals.h). */
@@ -38,6 +42,8 @@ struct kap_kafka_reader {
     pthread_t thread;
     bool is_running;
     _Atomic bool is_stopping, is_reading;
+    /* Monotonic time until which this member counts as able to read. It is INT64_MAX while reading works. */
+    _Atomic int64_t readable_until_ns;
     /* Statistics for kap_kafka_reader_write_stats(). */
     _Atomic int64_t messages, skipped, lost, lag_messages, lag_ns, committed_ns;
 
@@ -57,6 +63,8 @@ struct kap_kafka_reader {
     int64_t announce_at_ns;
     /* A failure to start was logged since the last successful start. */
     bool has_logged_failure;
+    /* `was_leading`: this member led in the previous round. `is_on_trial`: the consumer was started for a trial. */
+    bool was_leading, is_on_trial;
 };
 
 /* --- Problems and statistics --- */
@@ -66,12 +74,28 @@ static void raise_lag_problem(const struct kap_kafka_reader *r, const char *why)
     kap_problem_raise(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name), "the Kafka input %s is behind: %s", r->name, why);
 }
 
+/* Notes whether the leader reaches all partitions. Mere lag does not count, as any member would have it. */
+static void note_readable(struct kap_kafka_reader *r, bool is_readable)
+{
+    if (is_readable)
+        r->readable_until_ns = INT64_MAX;
+    else if (r->readable_until_ns == INT64_MAX)
+        r->readable_until_ns = kap_clock_mono(&kap_clock_system) + UNREADABLE_NS;
+}
+
+bool kap_kafka_reader_can_read(const struct kap_kafka_reader *r)
+{
+    return kap_clock_mono(&kap_clock_system) < r->readable_until_ns;
+}
+
 /* Updates the lag statistics, and either raises the problem that the input lags or announces that it is current. */
 static void report_lag(struct kap_kafka_reader *r)
 {
     struct kap_kafka_lag lag;
     struct kap_error why;
-    if (kap_consumer_check_lag(r->consumer, &lag, &why) == KAP_OK) {
+    const enum kap_status status = kap_consumer_check_lag(r->consumer, &lag, &why);
+    note_readable(r, status != KAP_EIO);
+    if (status == KAP_OK) {
         kap_problem_end(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name));
         (void)kap_engine_publish_control_entry(
             r->opts.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_INPUT_CURRENT, kap_str(r->name) });
@@ -101,6 +125,8 @@ static void announce_settings(struct kap_kafka_reader *r)
 static void report_jump(void *reader, int32_t partition, int64_t from, int64_t to)
 {
     struct kap_kafka_reader *r = reader;
+    if (r->is_on_trial)
+        return;
     r->lost += KAP_MAX(to - from, 0);
     kap_log(KAP_LOG_ERROR, "kafka", to > from ? "messages have expired unread" : "a partition has become shorter",
             kap_kv_s("input", r->name), kap_kv_i("partition", partition), kap_kv_i("offset", from),
@@ -347,6 +373,7 @@ static void close_consumer(struct kap_kafka_reader *r)
         (void)commit_offsets(r);
     kap_problem_end(KAP_PROBLEM_OFFSETS_UNCOMMITTED, kap_str(r->name));
     r->is_reading = false;
+    r->is_on_trial = false;
     r->lag_messages = r->lag_ns = 0;
     r->partitions = kap_consumer_count_partitions(r->consumer);
     kap_consumer_free(KAP_STEAL(r->consumer));
@@ -389,6 +416,7 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
     if (have_partitions_changed(r) || (r->consumer && has_section_changed(r)))
         close_consumer(r);
     if (!r->is_reading && start_consumer(r, &err) != KAP_OK) {
+        note_readable(r, false);
         raise_lag_problem(r, err.msg);
         if (have_partitions_changed(r))
             return 0;
@@ -411,18 +439,46 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
     return is_full(&b) && !(r->opts.log && kap_input_log_is_congested(r->opts.log)) ? 0 : GATHER_NS;
 }
 
+/* Starts or continues the trial. Returns whether this member could read all partitions at the bookmark. */
+static bool run_trial(struct kap_kafka_reader *r)
+{
+    KAP_AUTO_BUF struct kap_buf list = { 0 };
+    struct kap_kafka_lag lag;
+    struct kap_error err;
+    if (have_partitions_changed(r) || (r->consumer && has_section_changed(r)))
+        close_consumer(r);
+    if (!r->consumer && open_consumer(r, &err) != KAP_OK)
+        return false;
+    if (!r->is_on_trial && kap_consumer_start(r->consumer, find_logged_offsets(r, &list), KAP_STR(""), &err) != KAP_OK)
+        return false;
+    r->is_on_trial = true;
+    kap_consumer_poll_partitions(r->consumer);
+    return kap_consumer_check_lag(r->consumer, &lag, &err) != KAP_EIO;
+}
+
+/* Does one round of a member that does not lead. Returns the pause until the next call. */
+static int64_t wait_as_follower(struct kap_kafka_reader *r)
+{
+    const bool needs_trial = r->opts.is_leader_impaired(r->opts.ctx);
+    r->readable_until_ns = needs_trial && run_trial(r) ? INT64_MAX : 0;
+    if (!needs_trial)
+        close_consumer(r);
+    kap_problem_end(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name));
+    return needs_trial && !r->is_on_trial && !have_partitions_changed(r) ? RETRY_NS : GATHER_NS;
+}
+
 static void *read_topic(void *reader)
 {
     struct kap_kafka_reader *r = reader;
     while (!r->is_stopping) {
-        int64_t pause_ns = GATHER_NS;
         announce_settings(r);
-        if (r->opts.is_leading(r->opts.ctx)) {
-            pause_ns = read_as_leader(r);
-        } else {
+        const bool is_leading = r->opts.is_leading(r->opts.ctx);
+        if (is_leading != r->was_leading) {
+            r->was_leading = is_leading;
+            r->readable_until_ns = is_leading ? INT64_MAX : 0;
             close_consumer(r);
-            kap_problem_end(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name));
         }
+        int64_t pause_ns = is_leading ? read_as_leader(r) : wait_as_follower(r);
         for (; pause_ns > 0 && !r->is_stopping; pause_ns -= GATHER_NS)
             kap_sleep(GATHER_NS);
     }

@@ -32,6 +32,8 @@ struct kap_kafka_reader_options {
     void *ctx;
     /* Returns whether this member is the leader, and so has to read. */
     bool (*is_leading)(void *ctx);
+    /* Returns whether another member leads and is impaired. The reader then tests whether it could take over. */
+    bool (*is_leader_impaired)(void *ctx);
     /* Passes the points and their bookmark to the cluster, and waits for the result. Takes ownership of `in`.
      * `identity` identifies the batch, so that it can be quarantined if it crashes the server. See
      * kap_cluster_input_send_messages(). */
@@ -46,6 +48,9 @@ void kap_kafka_reader_begin_stop(struct kap_kafka_reader *r); /* Signals the thr
 /* Stops the thread and waits for it. The statistics remain readable. */
 void kap_kafka_reader_stop(struct kap_kafka_reader *r);
 void kap_kafka_reader_free(struct kap_kafka_reader *r);
+/* On the leader, returns false if the brokers or a partition have been failing for some seconds. On another member,
+ * returns true only while a test shows that they work. It does not wait, so the control loop may call it. */
+bool kap_kafka_reader_can_read(const struct kap_kafka_reader *r);
 void kap_kafka_reader_write_stats(const struct kap_kafka_reader *r, struct kap_stat_writer *w);
 
 #endif

@@ -37,6 +37,8 @@
  * The files:
  *   replog.c      the entry points, and the dispatch of messages and ticks
  *   view.c        views: failure of members, failover, choice between two views
+ *   health.c      when an impaired leader hands over
+ *   standing_back.c  when a member leaves the work to a view that it cannot join
  *   weight.c      counts the points by which two views are compared
  *   join.c        the steps by which a member joins a view
  *   sync.c        sends the changes that the other side of a join lacks
@@ -75,6 +77,7 @@
 #include "base/sym.h"
 #include "base/table.h"
 #include "base/timeouts.h"
+#include "protocol/replicated_log/health.h"
 #include "protocol/replicated_log/input.h"
 #include "protocol/replicated_log/output_id.h"
 #include "protocol/replicated_log/responses.h"
@@ -90,6 +93,9 @@
 #define STORE_SHARED_AFTER_NS (200 * KAP_MS)
 /* Interval at which changed alert states and the progress of the log are written to disk. */
 #define SAVE_EVERY_NS (50 * KAP_MS)
+/* A member that refuses data accepts them again when they have kept coming for this long while the others got none. Its
+ * clients then know no other member. Load balancers need some of this time to notice the refusals. */
+#define SOLE_DATA_NS (15 * KAP_S)
 
 enum {
     /* Number of recent terms that a log remembers. A term (struct term) is the part of the log that one view wrote. */
@@ -185,6 +191,14 @@ struct weight {
     bool is_long;
 };
 
+/* How fit a member is to lead (health.c). */
+struct health_report {
+    /* The member reports its health, which Kapacitor 0.4.0 does not. */
+    bool is_known;
+    /* The faults that it has, and those that it may have as a leader. Both are bits of enum kap_impairment. */
+    unsigned impairments, risks;
+};
+
 /* What the messages of a peer show about it. Each header carries the sender's clock, and *echoes* the latest clock
  * value that the sender has received from the other side. */
 struct contact {
@@ -214,6 +228,7 @@ struct contact {
         int64_t latest_points_ns;
         /* How much data its view has received. */
         struct weight weight;
+        struct health_report health;
         /* `is_ready_to_leave`: the peer is leaving, and has passed on what the others need. `is_incomplete`: its log
          * may lack events or points. */
         bool is_ready_to_leave, is_incomplete;
@@ -307,13 +322,36 @@ struct peer_input {
     int64_t accounted_for_at;
 };
 
+/* What a member announces by gossip while the log does not reach some peer (standing_back.c). */
+struct beacon {
+    /* Differs in each beacon of a member. */
+    uint64_t serial;
+    /* Number of members that respond in its view, or 0 if no other member should stand back for that view. */
+    uint64_t size;
+    /* The cluster's clock when the member began to lead, or INT64_MAX if it does not lead. */
+    int64_t leads_since_ns;
+    /* Number of seconds in which its log got points. */
+    uint64_t data_seconds;
+    bool stands_back;
+};
+
+/* What standing_back.c knows about a peer. */
+struct peer_standing_back {
+    /* The peer's latest beacon. */
+    struct beacon beacon;
+    /* When its current series of beacons began, and when the latest one arrived. */
+    int64_t first_at, received_at;
+    /* The series has lasted long enough to act on it. */
+    bool is_trusted;
+};
+
 /* Another member of the cluster. */
 struct peer {
     /* The fields up to `failure` come from the driver's member list (kap_replog_set_members()). */
     char id[KAP_REPLOG_ID];
     uint64_t id_hash;
-    /* Whether the peer is in the member list, and whether an RPC connection to it is up. */
-    bool is_listed, is_connected;
+    /* Whether the peer is in the member list, an RPC connection to it is up, and gossip reaches it. */
+    bool is_listed, is_connected, is_gossiping;
     int64_t listed_at;
     /* Whether gossip or the connection show that the peer is gone. */
     struct kap_failure_report failure;
@@ -325,6 +363,7 @@ struct peer {
     struct peer_join join;
     struct sync sync;
     struct peer_input input;
+    struct peer_standing_back standing_back;
 };
 
 /* A member as a view lists it. After a restart it has another process, and has to join again. */
@@ -584,6 +623,50 @@ struct view {
      * no member to wait for. */
     bool is_leaving, has_left;
     int64_t leaving_at;
+    /* Since when this leader is handing over because it is impaired, or 0 if it is not. */
+    int64_t handing_over_since;
+};
+
+/* This member's fitness to lead (health.c). */
+struct health {
+    /* The argument of kap_replog_set_impairments(). */
+    unsigned driver_impairments;
+    /* The share of the recent time in which ticks were overdue, from 0 to 1. */
+    double late_share;
+    /* The latest tick before which that share was low. */
+    int64_t prompt_at;
+    /* `has_regular_ticks`: this member had peers at the previous tick. `is_slow`: it has KAP_IMPAIRED_SPEED. */
+    bool has_regular_ticks, is_slow;
+    /* `is_starved`: this member is so much slower than the leader that it refuses data. `is_needed`: it accepts them
+     * all the same, as no other member gets any. */
+    bool is_starved, is_needed;
+    /* The leader's `data_seconds`, and since when this member has refused data without a change of that count. */
+    uint64_t leader_data_seconds;
+    int64_t sole_data_since;
+    /* Since when this leader has a healthier follower, or 0 if it has none. */
+    int64_t healthier_since;
+    /* The impairments at the latest hand-over, its time, and for how long after it they count as risks. */
+    unsigned former_impairments;
+    int64_t handed_over_at, doubt_ns;
+};
+
+/* Whether this member leaves the work to a view that it cannot join (standing_back.c). */
+struct standing_back {
+    /* This member stands back. It is then in no view. */
+    bool is_active;
+    /* Our encoded beacon, which is empty if none is needed, and when it was made. */
+    struct kap_buf beacon;
+    int64_t updated_at;
+    /* The value of the same name in our beacon, and the `leads_from` of the view for which it was set. */
+    int64_t leads_since_ns;
+    uint64_t leads_from;
+    /* The counters of the same names in `stats` at the previous tick. */
+    uint64_t delivered, failed;
+    /* Since when all attempts to deliver have failed, or 0 if they have not. */
+    int64_t failing_since;
+    /* Since when clients write to this member while the other view gets no data, and from when on this member therefore
+     * ignores that view. Each is 0 if it does not apply. */
+    int64_t sole_data_since, needed_at;
 };
 
 /* This member's copy of the log (log.c). */
@@ -867,6 +950,8 @@ struct kap_replog {
     const char *latest_handler;
 
     struct view view;
+    struct health health;
+    struct standing_back standing_back;
     struct log log;
     struct lead lead;
     struct join join;
@@ -962,7 +1047,7 @@ enum part {
     PART_READ,
     /* Response to PART_READ: the chunk. */
     PART_DATA,
-    /* The entry with which a leader has left, forwarded by a follower to the next leader. */
+    /* The entry with which a leader has passed on the lead, forwarded between the next leader and its followers. */
     PART_LEADER_TRANSFER,
     /* Unused. It reserves its number, so that the later parts keep theirs. */
     PART_SELECT,
@@ -1092,6 +1177,10 @@ bool view_is_cut_off(const struct kap_replog *d);
 void view_check_rivals(struct kap_replog *d);
 /* Returns whether another view was discovered less than five seconds ago, so that one of the two is about to end. */
 bool view_awaits_rival(const struct kap_replog *d);
+/* Returns whether this member starts no deliveries, because it is leaving or handing over the lead. */
+bool view_is_draining(const struct kap_replog *d);
+/* Returns whether this member is draining and has a follower, to which it leaves new writes and decisions. */
+bool view_is_passing_lead(const struct kap_replog *d);
 /* Returns whether this member is leaving and no longer needed, because the others have all that it knows. */
 bool view_is_ready_to_leave(const struct kap_replog *d);
 /* Returns how long a delivery waits before it starts, in case a member of another view makes it. Returns INT64_MAX if
@@ -1110,6 +1199,8 @@ size_t view_list_without(const struct kap_replog *d, const char *id, struct view
 void view_remove(struct kap_replog *d, const struct peer *p);
 /* Takes this member out of its view, after which it joins or begins another one. `why` is for the server's log. */
 void view_abandon(struct kap_replog *d, const char *why);
+/* Does the same as view_abandon() when another view has won against ours. */
+void view_yield(struct kap_replog *d, const char *why);
 /* On the leader: appends the next view to the log, and applies it. */
 void view_append(struct kap_replog *d, const struct view_member *members, size_t n);
 /* Applies the view that begins at the log entry `index`, and takes the role that this member has in it. */
@@ -1129,6 +1220,32 @@ void view_cancel_leaving(struct kap_replog *d);
 /* Notes that a message has just shown the peer to be in our view. */
 void view_confirm(struct kap_replog *d, struct peer *p);
 void view_forget(struct peer *p); /* Forgets the claims and confirmations of a peer that has restarted. */
+
+/* --- health.c: when an impaired leader hands over --- */
+/* Measures how late this member is, and looks for a healthier follower. */
+void health_tick(struct kap_replog *d);
+/* Returns what our headers say about this member's health. */
+struct health_report health_make_report(const struct kap_replog *d);
+/* Returns whether the peer reports that it is slow, while this member is prompt. */
+bool health_is_peer_starved(const struct kap_replog *d, const struct peer *p);
+/* Returns the healthiest follower if this member leads and is less healthy. Otherwise returns NULL. */
+const struct peer *health_find_successor(struct kap_replog *d);
+/* Returns whether there has been such a follower for long enough to hand over. */
+bool health_should_hand_over(const struct kap_replog *d);
+/* Reports the hand-over to the driver, and keeps this member from getting the lead back soon. */
+void health_note_hand_over(struct kap_replog *d, const struct peer *successor);
+
+/* --- standing_back.c: leaving the work to a view that cannot be joined --- */
+/* Decides whether this member stands back, and updates its beacon. */
+void standing_back_tick(struct kap_replog *d);
+/* Returns whether beacons show a working view that ranks above ours. Any view does if this member is in none. */
+bool standing_back_knows_better_view(const struct kap_replog *d);
+/* Returns whether the peer's beacons say that it stands back. */
+bool standing_back_is_reported_by(const struct kap_replog *d, const struct peer *p);
+/* Notes that data from outside have arrived at this member, whether or not it accepts them. */
+void standing_back_note_data(struct kap_replog *d);
+/* Frees our beacon. */
+void standing_back_done(struct kap_replog *d);
 
 /* --- log.c: log entries --- */
 /* Frees the entries in memory and the list of deleted topics. */
@@ -1172,7 +1289,7 @@ void log_send_after(struct kap_replog *d, struct peer *to, enum part part, uint6
 /* Applies a received entry if it comes from our leader, from the leader that is admitting this member, or, on a
  * candidate, from a member of its view. If earlier entries are missing, this member abandons its view. */
 void log_on_entry(struct kap_replog *d, const struct peer *from, struct kap_str log_entry);
-/* Applies the entry of a leadership transfer that another follower has forwarded. */
+/* Applies the entry of a leadership transfer that another member has forwarded. */
 void log_on_leader_transfer(struct kap_replog *d, struct reader *r);
 /* Frees the blocks that have no entry after `upto`. */
 void log_trim(struct kap_replog *d, uint64_t upto);
@@ -1272,6 +1389,8 @@ void lead_begin(struct kap_replog *d);
 /* Withdraws from the driver all deliveries that it has not sent yet. Deliveries that are delegated to followers
  * continue. */
 void lead_pause(struct kap_replog *d);
+/* Schedules the deliveries again that lead_pause() has withdrawn. */
+void lead_resume(struct kap_replog *d);
 /* Is called when the leader's view has changed and is cut off (view_is_cut_off()), so that the missing members may be
  * delivering too. Withdraws and reschedules the deliveries that were not sent yet, and marks the others as sent before
  * this view. */

@@ -309,14 +309,15 @@ static bool is_live_follower(const struct kap_replog *d, const struct peer *p)
 }
 
 /* Returns whether the leader has to pause, because a link is congested or too many entries wait at a member. A member
- * that has been full for long is stuck, and is ignored as long as another one works. It may then lose entries. */
+ * that has been full for long is stuck, and is ignored as long as another one works. It may then lose entries. A
+ * starved member is ignored too, as it would set the pace for all. */
 static bool is_any_full(const struct kap_replog *d)
 {
     int64_t latest_at = d->input.full_since;
     bool some_work = !latest_at;
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if (!is_live_follower(d, p))
+        if (!is_live_follower(d, p) || health_is_peer_starved(d, p))
             continue;
         if (p->link.unacked_bytes >= LINK_BYTES)
             return true;
@@ -350,8 +351,7 @@ static bool has_early_data(const struct kap_replog *d)
 
 static bool may_append(const struct kap_replog *d)
 {
-    const bool hands_over = d->view.is_leaving && d->view.n > 1;
-    return (!should_delay_writes(d) || has_early_data(d)) && !hands_over && !d->view.stronger_since &&
+    return (!should_delay_writes(d) || has_early_data(d)) && !view_is_passing_lead(d) && !d->view.stronger_since &&
            d->now >= KAP_MAX(d->input.gathers_until, d->passive_until) && !is_any_full(d);
 }
 
@@ -537,7 +537,7 @@ static void finish_write(struct kap_replog *d, struct kap_replog_write *before, 
 }
 
 /* Refuses the writes that have timed out, that another member can take while we are in a minority, or that were only
- * valid in the view which we have left. */
+ * valid in the view which we have left. A member that stands back does not wait for the timeout. */
 static void refuse_overdue(struct kap_replog *d)
 {
     const bool is_cut_off = d->input.is_minority && d->input.isolated_since &&
@@ -547,7 +547,8 @@ static void refuse_overdue(struct kap_replog *d)
         return;
     d->input.checked_at = d->now;
     for (struct kap_replog_write *before = NULL, *w; (w = before ? before->next : d->input.first);) {
-        const bool is_overdue = w->timeout_ns && d->now - w->arrived_at >= w->timeout_ns;
+        const bool is_overdue = w->timeout_ns &&
+                                (d->standing_back.is_active || d->now - w->arrived_at >= w->timeout_ns);
         if ((is_cut_off && w->is_load_balanced) || (has_left && w->is_bound_to_view) || is_overdue)
             finish_write(d, before, false);
         else
@@ -638,6 +639,8 @@ void kap_replog_propose(struct kap_replog *d, struct kap_replog_write *w)
     w->index = 0;
     count_members(d);
     w->is_before_isolation = !d->input.isolated_since;
+    if (w->points)
+        standing_back_note_data(d);
     if (w->is_resubmitted && d->now < d->input.delays_until)
         add_resubmitted(d, w);
     else if (w->is_looped && d->view.role == ROLE_LEADER && should_delay_writes(d))

@@ -16,6 +16,8 @@ enum { CHECKED_EVENTS_MAX = 500 };
 static void check_view(const struct kap_replog *d)
 {
     const bool is_first = d->view.n > 0 && d->view.members[0].process == d->process;
+    assert(!d->standing_back.is_active || d->view.role == ROLE_OUTSIDE);
+    assert(!d->view.handing_over_since || d->view.role == ROLE_LEADER);
     switch (d->view.role) {
     case ROLE_OUTSIDE: assert(d->view.n == 0 && d->view.leader == 0); break;
     case ROLE_FOLLOWER: assert(view_has(d, d->process) && d->view.leader != d->process); break;

@@ -122,7 +122,7 @@ static bool waits_for_former_name(const struct kap_replog *d, const struct alert
 static void begin_attempts(struct kap_replog *d, struct alert_queue *aq, int64_t wait_for_others_ns)
 {
     bool is_early = false; /* Some delivery still has to wait for missing members. */
-    for (size_t i = 0; aq->queues && i < aq->queues->n && !d->view.is_leaving; i++) {
+    for (size_t i = 0; aq->queues && i < aq->queues->n && !view_is_draining(d); i++) {
         struct pending_delivery *delivery = aq->queues->v[i].first;
         if (!delivery || delivery->state != DELIVERY_WAITING ||
             (delivery->event->index > d->lead.committed_index && has_rule(d, KAP_REPLOG_COMMIT)) ||
@@ -244,6 +244,12 @@ void lead_pause(struct kap_replog *d)
     for (struct pending_event *e = d->pending.oldest; e; e = e->next)
         for (size_t i = 0; i < e->ndeliveries; i++)
             lead_withdraw(d, &e->deliveries[i]);
+}
+
+void lead_resume(struct kap_replog *d)
+{
+    for (const struct pending_event *e = d->pending.oldest; e; e = e->next)
+        schedule_check(&d->lead.backlog, e->alert_queue, d->log.last, d->now);
 }
 
 void lead_split(struct kap_replog *d)
@@ -440,13 +446,13 @@ static void handle_failure(struct kap_replog *d, struct pending_delivery *delive
     /* Store the event at once: it will be pending for a while, and the driver's callback `store` gets the end of stored
      * events only. */
     store_through(d, delivery->event);
-    if (d->view.role == ROLE_LEADER && !d->view.is_leaving && !delivery->is_sent_elsewhere)
+    if (d->view.role == ROLE_LEADER && !view_is_draining(d) && !delivery->is_sent_elsewhere)
         keep_newest(d, aq, handler);
     if (first_delivery(aq, handler) != delivery)
         return; /* The delivery was dropped, and may have been freed. */
     if (d->view.role != ROLE_LEADER)
         route_return_to_leader(d, delivery);
-    else if (!d->view.is_leaving && !delivery->is_sent_elsewhere)
+    else if (!view_is_draining(d) && !delivery->is_sent_elsewhere)
         route_note_failure(d, delivery, is_unreached);
     else if (lead_withdraw(d, delivery))
         schedule_check(&d->lead.after_commit, delivery->event->alert_queue, d->log.last, d->now);

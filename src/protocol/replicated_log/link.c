@@ -27,6 +27,11 @@ enum {
     IS_RESUBMITTING = 32,
     HAS_WEIGHT = 64,
     WEIGHT_IS_LONG = 128,
+    HAS_HEALTH = 256,
+    /* The positions of the two sets of struct health_report in the flags. Kapacitor 0.4.0 ignores these bits. */
+    IMPAIRMENTS_SHIFT = 9,
+    RISKS_SHIFT = 12,
+    IMPAIRMENTS_MASK = 7,
     /* The bits of the flags from this one up contain the points of the view's weight. */
     WEIGHT_SHIFT = 16,
     /* Most bytes that are sent and not acknowledged. More would keep the receiver busy for longer than milliseconds. */
@@ -114,6 +119,11 @@ static uint64_t pack_weight(struct weight w)
     return (w.is_known ? HAS_WEIGHT : 0) | (w.is_long ? WEIGHT_IS_LONG : 0) | w.points << WEIGHT_SHIFT;
 }
 
+static uint64_t pack_health(struct health_report h)
+{
+    return HAS_HEALTH | h.impairments << IMPAIRMENTS_SHIFT | h.risks << RISKS_SHIFT;
+}
+
 /* Encodes the header for a peer. `number` is that of the packet which follows, or 0. get_header() is the
  * counterpart. */
 static void put_header(const struct kap_replog *d, const struct peer *p, uint64_t number, struct kap_buf *b)
@@ -128,7 +138,7 @@ static void put_header(const struct kap_replog *d, const struct peer *p, uint64_
     put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_is_ready_to_leave(d) ? IS_READY_TO_LEAVE : 0) |
                       (d->log.is_incomplete ? IS_INCOMPLETE : 0) | (d->input.first ? AWAITS_COMMIT : 0) |
                       (d->input.full_since ? IS_FULL : 0) | (input_is_resubmitting(d) ? IS_RESUBMITTING : 0) |
-                      pack_weight(d->weight.reported));
+                      pack_weight(d->weight.reported) | pack_health(health_make_report(d)));
     put_number(b, d->view.role);
     put_number(b, d->view.number);
     put_word(b, d->view.leader);
@@ -316,6 +326,8 @@ static bool get_header(struct reader *r, struct header *h)
     h->status.data_seconds = get_number(r);
     h->status.latest_points_ns = get_signed(r);
     h->status.weight = (struct weight){ h->flags >> WEIGHT_SHIFT, h->flags & HAS_WEIGHT, h->flags & WEIGHT_IS_LONG };
+    h->status.health = (struct health_report){ h->flags & HAS_HEALTH, h->flags >> IMPAIRMENTS_SHIFT & IMPAIRMENTS_MASK,
+                                               h->flags >> RISKS_SHIFT & IMPAIRMENTS_MASK };
     h->status.awaits_commit = h->flags & AWAITS_COMMIT;
     h->status.is_full = h->flags & IS_FULL;
     h->status.is_resubmitting = h->flags & IS_RESUBMITTING;

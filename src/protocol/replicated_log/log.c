@@ -339,18 +339,22 @@ static void apply_delivered(struct kap_replog *d, struct reader *r, uint64_t ind
 
 /* Forwards the entry of a leadership transfer to the next leader, which may get the original later than this member.
  * Until then it would drop our writes, commands and responses, which are sent to each leader only once. The forwarded
- * entry arrives ahead of them. */
+ * entry arrives ahead of them. The next leader forwards it to all followers, which would otherwise drop its first
+ * entries. */
 static void forward_leader_transfer(struct kap_replog *d, uint64_t next_leader, struct kap_str entry)
 {
-    struct peer *to = peer_by_process(d, next_leader);
-    if (!to || d->view.role != ROLE_FOLLOWER || next_leader == d->view.leader)
+    if (d->view.role != ROLE_FOLLOWER || next_leader == d->view.leader)
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_word(&b, d->view.leader);
     put_number(&b, d->view.number);
     put_number(&b, d->log.last);
     kap_buf_add(&b, entry);
-    link_add_part(to, PART_LEADER_TRANSFER, kap_buf_str(&b));
+    for (size_t i = 1; i < d->view.n; i++) {
+        struct peer *to = peer_by_process(d, d->view.members[i].process);
+        if (to && (next_leader == d->process || next_leader == to->contact.process))
+            link_add_part(to, PART_LEADER_TRANSFER, kap_buf_str(&b));
+    }
 }
 
 static void apply_view(struct kap_replog *d, struct reader *r, uint64_t index, struct kap_str entry)

@@ -1,6 +1,7 @@
 sources += files(
     'calls.c',
     'commands.c',
+    'health.c',
     'input.c',
     'invariants.c',
     'join.c',
@@ -16,6 +17,7 @@ sources += files(
     'retraction.c',
     'route.c',
     'sources.c',
+    'standing_back.c',
     'sync.c',
     'view.c',
     'weight.c',

@@ -183,8 +183,8 @@ void kap_replog_state_changed(struct kap_replog *d, struct kap_str topic, struct
 /* A leader that is transferring the lead leaves the states to its successor. */
 bool kap_replog_may_decide(const struct kap_replog *d)
 {
-    return d->view.role == ROLE_LEADER && !(d->view.is_leaving && d->view.n > 1) && !join_is_receiving(d) &&
-           !view_awaits_rival(d) && !d->view.stronger_since && d->now >= d->passive_until;
+    return d->view.role == ROLE_LEADER && !view_is_passing_lead(d) && !join_is_receiving(d) && !view_awaits_rival(d) &&
+           !d->view.stronger_since && d->now >= d->passive_until;
 }
 
 bool kap_replog_has_pending(const struct kap_replog *d, struct kap_str topic, struct kap_str id)
@@ -299,11 +299,13 @@ void kap_replog_set_members(struct kap_replog *d, const struct kap_member_life *
             p->contact.process)
             d->passive_until = d->now + PASSIVE_NS;
         p->is_connected = members[i].linked;
+        p->is_gossiping = members[i].gossips;
     }
     for (size_t i = 0; i < d->npeers; i++)
         d->peers[i].is_listed = is_still_listed[i];
     d->has_definitions = d->has_definitions || is_defined;
     view_tick(d);
+    standing_back_tick(d);
     commit_events(d);
 }
 
@@ -373,7 +375,9 @@ void kap_replog_tick(struct kap_replog *d)
     if (d->now < d->passive_until && have_all_responded(d))
         d->passive_until = 0;
     link_tick(d);
+    health_tick(d);
     view_tick(d);
+    standing_back_tick(d);
     weight_tick(d);
     input_tick(d);
     retraction_tick(d);
@@ -502,6 +506,7 @@ void kap_replog_free(struct kap_replog *d)
         link_free(&d->peers[i].link);
     }
     lead_done(d);
+    standing_back_done(d);
     sources_done(d);
     commands_done(d);
     calls_done(d);

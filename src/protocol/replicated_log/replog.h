@@ -159,6 +159,10 @@ enum kap_replog_notice_kind {
 
     /* A message cannot be read. */
     KAP_REPLOG_BAD_MESSAGE,
+    /* This member is impaired, and passes the lead to `member` (health.h). */
+    KAP_REPLOG_HANDS_OVER,
+    /* This member stands back, as the view of `member` works without it (health.h). */
+    KAP_REPLOG_STANDS_BACK,
 };
 
 /* A report for the server's log. `text` has the details, and may be empty. */

@@ -147,7 +147,8 @@ enum kap_replog_side kap_replog_get_side(const struct kap_replog *d)
     size_t with_us = 1, missing = 0;
     if (d->view.role == ROLE_FOLLOWER && d->retraction.is_active)
         return KAP_REPLOG_LOSING;
-    if (d->view.role == ROLE_OUTSIDE ? d->input.was_partitioned : d->view.stronger_since != 0)
+    if (d->view.role == ROLE_OUTSIDE ? d->input.was_partitioned || d->standing_back.is_active
+                                     : d->view.stronger_since != 0)
         return KAP_REPLOG_MINORITY;
     for (const struct peer *p = d->peers; p < d->peers + d->npeers && d->view.role != ROLE_OUTSIDE; p++) {
         const bool is_live = d->now - p->contact.received_at < KAP_SILENCE_NS;

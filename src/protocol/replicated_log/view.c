@@ -9,7 +9,8 @@
  * - There is no quorum, so each side of a partition has a view. A *missing* member is outside of ours but may be
  *   running, and a *rival* is one whose messages show another view. When views meet, the members of the weaker one join
  *   the other.
- * - A leader that leaves transfers the lead with one entry.
+ * - A leader that leaves transfers the lead with one entry. So does an impaired one (health.c), which stays as a
+ *   follower.
  *
  * A *process* is a random number that identifies one run of a member. A *pending* event is in the log, but not yet
  * delivered to all its handlers. The *weight* of a view is a count of its points (weight.c).
@@ -33,6 +34,11 @@
 #define FIRST_CONTACT_NS (800 * KAP_MS)
 /* How long the larger side delays a delivery while members are missing. It is short, as those are probably down. */
 #define MISSING_WAIT_NS (200 * KAP_MS)
+/* Longest time that an impaired leader waits for its deliveries in progress, and for its followers to have its log.
+ * Writes wait meanwhile, and their clients commonly give up after 5 s. */
+#define HAND_OVER_WAIT_NS (3 * KAP_S)
+/* A starved follower is removed from the view when it is this many bytes behind, which limits the leader's memory. */
+enum { STARVED_BACKLOG_BYTES = 32 << 20 };
 
 bool view_has(const struct kap_replog *d, uint64_t process)
 {
@@ -149,9 +155,15 @@ void view_abandon(struct kap_replog *d, const char *why)
     d->view.n = 0;
     d->view.leader = d->view.confirmed_leader = 0;
     join_cancel(d);
-    d->view.stronger_since = 0;
+    d->view.stronger_since = d->view.handing_over_since = 0;
     d->view.changed_at = d->now;
     input_note_step(d, KAP_REPLOG_LEFT);
+}
+
+void view_yield(struct kap_replog *d, const char *why)
+{
+    d->view.abandoned_ns = KAP_MAX(d->now + d->input.ahead_ns, d->input.clock_ns);
+    view_abandon(d, why);
 }
 
 static struct view_member own_view_member(const struct kap_replog *d)
@@ -189,6 +201,9 @@ static bool is_gone(const struct kap_replog *d, const struct view_member *s)
         if (p->contact.status.is_ready_to_leave && p->contact.status.role == ROLE_FOLLOWER &&
             d->view.role == ROLE_LEADER)
             return true; /* The follower has announced that it leaves. */
+        if (d->view.role == ROLE_LEADER && health_is_peer_starved(d, p) &&
+            p->link.unacked_bytes > STARVED_BACKLOG_BYTES)
+            return true;
         /* Silence counts from the last change of the view, as a member needs time to follow a new one. But if it sends
          * nothing at all, the removal of another silent member must not extend the wait. */
         const int64_t silent_since = KAP_MIN(KAP_MAX(p->view.confirmed_at, d->view.changed_at),
@@ -244,13 +259,13 @@ bool view_is_peer_lagging(const struct kap_replog *d, const struct peer *p)
     bool is_another_prompt = false;
     for (size_t i = 0; i < d->npeers && is_slow(d, p); i++)
         is_another_prompt |= view_has(d, d->peers[i].contact.process) && !is_slow(d, &d->peers[i]);
-    return is_another_prompt;
+    return is_another_prompt || health_is_peer_starved(d, p);
 }
 
 int64_t view_lease_until(const struct kap_replog *d, const struct peer *p)
 {
     if (view_is_peer_lagging(d, p))
-        return p->view.confirmed_at + KAP_LEASE_NS;
+        return p->view.confirmed_at + (health_is_peer_starved(d, p) ? KAP_SLOW_LEASE_NS : KAP_LEASE_NS);
     return p->contact.echoed_at + (is_slow(d, p) ? KAP_SLOW_LEASE_NS : KAP_LEASE_NS);
 }
 
@@ -506,7 +521,7 @@ static void join_or_begin(struct kap_replog *d)
             join_ask(d, leader);
         return;
     }
-    if (!d->has_definitions && d->now - d->started_at < KAP_START_LEAD_NS)
+    if ((!d->has_definitions && d->now - d->started_at < KAP_START_LEAD_NS) || standing_back_knows_better_view(d))
         return;
     for (size_t i = 0; i < d->npeers; i++)
         if (should_wait_for(d, &d->peers[i]))
@@ -696,6 +711,57 @@ static void transfer_lead(struct kap_replog *d)
         d->view.has_left = true;
 }
 
+bool view_is_draining(const struct kap_replog *d)
+{
+    return d->view.is_leaving || d->view.handing_over_since;
+}
+
+bool view_is_passing_lead(const struct kap_replog *d)
+{
+    return view_is_draining(d) && d->view.n > 1;
+}
+
+/* Appends a view in which the successor comes first and this member last, so that it is also the last to take over. */
+static void hand_over_to(struct kap_replog *d, const struct peer *successor)
+{
+    struct view_member members[KAP_MEMBERS_MAX];
+    size_t n = 1;
+    for (size_t i = 1; i < d->view.n; i++)
+        members[d->view.members[i].process == successor->contact.process ? 0 : n++] = d->view.members[i];
+    members[n++] = d->view.members[0];
+    health_note_hand_over(d, successor);
+    d->view.handing_over_since = 0;
+    d->stats.hand_overs += d->stats.pending;
+    lead_end(d);
+    for (size_t i = 0; i < d->npeers; i++)
+        join_forget(&d->peers[i]); /* A member that is joining asks the successor. */
+    view_append(d, members, n);
+}
+
+/* Begins, cancels or completes the hand-over of an impaired leader. As before a shutdown, the leader first lets its
+ * deliveries end, so that its successor repeats none. */
+static void advance_hand_over(struct kap_replog *d)
+{
+    const bool leads_on = d->view.role == ROLE_LEADER && !d->view.is_leaving;
+    if (!leads_on || !health_should_hand_over(d)) {
+        const bool was_handing_over = d->view.handing_over_since;
+        d->view.handing_over_since = 0;
+        if (was_handing_over && leads_on)
+            lead_resume(d);
+        return;
+    }
+    if (!d->view.handing_over_since) {
+        d->view.handing_over_since = d->now;
+        lead_pause(d);
+    }
+    const bool is_drained = !d->pending.nin_progress && d->lead.stable_index >= d->log.last;
+    const struct peer *successor = health_find_successor(d);
+    /* The next tick of a starved leader will be about as late as this one. */
+    const int64_t next_tick_at = d->now + (d->now - d->ticked_at);
+    if (successor && (is_drained || next_tick_at - d->view.handing_over_since > HAND_OVER_WAIT_NS))
+        hand_over_to(d, successor);
+}
+
 /* Extends the timeouts after this process was suspended, as it could not receive messages meanwhile. After a long
  * suspension the others get the whole timeout: they have continued without this member, which alone would repeat all
  * that they have sent. */
@@ -710,10 +776,8 @@ void view_tick(struct kap_replog *d)
 {
     if (d->now - d->ticked_at > KAP_S)
         extend_timeouts(d);
-    if (d->view.role != ROLE_OUTSIDE && should_yield(d)) {
-        d->view.abandoned_ns = KAP_MAX(d->now + d->input.ahead_ns, d->input.clock_ns);
-        view_abandon(d, "a stronger view exists");
-    }
+    if (d->view.role != ROLE_OUTSIDE && should_yield(d))
+        view_yield(d, "a stronger view exists");
     view_check_rivals(d);
     process_claims(d);
     update_slow_peers(d);
@@ -729,6 +793,7 @@ void view_tick(struct kap_replog *d)
         join_or_begin(d);
     if (d->view.is_leaving)
         transfer_lead(d);
+    advance_hand_over(d);
 }
 
 int64_t view_deadline(const struct kap_replog *d)

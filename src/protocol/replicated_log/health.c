@@ -1,0 +1,185 @@
+/* Decides when an impaired leader hands over the lead, and to whom (health.h). view.c carries out the hand-over.
+ *
+ * Each header carries two sets of enum kap_impairment. A member's *impairments* are its present faults. Its *risks* are
+ * the faults that it may have as a leader. A leader hands over only to a follower whose risks are less than its own
+ * impairments. Two kinds of risks keep the lead from bouncing between members:
+ *
+ * - A member that is a little late risks being slow. So nothing moves on a machine that is overloaded as a whole.
+ * - The impairments for which a member has handed over stay risks for a while, which grows with each hand-over. A fault
+ *   that comes with the work of leading therefore moves the lead ever more rarely.
+ *
+ * impl.h describes struct health and the health_*() functions, and health.h the kap_replog_*() functions. */
+#include "protocol/replicated_log/impl.h"
+
+/* A longer time between two ticks counts as late. In a cluster they are due every 100 ms. */
+#define PUNCTUAL_NS (250 * KAP_MS)
+/* The time over which the share of late time is averaged. */
+#define AVERAGE_NS (6 * KAP_S)
+/* One pause counts for at most this long, so that a single suspension does not make a member slow. */
+#define LONGEST_PAUSE_NS (2 * KAP_S)
+/* A member becomes slow when it is late for this share of the time. It stays slow until it is prompt again, which means
+ * below the second share. */
+#define SLOW_SHARE 0.5
+#define PROMPT_SHARE 0.15
+/* Beyond this share, a member beside a prompt leader also refuses data. */
+#define STARVED_SHARE 0.7
+/* A follower must be healthier for this long, so that a fault which all members find, or lose, at slightly different
+ * times moves nothing. A slow leader does not wait, as its lateness is an average already. */
+#define HEALTHIER_NS (4 * KAP_S)
+/* How long the impairments stay risks after a first hand-over, and at most. */
+#define FIRST_DOUBT_NS (30 * KAP_S)
+#define LONGEST_DOUBT_NS (32 * KAP_MINUTE)
+enum { DOUBT_GROWTH = 4 };
+
+void kap_replog_set_impairments(struct kap_replog *d, unsigned impairments)
+{
+    d->health.driver_impairments = impairments;
+}
+
+unsigned kap_replog_get_leader_impairments(struct kap_replog *d)
+{
+    const struct peer *leader = view_leader(d);
+    return leader ? leader->contact.status.health.impairments : 0;
+}
+
+static bool is_prompt(const struct kap_replog *d)
+{
+    return d->health.late_share < PROMPT_SHARE;
+}
+
+struct health_report health_make_report(const struct kap_replog *d)
+{
+    const unsigned impairments = d->health.driver_impairments | (d->health.is_slow ? KAP_IMPAIRED_SPEED : 0);
+    const unsigned former = d->now - d->health.handed_over_at < d->health.doubt_ns ? d->health.former_impairments : 0;
+    return (struct health_report){ .is_known = true,
+                                   .impairments = impairments,
+                                   .risks = impairments | former | (is_prompt(d) ? 0 : KAP_IMPAIRED_SPEED) };
+}
+
+bool health_is_peer_starved(const struct kap_replog *d, const struct peer *p)
+{
+    return (p->contact.status.health.impairments & KAP_IMPAIRED_SPEED) && is_prompt(d);
+}
+
+/* Updates the moving average of the time in which this member was late. A single server has no regular ticks, and is
+ * never slow. */
+static void measure_lateness(struct kap_replog *d)
+{
+    const int64_t passed_ns = KAP_MIN(d->now - d->ticked_at, LONGEST_PAUSE_NS);
+    const double late = passed_ns > PUNCTUAL_NS && d->health.has_regular_ticks ? 1 : 0;
+    d->health.has_regular_ticks = d->nlisted > 0;
+    if (is_prompt(d))
+        d->health.prompt_at = d->now;
+    d->health.late_share += (late - d->health.late_share) * (double)passed_ns / (double)AVERAGE_NS;
+    d->health.is_slow = d->health.late_share > SLOW_SHARE || (d->health.is_slow && !is_prompt(d));
+}
+
+/* Returns whether a follower could take the lead at once: it responds, stays, and is neither joining nor behind. If this
+ * member is slow, the report must be from after it became late, as the whole machine may have paused. */
+static bool can_lead(const struct kap_replog *d, const struct peer *p)
+{
+    const struct status *s = &p->contact.status;
+    if (d->health.is_slow && p->contact.echoed_at < d->health.prompt_at)
+        return false;
+    return s->health.is_known && s->leader == d->process &&
+           peer_liveness(d, p) <= (d->health.is_slow ? KAP_QUIET : KAP_HEARD) && !s->is_ready_to_leave && !s->is_full &&
+           !s->is_resubmitting && !p->join.admission_index;
+}
+
+const struct peer *health_find_successor(struct kap_replog *d)
+{
+    const struct peer *best = NULL;
+    unsigned least = health_make_report(d).impairments;
+    for (size_t i = 1; i < d->view.n && least && d->view.role == ROLE_LEADER; i++) {
+        const struct peer *p = peer_by_process(d, d->view.members[i].process);
+        if (p && can_lead(d, p) && p->contact.status.health.risks < least) {
+            best = p;
+            least = p->contact.status.health.risks;
+        }
+    }
+    return best;
+}
+
+/* Returns another member that leads and is prompt, or NULL. A starved member may have lost its place in that view, and
+ * may read its messages many seconds late. */
+static const struct peer *find_prompt_leader(const struct kap_replog *d)
+{
+    for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++) {
+        const struct status *s = &p->contact.status;
+        if (p->is_listed && s->role == ROLE_LEADER && s->health.is_known && !(s->health.risks & KAP_IMPAIRED_SPEED) &&
+            d->now - p->contact.received_at < KAP_MOVE_NS && peer_liveness(d, p) != KAP_DOWN)
+            return p;
+    }
+    return NULL;
+}
+
+/* Decides whether this member turns its clients away, which would otherwise wait for it until their timeouts. */
+static void update_starvation(struct kap_replog *d)
+{
+    const bool is_late = d->health.late_share > (d->health.is_starved ? SLOW_SHARE : STARVED_SHARE);
+    const struct peer *leader = is_late ? find_prompt_leader(d) : NULL;
+    d->health.is_starved = leader != NULL;
+    d->health.is_needed &= d->health.is_slow;
+    if (!leader || leader->contact.status.data_seconds != d->health.leader_data_seconds)
+        d->health.sole_data_since = 0;
+    d->health.leader_data_seconds = leader ? leader->contact.status.data_seconds : 0;
+}
+
+void kap_replog_note_refused_data(struct kap_replog *d)
+{
+    replog_enter(d);
+    standing_back_note_data(d);
+    if (!d->health.is_starved)
+        return;
+    if (!d->health.sole_data_since)
+        d->health.sole_data_since = d->now;
+    d->health.is_needed |= d->now - d->health.sole_data_since >= SOLE_DATA_NS;
+}
+
+void health_tick(struct kap_replog *d)
+{
+    measure_lateness(d);
+    update_starvation(d);
+    if (!health_find_successor(d))
+        d->health.healthier_since = 0;
+    else if (!d->health.healthier_since)
+        d->health.healthier_since = d->now;
+}
+
+bool health_should_hand_over(const struct kap_replog *d)
+{
+    return d->health.healthier_since && (d->health.is_slow || d->now - d->health.healthier_since >= HEALTHIER_NS);
+}
+
+static const char *describe_worst(unsigned impairments)
+{
+    if (impairments & KAP_IMPAIRED_INPUT)
+        return "it cannot read an input";
+    return impairments & KAP_IMPAIRED_SPEED ? "it is too slow" : "its disk does not respond";
+}
+
+void health_note_hand_over(struct kap_replog *d, const struct peer *successor)
+{
+    const bool is_repeated = d->health.doubt_ns && d->now - d->health.handed_over_at < 2 * LONGEST_DOUBT_NS;
+    d->health.doubt_ns = is_repeated ? KAP_MIN(DOUBT_GROWTH * d->health.doubt_ns, LONGEST_DOUBT_NS) : FIRST_DOUBT_NS;
+    d->health.handed_over_at = d->now;
+    d->health.former_impairments = health_make_report(d).impairments;
+    d->health.healthier_since = 0;
+    replog_send_notice(d, KAP_REPLOG_HANDS_OVER, kap_str(successor->id), describe_worst(d->health.former_impairments));
+}
+
+size_t kap_replog_list_unwell(const struct kap_replog *d, struct kap_unwell_member ret[static KAP_MEMBERS_MAX + 1])
+{
+    size_t n = 0;
+    if (d->standing_back.is_active)
+        ret[n++] = (struct kap_unwell_member){ d->config.self, KAP_MEMBER_STANDS_BACK };
+    else if (d->health.is_starved && !d->health.is_needed)
+        ret[n++] = (struct kap_unwell_member){ d->config.self, KAP_MEMBER_STARVED };
+    for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++) {
+        if (standing_back_is_reported_by(d, p))
+            ret[n++] = (struct kap_unwell_member){ kap_str(p->id), KAP_MEMBER_STANDS_BACK };
+        else if (p->is_listed && health_is_peer_starved(d, p) && peer_liveness(d, p) <= KAP_QUIET)
+            ret[n++] = (struct kap_unwell_member){ kap_str(p->id), KAP_MEMBER_STARVED };
+    }
+    return n;
+}

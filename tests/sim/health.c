@@ -1,0 +1,284 @@
+/* Members that are alive but impaired (protocol/replicated_log/health.h). Two invariants hold whatever happens: some
+ * member always sends, and the leadership settles. */
+#include "members_impl.h"
+
+#include "../unit/test.h"
+#include "base/mem.h"
+
+enum { SOURCES = 4, ALL_MESSAGES = 1, LARGE_MESSAGES = 1400 };
+
+static struct members *start_cluster(uint64_t seed, int members, enum members_feed feed)
+{
+    const struct members_options o = { .members = members, .feed = feed, .gossips = true, .event_bytes = 1500 };
+    struct members *m = members_new(seed, &o);
+    m->sim->only = getenv("KAP_ONLY");
+    members_run(m, 8 * KAP_S);
+    members_feed(m, SOURCES, KAP_S, KAP_HOUR);
+    members_run(m, 5 * KAP_S + (int64_t)kap_random_below(&m->random, KAP_S));
+    return m;
+}
+
+/* Fails with the history of the simulation unless the condition holds. */
+#define REQUIRE(m, condition) require(m, condition, #condition)
+static void require(struct members *m, bool holds, const char *text)
+{
+    if (holds)
+        return;
+    members_report(m);
+    fail_msg("%d members, seed %llu: %s", m->n, (unsigned long long)m->sim->seed, text);
+}
+
+/* Ends all faults and the data, and requires that the members agree again. */
+static struct members_verdict recover(struct members *m)
+{
+    for (int i = 0; i < m->n; i++) {
+        members_start(m, i);
+        members_block(m, i, 0);
+        members_impair(m, i, 0);
+    }
+    members_run(m, 20 * KAP_S);
+    members_end_feed(m);
+    members_run(m, 20 * KAP_S);
+    const struct members_verdict v = members_judge(m);
+    REQUIRE(m, members_are_united(m) && !v.differ && !v.stale);
+    REQUIRE(m, members_count_once(&v.input));
+    REQUIRE(m, v.lost == v.overtaken);
+    return v;
+}
+
+/* Also requires that each event has arrived once, in order and within `pause_ns`. Frees the members. */
+static void finish_unharmed(struct members *m, int64_t pause_ns)
+{
+    const struct members_verdict v = recover(m);
+    REQUIRE(m, !v.lost && !v.wrong_sent);
+    REQUIRE(m, !v.twice && !v.disorder);
+    REQUIRE(m, v.pause_ns <= pause_ns);
+    members_free(m);
+}
+
+/* Lets the members with a bit in `starved` run for only a few milliseconds at a time. */
+static void starve(struct members *m, unsigned starved, int64_t for_ns)
+{
+    for (const int64_t end_ns = m->sim->now_ns + for_ns; m->sim->now_ns < end_ns;) {
+        for (int i = 0; i < m->n; i++)
+            members_freeze(m, i, starved >> i & 1);
+        members_run(m, (300 + (int64_t)kap_random_below(&m->random, 700)) * KAP_MS);
+        for (int i = 0; i < m->n; i++)
+            members_freeze(m, i, false);
+        members_run(m, 15 * KAP_MS);
+    }
+}
+
+/* Runs the simulation, and returns a bit for each member that has sent an event meanwhile. */
+static unsigned find_senders(struct members *m, int64_t for_ns)
+{
+    const size_t first = m->narrivals;
+    unsigned senders = 0;
+    members_run(m, for_ns);
+    for (size_t i = first; i < m->narrivals; i++)
+        senders |= 1U << m->arrivals[i].member;
+    return senders;
+}
+
+/* --- Handing over --- */
+
+TEST(an_impaired_leader_hands_over_to_the_healthiest_follower)
+{
+    for (int i = 0; i < 6; i++) {
+        struct members *m = start_cluster(1 + (uint64_t)i, 2 + i / 2, MEMBERS_BALANCER);
+        const int healthy = (members_leader(m) + m->n - 1) % m->n;
+        members_slow(m, 400 * KAP_MS);
+        for (int k = 0; k < m->n; k++)
+            members_impair(m, k, k == healthy ? 0 : i % 2 ? KAP_IMPAIRED_DISK : KAP_IMPAIRED_INPUT);
+        members_run(m, 6 * KAP_S);
+        REQUIRE(m, members_are_whole(m) && find_senders(m, 40 * KAP_S) == 1U << healthy);
+        REQUIRE(m, members_count_hand_overs(m) == 1 && members_judge(m).repeated == 0);
+        finish_unharmed(m, 2 * KAP_S);
+    }
+}
+
+TEST(a_leader_that_recovers_during_the_hand_over_continues)
+{
+    struct members *m = start_cluster(1, 3, MEMBERS_BALANCER);
+    const int leader = members_leader(m);
+    members_slow(m, 10 * KAP_S);
+    members_impair(m, leader, KAP_IMPAIRED_DISK);
+    members_run(m, 5 * KAP_S);
+    REQUIRE(m, !members_decides(m, leader));
+    members_impair(m, leader, 0);
+    members_slow(m, KAP_MS);
+    REQUIRE(m, find_senders(m, 20 * KAP_S) == 1U << leader);
+    finish_unharmed(m, 12 * KAP_S);
+}
+
+TEST(a_starved_member_neither_leads_nor_delays_the_others)
+{
+    for (int i = 0; i < 4; i++) {
+        struct members *m = start_cluster(1 + (uint64_t)i, 2 + i / 2, MEMBERS_TELEGRAF);
+        const int starved = (members_leader(m) + i % 2) % m->n;
+        starve(m, 1U << starved, 18 * KAP_S);
+        m->well_since = m->sim->now_ns;
+        starve(m, 1U << starved, 40 * KAP_S);
+        REQUIRE(m, members_leader(m) != starved && members_count_hand_overs(m) == 1 - i % 2);
+        finish_unharmed(m, 200 * KAP_MS);
+    }
+}
+
+TEST(equal_impairments_and_single_pauses_move_nothing)
+{
+    struct members *m = start_cluster(1, 3, MEMBERS_TELEGRAF);
+    starve(m, 7, KAP_MINUTE);
+    members_run(m, 30 * KAP_S);
+    members_away(m, PAUSE, members_leader(m), 3 * KAP_S);
+    for (int i = 0; i < 6; i++) { /* The leader is the first to find the fault, and the last to lose it. */
+        members_impair(m, (members_leader(m) + (i < 3 ? i : 5 - i)) % 3, i < 3 ? KAP_IMPAIRED_INPUT : 0);
+        members_run(m, i == 2 ? 30 * KAP_S : KAP_S);
+    }
+    members_run(m, 10 * KAP_S);
+    REQUIRE(m, members_count_hand_overs(m) == 0);
+    finish_unharmed(m, 8 * KAP_S);
+}
+
+TEST(a_fault_that_follows_the_lead_moves_it_ever_more_rarely)
+{
+    struct members *m = start_cluster(1, 2, MEMBERS_BALANCER);
+    members_end_feed(m);
+    for (int second = 0; second < 600; second++) {
+        for (int i = 0; i < m->n; i++)
+            members_impair(m, i, i == members_leader(m) ? KAP_IMPAIRED_DISK : 0);
+        members_run(m, KAP_S);
+    }
+    REQUIRE(m, members_count_hand_overs(m) == 5);
+    members_impair(m, members_leader(m), KAP_IMPAIRED_INPUT); /* A worse fault does not wait. */
+    members_run(m, 6 * KAP_S);
+    REQUIRE(m, members_count_hand_overs(m) == 6);
+    finish_unharmed(m, KAP_S);
+}
+
+/* --- Standing back --- */
+
+TEST(a_member_that_only_gossip_reaches_stands_back)
+{
+    for (int i = 0; i < 16; i++) {
+        struct members *m = start_cluster(1 + (uint64_t)i, 2 + i % 2, i & 2 ? MEMBERS_TELEGRAF : MEMBERS_BALANCER);
+        const int leader = members_leader(m), blocked = (leader + i / 8) % m->n;
+        const int loser = m->n == 2 ? 1 - leader : blocked;
+        members_block(m, blocked, i & 4 ? LARGE_MESSAGES : ALL_MESSAGES);
+        members_run(m, 12 * KAP_S);
+        for (int k = 0; k < m->n; k++)
+            REQUIRE(m, members_stands_back(m, k) == (k == loser));
+        REQUIRE(m, find_senders(m, 70 * KAP_S) == 1U << members_leader(m));
+        finish_unharmed(m, 10 * KAP_S);
+    }
+}
+
+/* That happens with an expired certificate. */
+TEST(a_member_that_starts_without_connections_stands_back)
+{
+    for (int members = 2; members <= 3; members++) {
+        struct members *m = start_cluster(1, members, MEMBERS_BALANCER);
+        const int restarted = members_leader(m);
+        members_away(m, STOP, restarted, 3 * KAP_S);
+        members_block(m, restarted, ALL_MESSAGES);
+        REQUIRE(m, !(find_senders(m, 30 * KAP_S) >> restarted & 1) && members_stands_back(m, restarted));
+        finish_unharmed(m, 10 * KAP_S);
+    }
+}
+
+TEST(a_member_continues_when_the_other_view_stops_working)
+{
+    enum { KILLED, SUSPENDED, WITHOUT_DATA, WITHOUT_ENDPOINT, WITHOUT_INPUT, CAUSES };
+    for (int cause = 0; cause < CAUSES; cause++) {
+        struct members *m = start_cluster(1, 2, MEMBERS_TELEGRAF);
+        const int leader = members_leader(m), other = 1 - leader;
+        members_block(m, other, ALL_MESSAGES);
+        members_run(m, 15 * KAP_S);
+        REQUIRE(m, members_stands_back(m, other));
+        if (cause == KILLED)
+            members_kill(m, leader);
+        members_freeze(m, leader, cause == SUSPENDED);
+        members_deafen(m, leader, cause == WITHOUT_DATA);
+        members_bar(m, leader, cause == WITHOUT_ENDPOINT);
+        members_impair(m, leader, cause == WITHOUT_INPUT ? KAP_IMPAIRED_INPUT : 0);
+        members_run(m, cause <= SUSPENDED ? 8 * KAP_S : 25 * KAP_S);
+        for (int i = 0; i < 15; i++)
+            REQUIRE(m, find_senders(m, 2 * KAP_S) >> other & 1);
+        members_freeze(m, leader, false);
+        members_deafen(m, leader, false);
+        members_bar(m, leader, false);
+        (void)recover(m);
+        members_free(m);
+    }
+}
+
+TEST(arbitrary_beacons_do_not_disturb_a_whole_view)
+{
+    struct members *m = start_cluster(sim_seed(), 3, MEMBERS_BALANCER);
+    for (int i = 0; i < 2000; i++) {
+        uint64_t words[3];
+        for (size_t k = 0; k < KAP_COUNT(words); k++)
+            words[k] = kap_random_u64(&m->random);
+        kap_replog_receive_beacon(m->nodes[i % 3].core, kap_str(m->nodes[i / 3 % 3].id),
+                                  kap_strn((const char *)words, kap_random_below(&m->random, sizeof words)));
+        members_run(m, 5 * KAP_MS);
+    }
+    finish_unharmed(m, KAP_S);
+}
+
+/* --- The invariants, under random faults --- */
+
+/* Gives each member new faults. One member stays up.
+ *
+ * A run has either lost large messages or unreadable inputs. With both there may be no working view to stand back for,
+ * and a member then leaves its own view for each new attempt to join. */
+static void change_faults(struct members *m)
+{
+    static const size_t blocks[] = { 0, 0, 0, ALL_MESSAGES, LARGE_MESSAGES };
+    static const unsigned impairments[] = { 0, 0, KAP_IMPAIRED_DISK, KAP_IMPAIRED_INPUT };
+    const size_t has_large = m->sim->seed / 4 % 2;
+    const int survivor = (int)kap_random_below(&m->random, (uint64_t)m->n);
+    for (int i = 0; i < m->n; i++) {
+        members_start(m, i);
+        if (i != survivor && kap_random_below(&m->random, 6) == 0)
+            members_kill(m, i);
+        members_block(m, i, blocks[kap_random_below(&m->random, KAP_COUNT(blocks) - !has_large)]);
+        members_impair(m, i, impairments[kap_random_below(&m->random, KAP_COUNT(impairments) - has_large)]);
+        members_run(m, (int64_t)kap_random_below(&m->random, 3 * KAP_S));
+    }
+}
+
+static uint64_t count_views(const struct members *m)
+{
+    uint64_t views = 0;
+    for (int i = 0; i < m->n; i++)
+        views += members_stats(m, i).views;
+    return views;
+}
+
+/* Some member always sends, and the leadership settles. */
+TEST(random_runs)
+{
+    const uint64_t first = getenv("KAP_SEED") || getenv("KAP_SOAK") ? sim_seed() : 1;
+    const uint64_t runs = getenv("KAP_SEEDS") ? strtoull(getenv("KAP_SEEDS"), NULL, 10) : getenv("KAP_SOAK") ? 200 : 8;
+    for (uint64_t seed = first; seed < first + runs; seed++) {
+        struct members *m = start_cluster(seed, 2 + (int)(seed % 4), MEMBERS_TELEGRAF);
+        for (int round = 0; round < 2; round++) {
+            change_faults(m);
+            REQUIRE(m, find_senders(m, 30 * KAP_S) != 0);
+            members_run(m, 15 * KAP_S);
+            const uint64_t views = count_views(m);
+            for (int i = 0; i < 4; i++)
+                REQUIRE(m, find_senders(m, 5 * KAP_S) != 0);
+            REQUIRE(m, count_views(m) == views);
+        }
+        (void)recover(m);
+        members_free(m);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return run_all_tests(NULL, NULL);
+}
