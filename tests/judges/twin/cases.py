@@ -53,9 +53,16 @@ NAMED = {
     'events': Case(steps='41.5 kill first; 47.5 start first', extras='events,sideload,udf'),
 }
 
+# A member that is alive but impaired, as the leader and as a follower. Each has the step that begins it and the one that ends it.
+IMPAIRMENTS = {'blocked-port': ('block', 'heal'), 'large-packets': ('tunnel', 'heal'), 'starved': ('starve', 'relieve'),
+               'stalled-disk': ('stall', 'relieve'), 'wrong-key': ('revoke', 'relieve')}
+NAMED |= {f'{name}-{role}': Case(steps=f'20.5 {begin} {rank}; 50.5 {end}')
+          for name, (begin, end) in IMPAIRMENTS.items() for role, rank in (('leader', 'first'), ('follower', 'second'))}
+
 
 def vary_named(random: Random, seed: int) -> Case:
-    case = random.choice([case for case in NAMED.values() if case.steps])
+    """Odd seeds play an impairment, and even ones another named case."""
+    case = random.choice([case for name, case in NAMED.items() if case.steps and name.startswith(tuple(IMPAIRMENTS)) == bool(seed % 2)])
     later = random.uniform(0, 2)
     steps = '; '.join(f'{float(second) + later:.1f} {step}' for second, step in (s.split(maxsplit=1) for s in case.steps.split(';')))
     return replace(case, members=random.choice((2, 3)), steps=steps, data=seed)

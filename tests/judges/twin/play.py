@@ -12,7 +12,7 @@ from pathlib import Path
 from random import Random
 
 from endpoint import Endpoint, Request, Response
-from faults import MERGE, RANKS, Stage
+from faults import MERGE, RANKS
 from members import API, FULL, Broken, Cluster, Member, call, wait_until
 from network import HUB, sh
 from outputs import Output
@@ -22,6 +22,7 @@ from verdict import Verdict
 
 from . import extras, workload
 from .cases import KINDS, NAMED, TRAITS, Case, random_case
+from .impairments import ImpairingStage
 from .judge import SINGLE, judge
 from .wire import slow_down
 
@@ -46,7 +47,7 @@ task = {{fill = {fill}}}
 DISK_MB = 4096      # data folders are in memory, so that a busy disk is not one more fault
 
 
-class Both(Stage):
+class Both(ImpairingStage):
     def __init__(self, case: Case, build: Path, folder: Path, verdict: Verdict) -> None:
         super().__init__(Cluster(build, folder, case.members, disk_mb=DISK_MB))
         self.case, self.folder, self.verdict = case, folder, verdict
@@ -73,6 +74,8 @@ class Both(Stage):
 
     def receive(self, request: Request) -> Response:
         """The endpoint of all handlers, of httpPost and of influxDBOut."""
+        if self.refuses(request):
+            return 401
         self.journal.append((time.monotonic(), request.sender, request.path[1:].partition('?')[0], request.body.decode()))
         if request.path == '/httppost':
             time.sleep(self.post_takes)
@@ -105,6 +108,8 @@ class Both(Stage):
                 member.environment = [f'LD_PRELOAD={glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]}',
                                       f'FAKETIME_TIMESTAMP_FILE={member.folder}/clock', 'FAKETIME_CACHE_DURATION=1',
                                       'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0']
+        if 'stall' in case.steps:
+            self.prepare_disks()
         self.single.configure(config)
         sh('mount', '--bind', self.single.folder / 'hosts', '/etc/hosts')       # for InfluxDB, in this namespace only
         start_influxdb(self.hub, 'telegraf', self.folder)
@@ -300,6 +305,7 @@ class Both(Stage):
                 'returned apart': [(name, *since(times)) for name, *times in self.returned_apart()], 'expected': self.list_expected(),
                 'agent cut off': [since([at, self.find_heal(at)]) for name, at in self.suspensions if name == self.rank[self.case.agent].name],
                 'uplinks': [since([at, self.find_heal(at)]) for at in self.uplinks],
+                'slowdowns': [since(times) for times in self.slowdowns],
                 'gaps': [(name, *since(times)) for name, *times in self.gaps()],
                 'suspensions': [(name, *since([at])) for name, at in self.suspensions],
                 'returns': since(self.returns), 'stalls': [since(stall) for stall in self.stalls],

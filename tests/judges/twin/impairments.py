@@ -1,0 +1,82 @@
+"""Steps that leave a member alive but impaired. None of them counts as a partition, so the cluster must send everything once."""
+import threading
+import time
+
+from endpoint import Request
+from faults import Stage
+from members import FULL, Cluster, Member
+
+RPC_PORT = 9091
+HAND_OVER = 12      # seconds in which a starved leader has handed over
+
+
+class ImpairingStage(Stage):
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.impaired: list[Member] = []
+        self.revoked: set[str] = set()      # addresses of the members whose key the endpoint refuses
+        self.slowdowns: list[list[float]] = []      # when a starved member may still have led
+        self.relieved = threading.Event()
+
+    def impair(self, member: Member) -> None:
+        """People and health checks avoid the member, but it is not parted from the others."""
+        member.trouble = FULL
+        self.impaired.append(member)
+
+    def disconnect(self, member: Member) -> None:
+        """Notes that the member has lost its RPC connections. Of two members the follower stands back, whichever has the fault."""
+        self.impair(self.rank['second'] if len(self.rank) == 2 else member)
+        member.strikes.append(time.monotonic())
+        self.suspensions.append((member.name, time.monotonic()))
+
+    def block(self, member: Member) -> None:
+        """A step: a firewall drops the member's RPC connections, but not gossip. `heal` ends it."""
+        self.network.block_port(member.name, RPC_PORT)
+        self.disconnect(member)
+
+    def tunnel(self, member: Member) -> None:
+        """A step: large packets between the member and the others are lost. `heal` ends it."""
+        self.network.lose_large_packets(member.name)
+        self.disconnect(member)
+
+    def starve(self, member: Member) -> None:
+        """A step: the member runs for only 20 ms in each second. `relieve` ends it."""
+        def throttle() -> None:
+            while not self.relieved.wait(0.02):
+                member.pause()
+                self.relieved.wait(0.98)
+                member.resume()
+        self.impair(member)
+        self.relieved.clear()
+        self.slowdowns.append([time.monotonic(), time.monotonic() + HAND_OVER])
+        threading.Thread(target=throttle, daemon=True).start()
+
+    def prepare_disks(self) -> None:
+        """Must be called before the members start, if a disk is to stall."""
+        for member in self.cluster.members:
+            member.environment += [f'LD_PRELOAD={member.build}/tests/e2e/libimpairments.so', f'KAP_IMPAIRMENTS={member.folder}']
+
+    def stall(self, member: Member) -> None:
+        """A step: all writes and syncs of the member's stores hang. `relieve` ends it."""
+        self.impair(member)
+        (member.folder / 'stalled-disk').touch()
+
+    def revoke(self, member: Member) -> None:
+        """A step: the endpoint refuses the notifications of this member, as if it had a former key. `relieve` ends it."""
+        self.revoked.add(member.address)
+
+    def refuses(self, request: Request) -> bool:
+        return request.sender in self.revoked and not request.path.startswith(('/write', '/httppost', '/ping', '/query'))
+
+    def relieve(self) -> None:
+        """A step: all members are well again."""
+        self.relieved.set()
+        self.revoked.clear()
+        while self.impaired:
+            member = self.impaired.pop()
+            (member.folder / 'stalled-disk').unlink(missing_ok=True)
+            member.trouble = ''
+
+    def heal(self) -> None:
+        super().heal()
+        self.relieve()
