@@ -31,8 +31,8 @@
 /* Members of the cluster. */
 KIND(MEMBER_DOWN, "MemberDown", "member", CLUSTER, CRITICAL, 4, 24, POLLED,
      "{subject} [is/was] down",
-     "The member does not answer, refuses the connection, or runs an [incompatible version](upgrade.md). It takes "
-     "about 6 s to notice that. In a network partition, each side reports the other.",
+     "The member does not answer, refuses or keeps losing the connection, or runs an [incompatible version](upgrade.md). "
+     "It takes about 6 s to notice that. In a network partition, each side reports the other.",
      "Start the member, or [replace it](repair.md). If it is running, check the network between the members.")
 KIND(MEMBER_STOPPED, "MemberStopped", "member", CLUSTER, ERROR, 0, 300, POLLED,
      "{subject} [is/was] stopped",
@@ -40,10 +40,10 @@ KIND(MEMBER_STOPPED, "MemberStopped", "member", CLUSTER, ERROR, 0, 300, POLLED,
      "Start the member, or remove it with `kapacitor-ctl member remove`.")
 KIND(MEMBER_DEGRADED, "MemberDegraded", "member", CLUSTER, ERROR, 10, 45, POLLED,
      "{subject} [is/was] degraded",
-     "Gossip or definitions do not reach the member, or its `[[kafka-input]]` sections differ from those of the "
-     "others.",
-     "Check the member's [ports](cluster.md#ports) and its disk, and compare its configuration with that of the "
-     "others.")
+     "Gossip or definitions do not reach the member, it is much slower than the others, or its `[[kafka-input]]` "
+     "sections differ from theirs.",
+     "Check the member's [ports](cluster.md#ports), its disk and its load, and compare its configuration with that of "
+     "the others.")
 KIND(MEMBER_NOT_READY, "MemberNotReady", "member", CLUSTER, CRITICAL, 10, 60, POLLED,
      "{subject} [is/was] not ready",
      "The member runs, but its [`/ready`](monitoring.md#health-checks) fails.",
@@ -244,7 +244,7 @@ KIND(QUARANTINED, "Quarantined", "work", CLUSTER, CRITICAL, 0, 0, POLLED,
      "Change it, and [retry it](crashes.md#quarantine). `kapacitor-ctl crash list` shows the crashes.")
 KIND(DISK_FAILS, "DiskFails", "", MEMBER, CRITICAL, 0, 30, POLLED,
      "{host} [cannot/could not] write to its disk",
-     "Nothing can be written to `data_dir`. Alerting continues in memory.",
+     "Nothing can be written to `data_dir`, or its disk has not responded for 10 s. Alerting continues in memory.",
      "[Make room](server.md#a-full-disk) in `data_dir`, or repair the disk.")
 KIND(SYNC_FAILED, "SyncFailed", "", MEMBER, ERROR, 0, 0, 300,
      "The disk of {host} [has/had] lost a write",
