@@ -19,7 +19,8 @@
 static bool should_run_until_transferred(struct kap_tasks *t, const struct kap_definition *def,
                                          const struct kap_running_task *r)
 {
-    return def->enabled && r->run_ns == def->run_ns && kap_lifecycle_is_running(r->state) && t->opt.begin_leaving &&
+    return def->enabled && r->run_ns == def->run_ns && kap_task_lifecycle_is_running(r->state) &&
+           t->opt.begin_leaving &&
            (r->state == KAP_LIFECYCLE_LEAVING ||
             (kap_engine_is_executing(t->opt.engine, def->id) && t->opt.begin_leaving(t->opt.cluster_ctx, def->id)));
 }
@@ -30,7 +31,8 @@ static bool should_run_until_transferred(struct kap_tasks *t, const struct kap_d
 static bool may_have_newest_state(struct kap_tasks *t, const struct kap_definition *def,
                                   const struct kap_running_task *r)
 {
-    const bool is_already_waiting = kap_lifecycle_is_waiting(r->state) && (r->run_ns == def->run_ns || def->reloading);
+    const bool is_already_waiting = kap_task_lifecycle_is_waiting(r->state) &&
+                                    (r->run_ns == def->run_ns || def->reloading);
     return def->enabled && t->opt.request_state && (t->is_initial_start || is_already_waiting) &&
            kap_tasks_saved_position(t, def->id);
 }
@@ -54,11 +56,11 @@ static void align_replica(struct kap_tasks *t, struct kap_definition *def)
     const bool is_stopped = r.state == KAP_LIFECYCLE_STOPPED;
     const bool should_run = (def->enabled && kap_tasks_is_placed(t, def->id)) || may_have_newest_state(t, def, &r);
     if (!should_run && should_run_until_transferred(t, def, &r)) {
-        kap_lifecycle_set_leaving(t, def->id, true);
+        kap_task_lifecycle_set_leaving(t, def->id, true);
         return;
     }
     if (r.state == KAP_LIFECYCLE_LEAVING && should_run)
-        kap_lifecycle_set_leaving(t, def->id, false);
+        kap_task_lifecycle_set_leaving(t, def->id, false);
     if (should_run && def->reloading && kap_tasks_update_waiting(t, def))
         return;
     /* Reload even a task that is leaving, because its only state may be here. */

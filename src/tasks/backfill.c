@@ -296,7 +296,7 @@ void kap_backfill_replay_first(struct kap_backfill *f, const struct kap_task_opt
 
 void kap_backfill_queue(struct kap_backfills *all, struct kap_backfill *f)
 {
-    kap_lifecycle_reset_replica(all->tasks, f->def->id, KAP_LIFECYCLE_BACKFILLING, f->def->run_ns);
+    kap_task_lifecycle_reset_replica(all->tasks, f->def->id, KAP_LIFECYCLE_BACKFILLING, f->def->run_ns);
     kap_lock(&all->lock);
     if (!all->first)
         all->since_ns = now_ns();
@@ -431,7 +431,7 @@ static void *reader_main(void *arg)
 static bool is_still_wanted(const struct kap_backfill *f)
 {
     const struct kap_running_task r = kap_tasks_get_running(f->all->tasks, f->def->id);
-    return kap_lifecycle_is_waiting(r.state) && r.run_ns == f->def->run_ns;
+    return kap_task_lifecycle_is_waiting(r.state) && r.run_ns == f->def->run_ns;
 }
 
 static void note_failure(struct kap_backfills *all, const char *why)

@@ -94,7 +94,7 @@ struct kap_task_positions {
 
 /* The replica of a task on this member. All fields but `state` are reset at each start and stop. */
 struct kap_running_task {
-    enum kap_lifecycle_state state;
+    enum kap_task_lifecycle_state state;
     /* The run that was started here, even if it has failed since. It is 0 if the task is stopped. */
     int64_t run_ns;
     /* Fingerprint of what the engine executes, which may be older than the definition. It is 0 until the start has

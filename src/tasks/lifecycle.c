@@ -23,25 +23,25 @@ static const unsigned successors[KAP_LIFECYCLE_STATES] = {
     [KAP_LIFECYCLE_QUARANTINED] = TO(AWAITING_STATE) | TO(STARTING),
 };
 
-bool kap_lifecycle_allows(enum kap_lifecycle_state from, enum kap_lifecycle_state to)
+bool kap_task_lifecycle_allows(enum kap_task_lifecycle_state from, enum kap_task_lifecycle_state to)
 {
     return to == KAP_LIFECYCLE_STOPPED || (successors[from] >> to & 1);
 }
 
-void kap_lifecycle_change(struct kap_task_entry *e, enum kap_lifecycle_state to)
+void kap_task_lifecycle_change(struct kap_task_entry *e, enum kap_task_lifecycle_state to)
 {
-    assert(kap_lifecycle_allows(e->running.state, to));
+    assert(kap_task_lifecycle_allows(e->running.state, to));
     assert((to == KAP_LIFECYCLE_STOPPED) == (e->running.run_ns == 0));
-    assert(!kap_lifecycle_is_running(to) || e->running.fingerprint != 0);
+    assert(!kap_task_lifecycle_is_running(to) || e->running.fingerprint != 0);
     e->running.state = to;
 }
 
-void kap_lifecycle_enter(struct kap_tasks *t, struct kap_str id, enum kap_lifecycle_state to)
+void kap_task_lifecycle_enter(struct kap_tasks *t, struct kap_str id, enum kap_task_lifecycle_state to)
 {
     kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
-        kap_lifecycle_change(e, to);
+        kap_task_lifecycle_change(e, to);
     kap_unlock(&t->table_lock);
 }
 
@@ -54,19 +54,20 @@ static void clear_replica(struct kap_tasks *t, struct kap_task_entry *e, int64_t
                                             .generation = ++t->generation };
 }
 
-void kap_lifecycle_reset_replica(struct kap_tasks *t, struct kap_str id, enum kap_lifecycle_state to, int64_t run_ns)
+void kap_task_lifecycle_reset_replica(struct kap_tasks *t, struct kap_str id, enum kap_task_lifecycle_state to,
+                                      int64_t run_ns)
 {
     kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
         clear_replica(t, e, run_ns);
-        e->running.wait_run_ns = kap_lifecycle_is_waiting(to) ? run_ns : 0;
-        kap_lifecycle_change(e, to);
+        e->running.wait_run_ns = kap_task_lifecycle_is_waiting(to) ? run_ns : 0;
+        kap_task_lifecycle_change(e, to);
     }
     kap_unlock(&t->table_lock);
 }
 
-void kap_lifecycle_finish_start(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint)
+void kap_task_lifecycle_finish_start(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint)
 {
     kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
@@ -74,17 +75,17 @@ void kap_lifecycle_finish_start(struct kap_tasks *t, struct kap_str id, uint64_t
         clear_replica(t, e, e->running.run_ns);
         e->running.fingerprint = fingerprint;
         if (e->running.state != KAP_LIFECYCLE_FAILED)
-            kap_lifecycle_change(e, KAP_LIFECYCLE_RUNNING);
+            kap_task_lifecycle_change(e, KAP_LIFECYCLE_RUNNING);
     }
     kap_unlock(&t->table_lock);
 }
 
-void kap_lifecycle_set_leaving(struct kap_tasks *t, struct kap_str id, bool is_leaving)
+void kap_task_lifecycle_set_leaving(struct kap_tasks *t, struct kap_str id, bool is_leaving)
 {
-    const enum kap_lifecycle_state to = is_leaving ? KAP_LIFECYCLE_LEAVING : KAP_LIFECYCLE_RUNNING;
+    const enum kap_task_lifecycle_state to = is_leaving ? KAP_LIFECYCLE_LEAVING : KAP_LIFECYCLE_RUNNING;
     kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
-    if (e && kap_lifecycle_is_running(e->running.state) && e->running.state != to)
-        kap_lifecycle_change(e, to);
+    if (e && kap_task_lifecycle_is_running(e->running.state) && e->running.state != to)
+        kap_task_lifecycle_change(e, to);
     kap_unlock(&t->table_lock);
 }

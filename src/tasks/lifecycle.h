@@ -11,7 +11,7 @@
 struct kap_tasks;
 struct kap_task_entry;
 
-enum kap_lifecycle_state {
+enum kap_task_lifecycle_state {
     /* The task is disabled, or is placed on other members. */
     KAP_LIFECYCLE_STOPPED,
     /* The state transfer looks for the task's windows and counters on the other members, or receives them. */
@@ -35,34 +35,35 @@ enum kap_lifecycle_state {
 };
 
 /* Returns whether a task may change from the first state to the second. */
-bool kap_lifecycle_allows(enum kap_lifecycle_state from, enum kap_lifecycle_state to);
+bool kap_task_lifecycle_allows(enum kap_task_lifecycle_state from, enum kap_task_lifecycle_state to);
 
 /* Returns whether a task in this state is a waiting task, which kap_tasks_start_waiting() starts. */
-static inline bool kap_lifecycle_is_waiting(enum kap_lifecycle_state state)
+static inline bool kap_task_lifecycle_is_waiting(enum kap_task_lifecycle_state state)
 {
     return state == KAP_LIFECYCLE_AWAITING_STATE || state == KAP_LIFECYCLE_BACKFILLING;
 }
 
 /* Returns whether a task in this state was started successfully, and has not ended since. */
-static inline bool kap_lifecycle_is_running(enum kap_lifecycle_state state)
+static inline bool kap_task_lifecycle_is_running(enum kap_task_lifecycle_state state)
 {
     return state == KAP_LIFECYCLE_RUNNING || state == KAP_LIFECYCLE_LEAVING;
 }
 
 /* Changes the state of a task, and asserts that the transition is allowed. The caller holds the table lock. */
-void kap_lifecycle_change(struct kap_task_entry *e, enum kap_lifecycle_state to);
+void kap_task_lifecycle_change(struct kap_task_entry *e, enum kap_task_lifecycle_state to);
 
 /* The following functions take the table lock, and do nothing if the task does not exist. */
 
-/* Calls kap_lifecycle_change() for the task `id`. */
-void kap_lifecycle_enter(struct kap_tasks *t, struct kap_str id, enum kap_lifecycle_state to);
+/* Calls kap_task_lifecycle_change() for the task `id`. */
+void kap_task_lifecycle_enter(struct kap_tasks *t, struct kap_str id, enum kap_task_lifecycle_state to);
 /* Changes the state, and gives the task a new, empty replica (struct kap_running_task) of the run `run_ns`. That is 0
  * for KAP_LIFECYCLE_STOPPED. */
-void kap_lifecycle_reset_replica(struct kap_tasks *t, struct kap_str id, enum kap_lifecycle_state to, int64_t run_ns);
+void kap_task_lifecycle_reset_replica(struct kap_tasks *t, struct kap_str id, enum kap_task_lifecycle_state to,
+                                      int64_t run_ns);
 /* Records that the engine has started the task with this fingerprint. The task is running afterwards, unless its first
  * points have already made it fail. */
-void kap_lifecycle_finish_start(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint);
+void kap_task_lifecycle_finish_start(struct kap_tasks *t, struct kap_str id, uint64_t fingerprint);
 /* Changes a running task to a leaving one, or back. A task that has just failed keeps its state. */
-void kap_lifecycle_set_leaving(struct kap_tasks *t, struct kap_str id, bool is_leaving);
+void kap_task_lifecycle_set_leaving(struct kap_tasks *t, struct kap_str id, bool is_leaving);
 
 #endif

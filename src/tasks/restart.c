@@ -42,7 +42,7 @@ void kap_tasks_note_starting(struct kap_tasks *t, struct kap_str id)
     if (e) {
         e->restart.due_ns = e->restart.started_ns = 0;
         if (e->running.state != KAP_LIFECYCLE_STARTING)
-            kap_lifecycle_change(e, KAP_LIFECYCLE_STARTING);
+            kap_task_lifecycle_change(e, KAP_LIFECYCLE_STARTING);
         kap_task_entry_set_error(e, NULL);
     }
     kap_unlock(&t->table_lock);
@@ -88,8 +88,8 @@ void kap_tasks_note_failure(struct kap_tasks *t, struct kap_str id, const char *
         r->due_ns = now_ns + pause_ns;
         kap_task_entry_set_error(e, error);
         /* A task can fail twice in one start: on its first points, and when its source is started. */
-        if (kap_lifecycle_allows(e->running.state, KAP_LIFECYCLE_FAILED))
-            kap_lifecycle_change(e, KAP_LIFECYCLE_FAILED);
+        if (kap_task_lifecycle_allows(e->running.state, KAP_LIFECYCLE_FAILED))
+            kap_task_lifecycle_change(e, KAP_LIFECYCLE_FAILED);
     }
     kap_unlock(&t->table_lock);
     if (!e)
@@ -148,7 +148,7 @@ bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id)
     struct kap_error err;
     if (kap_quarantine_check(&(struct kap_work){ KAP_WORK_TASK, { id } }, &err) == KAP_OK)
         return false;
-    kap_lifecycle_enter(t, id, KAP_LIFECYCLE_QUARANTINED);
+    kap_task_lifecycle_enter(t, id, KAP_LIFECYCLE_QUARANTINED);
     kap_tasks_set_error(t, id, err.msg);
     return true;
 }

@@ -31,7 +31,7 @@ static enum kap_status start_task(struct kap_tasks *t, struct kap_definition *de
     struct kap_error local = { 0 };
     struct kap_error *e = err ? err : &local;
     kap_tasks_set_error(t, def->id, NULL);
-    kap_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_STARTING, def->run_ns);
+    kap_task_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_STARTING, def->run_ns);
     if (kap_tasks_note_quarantine(t, def->id)) {
         if (from->release)
             from->release(from->release_ctx);
@@ -147,10 +147,10 @@ void kap_tasks_start_or_await_state(struct kap_tasks *t, struct kap_definition *
         kap_tasks_unpark(t, def);
         kap_tasks_set_error(t, def->id, NULL);
         /* Mark the task as waiting before the request, because another thread may check that at once. */
-        kap_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_AWAITING_STATE, def->run_ns);
+        kap_task_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_AWAITING_STATE, def->run_ns);
         if (t->opt.request_state(t->opt.cluster_ctx, def->id, def->run_ns, get_state_start_time(def)))
             return;
-        kap_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_STOPPED, 0);
+        kap_task_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_STOPPED, 0);
     }
     (void)kap_tasks_start_locally(t, def, NULL);
 }
@@ -167,7 +167,7 @@ void kap_tasks_stop_discarding(struct kap_tasks *t, struct kap_str id, bool sett
 
 void kap_tasks_note_stopped(struct kap_tasks *t, struct kap_str id)
 {
-    kap_lifecycle_reset_replica(t, id, KAP_LIFECYCLE_STOPPED, 0);
+    kap_task_lifecycle_reset_replica(t, id, KAP_LIFECYCLE_STOPPED, 0);
     kap_tasks_reset_failures(t, id);
     kap_log(KAP_LOG_DEBUG, "task_store", "stopped task", kap_kv_n("task", id));
 }
@@ -184,10 +184,10 @@ void kap_tasks_on_failure(void *ctx, struct kap_str id, const char *reason)
 static enum kap_replica_status get_replica_status(struct kap_tasks *t, struct kap_str id,
                                                   const struct kap_running_task *r)
 {
-    if (kap_lifecycle_is_waiting(r->state))
+    if (kap_task_lifecycle_is_waiting(r->state))
         return KAP_TASK_AWAITING_STATE;
     /* A stop or a failure ends the task in the engine a moment before its state changes. */
-    if (!kap_lifecycle_is_running(r->state) || !kap_engine_is_executing(t->opt.engine, id))
+    if (!kap_task_lifecycle_is_running(r->state) || !kap_engine_is_executing(t->opt.engine, id))
         return KAP_TASK_ABSENT;
     return r->state == KAP_LIFECYCLE_LEAVING ? KAP_TASK_LEAVING : KAP_TASK_PRESENT;
 }
@@ -205,7 +205,7 @@ struct kap_task_replica kap_tasks_get_replica(struct kap_tasks *t, struct kap_st
     replica.is_backfilling = r.state == KAP_LIFECYCLE_BACKFILLING;
     /* A task that is just being stopped may be reloaded with its state, so other members should wait for it too. */
     replica.is_starting = r.state == KAP_LIFECYCLE_STARTING ||
-                          (kap_lifecycle_is_running(r.state) && replica.status == KAP_TASK_ABSENT);
+                          (kap_task_lifecycle_is_running(r.state) && replica.status == KAP_TASK_ABSENT);
     return replica;
 }
 
@@ -215,7 +215,7 @@ bool kap_tasks_start_waiting(struct kap_tasks *t, struct kap_str id, int64_t wai
     kap_lock(&t->change_lock);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const struct kap_running_task r = kap_tasks_get_running(t, id);
-    const bool should_start = t->is_started && def && def->enabled && kap_lifecycle_is_waiting(r.state) &&
+    const bool should_start = t->is_started && def && def->enabled && kap_task_lifecycle_is_waiting(r.state) &&
                               r.wait_run_ns == wait_run_ns && def->run_ns == r.run_ns &&
                               (!from->has_state || from->run_ns == r.run_ns);
     if (should_start)
@@ -232,7 +232,7 @@ void kap_tasks_release_replica(struct kap_tasks *t, struct kap_str id, bool keep
     kap_lock(&t->change_lock);
     const struct kap_running_task r = kap_tasks_get_running(t, id);
     const bool should_stop = r.state == KAP_LIFECYCLE_LEAVING ||
-                             (kap_lifecycle_is_waiting(r.state) && !kap_tasks_is_placed(t, id));
+                             (kap_task_lifecycle_is_waiting(r.state) && !kap_tasks_is_placed(t, id));
     if (should_stop && keeps_checkpoint)
         kap_tasks_stop_and_save(t, id);
     else if (should_stop)
@@ -288,7 +288,7 @@ void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const str
 
 static bool is_moving(const struct kap_task_entry *e)
 {
-    return kap_lifecycle_is_waiting(e->running.state) || e->running.state == KAP_LIFECYCLE_LEAVING;
+    return kap_task_lifecycle_is_waiting(e->running.state) || e->running.state == KAP_LIFECYCLE_LEAVING;
 }
 
 void kap_tasks_each_moving(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx)

@@ -187,10 +187,10 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
         return KAP_OK;
     }
     KAP_TRY(kap_engine_start(t->opt.engine, &opt, &s->err));
-    kap_lifecycle_finish_start(t, def->id, fingerprint);
+    kap_task_lifecycle_finish_start(t, def->id, fingerprint);
     kap_tasks_note_graph(t, def->id, graph);
     if (!kap_tasks_is_placed(t, def->id) && t->opt.begin_leaving && t->opt.begin_leaving(t->opt.cluster_ctx, def->id))
-        kap_lifecycle_set_leaving(t, def->id, true);
+        kap_task_lifecycle_set_leaving(t, def->id, true);
     s->generation = kap_tasks_get_running(t, def->id).generation;
     /* Write a checkpoint soon if the existing one would not do after a crash: the input log does not lead from it to
      * this state, or other members have a copy from the previous run. A task that may move to another member needs a
@@ -348,7 +348,7 @@ static void continue_in_background(struct start *s)
     if (def->type == KAP_TASK_STREAM && !s->from.buffered.buffer)
         s->input_buffer = kap_engine_buffer_input(t->opt.engine, def->dbrps, def->ndbrps);
     s->generation = kap_tasks_get_running(t, def->id).generation;
-    kap_lifecycle_enter(t, def->id, KAP_LIFECYCLE_STARTING_IN_BACKGROUND);
+    kap_task_lifecycle_enter(t, def->id, KAP_LIFECYCLE_STARTING_IN_BACKGROUND);
     kap_log(KAP_LOG_WARN, "task_store", "task takes long to start and is set aside", kap_kv_n("task", def->id));
 }
 

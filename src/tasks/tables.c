@@ -186,7 +186,7 @@ bool kap_tasks_update_waiting(struct kap_tasks *t, const struct kap_definition *
 {
     kap_lock(&t->table_lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, def->id);
-    const bool is_waiting = e && kap_lifecycle_is_waiting(e->running.state);
+    const bool is_waiting = e && kap_task_lifecycle_is_waiting(e->running.state);
     if (is_waiting)
         e->running.run_ns = def->run_ns;
     kap_unlock(&t->table_lock);

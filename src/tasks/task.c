@@ -115,8 +115,8 @@ bool kap_tasks_stop(struct kap_tasks *t)
     size_t n;
     struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
-        const enum kap_lifecycle_state state = kap_tasks_get_running(t, v[i]->id).state;
-        have_all_started &= !kap_lifecycle_is_waiting(state);
+        const enum kap_task_lifecycle_state state = kap_tasks_get_running(t, v[i]->id).state;
+        have_all_started &= !kap_task_lifecycle_is_waiting(state);
         if (state != KAP_LIFECYCLE_STOPPED)
             kap_tasks_stop_and_save(t, v[i]->id);
         kap_definition_unref(v[i]);

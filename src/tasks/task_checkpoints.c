@@ -131,8 +131,8 @@ void kap_tasks_stop_and_save(struct kap_tasks *t, struct kap_str id)
     const struct kap_running_task r = kap_tasks_get_running(t, id);
     struct kap_error err;
     /* The task has not run yet, so the existing checkpoint is still its newest state. */
-    if (kap_lifecycle_is_waiting(r.state) ||
-        (!kap_lifecycle_is_running(r.state) && kap_tasks_has_background_start(t, id))) {
+    if (kap_task_lifecycle_is_waiting(r.state) ||
+        (!kap_task_lifecycle_is_running(r.state) && kap_tasks_has_background_start(t, id))) {
         kap_tasks_note_stopped(t, id);
         return;
     }
@@ -236,7 +236,7 @@ static bool write_pending_checkpoint(struct kap_tasks *t, struct kap_str id, boo
 {
     struct kap_error err;
     *ret = (struct pending_checkpoint){ .id = id, .running = kap_tasks_get_running(t, id) };
-    const bool is_running = kap_lifecycle_is_running(ret->running.state);
+    const bool is_running = kap_task_lifecycle_is_running(ret->running.state);
     ret->change_count = is_running ? kap_engine_task_change_count(t->opt.engine, id) : 0;
     /* The task is still catching up, so try again soon. */
     if (ret->change_count == 0 && is_running && kap_engine_is_executing(t->opt.engine, id))
