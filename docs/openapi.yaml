@@ -1560,6 +1560,7 @@ paths:
                   level-since: {type: string, format: date-time}
                   held-by: {type: string, description: Its silences and acknowledgements.}
                   end-held-by: {type: string, description: Why a Prometheus rule keeps the alert open without seeing its series.}
+                  message: {type: string, description: 'Its message, which says so if the server has ended it or another group has taken it over.'}
                   receivers:
                     type: array
                     items:
@@ -1796,7 +1797,7 @@ paths:
       operationId: endAlerts
       tags: [alerts]
       summary: End open alerts.
-      description: 'Handlers receive a recovery that names the user. If the problem lasts, its next point opens the alert again.'
+      description: 'Handlers receive a recovery that names the user. If the problem lasts, its next point opens the alert again. The group of a deadman is retired, in all tasks if its host is silent.'
       requestBody:
         required: true
         content:
@@ -1814,6 +1815,36 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/AlertCount'}
         '404': {$ref: '#/components/responses/NotFound'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/retire:
+    post:
+      operationId: retireHosts
+      tags: [alerts]
+      summary: Remove hosts from all rules until they write again.
+      description: 'Their alerts end within 2 s, and no deadman reports them.'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [hosts]
+              properties:
+                hosts: {type: array, minItems: 1, maxItems: 100, items: {type: string}, description: Values of the tag host.}
+                for: {type: string, description: 'Points within this time do not bring a host back. From 0s to 24h, by default 10m.'}
+                by: {type: string, description: 'Who retires them, if the server has no users.'}
+      responses:
+        '200':
+          description: The retirements are stored.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [unknown]
+                properties:
+                  unknown: {type: array, items: {type: string}, description: The hosts of which no task on this member has a group. They are retired too.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -3011,7 +3042,7 @@ paths:
       parameters:
       - {name: from, in: query, schema: {type: string, format: date-time}, description: 'Default: 7 days ago.'}
       - {name: user, in: query, schema: {type: string}}
-      - {name: kind, in: query, schema: {type: string}, description: 'task, template, handler, silence, inhibition, config, user, database, on-call, or the first part of the path of a request.'}
+      - {name: kind, in: query, schema: {type: string}, description: 'task, template, handler, silence, inhibition, retirement, config, user, database, on-call, or the first part of the path of a request.'}
       - {name: id, in: query, schema: {type: string}, description: 'Of a handler: TOPIC/ID. Of a configuration: SECTION/ELEMENT.'}
       - {name: offset, in: query, schema: {type: integer, default: 0}}
       - {name: limit, in: query, schema: {type: integer, default: 100}}

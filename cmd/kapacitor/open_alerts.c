@@ -1,6 +1,6 @@
 /* The command `kapacitor alerts`, which acts on the alerts of the whole cluster through the member that -url names.
  * `list` lists open alerts. `ack` acknowledges alerts, `unack` withdraws that, `escalate` escalates them, and `end`
- * ends them. `why` explains who was notified of an alert, and `route` who would be. `end-links` revokes all links in
+ * ends them. `retire` removes hosts from all rules. `why` explains who was notified of an alert, and `route` who would be. `end-links` revokes all links in
  * notifications that acknowledge or silence an alert without a login.
  *
  * Each subcommand calls the API below /alerts, and its function returns the exit code. The subcommands `report` and
@@ -11,14 +11,17 @@
 #include "base/mem.h"
 #include "client/table.h"
 #include "incidents.h"
+#include "alerts/state/succession.h"
 
 /* The values of the flags. Each is NULL if the flag is not given. `by` is required for `ack` if the server has no
  * authentication. */
 static const char *by, *to, *ack_duration, *note, *state, *at, *last;
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "by", &by, "With ack and end: who does it. ack needs it without authentication." },
+    { KAP_FLAG_STRING, "by", &by, "With ack, end and retire: who does it. ack needs it without authentication." },
     { KAP_FLAG_STRING, "to", &to, "With ack: hands the alerts over to this person, who is notified." },
-    { KAP_FLAG_STRING, "for", &ack_duration, "With ack: the escalation begins again after this time. Default: never." },
+    { KAP_FLAG_STRING, "for", &ack_duration,
+      "With ack: the escalation begins again after this time. Default: never. With retire: points within this time do "
+      "not bring the host back. Default: 10m." },
     { KAP_FLAG_STRING, "note", &note, "With ack: a note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
       "With list: unacknowledged, acknowledged, silenced or ended, separated by commas. Default: "
@@ -131,6 +134,39 @@ static int change_alerts(struct kap_client *c, const struct kap_command *self, c
     return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
+/* Retires the hosts, and warns of those that no task knows, as their names may be misspelled. */
+static int retire_hosts(struct kap_client *c, char **names, size_t n)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    json_t *hosts = json_array(), *response;
+    for (size_t i = 0; i < n; i++)
+        json_array_append_new(hosts, kap_json_tree_str(kap_str(names[i])));
+    json_t *body = json_pack("{s:o, s:s*, s:s*}", "hosts", hosts, "by", by, "for", ack_duration);
+    const enum kap_status st = kap_client_call_json(c, "POST", "/alerts/retire", body, &response, &err);
+    json_decref(body);
+    if (st != KAP_OK)
+        return kap_program_report_error(&err);
+    if (kap_command_json)
+        return kap_command_print_json(response);
+    const json_t *unknown = json_object_get(response, "unknown");
+    for (size_t i = 0; i < json_array_size(unknown); i++)
+        kap_buf_addf(&out, "No task on this member has a group whose tag host is \"%.*s\". Is the name right?\n",
+                     KAP_STR_ARG(kap_json_text(json_array_get(unknown, i))));
+    json_decref(response);
+    return out.n ? kap_command_print(&out) : 0;
+}
+
+/* Appends the alert's message if it gives a decision of the server. That of a recovery without a point is "ID: REASON". */
+static void add_decision(const json_t *response, struct kap_buf *out)
+{
+    KAP_AUTO_FREE char *prefix = kap_asprintf("%s: ", kap_json_get_cstr(response, "id"));
+    const char *message = kap_json_get_cstr(response, "message");
+    const bool has_ended = kap_str_is(kap_json_get_str(response, "level"), "OK");
+    if (has_ended ? kap_str_has_prefix(kap_str(message), kap_str(prefix)) : strstr(message, KAP_TAKEOVER_NOTE) != NULL)
+        kap_buf_addf(out, "%s\n", message);
+}
+
 /* Appends the endpoint's last response if the delivery to the receiver was refused or is being retried. The response is
  * looked up in the dead letters (the permanently failed deliveries) or in the pending deliveries. */
 static void add_endpoint_response(struct kap_client *c, const json_t *receiver, const json_t *event,
@@ -194,6 +230,7 @@ static int explain_notifications(struct kap_client *c, const struct kap_command 
                  *muted_by ? ", held back by " : "", muted_by);
     if (*kap_json_get_cstr(response, "end-held-by"))
         kap_buf_addf(&out, "Its end is held back: %s\n", kap_json_get_cstr(response, "end-held-by"));
+    add_decision(response, &out);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(response, "receivers"), i, receiver)
     {
@@ -285,6 +322,8 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
         return change_alerts(c, self, "/alerts/escalate", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "end") == 0)
         return change_alerts(c, self, "/alerts/end", args + 1, n - 1);
+    if (n > 1 && strcmp(args[0], "retire") == 0)
+        return retire_hosts(c, args + 1, n - 1);
     if (n == 2 && strcmp(args[0], "why") == 0)
         return explain_notifications(c, self, args[1]);
     if (n > 1 && strcmp(args[0], "route") == 0)
@@ -295,9 +334,9 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
         return kap_alerts_print_report(c, last);
     if (n == 1 && strcmp(args[0], "incidents") == 0)
         return kap_alerts_list_incidents(c, last);
-    return kap_command_usage_error(self,
-                                   "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'unack', "
-                                   "'escalate', 'end' or 'why' with alerts, or 'route' with a topic");
+    return kap_command_usage_error(
+        self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'unack', "
+              "'escalate', 'end' or 'why' with alerts, or 'route' with a topic, or 'retire' with hosts");
 }
 
 const struct kap_command kap_open_alert_commands[] = {
@@ -306,10 +345,11 @@ const struct kap_command kap_open_alert_commands[] = {
       "TEXT] TOPIC/ID...\n       "
       "kapacitor "
       "alerts unack|escalate|end "
-      "TOPIC/ID...\n       kapacitor alerts why [-at TIME] TOPIC/ID\n       kapacitor alerts route TOPIC "
+      "TOPIC/ID...\n       kapacitor alerts retire [-by NAME] [-for DURATION] HOST...\n       kapacitor alerts why "
+      "[-at TIME] TOPIC/ID\n       kapacitor alerts route TOPIC "
       "[TAG=VALUE...] [level=LEVEL] [task=ID]\n       kapacitor alerts incidents [-last "
       "DURATION]\n       kapacitor alerts report [-last DURATION]\n       kapacitor alerts end-links\n\n       "
       "kapacitor alerts list host=db-* level=critical",
-      flags, run_alerts, "list ack unack escalate end why route incidents report end-links" },
+      flags, run_alerts, "list ack unack escalate end retire why route incidents report end-links" },
     { 0 },
 };

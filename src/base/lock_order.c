@@ -121,6 +121,7 @@ static const char *const order[] = {
     "data/series:ids",
     "engine:pool",
     "engine/notices",
+    "state/retirements",
     "influxdb/write_entry",
     "notify/http_send",
     "http/client",

@@ -294,7 +294,7 @@ struct kap_config_task {
     int64_t memory_budget; /* Bytes from which a task refuses new groups. With 0, tasks share the machine's memory. */
     bool fill;             /* Stream tasks are backfilled with past points from the input log and InfluxDB. */
     int64_t max_point_age_ns;
-    bool keep_level_on_error, fill_absent_counts;
+    bool keep_level_on_error, fill_absent_counts, follow_hosts;
     int64_t forget_groups_after_ns; /* Time without data after which a group's state is deleted; 0 means never. */
 };
 

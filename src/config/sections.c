@@ -415,6 +415,9 @@ static const struct kap_prop task_props[] = {
     KEY(DURATION, struct kap_config_task, forget_groups_after_ns, "forget-groups-after",
         "Tasks delete the state of groups that have had no data for this long, such as those of removed hosts. 0: "
         "never."),
+    SET(BOOL, struct kap_config_task, follow_hosts, "follow-hosts", "true",
+        "Alerts follow a host whose tags change, and end when their volume, unit or URL has had no data for an hour "
+        "while its host reports."),
     SET(BOOL, struct kap_config_task, fill, "fill", "true",
         "Fill the windows of stream tasks that begin, or have missed data, with the past from the input log and "
         "InfluxDB."),

@@ -23,6 +23,7 @@
 #include "storage/restore.h"
 #include "stream/engine/ordered_input.h"
 #include "tasks/checkpoint.h"
+#include "stream/engine/silent_groups.h"
 #include <malloc.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -230,8 +231,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     const struct kap_engine_options engine = { .clock = &kap_clock_system,
                                                .services = &d->services.api,
                                                .limits = { .task_bytes = (size_t)KAP_MAX(limits->memory_budget, 0),
-                                                           .process_bytes = kap_read_memory_limit(),
-                                                           .forget_groups_ns = limits->forget_groups_after_ns } };
+                                                           .process_bytes = kap_read_memory_limit() } };
     kap_daemon_register_part(d, KAP_PART_ENGINE);
     KAP_TRY(kap_engine_new(&engine, &d->engine, err));
     kap_daemon_register_part(d, KAP_PART_INPUT_LOG);
@@ -335,6 +335,21 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
+static void on_host_retired(void *engine)
+{
+    kap_engine_check_retirements(engine);
+}
+
+/* Loads the retirements of hosts, which tasks need from their start. */
+static enum kap_status open_retirements(struct kap_daemon *d, struct kap_error *err)
+{
+    kap_daemon_register_part(d, KAP_PART_RETIREMENTS);
+    d->retirements = (struct kap_stored_retirements){ d->definitions, kap_retirements_new(), on_host_retired,
+                                                      d->engine };
+    d->services.api.retirements = d->retirements.set;
+    return kap_stored_retirements_register(&d->retirements, err);
+}
+
 /* Loads the other kinds of definitions: handlers, silences, inhibitions, users and on-call schedules. */
 static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *err)
 {
@@ -436,6 +451,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .handlers = d->handlers,
         .silences = d->silences,
         .inhibitions = &d->inhibitions,
+        .retirements = &d->retirements,
         .oncall = d->oncall,
         .changes = d->changes,
         .history = d->history,
@@ -553,6 +569,7 @@ static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
     d->records = open_records(d);
     KAP_TRY(open_cluster(d, err));
     KAP_TRY(open_engine(d, err));
+    KAP_TRY(open_retirements(d, err));
     KAP_TRY(kap_kafka_inputs_prepare(d->config, d->engine, err));
     KAP_TRY(open_transfers(d, err));
     KAP_TRY(open_tasks(d, err));

@@ -49,6 +49,7 @@
 #include "server/udf.h"
 #include "oncall/oncall.h"
 #include "config/definitions/inhibitions.h"
+#include "config/definitions/retirements.h"
 #include "config/definitions/handlers.h"
 #include "config/definitions/silences.h"
 #include "config/definitions/users.h"
@@ -114,6 +115,7 @@ enum kap_part {
     /* RECORD_COPIES is the copying of audit and history records to other members. */
     KAP_PART_RECORD_COPIES,
     KAP_PART_REPLAYS,
+    KAP_PART_RETIREMENTS,
     KAP_PART_SIGNALS,
     KAP_PART_SILENCES,
     KAP_PART_STANDBY,
@@ -212,6 +214,7 @@ struct kap_daemon {
     struct kap_topic_handlers *handlers;
     struct kap_stored_silences *silences;
     struct kap_stored_inhibitions inhibitions;
+    struct kap_stored_retirements retirements;
     struct kap_oncall *oncall;
     struct kap_users *users;
     /* Authenticates HTTP requests. NULL if authentication is disabled. */

@@ -82,6 +82,7 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
         kap_definitions_unregister(d->definitions, KAP_DEFINITION_INHIBITION);
         break;
     case KAP_PART_HANDLERS: kap_topic_handlers_free(d->handlers); break;
+    case KAP_PART_RETIREMENTS: kap_definitions_unregister(d->definitions, KAP_DEFINITION_RETIREMENT); break;
     case KAP_PART_REPLAYS: kap_replays_free(d->replays); break;
     case KAP_PART_TRANSFERS:
         kap_transfer_stop(d->state_transfer);
@@ -143,6 +144,7 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_PEERS: kap_peers_free(d->peers); break;
     case KAP_PART_CLUSTER: kap_cluster_free(d->cluster); break;
     case KAP_PART_RECORDS: kap_records_free(d->records); break;
+    case KAP_PART_RETIREMENTS: kap_retirements_free(d->retirements.set); break;
     case KAP_PART_OUTPUTS: kap_outputs_free(d->outputs); break;
     case KAP_PART_AUDIT: kap_audit_free(d->audit); break;
     case KAP_PART_CATALOG: kap_catalog_definitions_free(d->catalog); break;

@@ -44,6 +44,7 @@ void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_oncall,
                                             kap_routes_alert_explain,
                                             kap_routes_inhibitions,
+                                            kap_routes_alert_retire,
                                             kap_routes_alert_route,
                                             kap_routes_action_links,
                                             kap_routes_twilio_callbacks,

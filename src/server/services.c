@@ -27,6 +27,7 @@
 #include "net/influxdb/queues.h"
 #include "stream/runtime/shadow_services.h"
 #include "inputs/scaling/scaling.h"
+#include "alerts/state/succession.h"
 
 /* Added to the timeout of a shared request, as time for its result to reach the other replicas. */
 #define REQUEST_MARGIN_NS (2 * INT64_C(1000000000))
@@ -54,7 +55,7 @@ static bool alert_is_inhibited(void *ctx, const struct kap_event *ev)
 
 /* Asks the leader to end the alerts of a deleted group, whose last event had the time `last_ns`. If that is INT64_MIN,
  * the node knows no open alert, and only those that an earlier run has left are ended. */
-static void alert_end_group(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns)
+static void alert_end_group(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason)
 {
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
@@ -62,8 +63,21 @@ static void alert_end_group(void *ctx, const struct kap_alert_lookup *who, int64
         last_ns = kap_topics_get_earlier_run_time(kap_alerts_topics(s->alerts), who);
     if (last_ns == INT64_MIN)
         return;
-    kap_command_end_group(who, last_ns, &command);
+    kap_command_end_group(who, last_ns, reason, &command);
     kap_alerts_send_node_command(s->alerts, kap_buf_str(&command));
+}
+
+static void alert_command(void *ctx, struct kap_str command)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_alerts_send_node_command(s->alerts, command);
+}
+
+static void alert_each_inheritable(void *ctx, const struct kap_alert_lookup *who,
+                                   void (*fn)(void *arg, const struct kap_event *ev), void *arg)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_topics_each_inheritable(kap_alerts_topics(s->alerts), who, fn, arg);
 }
 
 static void alert_each_open(void *ctx, struct kap_str task, struct kap_str name,
@@ -336,6 +350,8 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
         .alert_collect = alert_collect,
         .alert_is_inhibited = alert_is_inhibited,
         .alert_end_group = alert_end_group,
+        .alert_command = alert_command,
+        .alert_each_inheritable = alert_each_inheritable,
         .alert_end_count = kap_topics_get_end_counter(kap_alerts_topics(s->alerts)),
         .alert_each_open = alert_each_open,
         .alert_bundle = alert_bundle,

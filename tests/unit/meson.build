@@ -288,6 +288,7 @@ unit_tests = {
         'lateness',
         'left_out',
         'max_age',
+        'group_lifecycle',
         'odd_times',
         'odd_values',
         'out',

@@ -11,6 +11,7 @@
 #include "alerts/state/encoding.h"
 #include "alerts/state/evaluators.h"
 #include "alerts/state/group_event.h"
+#include "alerts/state/succession.h"
 #include "alerts/state/threads.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -29,6 +30,7 @@ enum command {
     ARRIVED_LATE,
     DELETE_TOPIC,
     FORGET_TASK,
+    TAKE_OVER,
     UNANSWERED,
     SET_THREAD
 };
@@ -256,12 +258,32 @@ static void execute_continue(struct kap_topics *ts, struct kap_reader *r, struct
     add_anonymous_row(ts, &who, effects);
 }
 
+void kap_command_take_over(const struct kap_alert_lookup *who, struct kap_former_group former, struct kap_buf *out)
+{
+    add_group(TAKE_OVER, who, out);
+    kap_add_str(out, former.task);
+    kap_add_str(out, former.group);
+    add_time(out, former.last_ns);
+}
+
+static void execute_take_over(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_alert_lookup who = get_group(r);
+    struct kap_former_group former = { .task = kap_get_bytes(r, "task") };
+    former.group = kap_get_bytes(r, "group");
+    former.last_ns = (int64_t)kap_get_le64(r, "number");
+    if (!r->bad)
+        kap_sources_take_over(ts, &who, former, effects);
+}
+
 /* --- Ending alerts --- */
 
-void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, struct kap_buf *out)
+void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, const char *reason, struct kap_buf *out)
 {
     add_group(END_GROUP, who, out);
     add_time(out, last_ns);
+    if (reason) /* A leader of release 0.4.0 ignores the rest of the command. */
+        kap_buf_adds(out, reason);
 }
 
 /* Ends the sources of a group that its node has deleted. */
@@ -272,6 +294,8 @@ static void execute_end_group(struct kap_topics *ts, struct kap_reader *r, struc
                             "its group was deleted" };
     if (r->bad)
         return;
+    KAP_AUTO_FREE char *reason = r->in.n ? kap_strndup(r->in.p, r->in.n) : NULL;
+    e.reason = reason ? reason : e.reason;
     const struct rows rows = find_group_rows(ts, e.key);
     for (size_t i = 0; i < rows.n; i++) {
         const struct kap_alert_source *s = kap_alert_source_find(rows.v[i], who.rule, e.key);
@@ -722,6 +746,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [ARRIVED_LATE] = execute_arrived_late,
         [DELETE_TOPIC] = execute_delete_topic,
         [FORGET_TASK] = execute_forget_task,
+        [TAKE_OVER] = execute_take_over,
     };
     struct kap_effects effects = { 0 };
     struct kap_reader r = { .in = command };

@@ -60,6 +60,20 @@ struct kap_rule_hashes kap_rule_compute_hashes(const struct kap_graph_node *aler
     return h;
 }
 
+uint64_t kap_rule_hash_watched(const struct kap_graph_node *alert)
+{
+    const struct kap_graph *g = alert->graph;
+    const struct kap_graph_node *root = alert;
+    while (root->nparents)
+        root = root->parents[0];
+    if (!root->watched)
+        return 0;
+    uint64_t hash = root->watched->lineage;
+    for (size_t i = 0; i < g->ndbrps; i++)
+        hash += mix_hash(kap_str_hash(g->dbrps[i].db), kap_str_hash(g->dbrps[i].rp));
+    return hash | 1;
+}
+
 /* Raises the maximum at `ctx` to the node's longest duration property. */
 static void update_longest_duration(void *ctx, const struct kap_graph_node *n)
 {
@@ -102,6 +116,8 @@ const struct kap_sym *kap_rule_intern(const struct kap_alert_rule *r)
         kap_add_str(&b, texts[i]);
     kap_add_le64(&b, r->hashes.naming);
     kap_add_le64(&b, r->hashes.selection);
+    if (r->watched)
+        kap_add_le64(&b, r->watched);
     return kap_sym(kap_buf_str(&b));
 }
 
@@ -114,6 +130,7 @@ struct kap_alert_rule kap_rule_read(const struct kap_sym *rule)
         *texts[i] = kap_get_bytes(&in, "rule");
     r.hashes.naming = kap_get_le64(&in, "number");
     r.hashes.selection = kap_get_le64(&in, "number");
+    r.watched = in.in.n ? kap_get_le64(&in, "number") : 0;
     return r;
 }
 

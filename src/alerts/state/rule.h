@@ -28,6 +28,7 @@ struct kap_alert_rule {
     struct kap_str topic; /* Topic that the node's topic() names. It is empty if there is none. */
     struct kap_rule_hashes hashes;
     struct kap_str inhibits; /* The encoded inhibit() clauses, which kap_rule_next_inhibit() reads. */
+    uint64_t watched;        /* The result of kap_rule_hash_watched(), or 0 if it is unknown. */
 };
 
 struct kap_inhibit { /* One inhibit() clause of an alert node. */
@@ -37,6 +38,8 @@ struct kap_inhibit { /* One inhibit() clause of an alert node. */
 
 /* Computes the hashes of an alert node. Its graph must be settled (kap_graph_settle()). */
 struct kap_rule_hashes kap_rule_compute_hashes(const struct kap_graph_node *alert);
+/* Returns a hash of the data that a deadman counts, or 0 for other alert nodes. The graph must be settled. */
+uint64_t kap_rule_hash_watched(const struct kap_graph_node *alert);
 /* Returns the topic that the node's topic() names, or an empty string. The result belongs to the graph. */
 struct kap_str kap_rule_get_topic(const struct kap_graph_node *alert);
 /* Returns for how many nanoseconds the node may get no data of a group that reports regularly. That is twice the

@@ -11,6 +11,7 @@
 #include "api/console/alert_acknowledge.h"
 
 #include "api/console/alert_incident.h"
+#include "api/console/alert_retire.h"
 #include "api/v1/resource.h"
 
 #include "base/actor.h"
@@ -144,6 +145,7 @@ static enum kap_status add_row_alerts(struct targets *t, struct alert_selection 
 static bool send_end_command(const struct targets *t, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_alert_retire_if_silent(t->api, a, t->by);
     kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, t->by, &command);
     kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
     return true;

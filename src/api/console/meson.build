@@ -9,6 +9,7 @@ sources += files(
     'alert_explain_history.c',
     'alert_fold.c',
     'alert_incident.c',
+    'alert_retire.c',
     'alert_json.c',
     'alert_list.c',
     'alert_route.c',

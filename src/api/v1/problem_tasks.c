@@ -18,6 +18,7 @@
 #include "stream/engine/explain.h"
 #include "tasks/failing.h"
 #include "tasks/task.h"
+#include "stream/runtime/failing_hosts.h"
 
 /* How long a task may get no data if its input has no known rhythm. Some senders write only once a minute. */
 #define IRREGULAR_GAP_NS (75 * KAP_S)
@@ -220,6 +221,21 @@ static void check_nodes(struct check *c, struct kap_str task, struct watched_tas
         w->reason_node = NULL;
 }
 
+static void describe_failing_hosts(struct kap_instance *s, void *text)
+{
+    kap_failing_hosts_describe(s, text);
+}
+
+/* Raises a problem if a node fails for all points of some hosts. Waits for the task's worker thread. */
+static void check_hosts(const struct check *c, struct kap_str task)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (kap_engine_with_task(c->api->engine, task, describe_failing_hosts, &text, NULL) != KAP_OK || text.n == 0)
+        return;
+    kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s runs here, but %s", KAP_STR_ARG(task), text.p);
+    kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, DOWN_S);
+}
+
 /* --- Tasks without data --- */
 
 static void add_idle_task(struct idle_tasks *s, struct kap_str task, int64_t ns)
@@ -294,6 +310,8 @@ static void check_task(void *ctx, const struct kap_task_input *in)
     if (graph->type == KAP_TASK_STREAM && expects_data(graph))
         check_input(c, in, &st);
     check_nodes(c, in->id, w, &st);
+    if (st.may_have_failing_hosts && !w->error)
+        check_hosts(c, in->id);
     if (st.silent_groups)
         kap_problem_raise(KAP_PROBLEM_GROUPS_GROW, in->id,
                           "the groups of task %.*s only grow: %lld have had no data for %d hours; [task] "

@@ -31,6 +31,8 @@ enum kap_definition_kind {
     /* The ID is "person/ID", "schedule/ID" or "override/ID". */
     KAP_DEFINITION_ON_CALL,
     KAP_DEFINITION_INHIBITION,
+    /* The retirement of a host. The ID has its tags, such as "host=web7". */
+    KAP_DEFINITION_RETIREMENT,
     KAP_DEFINITION_KINDS,
 };
 

@@ -6,6 +6,7 @@ sources += files(
     'inhibitions.c',
     'memory.c',
     'overrides.c',
+    'retirements.c',
     'references.c',
     'sessions.c',
     'silence_files.c',

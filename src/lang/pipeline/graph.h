@@ -29,6 +29,10 @@ struct kap_node_defaults {
     bool keep_level_on_error;
     /* Queries of counts fill in absent groups by default, as with fillAbsent(). */
     bool fill_absent_counts;
+    /* Tasks notice that a group of a host was replaced or has vanished (stream/runtime/host_tracker.h). */
+    bool follow_hosts;
+    /* Groups without data for this long are deleted. With 0 they are kept. */
+    int64_t forget_groups_ns;
     /* The [[prometheus]] sections (lang/pipeline/prometheus_store.h), for `queryProm` nodes. They are borrowed. */
     const struct kap_prometheus_store *prometheus;
     size_t nprometheus;
@@ -90,6 +94,8 @@ struct kap_graph_node {
     size_t nparents;
     struct kap_graph_node **children;
     size_t nchildren;
+    /* For a `stats` node, which has no parents, the node whose output it counts. Otherwise NULL. */
+    const struct kap_graph_node *watched;
     struct kap_graph_handler *handlers;
     size_t nhandlers;
     /* The list of recorded calls, and the link at which the next one is appended. */

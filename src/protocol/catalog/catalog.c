@@ -31,6 +31,7 @@ const char *kap_catalog_kind_name(enum kap_catalog_kind kind)
         [KAP_CATALOG_DATABASE] = "database",
         [KAP_CATALOG_ON_CALL] = "on-call definition",
         [KAP_CATALOG_INHIBITION] = "inhibition",
+        [KAP_CATALOG_RETIREMENT] = "retirement",
     };
     return kind < KAP_CATALOG_KINDS ? names[kind] : "unknown";
 }

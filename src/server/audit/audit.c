@@ -54,6 +54,7 @@ static const char *const kind_names[KAP_DEFINITION_KINDS] = {
     [KAP_DEFINITION_DATABASE] = "database",
     [KAP_DEFINITION_ON_CALL] = "on-call",
     [KAP_DEFINITION_INHIBITION] = "inhibition",
+    [KAP_DEFINITION_RETIREMENT] = "retirement",
 };
 
 /* --- records --- */

@@ -16,7 +16,7 @@
 #include "base/memory_size.h"
 #include "base/problems.h"
 #include "stream/engine/control_entries.h"
-#include "stream/runtime/silent_groups.h"
+#include "stream/runtime/group_lifecycle.h"
 
 /* The shortest interval between two reports that a task refuses groups. */
 #define REPORT_NS (5 * KAP_S)
@@ -32,6 +32,8 @@ enum {
     /* During a shortage a task may still gain this many groups, plus 1 % of those it has, so that ordinary new hosts
      * are monitored. */
     SPARE_GROUPS = 100,
+    /* The number of sweeps for which a group must be silent to be deleted. */
+    SWEEP_STEPS = 5,
 };
 
 /* How scarce memory is. SHORT makes a member publish that the task is full; EXHAUSTED makes it refuse at once. */
@@ -95,7 +97,7 @@ static void report_refusal(struct kap_task *t, const struct kap_group *g, const 
     if (is_due)
         b->sampled_tag = kap_groups_find_varying_tag(t->instance->groups, g);
     vote_for_tag(b);
-    b->sweeps_left = KAP_SWEEP_STEPS + 1;
+    b->sweeps_left = SWEEP_STEPS + 2;
     if (!is_due)
         return;
     const size_t groups = kap_groups_count(t->instance->groups) - 1;
@@ -131,24 +133,7 @@ bool kap_budget_admit_group(void *task, const struct kap_group *g)
     return false;
 }
 
-/* Returns the longest interval or lookback among the nodes that emit at intervals, such as windows and queries. */
-static int64_t find_longest_period(const struct kap_graph *g)
-{
-    int64_t longest_ns = 0;
-    for (size_t i = 0; i < g->n; i++) {
-        const struct kap_node_run *run = g->nodes[i]->type->run;
-        struct kap_node_lookback lookback = { 0 };
-        if (!run->interval_ns)
-            continue;
-        if (run->lookback)
-            run->lookback(g->nodes[i], &lookback);
-        const int64_t interval_ns = run->interval_ns(g->nodes[i]);
-        longest_ns = KAP_MAX(longest_ns, KAP_MAX(lookback.ns, interval_ns));
-    }
-    return longest_ns;
-}
-
-/* A group is deleted after KAP_SWEEP_STEPS sweeps without data. The sweeps are spaced so that no window still covers
+/* A group is deleted after SWEEP_STEPS sweeps without data. The sweeps are spaced so that no window still covers
  * its points by then. */
 void kap_budget_sweep_groups(struct kap_task *t)
 {
@@ -158,8 +143,10 @@ void kap_budget_sweep_groups(struct kap_task *t)
         b->max_groups = 0;
     if (!b->sweeps_left || mono_ns < b->sweep_at_ns)
         return;
-    b->sweep_at_ns = mono_ns + find_longest_period(t->instance->graph) / KAP_SWEEP_STEPS;
+    const int64_t period_ns = kap_lifecycle_find_longest_period(t->instance->graph);
+    b->sweep_at_ns = mono_ns + period_ns / SWEEP_STEPS;
     if (--b->sweeps_left == 0)
         b->votes = 0;
-    kap_instance_sweep_groups(t->instance, b->tag);
+    kap_lifecycle_sweep(t->instance, b->tag,
+                        kap_engine_now(t->worker->engine) - KAP_MAX(period_ns, SWEEP_STEPS * KAP_MINUTE));
 }

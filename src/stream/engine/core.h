@@ -38,6 +38,8 @@
 
 /* Sets of workers are stored as masks of 64 bits. */
 enum { KAP_WORKERS_MAX = 64 };
+/* How often a worker counts silent groups within KAP_SILENT_GROUPS_HOURS. */
+enum { KAP_SILENT_COUNTS = 8 };
 
 /* In a cluster, a timer that is overdue by more than this fires once with the current time, as after a suspension of
  * the process. A timer that is less late fires with the time for which it was set. */
@@ -322,8 +324,10 @@ struct kap_worker {
     bool is_idle;
     /* Monotonic time at which the thread last found messages. */
     int64_t last_message_ns;
-    /* Monotonic time at which the groups of the tasks were last aged. */
-    int64_t aged_ns;
+    /* Monotonic time at which the silent groups of the tasks were last counted. */
+    int64_t counted_ns;
+    /* The times of the latest counts by the tasks' clock, oldest first. */
+    int64_t count_times_ns[KAP_SILENT_COUNTS];
     /* Monotonic time of the last round of kap_budget_sweep_groups(). */
     int64_t swept_ns;
     /* Number of new groups that the tasks have requested. It paces the measuring of memory. */
@@ -555,9 +559,9 @@ void kap_backfill_overlap_expire(struct kap_worker *w, int64_t now_ns);
 /* Returns true if the branch's task already has point `i` of the worker's batch from InfluxDB. */
 bool kap_backfill_overlap_has(const struct kap_worker *w, const struct kap_branch *b, size_t i);
 
-/* Ages and sweeps the groups of the worker's tasks if that is due (group_aging.c). Must be called on the worker,
+/* Counts and sweeps the silent groups of the worker's tasks if that is due (silent_groups.c). Must be called on the worker,
  * between two messages. Returns the nanoseconds until the next call is needed. */
-int64_t kap_worker_age_groups(struct kap_worker *w);
+int64_t kap_worker_check_groups(struct kap_worker *w);
 
 /* --- Callbacks by which nodes look up control entries (control_entries.c) --- */
 /* Returns the latest time up to `until_ns` at which writes to a database of the task were refused for overload, or

@@ -36,7 +36,6 @@ static struct kap_engine_limits apply_default_limits(const struct kap_engine_lim
         .max_measurements = l->max_measurements ? l->max_measurements : default_limits.max_measurements,
         .task_bytes = l->task_bytes,
         .process_bytes = l->process_bytes,
-        .forget_groups_ns = l->forget_groups_ns,
         .max_names = l->max_names ? l->max_names : default_limits.max_names,
     };
 }

@@ -50,8 +50,6 @@ struct kap_engine_limits {
     size_t process_bytes;
     /* Number of distinct measurement, tag and field names in the process (4,194,304). */
     size_t max_names;
-    /* Groups without data for this long are deleted (never). */
-    int64_t forget_groups_ns;
 };
 
 struct kap_engine_options {
@@ -72,7 +70,7 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
  * Accepts NULL. */
 void kap_engine_free(struct kap_engine *e);
 
-/* If `forget_groups_ns` is 0, groups without data for this long are only counted, in `kap_task_stats.silent_groups`. */
+/* Unless a task forgets groups, those without data for this long are counted in `kap_task_stats.silent_groups`. */
 enum { KAP_SILENT_GROUPS_HOURS = 48 };
 
 /* --- Tasks --- */

@@ -7,7 +7,7 @@ sources += files(
     'each_series.c',
     'engine.c',
     'explain.c',
-    'group_aging.c',
+    'silent_groups.c',
     'index.c',
     'input.c',
     'input_buffer.c',

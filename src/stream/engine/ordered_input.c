@@ -30,7 +30,8 @@ static int64_t read_node_mono_clock(void *engine)
 
 const struct kap_clock *kap_engine_clock(struct kap_engine *e)
 {
-    e->node_clock = (struct kap_clock){ read_node_wall_clock, read_node_mono_clock, e };
+    if (!e->node_clock.ctx) /* Only the first call, at the start, may write: workers read the clock afterwards. */
+        e->node_clock = (struct kap_clock){ read_node_wall_clock, read_node_mono_clock, e };
     return &e->node_clock;
 }
 

@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "base/problems.h"
 #include "base/thread.h"
+#include "stream/runtime/group_lifecycle.h"
 
 #include <assert.h>
 #include <stdatomic.h>
@@ -561,6 +562,7 @@ void kap_worker_process_input(struct kap_worker *w, struct kap_msg *m)
         count_at_root(t, b);
     kap_pin_entry(in->at.clock_ns, in->at.is_resubmitted);
     w->batch = b;
+    kap_set_write_time(in->began_ns);
     kap_backfill_overlap_expire(w, in->began_ns);
     for (size_t i = 0; i < b->n;) {
         const struct kap_series_route *r = get_route(w, &b->points[i]);
@@ -576,6 +578,7 @@ void kap_worker_process_input(struct kap_worker *w, struct kap_msg *m)
     }
     kap_by_task_run_all(w);
     w->batch = NULL;
+    kap_set_write_time(0);
     kap_pin_entry(0, false);
     atomic_store_explicit(&w->logged_ns, in->logged_ns, memory_order_release);
     if (w->following)
@@ -643,6 +646,8 @@ void kap_worker_admit_task(struct kap_worker *w, struct kap_task *t)
     /* Another thread has opened the nodes, and the wall clock may have been set back since then. */
     if (t->instance && t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS && !kap_engine_is_ordered(w->engine))
         kap_instance_clock_set_back(t->instance, t->wall_ahead_ns - w->wall_ahead_ns);
+    if (t->instance) /* A host may have been retired while the task was starting. */
+        kap_lifecycle_schedule_check(t->instance);
     t->is_admitted = true;
     add_to_timer_heap(w, t);
     if (t->has_root_stats) {
@@ -721,13 +726,13 @@ static void *run_worker(void *arg)
     struct kap_watched_thread watched = { .name = "a worker", .fatal_s = FATAL_S };
     kap_watched_begin(&watched);
     for (bool quit = false, had_input = false; !quit;) {
-        const int64_t aging_in_ns = kap_worker_age_groups(w);
+        const int64_t check_in_ns = kap_worker_check_groups(w);
         const int64_t next_ns = fire_timers(w);
         /* Do not gather shortly before a timer is due, so that points that arrive before it are processed before it
          * fires. */
         const bool should_gather = had_input && atomic_load(&w->ntasks) >= GATHER_TASKS &&
                                    (!next_ns || next_ns - kap_engine_now(w->engine) > 2 * GATHER_NS);
-        struct kap_msg *m = take_messages(w, next_ns, aging_in_ns, should_gather, &quit);
+        struct kap_msg *m = take_messages(w, next_ns, check_in_ns, should_gather, &quit);
         had_input = false;
         update_idle(w, m != NULL);
         follow_clock(w); /* This must happen before a message sets the first timer. */
@@ -761,7 +766,7 @@ enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, uns
     w->number = number;
     w->tail = &w->head;
     w->version = 1;
-    w->aged_ns = w->swept_ns = kap_clock_mono(e->clock);
+    w->counted_ns = w->swept_ns = kap_clock_mono(e->clock);
     w->index = kap_index_new();
     kap_by_task_init(&w->by_task);
     kap_heap_init(&w->timers, timer_cmp, on_heap_index_changed);

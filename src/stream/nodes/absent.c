@@ -5,7 +5,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "stream/nodes/missing_data_warnings.h"
+#include "stream/runtime/plan.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
 #include "stream/nodes/query_flux.h"

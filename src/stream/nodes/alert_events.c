@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/plan.h"
+#include "base/map.h"
 
 enum { ID_CACHE_MAX = 1024 }; /* The most slots in the cache of event IDs. It must be a power of two. */
 
@@ -33,6 +34,11 @@ bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_
         *ret = alert_make_labels_id(s, sub);
         return true;
     }
+    const char *adopted = s->adopted_ids ? kap_map_get(s->adopted_ids, kap_group_id(sub->group)) : NULL;
+    if (adopted) {
+        *ret = kap_arena_str(kap_node_scratch(n), kap_str(adopted));
+        return true;
+    }
     if (s->has_constant_id)
         return kap_alert_render_id(n, &s->compiled->texts, NULL, sub, ret);
     if (sub->group->index >= s->id_cache_size && s->id_cache_size < ID_CACHE_MAX)
@@ -53,6 +59,8 @@ bool alert_select_id(struct kap_node *n, struct state *s, struct group *g, const
         return true;
     if (!alert_event_id(n, s, sub, &id))
         return false;
+    if (!g->subject_hash && !g->is_restored)
+        alert_inherit_regrouped(n, s, g, sub->group, id);
     alert_switch_to_id(n, s, g, sub->group, id, time_ns);
     /* The state is not yet compared with the topic, so 0 makes the next message call alert_sync_with_topic() again. */
     g->subject_hash = g->is_restored ? 0 : subject;
@@ -121,6 +129,8 @@ void alert_collect(struct kap_node *n, struct state *s, struct group *g, struct 
         g->alerted->was_ended = false;
     }
     alert_shrink_if_recovered(n, s, g);
+    if (ev->level == KAP_LEVEL_OK)
+        alert_forget_adopted_id(s, g, ev->group);
     if (ev->category.n && sv->alert_is_inhibited && sv->alert_is_inhibited(sv->ctx, ev)) {
         kap_node_count(n, INHIBITED, 1);
     } else if (!ev->is_quiet) {

@@ -11,6 +11,7 @@
  *   alert_emit.c     passing data to the children
  *   alert_fields.c   the fields that the node reads
  *   alert_save.c     snapshots
+ *   alert_succession.c  continuing the alerts of other groups and tasks
  *
  * Terms:
  * - A *message* is a point or a batch. Its *data time* is its own timestamp, as opposed to the clock.
@@ -168,6 +169,10 @@ struct state {
     struct other_ids other_ids;
     struct period_warmup period_warmup;
     struct count_warmup count_warmup;
+    /* Maps the ID of a group to the event ID under which it continues an alert of a renamed task. The values are owned, and the map may be NULL. */
+    struct kap_map *adopted_ids;
+    /* The set of the alerts from earlier runs that a group has taken over, so that no second one does. May be NULL. */
+    struct kap_map *inherited;
     /* The cache of rendered event IDs, by the index of the group. */
     struct id_cache_slot *id_cache;
     /* Number of slots in `id_cache`: a power of two, or 0. */
@@ -312,6 +317,19 @@ void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_gro
  * state owns. */
 void alert_state_open(struct kap_node *n, const struct state *s, struct group *g);
 void alert_state_close(struct kap_node *n, const struct state *s, struct group *a);
+/* Returns the description by which the alert table finds the alert of this node, group and event ID. `kg` may be NULL. */
+struct kap_alert_lookup alert_make_lookup(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                                          struct kap_str event_id);
+/* Updates the state as if the node had raised `ev`, an event of another group or task, itself. */
+void alert_inherit_event(struct kap_node *n, const struct state *s, struct group *g, const struct kap_event *ev);
+/* Returns the time of the latest event among the group's open alerts, or INT64_MIN if none is open. */
+int64_t alert_find_last_open(struct state *s, struct group *g, struct kap_group *kg);
+/* Returns true if the topic has a recovery that the node has not noticed, because the group has had no message since. */
+bool alert_has_ended_in_topic(struct kap_node *n, struct state *s, const struct group *g, struct kap_group *kg);
+/* Removes the events of a group that is gone from the cache of sent events, so that it starts afresh if it returns. */
+void alert_forget_latest(struct state *s, const struct group *g, const struct kap_group *kg);
+/* Lets the group use its own event ID again, if it has continued an alert of a renamed task. */
+void alert_forget_adopted_id(struct state *s, struct group *g, struct kap_str group);
 /* Remembers an event that is being sent to the topic, for lookups before the topic has it. */
 void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_event *ev);
 /* Initializes the state of an ID from the topic, at its first message. Returns false if the message is replayed and the
@@ -346,6 +364,19 @@ void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g
 bool alert_has_open(void *state, void *gs, struct kap_group *kg);
 /* Handles the deletion of a group. Asks the alert table to end the group's alerts, since no message will. */
 bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in);
+
+/* --- alert_succession.c --- */
+
+/* These three implement the callbacks `hash_event_id`, `replace_group` and `adopt_alerts` of struct kap_node_run. */
+uint64_t alert_hash_event_id(struct kap_node *n, void *state, struct kap_group *kg);
+void alert_replace_group(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor);
+void alert_adopt_alerts(struct kap_node *n, void *state, struct kap_node *stats);
+/* Lets a new group continue the alert that its series had under the grouping of an earlier script. */
+void alert_inherit_regrouped(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
+                             struct kap_str id);
+/* Returns true if a level above OK must be ignored, because the group is retired, or because the group that it may replace has reported that level already. */
+bool alert_is_withheld(const struct kap_node *n, const struct group *g, const struct kap_group *kg,
+                       enum kap_level level);
 
 /* --- alert_warmup.c --- */
 /* Returns true if the point has a lower `level` than the inherited one only because a stateDuration or stateCount node

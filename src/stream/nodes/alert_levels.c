@@ -203,10 +203,18 @@ void alert_group_open(struct kap_node *n, void *state, void *gs, struct kap_grou
     alert_state_open(n, state, gs);
 }
 
+void alert_forget_adopted_id(struct state *s, struct group *g, struct kap_str group)
+{
+    KAP_AUTO_FREE char *id = s->adopted_ids ? kap_map_del(s->adopted_ids, group) : NULL;
+    if (id)
+        g->subject_hash = g->id = 0;
+}
+
 void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
     struct state *s = state;
     kap_eval_samples_forget(&s->samples, kg);
+    alert_forget_adopted_id(s, gs, kap_group_id(kg));
     struct id_cache_slot *slot = s->id_cache_size ? &s->id_cache[kg->index & (s->id_cache_size - 1)] : NULL;
     if (slot && slot->group == kg)
         kap_alert_id_forget(n, &slot->id);
@@ -215,9 +223,9 @@ void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_gro
 }
 
 /* Returns the nonzero key of an event ID and group in the cache of sent events. */
-static uint64_t make_event_key(struct kap_str id, struct kap_str group)
+static uint64_t make_event_key(uint64_t id_hash, struct kap_str group)
 {
-    return (kap_str_hash(id) ^ kap_str_hash(group) << 1) | 1;
+    return (id_hash ^ kap_str_hash(group) << 1) | 1;
 }
 
 void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_event *ev)
@@ -226,19 +234,18 @@ void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_eve
         s->latest = KAP_ARRAY(struct latest_event, LATEST_SLOTS);
         kap_node_charge(n, LATEST_SLOTS * (int64_t)sizeof *s->latest);
     }
-    const uint64_t key = make_event_key(ev->id, ev->group);
+    const uint64_t key = make_event_key(kap_str_hash(ev->id), ev->group);
     s->latest[(key >> 32) % LATEST_SLOTS] = (struct latest_event){ key, ev->time_ns, ev->duration_ns, ev->level, true };
 }
 
-/* Returns the description by which the alert table finds the alert of this node, group and event ID. */
-static struct kap_alert_lookup make_lookup(struct kap_node *n, const struct state *s, const struct kap_group *kg,
-                                           struct kap_str event_id)
+struct kap_alert_lookup alert_make_lookup(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                                          struct kap_str event_id)
 {
     return (struct kap_alert_lookup){ .anonymous = kap_str(s->anonymous_topic ? s->anonymous_topic : ""),
                                       .named = s->cfg->topic,
                                       .task = kap_node_task(n),
                                       .run = kap_node_task_run(n),
-                                      .group = kap_group_id(kg),
+                                      .group = kg ? kap_group_id(kg) : KAP_STR(""),
                                       .id = event_id,
                                       .rule = s->compiled->rule };
 }
@@ -248,7 +255,7 @@ static struct latest_event find_topic_event(struct kap_node *n, const struct sta
                                             struct kap_str event_id)
 {
     const struct kap_services *sv = kap_node_services(n);
-    const struct kap_alert_lookup who = make_lookup(n, s, kg, event_id);
+    const struct kap_alert_lookup who = alert_make_lookup(n, s, kg, event_id);
     struct kap_event_state st;
     if (!sv->alert_restore || !sv->alert_restore(sv->ctx, &who, &st))
         return (struct latest_event){ .time_ns = INT64_MIN };
@@ -260,7 +267,7 @@ static struct latest_event find_topic_event(struct kap_node *n, const struct sta
 static struct latest_event find_latest_event(struct kap_node *n, const struct state *s, const struct kap_group *kg,
                                              struct kap_str event_id)
 {
-    const uint64_t key = make_event_key(event_id, kap_group_id(kg));
+    const uint64_t key = make_event_key(kap_str_hash(event_id), kap_group_id(kg));
     const struct latest_event stored = find_topic_event(n, s, kg, event_id);
     const struct latest_event *latest = s->latest ? &s->latest[(key >> 32) % LATEST_SLOTS] : NULL;
     return latest && latest->key == key && latest->time_ns >= stored.time_ns ? *latest : stored;
@@ -436,6 +443,16 @@ static void adopt_event(const struct state *s, struct group *g, const struct lat
     g->event_level = known->level & 3U;
 }
 
+void alert_inherit_event(struct kap_node *n, const struct state *s, struct group *g, const struct kap_event *ev)
+{
+    struct alerted *a = alert_ensure_alerted(n, s, g);
+    alert_set_id(s, a, ev->id);
+    g->id = a->id & ID_BITS;
+    adopt_event(s, g,
+                &(struct latest_event){ .time_ns = ev->time_ns, .duration_ns = ev->duration_ns, .level = ev->level });
+    a->is_inherited = true;
+}
+
 bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct group *g, const struct kap_group *kg,
                            struct kap_str id, int64_t time_ns)
 {
@@ -541,8 +558,7 @@ static void note_open(void *ctx, const struct group *state)
         *last_ns = KAP_MAX(*last_ns, state->alerted->last_ns);
 }
 
-/* Returns the time of the latest event among the group's open alerts, or INT64_MIN if none is open. */
-static int64_t find_last_open(struct state *s, struct group *g, struct kap_group *kg)
+int64_t alert_find_last_open(struct state *s, struct group *g, struct kap_group *kg)
 {
     int64_t last_ns = INT64_MIN;
     note_open(&last_ns, g);
@@ -552,20 +568,59 @@ static int64_t find_last_open(struct state *s, struct group *g, struct kap_group
 
 bool alert_has_open(void *state, void *gs, struct kap_group *kg)
 {
-    return find_last_open(state, gs, kg) != INT64_MIN;
+    return alert_find_last_open(state, gs, kg) != INT64_MIN;
+}
+
+bool alert_has_ended_in_topic(struct kap_node *n, struct state *s, const struct group *g, struct kap_group *kg)
+{
+    const struct kap_alert_subject sub = { kap_sym_empty, kg, kg->tags, NULL, 0 };
+    struct kap_str id;
+    if (g->alerted->id_text)
+        id = kap_str(g->alerted->id_text);
+    else if (!alert_event_id(n, s, &sub, &id))
+        return false;
+    const struct latest_event known = find_topic_event(n, s, kg, id);
+    return known.level == KAP_LEVEL_OK && known.time_ns > g->alerted->last_ns;
+}
+
+/* The context of forget_sent_event(). */
+struct gone_group {
+    struct latest_event *cache;
+    struct kap_str id;
+};
+
+static void forget_sent_event(void *ctx, const struct group *state)
+{
+    const struct gone_group *gone = ctx;
+    if (!gone->cache || state->kind != ALERTED)
+        return;
+    const uint64_t key = make_event_key(state->alerted->id, gone->id);
+    struct latest_event *slot = &gone->cache[(key >> 32) % LATEST_SLOTS];
+    if (slot->key == key)
+        slot->key = 0;
+}
+
+void alert_forget_latest(struct state *s, const struct group *g, const struct kap_group *kg)
+{
+    struct gone_group gone = { s->latest, kap_group_id(kg) };
+    forget_sent_event(&gone, g);
+    alert_ids_each(s, g, kg, forget_sent_event, &gone);
 }
 
 bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in)
 {
     struct state *s = state;
     const struct kap_services *sv = kap_node_services(n);
-    const int64_t last_ns = gs ? find_last_open(s, gs, kg) : INT64_MIN;
+    const int64_t last_ns = gs ? alert_find_last_open(s, gs, kg) : INT64_MIN;
     if (sv->alert_end_group && !s->cfg->from_labels) { /* A rule node ends its alerts itself, by emitting points. */
         if (!s->compiled)
             alert_compile(n, s);
-        const struct kap_alert_lookup who = make_lookup(n, s, kg, KAP_STR(""));
-        sv->alert_end_group(sv->ctx, &who, last_ns);
+        const struct kap_alert_lookup who = alert_make_lookup(n, s, kg, KAP_STR(""));
+        sv->alert_end_group(sv->ctx, &who, last_ns, n->instance->gone_reason);
     }
+    /* Without a stored topic, as in a backtest, nothing else would show that the alert has ended. */
+    if (gs && (n->instance->gone_reason || (sv->alert_end_group && sv->is_fast_forward)))
+        alert_forget_latest(s, gs, kg);
     kap_emit_delete_group(n, kg);
     return true;
 }

@@ -98,6 +98,8 @@ void alert_close(struct kap_node *n, void *state)
     kap_free(s->latest);
     alert_ids_done(s);
     kap_map_free(s->count_warmup.seen);
+    kap_map_free(s->adopted_ids);
+    kap_map_free(s->inherited);
     kap_free(s->id_cache); /* The groups were closed before, and have freed the IDs in the cache. */
     kap_field_buf_done(&s->fields);
     kap_tag_buf_done(&s->tags);
@@ -161,6 +163,7 @@ static const struct kap_sym *intern_rule(struct kap_node *n, const struct config
                                                      .run = kap_node_task_run(n),
                                                      .topic = c->topic,
                                                      .hashes = kap_rule_compute_hashes(kap_node_graph(n)),
+                                                     .watched = kap_rule_hash_watched(kap_node_graph(n)),
                                                      .inhibits = kap_buf_str(&inhibits) });
 }
 

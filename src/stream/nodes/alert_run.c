@@ -62,12 +62,13 @@ static void send_event(struct kap_node *n, struct state *s, struct group *g, con
         alert_collect(n, s, g, ev);
 }
 
-/* Returns true if the verdict must be ignored because a window above the node is not full yet. */
-static bool is_warming_up(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
-                          const struct kap_alert_verdict *v, int64_t end_ns)
+/* Returns true if the verdict must be ignored because a window above the node is not full yet, or because of the life cycle of its group. */
+static bool is_verdict_ignored(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
+                               const struct kap_alert_verdict *v, int64_t end_ns)
 {
     return (s->count_warmup.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
-           (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns));
+           (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns)) ||
+           (v->level != KAP_LEVEL_OK && alert_is_withheld(n, g, kg, v->level));
 }
 
 /* Returns true for a resubmitted message that is older than the latest event. After a partition, the losing side
@@ -90,7 +91,7 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
                             (s->keeps_level || continues_previous(g, p));
     if (is_ignored)
         v.level = alert_current_level(g);
-    else if (is_warming_up(n, s, g, sub->group, &v, p->time_ns))
+    else if (is_verdict_ignored(n, s, g, sub->group, &v, p->time_ns))
         return;
     else if (g->kind == ALERTED && g->alerted->is_inherited && alert_is_level_uncertain(n, s, g, p, v.level))
         return;
@@ -245,7 +246,7 @@ static void evaluate_batch(struct kap_node *n, struct state *s, struct group *g)
     if (!chosen)
         return;
     v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;
-    if (is_skipped(n, s, &sub, v.time_ns) || is_warming_up(n, s, g, sub.group, &v, b->time_ns))
+    if (is_skipped(n, s, &sub, v.time_ns) || is_verdict_ignored(n, s, g, sub.group, &v, b->time_ns))
         return;
     struct kap_point sample = *chosen;
     sample.name = b->name;
@@ -317,6 +318,9 @@ const struct kap_node_run alert_run = {
     .group_close = alert_group_close,
     .delete_group = alert_delete_group,
     .has_open_alert = alert_has_open,
+    .hash_event_id = alert_hash_event_id,
+    .replace_group = alert_replace_group,
+    .adopt_alerts = alert_adopt_alerts,
     .point = on_point,
     .rows = on_rows,
     .begin = on_batch_begin,

@@ -12,6 +12,7 @@
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
+#include "stream/runtime/instance.h"
 
 struct config {
     int64_t idle_ns, period_ns;
@@ -137,6 +138,8 @@ static void emit_due_barrier(struct kap_node *n, struct group *g)
     if (c->delete_group) {
         kap_emit_delete_group(n, kg);
         kap_node_forget_group(n, kg);
+        if (n->instance->host_tracker)
+            kap_node_forget_group(n->instance->host_tracker, kg);
     }
     kap_group_unref(kap_node_groups(n), kg);
 }
@@ -245,6 +248,7 @@ static const struct kap_node_run run = {
     .load = load_state,
     .needed_columns = add_needed_columns,
     .ends_groups = ends_groups,
+    .emits_without_data = true,
 };
 
 const struct kap_node_type kap_node_barrier = {

@@ -352,6 +352,7 @@ static const struct kap_node_run run = {
     .load = load_state,
     .lookback = get_lookback,
     .latest_ns = get_latest_ns,
+    .needs_field = true,
     .needed_columns = add_needed_columns,
 };
 

@@ -7,10 +7,11 @@
 #include "stream/nodes/from.h"
 
 #include "base/mem.h"
-#include "stream/nodes/missing_data_warnings.h"
+#include "stream/runtime/plan.h"
 #include "stream/nodes/lateness.h"
 #include "stream/runtime/rows.h"
 #include "stream/runtime/series_times.h"
+#include "stream/runtime/host_tracker.h"
 
 /* Node-wide state. */
 struct state {
@@ -139,6 +140,22 @@ static bool matches_names(const struct state *s, const struct kap_point *p)
     return (!s->db || p->db == s->db) && (!s->rp || p->rp == s->rp) && (!s->name || p->name == s->name);
 }
 
+/* Returns a reference to the point's group under groupBy(). */
+static struct kap_group *find_group(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    const struct kap_dims dims = kap_grouper_dims(&s->grouper, p->tags);
+    return kap_groups_get(kap_node_groups(n), &dims, p->name, p->tags);
+}
+
+/* Reports a point whose condition has failed to the host tracker, so that its group does not count as vanished. */
+static void note_failed_point(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    struct kap_group *g = find_group(n, s, p);
+    if (kap_node_has_group(n->instance->host_tracker, g))
+        kap_host_tracker_note(n, g, p->time_ns);
+    kap_group_unref(kap_node_groups(n), g);
+}
+
 /* Returns true if the condition is true for the point. It is not evaluated if the router has already decided for the
  * whole series. */
 static inline bool passes_condition(struct kap_node *n, struct state *s, const struct kap_point *p)
@@ -149,16 +166,11 @@ static inline bool passes_condition(struct kap_node *n, struct state *s, const s
     bool pass = false;
     if (kap_node_predicate(n, s->where, s->where_state, p, &pass, &err) != KAP_OK) {
         kap_node_error(n, p->group, "failed to evaluate WHERE expression: %s", err.msg);
+        if (n->is_tracked)
+            note_failed_point(n, s, p);
         return false;
     }
     return pass;
-}
-
-/* Returns a reference to the point's group under groupBy(). */
-static struct kap_group *find_group(struct kap_node *n, struct state *s, const struct kap_point *p)
-{
-    const struct kap_dims dims = kap_grouper_dims(&s->grouper, p->tags);
-    return kap_groups_get(kap_node_groups(n), &dims, p->name, p->tags);
 }
 
 static void route_key(struct kap_node *n, void *state, struct kap_route_key *ret)
@@ -501,7 +513,8 @@ static const struct kap_prop props[] = {
       .signature = "()",
       .set = set_rare,
       .doc = "Says that points arrive only now and then, as those of errors do. If all from nodes of a task have it, "
-             "the server does not report the problems NoData and DataStopped for that task." },
+             "the server does not report the problems NoData and DataStopped for that task. If any has it, [task] "
+             "follow-hosts ends no alert of the task for lack of data." },
     { 0 },
 };
 
@@ -519,7 +532,19 @@ static bool emits_async(const struct kap_graph_node *node)
     return ((const struct kap_from *)node->config)->lateness_ns > 0;
 }
 
+static const struct kap_group_by *get_grouping(const struct kap_graph_node *node)
+{
+    return &((const struct kap_from *)node->config)->group_by;
+}
+
+static bool has_rare_data(const struct kap_graph_node *node)
+{
+    return ((const struct kap_from *)node->config)->is_rare;
+}
+
 static const struct kap_node_run run = {
+    .grouping = get_grouping,
+    .has_rare_data = has_rare_data,
     .progress = kap_stop_progress,
     .drop_reason = "another database, policy or measurement, or the where() condition was false",
     .state_size = sizeof(struct state),

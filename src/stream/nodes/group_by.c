@@ -265,7 +265,13 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
+static const struct kap_group_by *get_grouping(const struct kap_graph_node *node)
+{
+    return node->config;
+}
+
 static const struct kap_node_run run = {
+    .grouping = get_grouping,
     .state_size = sizeof(struct state),
     .open = open_group_by,
     .close = close_group_by,

@@ -8,6 +8,7 @@
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
 #include "stream/nodes/query_flux.h"
+#include "stream/runtime/plan.h"
 
 static bool has_alert(const struct kap_graph *g)
 {
@@ -15,36 +16,6 @@ static bool has_alert(const struct kap_graph *g)
         if (g->nodes[i]->type == &kap_node_alert)
             return true;
     return false;
-}
-
-/* Returns whether nodes of this type may send data out of the task other than as alerts: sinks, httpPost and user
- * defined functions. */
-static bool is_output(const struct kap_node_type *type)
-{
-    return type->no_children || type == &kap_node_http_post || type->uses_host || type->accepts_any_option ||
-           strcmp(type->kind, "udf") == 0;
-}
-
-bool kap_serves_only_alerts(const struct kap_graph_node *node)
-{
-    const struct kap_graph *g = node->graph;
-    if (!has_alert(g))
-        return false;
-    KAP_AUTO_FREE const struct kap_graph_node **found = KAP_ARRAY(const struct kap_graph_node *, g->n);
-    KAP_AUTO_FREE bool *is_found = KAP_ARRAY(bool, g->n);
-    size_t n = 0;
-    found[n++] = node;
-    for (size_t i = 0; i < n; i++) {
-        if (is_output(found[i]->type))
-            return false;
-        for (size_t k = 0; found[i]->type != &kap_node_alert && k < found[i]->nchildren; k++) {
-            const struct kap_graph_node *child = found[i]->children[k];
-            if (!is_found[child->index])
-                found[n++] = child;
-            is_found[child->index] = true;
-        }
-    }
-    return true;
 }
 
 /* Returns whether the node is a `from` directly below `stream` that accepts points of any age. */

@@ -8,11 +8,6 @@
 
 #include "lang/pipeline/graph.h"
 
-/* Returns whether the task has an alert node, and the data of `node` leave the task only through alerts. The server's
- * defaults for maxAge and fillAbsent apply only to such nodes, so that data written elsewhere are neither dropped nor
- * invented. */
-bool kap_serves_only_alerts(const struct kap_graph_node *node);
-
 /* Calls `fn` with the node and the text of each warning. If `has_config` is false, the server's defaults are unknown,
  * and only risks that are particular to this script are reported. */
 void kap_graph_missing_data_warnings(const struct kap_graph *g, bool has_config,

@@ -222,7 +222,7 @@ extern const struct kap_prop kap_reduce_props[];
         .end = kap_reduce_end, .batch_ring = kap_reduce_batch_ring, .ring_value = kap_reduce_ring_value, \
         .barrier = kap_reduce_barrier, .progress = kap_reduce_progress, .save = kap_reduce_save, \
         .load = kap_reduce_load, .needed_columns = kap_reduce_needed_columns, .lookback = kap_reduce_lookback, \
-        .latest_ns = kap_reduce_latest, \
+        .latest_ns = kap_reduce_latest, .needs_field = true, \
     }
 
 /* Defines the node type kap_node_IDENT from the variable `reducer` and the `struct acc` of the calling file. The other

@@ -6,10 +6,11 @@
 #include "stream/runtime/plan.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
+#include "stream/nodes/stats_edits.h"
+#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/host_tracker.h"
 
 struct config {
-    /* The node whose output is counted. */
-    const struct kap_graph_node *source;
     int64_t interval_ns;
     /* Accepted but without effect: ticks are always multiples of the interval, so that all members have the same
      * ones. */
@@ -18,32 +19,49 @@ struct config {
 
 /* The node-wide state. */
 struct state {
-    uint64_t ticks;        /* Number of ticks since the task started. */
-    bool is_resumed;       /* The loaded snapshot continues without a gap, so loading it does not count as a restart. */
-    uint64_t ticks_before; /* The `ticks` of the loaded snapshot. */
-    bool has_placeholder;  /* The latest report may have been that of the placeholder. */
-    bool had_placeholder;  /* The loaded snapshot says that the latest report was that of the placeholder. */
+    uint64_t ticks;          /* Number of ticks since the task started. */
+    int64_t opened_ns;       /* When this instance of the task started. */
+    int64_t saved_ns;        /* When the loaded snapshot was saved. */
+    unsigned adoption_ticks; /* Number of ticks at which the node has looked for alerts to adopt. */
+    bool serves_only_alerts; /* No counts leave the task, so those of groups that are about to go may be left out. */
+    bool is_vacant;          /* The last group was retired, so the lack of data is intended. */
+    bool has_placeholder;    /* The latest report may have been that of the placeholder. */
+    bool had_placeholder;    /* The loaded snapshot says that the latest report was that of the placeholder. */
 };
 
-/* The state of a group that the source has emitted. */
-struct group {
-    /* Total number of points. */
-    int64_t points;
-    /* The group comes from a snapshot, and has had no points since the restart. */
-    bool is_silent;
-};
-
-/* The ID of the node's timer. */
-enum { TICK = 1 };
-/* A group that has been silent since one restart is forgotten at the next, but only if there were this many ticks in
- * between. Otherwise the process may have run too briefly to report its silence. */
-#define REPORTED_TICKS 3
+/* The IDs of the node's timers. */
+enum { TICK = 1, ADOPTION };
+/* A renamed task may start before the old one is deleted. So a deadman looks for alerts to adopt before its first ADOPTION_TICKS reports, and once a minute during its first ADOPTION_NS. */
+enum { ADOPTION_TICKS = 10 };
+#define ADOPTION_NS (10 * KAP_MINUTE)
 
 /* Sets the timer to the next multiple of the interval. */
 static void schedule_next_tick(struct kap_node *n)
 {
     const struct config *c = kap_node_config(n);
     kap_node_set_timer(n, TICK, kap_time_truncate(kap_node_now(n), c->interval_ns) + c->interval_ns);
+}
+
+/* Returns whether the node continues the alerts of an equal deadman. Below a barrier that deletes groups it does not, as the barrier would not know the groups. */
+static bool adopts_alerts(const struct kap_node *n)
+{
+    return n->gn->graph->defaults.follow_hosts && kap_node_services(n)->alert_each_inheritable &&
+           !kap_plan(n->gn->watched)->ends_groups;
+}
+
+static void schedule_adoption(struct kap_node *n, const struct state *s)
+{
+    if (adopts_alerts(n) && kap_node_now(n) - s->opened_ns < ADOPTION_NS)
+        kap_node_set_timer(n, ADOPTION, kap_time_truncate(kap_node_now(n), KAP_MINUTE) + KAP_MINUTE);
+}
+
+/* Lets the alert node of a deadman, which is below its derivative node, adopt open alerts. */
+static void adopt_alerts(struct kap_node *n)
+{
+    const struct kap_node *rate = n->nout == 1 ? n->out[0].to : NULL;
+    struct kap_node *alert = rate && rate->nout == 1 ? rate->out[0].to : NULL;
+    if (alert && alert->run->adopt_alerts)
+        alert->run->adopt_alerts(alert, alert->state, n);
 }
 
 /* Checks the interval. An error is a warning when the task is defined, and makes its start fail. */
@@ -56,9 +74,12 @@ static enum kap_status precheck_config(const struct kap_graph_node *node, struct
 
 static enum kap_status open_stats(struct kap_node *n, void *state, struct kap_error *err)
 {
-    const struct config *c = kap_node_config(n);
+    struct state *s = state;
     KAP_TRY(precheck_config(kap_node_graph(n), err));
-    kap_node_watch(n, c->source);
+    s->opened_ns = kap_node_now(n);
+    s->serves_only_alerts = kap_serves_only_alerts(n->gn);
+    kap_node_watch(n, n->gn->watched);
+    schedule_adoption(n, s);
     schedule_next_tick(n);
     return KAP_OK;
 }
@@ -109,19 +130,31 @@ static void delete_placeholder(struct kap_node *n)
     kap_group_unref(kap_node_groups(n), g);
 }
 
+/* Returns whether the group is about to be retired or replaced, so that a deadman must not report its silence. */
+static bool is_leaving(const struct kap_node *n, const struct state *s, const struct kap_group *g)
+{
+    return s->serves_only_alerts &&
+           (kap_host_tracker_has_successor(n->instance, g) || kap_lifecycle_is_retired(n->instance, g));
+}
+
 /* Handles a tick: reports the count of each group, or the placeholder if there is no group. */
-static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+static void report_counts(struct kap_node *n, struct state *s, int64_t now_ns)
 {
     const struct config *c = kap_node_config(n);
-    struct state *s = state;
     const int64_t time_ns = kap_time_truncate(now_ns, c->interval_ns);
     struct kap_group *kg;
     void *gs;
-    bool has_reported = false;
+    bool has_reported = s->is_vacant;
     s->ticks++;
-    kap_node_update_watchers(n, c->source);
+    kap_node_update_watchers(n, n->gn->watched);
+    if (adopts_alerts(n) && s->adoption_ticks < ADOPTION_TICKS) {
+        s->adoption_ticks++;
+        adopt_alerts(n);
+    }
+    kap_stats_drop_former_groups(n, c->interval_ns);
     for (uint32_t i = 0; kap_node_next_group(n, &i, &kg, &gs); has_reported = true)
-        emit_count(n, kg, time_ns, ((const struct group *)gs)->points);
+        if (!is_leaving(n, s, kg))
+            emit_count(n, kg, time_ns, ((const struct kap_stats_group *)gs)->points);
     if (!has_reported)
         report_placeholder(n, time_ns);
     else if (s->has_placeholder)
@@ -130,33 +163,52 @@ static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_n
     schedule_next_tick(n);
 }
 
+static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+{
+    if (id == TICK) {
+        report_counts(n, state, now_ns);
+        return;
+    }
+    adopt_alerts(n);
+    schedule_adoption(n, state);
+}
+
+static bool on_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in)
+{
+    ((struct state *)state)->is_vacant = kap_counter_get(&n->cardinality) == 1 &&
+                                         kap_lifecycle_is_retired(n->instance, g);
+    kap_emit_delete_group(n, g);
+    return true;
+}
+
 /* Is called when the source has emitted points of a group. */
 static void on_source_emitted(struct kap_node *n, void *state, void *gs, int64_t points)
 {
-    struct group *g = gs;
+    struct kap_stats_group *g = gs;
     g->points += points;
-    g->is_silent = false;
+    g->status = KAP_STATS_CURRENT;
+    ((struct state *)state)->is_vacant = false;
 }
 
 /* Brings the counts up to date before a snapshot, as the output of a `stream` node is counted only on demand. */
 static bool prepare_save(struct kap_node *n, void *state)
 {
-    kap_node_update_watchers(n, ((const struct config *)kap_node_config(n))->source);
+    kap_node_update_watchers(n, n->gn->watched);
     return true;
 }
 
-/* Snapshot versions. Both have the same contents; the higher one says that the latest report was that of the
- * placeholder. */
-enum { VERSION = 2, PLACEHOLDER_VERSION = 3 };
+/* Snapshot versions, which have the same contents. The second says that the latest report was that of the placeholder, and the third that the last group was retired. */
+enum { VERSION = 2, PLACEHOLDER_VERSION = 3, VACANT_VERSION = 4 };
 
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
-    const struct group *g = gs;
-    struct kap_snap w = kap_snap_writer(out, !kg && s->has_placeholder ? PLACEHOLDER_VERSION : VERSION);
+    const struct kap_stats_group *g = gs;
+    const uint8_t node_version = s->is_vacant ? VACANT_VERSION : s->has_placeholder ? PLACEHOLDER_VERSION : VERSION;
+    struct kap_snap w = kap_snap_writer(out, kg ? VERSION : node_version);
     if (kg) {
         kap_snap_i64(&w, g->points);
-        kap_snap_byte(&w, g->is_silent);
+        kap_snap_byte(&w, (uint8_t)g->status);
     } else {
         kap_snap_i64(&w, kap_node_now(n));
         kap_snap_u64(&w, s->ticks);
@@ -169,37 +221,44 @@ static enum kap_status load_node_state(struct kap_node *n, struct state *s, stru
 {
     const int64_t interval_ns = ((const struct config *)kap_node_config(n))->interval_ns;
     const int64_t saved_ns = kap_snap_get_i64(r);
-    s->ticks_before = kap_snap_get_u64(r);
-    s->is_resumed = kap_stats_can_resume(n, kap_node_graph(n), saved_ns);
+    const uint64_t ticks = kap_snap_get_u64(r);
+    s->saved_ns = saved_ns;
+    s->is_vacant = r->version == VACANT_VERSION;
+    const bool is_resumed = kap_stats_can_resume(n, kap_node_graph(n), saved_ns);
     s->had_placeholder = r->version == PLACEHOLDER_VERSION;
     /* After a gap the placeholder may have been reported since the snapshot. Loading a group takes this assumption
      * back. */
-    s->has_placeholder = s->had_placeholder || !s->is_resumed;
-    if (s->is_resumed) {
-        s->ticks = s->ticks_before;
+    s->has_placeholder = s->had_placeholder || !is_resumed;
+    if (is_resumed) {
+        s->ticks = ticks;
         kap_node_set_timer(n, TICK, kap_time_truncate(saved_ns, interval_ns) + interval_ns);
     }
     return kap_snap_end(r, err);
 }
 
-/* Loads the node-wide state (if `kg` is NULL) or that of a group. After a restart it marks the group as silent, or
- * forgets it if it was already silent for long enough. */
+/* Loads the node-wide state (if `kg` is NULL) or that of a group. */
 static enum kap_status load_snapshot(struct kap_node *n, void *state, void *gs, struct kap_group *kg,
                                      struct kap_str data, struct kap_error *err)
 {
     struct state *s = state;
-    struct group *g = gs;
+    struct kap_stats_group *g = gs;
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader_since(&r, data, 1, PLACEHOLDER_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, 1, VACANT_VERSION, err));
     if (!kg)
         return load_node_state(n, s, &r, err);
     s->has_placeholder = s->had_placeholder;
+    if (g->is_loaded) { /* A backfill has found the group again, so the edited script produces it. */
+        g->status = KAP_STATS_CURRENT;
+        return KAP_OK;
+    }
+    g->is_loaded = true;
     g->points = kap_snap_get_i64(&r);
-    g->is_silent = r.version > 1 && kap_snap_get_byte(&r) != 0;
-    if (!s->is_resumed && g->is_silent && s->ticks_before >= REPORTED_TICKS)
-        kap_node_forget_group(n, kg);
-    else if (!s->is_resumed)
-        g->is_silent = true;
+    const uint8_t saved = r.version > 1 ? kap_snap_get_byte(&r) : 0;
+    const bool has_status = saved >= KAP_STATS_FORMER && saved <= KAP_STATS_EXCLUDED;
+    const int64_t silent_since_ns = kap_lifecycle_get_arrival(n->instance, kg) + KAP_S;
+    const bool was_silent = s->saved_ns > silent_since_ns && s->saved_ns - silent_since_ns >= kap_stats_interval(n->gn);
+    g->status = kap_stats_classify_group(n, kg, has_status ? (enum kap_stats_status)saved : KAP_STATS_CURRENT,
+                                         was_silent);
     return kap_snap_end(&r, err);
 }
 
@@ -219,7 +278,7 @@ bool kap_stats_can_resume(const struct kap_node *n, const struct kap_graph_node 
     const struct config *c = stats->config;
     const int64_t now_ns = kap_node_now(n);
     return now_ns >= saved_ns && (now_ns - saved_ns <= c->interval_ns / 100 ||
-                                  (kap_node_gets_input_since(n, saved_ns) && emits_in_recovery(c->source)));
+                                  (kap_node_gets_input_since(n, saved_ns) && emits_in_recovery(stats->watched)));
 }
 
 int64_t kap_stats_interval(const struct kap_graph_node *node)
@@ -229,7 +288,7 @@ int64_t kap_stats_interval(const struct kap_graph_node *node)
 
 const struct kap_graph_node *kap_stats_source(const struct kap_graph_node *node)
 {
-    return node->type == &kap_node_stats ? ((const struct config *)node->config)->source : NULL;
+    return node->watched;
 }
 
 enum kap_status kap_stats_add(struct kap_graph_node *node, int64_t interval_ns, bool align, struct kap_graph_node **ret,
@@ -237,7 +296,8 @@ enum kap_status kap_stats_add(struct kap_graph_node *node, int64_t interval_ns, 
 {
     struct kap_graph_node *stats;
     KAP_TRY(kap_graph_add(node->graph, NULL, &kap_node_stats, &stats, err));
-    *(struct config *)stats->config = (struct config){ .source = node, .interval_ns = interval_ns, .align = align };
+    *(struct config *)stats->config = (struct config){ .interval_ns = interval_ns, .align = align };
+    stats->watched = node;
     if (node->nchildren == 0) {
         struct kap_graph_node *noop;
         KAP_TRY(kap_graph_add(node->graph, node, &kap_node_noop, &noop, err));
@@ -274,19 +334,21 @@ static int64_t get_interval_ns(const struct kap_graph_node *node)
 static void get_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {
     const struct config *c = node->config;
-    if (c->source->nparents == 0)
+    if (node->watched->nparents == 0)
         return;
     ret->ns = c->interval_ns > INT64_MAX / 2 ? INT64_MAX : 2 * c->interval_ns;
-    ret->after = c->source;
+    ret->after = node->watched;
 }
 
 static const struct kap_node_run run = {
     .on_past = KAP_PAST_STOPS,
     .progress = kap_stop_progress,
     .state_size = sizeof(struct state),
-    .group_size = sizeof(struct group),
+    .group_size = sizeof(struct kap_stats_group),
     .open = open_stats,
     .timer = on_timer,
+    .emits_without_data = true,
+    .delete_group = on_delete_group,
     .interval_ns = get_interval_ns,
     .lookback = get_lookback,
     .count_emitted = on_source_emitted,

@@ -213,6 +213,8 @@ static void disable_services(struct kap_services *s)
     s->alert_collect = none->alert_collect;
     s->alert_is_inhibited = NULL;
     s->alert_end_group = NULL;
+    s->alert_command = NULL;
+    s->alert_each_inheritable = NULL;
     s->alert_end_count = NULL;
     s->alert_bundle = NULL;
     s->alert_globals = NULL;
@@ -397,6 +399,7 @@ enum kap_status kap_backfill_run_new(const struct kap_backfill_run_options *o, s
         struct kap_instance *s = kap_runner_instance(f->runner);
         s->budget_bytes = o->budget_bytes;
         s->hides_errors = true;
+        s->is_backfilling = true;
         disable_outputs(f, s);
         if (f->has_state)
             st = kap_instance_load(s, o->state, o->state_changed, err);

@@ -14,10 +14,12 @@
 #include "base/activity.h"
 #include "base/mem.h"
 #include "stream/runtime/window_ring.h"
+#include "stream/runtime/failing_hosts.h"
+#include "stream/runtime/host_tracker.h"
 
 #include <stdatomic.h>
 
-/* Returns the node's state for the group, and resets the group's silence counter. This is the fast case of
+/* Returns the node's state for the group, and records the arrival of its data. This is the fast case of
  * kap_node_group_state(), which it calls if the state is missing or a snapshot is in progress. */
 static inline void *get_group_state(struct kap_node *n, struct kap_group *g)
 {
@@ -26,7 +28,7 @@ static inline void *get_group_state(struct kap_node *n, struct kap_group *g)
     if (g->index >= n->nby_index || !n->by_index[g->index] || n->instance->saving)
         return kap_node_group_state(n, g);
     struct kap_group_state *gs = n->by_index[g->index];
-    n->silences[g->index] = 0;
+    kap_node_note_arrival(n, g);
     return n->run->group_size ? gs->data : NULL;
 }
 
@@ -193,6 +195,9 @@ void kap_emit_point(struct kap_node *n, const struct kap_point *p)
 {
     /* Shows that the thread is not stuck, because one input message may release any number of points. */
     kap_progress_made();
+    if (n->is_tracked)
+        kap_host_tracker_note(n, p->group, p->time_ns);
+    kap_failing_hosts_note_success(n, p->group);
     if (n->capture && n->capture->point)
         n->capture->point(n->capture->ctx, p);
     if (n->watch)
@@ -205,6 +210,8 @@ void kap_emit_point(struct kap_node *n, const struct kap_point *p)
 
 void kap_emit_begin(struct kap_node *n, const struct kap_batch_begin *b)
 {
+    if (n->is_tracked)
+        kap_host_tracker_note(n, b->group, b->time_ns);
     if (n->capture && n->capture->begin)
         n->capture->begin(n->capture->ctx, b);
     if (n->watch)
@@ -216,6 +223,7 @@ void kap_emit_begin(struct kap_node *n, const struct kap_batch_begin *b)
 void kap_emit_batch_point(struct kap_node *n, const struct kap_point *p)
 {
     kap_progress_made();
+    kap_failing_hosts_note_success(n, p->group);
     if (n->capture && n->capture->batch_point)
         n->capture->batch_point(n->capture->ctx, p);
     if (n->watch)
@@ -334,6 +342,7 @@ void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const st
 static void begin_input(struct kap_instance *s)
 {
     kap_counter_add(&s->activity_count, 1);
+    kap_instance_note_arrival(s);
     kap_timing_begin(s, 1);
 }
 
@@ -431,6 +440,7 @@ void kap_instance_end_response(struct kap_instance *s, struct kap_node *query, i
 void kap_instance_progress(struct kap_instance *s, struct kap_node *from, const struct kap_progress *p)
 {
     begin_input(s);
+    s->arrival_s = 0; /* Progress of all groups does not show that any of them has data. */
     kap_emit_progress(from, p);
     end_input(s);
 }
@@ -445,14 +455,12 @@ void kap_instance_delete_group(struct kap_instance *s, struct kap_node *to, stru
     end_input(s);
 }
 
-void kap_instance_end_group(struct kap_instance *s, struct kap_node *to, struct kap_group *g)
+void kap_node_end_group(struct kap_node *to, struct kap_group *g)
 {
-    begin_input(s);
     kap_group_ref(g);
     for (size_t in = 0; in < KAP_MAX(to->gn->nparents, 1) && kap_node_has_group(to, g); in++)
         deliver_delete_group(to, g, (int)in);
-    kap_group_unref(s->groups, g);
-    end_input(s);
+    kap_group_unref(to->instance->groups, g);
 }
 
 /* Notifies the node that the input from parent `in` has ended, and its children once that is so for all its parents. */

@@ -5,6 +5,8 @@
 #include "stream/runtime/trace.h"
 
 #include "base/mem.h"
+#include "stream/runtime/failing_hosts.h"
+#include "stream/runtime/host_tracker.h"
 
 /* Orders timers by their time, and those with equal times by when they were set. */
 static int compare_timers(const void *a, const void *b)
@@ -73,7 +75,7 @@ static struct kap_instance *allocate_instance(struct kap_graph *g, struct kap_st
     kap_mutex_init(&s->wake_lock, "runtime/run:outside");
     s->scratch = kap_arena_new_for(0);
     s->n = g->n;
-    s->nodes = KAP_ARRAY(struct kap_node, KAP_MAX(g->n, (size_t)1));
+    s->nodes = KAP_ARRAY(struct kap_node, KAP_MAX(g->n, (size_t)1) + kap_host_tracker_is_needed(g));
     kap_heap_init(&s->timers, compare_timers, set_timer_heap_index);
     return s;
 }
@@ -92,6 +94,8 @@ static enum kap_status open_nodes(struct kap_instance *s, struct kap_instance **
         }
         n->is_open = true;
     }
+    if (kap_host_tracker_is_needed(s->graph))
+        kap_host_tracker_open(s);
     /* Release the scratch memory that opening has used, because there may be thousands of idle tasks. */
     kap_arena_free(s->scratch);
     s->scratch = kap_arena_new_for(0);
@@ -134,7 +138,8 @@ static void close_node(struct kap_node *n)
         kap_free(timer);
     kap_map_free(n->timers);
     kap_free((void *)n->by_index);
-    kap_free(n->silences);
+    kap_free(n->arrivals_s);
+    kap_failing_hosts_free(n);
     kap_free(n->group_order);
     kap_free(n->out);
     kap_free(n->counters);
@@ -149,10 +154,10 @@ void kap_instance_free(struct kap_instance *s)
     if (s->trace)
         kap_trace_ended(s->trace);
     s->trace = NULL;
-    for (size_t i = s->n; i-- > 0;)
+    for (size_t i = kap_instance_count_nodes(s); i-- > 0;)
         close_groups(&s->nodes[i]);
     s->on_timers_changed = NULL;
-    for (size_t i = s->n; i-- > 0;)
+    for (size_t i = kap_instance_count_nodes(s); i-- > 0;)
         close_node(&s->nodes[i]);
     kap_heap_done(&s->timers);
     kap_free(s->nodes);
@@ -230,6 +235,8 @@ void kap_instance_stats(const struct kap_instance *s, struct kap_task_stats *ret
     struct kap_edge_stats *edges = (struct kap_edge_stats *)(nodes + s->n);
     int64_t *collected = (int64_t *)(edges + nedges), *counters = collected + s->n;
     *ret = (struct kap_task_stats){ .n = s->n, .nodes = nodes, .silent_groups = kap_counter_get(&s->silent_groups) };
+    const int64_t fail_until_ns = kap_counter_get(&s->hosts_fail_until_ns);
+    ret->may_have_failing_hosts = fail_until_ns && kap_node_now(s->nodes) < fail_until_ns;
     add_collected(s, collected);
     for (size_t i = 0; i < s->n; i++) {
         read_node_stats(&s->nodes[i], collected[i], &counters, &edges, &nodes[i]);

@@ -94,6 +94,14 @@ struct kap_watch;  /* The watchers of a node, defined in watch.c. */
 struct kap_trace;  /* A trace of sampled messages (trace.h). */
 struct kap_saving; /* A snapshot in progress, defined in save.c. */
 
+/* Hashes of what a `stats` node counts, by which it notices an edit of the script. Both are 0 if they are unknown. */
+struct kap_watch_hashes {
+    /* Covers the watched node, all nodes above it, and the databases of the task. */
+    uint64_t source;
+    /* Covers only the databases, retention policies and measurements. */
+    uint64_t measurements;
+};
+
 /* One node of a running task. The fields that every message needs come first, so that they share cache lines. */
 struct kap_node {
     /* The callbacks of the node's type. */
@@ -107,10 +115,10 @@ struct kap_node {
     uint32_t nout, nby_index;
     /* The group states, indexed by kap_group.index. A slot is NULL if the node has no state for that group. */
     struct kap_group_state **by_index;
-    /* How long each group has had no message (silent_groups.h), indexed like `by_index`. Each message resets its
-     * group's byte. This is a separate array because a field in the group state would cost each message a cache
-     * miss. */
-    uint8_t *silences;
+    /* When data of each group last arrived, in seconds (group_lifecycle.h), indexed like `by_index`. This is a separate array because a field in the group state would cost each message a cache miss. */
+    uint32_t *arrivals_s;
+    /* The hosts whose latest points have failed in this node (failing_hosts.h), or NULL if there are none. */
+    struct kap_map *failing_hosts;
     /* Callbacks that observe what the node emits, or NULL. */
     const struct kap_capture *capture;
     /* The `stats` nodes that count what this node emits, or NULL. */
@@ -119,6 +127,8 @@ struct kap_node {
     bool has_group_states, is_open;
     /* A node below uses progress messages. */
     bool is_progress_wanted;
+    /* The node reports the groups that it emits to the task's host tracker. */
+    bool is_tracked;
     /* kap_node_wake() was called, and the call of wake() is still due. */
     _Atomic bool is_woken;
     /* Number of points or batches that entered the instance at this node. */
@@ -134,6 +144,8 @@ struct kap_node {
     size_t finished_parents;
     /* The value of kap_instance.search_count when a search last visited this node. */
     uint64_t last_search;
+    /* For a `stats` node, what it counted when the loaded snapshot was saved. */
+    struct kap_watch_hashes saved_watch;
     /* The node's struct kap_node_timer by ID. Is NULL until it sets one. */
     struct kap_map *timers;
     /* Limits the rate at which the node's errors are logged. */
@@ -157,6 +169,8 @@ struct kap_instance {
     kap_counter activity_count;
     /* Number of messages that entered. It selects those that are timed (timing.h). */
     uint32_t message_count;
+    /* When the current message arrived, in seconds. It is 0 if the message does not stem from data. */
+    uint32_t arrival_s;
     /* The value of `message_count` after the latest timed message, and the value above which the next one is timed. */
     uint32_t last_timed, next_timed;
     /* The current message is being timed. */
@@ -200,6 +214,8 @@ struct kap_instance {
     bool continues_replica;
     /* The errors of nodes are counted, but not logged. */
     bool hides_errors;
+    /* The instance only builds state from past points. It cannot end alerts, so it must not declare groups gone. */
+    bool is_backfilling;
     /* The path of the current message. It is recorded only on the slow path. */
     const struct kap_message_cause *cause;
     /* The trace that follows a sample of the messages, or NULL. */
@@ -231,6 +247,8 @@ struct kap_instance {
     /* The `n` nodes, in the order of the graph. */
     struct kap_node *nodes;
     size_t n;
+    /* The host tracker (host_tracker.h), or NULL. It is a further element of `nodes`, which `n` does not count. */
+    struct kap_node *host_tracker;
     struct kap_graph *graph;
     /* The ID of the task. Owned. */
     struct kap_str task;
@@ -255,7 +273,15 @@ struct kap_instance {
     int64_t (*find_input_lag)(void *ctx, int64_t until_ns);
     /* The `ctx` of the four callbacks above. */
     void *engine_task;
-    /* Number of groups at the first check for silent groups (silent_groups.h). */
+    /* The time of the next check for groups that are gone (group_lifecycle.h), or 0 if none is scheduled. */
+    int64_t next_check_ns;
+    /* No group is forgotten before this time, because the task could not receive data for a while. */
+    int64_t forget_from_ns;
+    /* Why the group that is being deleted is gone. Is NULL if a node deletes it. */
+    const char *gone_reason;
+    /* Until this time a node may have failing hosts to report (failing_hosts.h). */
+    kap_counter hosts_fail_until_ns;
+    /* Number of groups when silent groups were first counted. */
     uint32_t initial_groups;
     /* Number of groups that no longer get data, if they are many, are the majority, and the task has gained groups
      * since `initial_groups` was set. Otherwise it is 0. */
@@ -284,6 +310,10 @@ enum kap_status kap_instance_new(struct kap_graph *g, struct kap_str task, const
 int64_t kap_pin_time(int64_t time_ns);
 /* Sets the pinned time for the points of an entry, and what kap_points_are_resubmitted() returns on this thread. */
 void kap_pin_entry(int64_t time_ns, bool is_resubmitted);
+/* Sets when the write that this thread processes has arrived, which saves reading the clock for each point. A time of 0 clears it. */
+void kap_set_write_time(int64_t time_ns);
+/* Sets `arrival_s` for a message that enters the instance. */
+void kap_instance_note_arrival(struct kap_instance *s);
 /* Sets the fields `recovery` and `is_overtaken` for the messages that follow. */
 void kap_instance_set_recovery(struct kap_instance *s, enum kap_recovery_phase phase, bool is_overtaken);
 /* Closes all groups and nodes, children first, and frees the instance. Accepts NULL. */
@@ -294,6 +324,19 @@ struct kap_node *kap_instance_find_node(struct kap_instance *s, const char *name
 static inline bool kap_instance_has_failed(const struct kap_instance *s)
 {
     return atomic_load_explicit(&s->has_failed, memory_order_relaxed);
+}
+
+/* Returns the number of elements of `nodes`, including the host tracker. */
+static inline size_t kap_instance_count_nodes(const struct kap_instance *s)
+{
+    return s->n + (s->host_tracker != NULL);
+}
+
+/* Records that the node has received the current message for a group that has state in it. */
+static inline void kap_node_note_arrival(struct kap_node *n, const struct kap_group *g)
+{
+    if (n->instance->arrival_s)
+        n->arrivals_s[g->index] = n->instance->arrival_s;
 }
 
 /* Returns the group state at `index` in the node's `group_order`, or NULL if there is a hole. */
@@ -329,8 +372,8 @@ void kap_instance_end_response(struct kap_instance *s, struct kap_node *query, i
 void kap_instance_progress(struct kap_instance *s, struct kap_node *from, const struct kap_progress *p);
 /* Feeds the deletion of a group to the node `to`, as if its first parent had emitted it. */
 void kap_instance_delete_group(struct kap_instance *s, struct kap_node *to, struct kap_group *g);
-/* Feeds the deletion of a group to the node `to` once for each of its parents, until the node has deleted the group. */
-void kap_instance_end_group(struct kap_instance *s, struct kap_node *to, struct kap_group *g);
+/* Delivers the deletion of a group to the node `to` once for each of its parents, until the node has deleted the group. */
+void kap_node_end_group(struct kap_node *to, struct kap_group *g);
 /* Notifies all nodes that the input has ended, so that they emit what they have buffered. */
 void kap_instance_finish(struct kap_instance *s);
 /* Lets all nodes complete their outstanding work (kap_node_run.drain) when the task is being stopped, although its
@@ -382,7 +425,9 @@ void kap_instance_lose_past(struct kap_instance *s, const struct kap_lost_past *
 
 /* Reports to the nodes that watch `n` (kap_node_watch()) that it has emitted `points` points of the group, of which the newest has the time `time_ns`. */
 void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points, int64_t time_ns);
-/* Deletes the group in the nodes that watch `n`. */
+/* Returns the hashes of what the `stats` node counts. Its graph must be settled. */
+struct kap_watch_hashes kap_watch_compute_hashes(const struct kap_graph_node *watcher);
+/* Deletes the group in the nodes that watch `n`, and in the nodes below them. */
 void kap_watch_forget(struct kap_node *n, struct kap_group *g);
 /* Removes all watchers of `n`. */
 void kap_watch_free(struct kap_node *n);

@@ -13,7 +13,7 @@
  * caller frees it. As a side effect the graph is finalized with kap_graph_settle(). */
 bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot);
 /* Appends to `out` a snapshot that combines two snapshots of graph `g`. The nodes for which `kept` is true get their
- * state from `of_kept`, and the others from `of_others`. */
+ * state from `of_kept`, and the others from `of_others`. A `stats` node among the others gets the groups of both. */
 void kap_snapshot_merge(const struct kap_graph *g, const bool *kept, struct kap_str of_kept, struct kap_str of_others,
                         struct kap_buf *out);
 

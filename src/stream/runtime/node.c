@@ -9,6 +9,8 @@
 #include "base/mem.h"
 #include "base/small_alloc.h"
 #include "base/data/line.h"
+#include "stream/runtime/failing_hosts.h"
+#include "stream/runtime/group_lifecycle.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -81,6 +83,8 @@ struct kap_groups *kap_node_groups(const struct kap_node *n)
 static _Thread_local int64_t pinned_ns;
 /* The points of that entry were resubmitted after a network partition. */
 static _Thread_local bool are_resubmitted;
+/* When the write that this thread is processing has arrived, or 0. */
+static _Thread_local int64_t write_ns;
 
 int64_t kap_pin_time(int64_t time_ns)
 {
@@ -98,6 +102,19 @@ void kap_pin_entry(int64_t time_ns, bool is_resubmitted)
 {
     pinned_ns = time_ns;
     are_resubmitted = is_resubmitted;
+}
+
+void kap_set_write_time(int64_t time_ns)
+{
+    write_ns = time_ns;
+}
+
+void kap_instance_note_arrival(struct kap_instance *s)
+{
+    int64_t time_ns = s->recovery != KAP_RECOVERY_NONE ? s->replay.position_ns : pinned_ns ? pinned_ns : write_ns;
+    if (!time_ns)
+        time_ns = kap_node_input_time(s->nodes);
+    s->arrival_s = kap_lifecycle_to_seconds(time_ns);
 }
 
 bool kap_points_are_resubmitted(void)
@@ -200,7 +217,7 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
         uint32_t cap = n->nby_index;
         KAP_GROW(n->by_index, cap, g->index + 1);
         memset((void *)(n->by_index + n->nby_index), 0, (cap - n->nby_index) * sizeof *n->by_index);
-        n->silences = kap_realloc(n->silences, cap);
+        n->arrivals_s = kap_realloc(n->arrivals_s, cap * sizeof *n->arrivals_s);
         n->nby_index = cap;
     }
     struct kap_group_state *gs = n->by_index[g->index];
@@ -213,6 +230,9 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
         KAP_GROW(n->group_order, n->cap_order, n->norder + 1);
         n->group_order[n->norder++] = g->index + 1;
         n->by_index[g->index] = gs;
+        n->arrivals_s[g->index] = 0;
+        if (n->norder - n->holes == 1)
+            kap_lifecycle_schedule_check(n->instance);
         kap_counter_add(&n->cardinality, 1);
         kap_node_charge(n, (int64_t)group_state_bytes(n));
         if (n->run->group_open)
@@ -220,7 +240,7 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
     }
     if (n->instance->saving)
         kap_saving_touch(n, gs);
-    n->silences[g->index] = 0;
+    kap_node_note_arrival(n, g);
     return n->run->group_size ? gs->data : NULL;
 }
 
@@ -312,6 +332,7 @@ void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *f
     kap_counter_add(&n->errors, 1);
     struct kap_node_reason *reason = get_reason(n, KAP_REASONS_ERRORS, fmt);
     reason->count++;
+    kap_failing_hosts_note_error(n, g);
     const bool should_log = !n->gn->quiet && !n->instance->hides_errors && !kap_node_is_recovering(n) &&
                             kap_log_enabled(KAP_LOG_ERROR) &&
                             kap_log_limit_allows(&n->error_log_limit, kap_node_now(n), &not_logged);
@@ -477,7 +498,10 @@ int64_t kap_instance_fire_timers(struct kap_instance *s, int64_t now_ns)
         kap_counter_add(&s->activity_count, 1);
         kap_progress_made();
         s->uses_slow_path = s->recovery != KAP_RECOVERY_NONE;
-        if (n->run->timer)
+        s->arrival_s = n->run->emits_without_data ? 0 : kap_lifecycle_to_seconds(now_ns);
+        if (id == KAP_LIFECYCLE_TIMER)
+            kap_lifecycle_check(s, now_ns);
+        else if (n->run->timer)
             n->run->timer(n, n->state, id, now_ns);
         s->uses_slow_path = false;
         kap_arena_reset(s->scratch);
@@ -521,6 +545,7 @@ void kap_instance_wake(struct kap_instance *s)
     s->is_wake_requested = false;
     kap_unlock(&s->wake_lock);
     bool has_changed = false;
+    kap_instance_note_arrival(s);
     for (size_t i = 0; i < s->n; i++)
         if (atomic_exchange(&s->nodes[i].is_woken, false) && s->nodes[i].run->wake)
             has_changed = s->nodes[i].run->wake(&s->nodes[i], s->nodes[i].state) || has_changed;

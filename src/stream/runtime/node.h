@@ -28,6 +28,7 @@
 struct kap_node;
 struct kap_columns;   /* stream/runtime/columns.h */
 struct kap_field_buf; /* stream/runtime/util.h */
+struct kap_group_by;  /* stream/runtime/util.h */
 struct kap_ring;      /* stream/runtime/window_ring.h */
 struct kap_rows;      /* base/data/rows.h */
 struct kap_services;  /* stream/runtime/services.h */
@@ -231,6 +232,16 @@ struct kap_node_run {
     bool (*delete_group)(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in);
     /* Returns whether deleting the group would end an alert. If the callback is NULL, it never would. */
     bool (*has_open_alert)(void *state, void *gs, struct kap_group *g);
+    /* The next three are for alert nodes. This one returns a hash of the event ID that the tags of the group give. */
+    uint64_t (*hash_event_id)(struct kap_node *n, void *state, struct kap_group *g);
+    /* Lets `successor` continue the open alerts of `former`, which is deleted afterwards (host_tracker.h). */
+    void (*replace_group)(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor);
+    /* Continues the alerts that an equal deadman has left open, and adds their groups to its node `stats`. */
+    void (*adopt_alerts)(struct kap_node *n, void *state, struct kap_node *stats);
+    /* Returns the tags by which the node groups its output. It is NULL if the node keeps the groups of its input. */
+    const struct kap_group_by *(*grouping)(const struct kap_graph_node *node);
+    /* Returns whether the script says that the node's data arrive only now and then. */
+    bool (*has_rare_data)(const struct kap_graph_node *node);
     /* Is called when finite input, such as a replay, has ended on parent `in`. The node emits what it has buffered. The
      * runtime calls the children once all parents have finished. */
     void (*finish)(struct kap_node *n, void *state, int in);
@@ -304,6 +315,10 @@ struct kap_node_run {
     bool omits_empty_state;
     /* The node changes the times of the messages that it passes on, as shift() does. */
     bool moves_times;
+    /* The node's timers emit messages for groups that get no data. These do not count as data (group_lifecycle.h). */
+    bool emits_without_data;
+    /* The node fails for a point that lacks a certain field. That is also assumed of nodes with expressions(). */
+    bool needs_field;
     /* What the node does with past points. In a crash recovery the next three flags make exceptions. */
     enum kap_on_past on_past;
     /* The node runs while its task recovers from its own checkpoint, and itself avoids repeating an output. */
@@ -418,7 +433,7 @@ bool kap_node_group_may_come(const struct kap_node *n, const struct kap_graph_no
 /* Closes and frees the group's state in this node only. Use kap_emit_delete_group() to notify the children. */
 void kap_node_forget_group(struct kap_node *n, struct kap_group *g);
 /* Makes `n` watch `source`, another node of the task: kap_node_run.count_emitted is then called for the output of
- * `source`, and a group that `source` deletes is also deleted in `n`. Call it from kap_node_run.open. */
+ * `source`, and a group that `source` deletes is also deleted in `n` and below it. Call it from kap_node_run.open. */
 void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source);
 /* Brings the watchers of `source` up to date; call it before using their counts. This matters if `source` is the task's
  * `stream` node, because the engine routes points past that node and only counts them. */

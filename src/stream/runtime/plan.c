@@ -76,3 +76,36 @@ void kap_plan_make(struct kap_graph *g)
     for (size_t i = g->n; i-- > 0;)
         plan_from_children(sorted[i], &g->plan[sorted[i]->index]);
 }
+
+/* Returns whether nodes of this type may send data out of the task other than as alerts: sinks, httpPost and user
+ * defined functions. */
+static bool is_output(const struct kap_node_type *type)
+{
+    return type->no_children || (type->run && type->run->response_field) || type->uses_host ||
+           type->accepts_any_option || strcmp(type->kind, "udf") == 0;
+}
+
+bool kap_serves_only_alerts(const struct kap_graph_node *node)
+{
+    const struct kap_graph *g = node->graph;
+    bool has_alert = false;
+    for (size_t i = 0; i < g->n; i++)
+        has_alert |= g->nodes[i]->type->has_handlers;
+    if (!has_alert)
+        return false;
+    KAP_AUTO_FREE const struct kap_graph_node **found = KAP_ARRAY(const struct kap_graph_node *, g->n);
+    KAP_AUTO_FREE bool *is_found = KAP_ARRAY(bool, g->n);
+    size_t n = 0;
+    found[n++] = node;
+    for (size_t i = 0; i < n; i++) {
+        if (is_output(found[i]->type))
+            return false;
+        for (size_t k = 0; !found[i]->type->has_handlers && k < found[i]->nchildren; k++) {
+            const struct kap_graph_node *child = found[i]->children[k];
+            if (!is_found[child->index])
+                found[n++] = child;
+            is_found[child->index] = true;
+        }
+    }
+    return true;
+}

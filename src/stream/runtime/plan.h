@@ -33,6 +33,11 @@ struct kap_plan {
     struct kap_columns *columns_below;
 };
 
+/* Returns whether the task has an alert node, and the data of `node` leave the task only through alerts. The server's
+ * defaults for maxAge and fillAbsent apply only to such nodes, so that data written elsewhere are neither dropped nor
+ * invented. */
+bool kap_serves_only_alerts(const struct kap_graph_node *node);
+
 /* Computes the plan of the graph, unless it has one already. */
 void kap_plan_make(struct kap_graph *g);
 

@@ -12,6 +12,8 @@
 #include "stream/runtime/instance.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/timing.h"
+#include "stream/runtime/failing_hosts.h"
+#include "stream/runtime/host_tracker.h"
 
 #include <stdatomic.h>
 
@@ -93,19 +95,19 @@ static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, u
 /* --- Delivering rows --- */
 
 /* A copy of the node's pointers to its group states. The compiler can keep it in registers, whereas it would reload the
- * fields of the node after each store to `silences`. */
+ * fields of the node after each store to `arrivals_s`. */
 struct group_states {
     struct kap_group_state *const *by_index;
-    uint8_t *silences;
-    uint32_t n;
+    uint32_t *arrivals_s;
+    uint32_t n, arrival_s;
 };
 
 static inline struct group_states get_group_states(const struct kap_node *n)
 {
-    return (struct group_states){ n->by_index, n->silences, n->nby_index };
+    return (struct group_states){ n->by_index, n->arrivals_s, n->nby_index, n->instance->arrival_s };
 }
 
-/* Stores the node's state for the group in `*ret`, and resets the group's silence counter. Returns false if there is no
+/* Stores the node's state for the group in `*ret`, and records the arrival of its data. Returns false if there is no
  * state yet. */
 static inline bool find_state(struct group_states in, const struct kap_group *g, void **ret)
 {
@@ -113,7 +115,7 @@ static inline bool find_state(struct group_states in, const struct kap_group *g,
     struct kap_group_state *gs = index < in.n ? in.by_index[index] : NULL;
     if (!gs)
         return false;
-    in.silences[index] = 0;
+    in.arrivals_s[index] = in.arrival_s;
     *ret = gs->data;
     return true;
 }
@@ -159,6 +161,8 @@ static void deliver_rows(struct kap_node *to, int in, struct kap_rows r)
         if (r.n >= KAP_ROWS_MIN) {
             done = call_rows(to, gs, &r);
             stops += done < r.n;
+            for (uint32_t k = 0; to->failing_hosts && k < done; k++)
+                kap_failing_hosts_note_success(to, r.points->groups[r.at[k]]);
         }
         r.n = all;
         if (done < all && !has_task_failed(w))
@@ -171,14 +175,16 @@ static void deliver_rows(struct kap_node *to, int in, struct kap_rows r)
 void kap_emit_rows(struct kap_node *n, const struct kap_rows *r)
 {
     const bool is_observed = n->capture || n->watch;
+    uint32_t k = 0;
     if (n->nout == 1 && !is_observed) {
-        kap_counter_add(&n->out[0].count, r->n);
-        deliver_rows(n->out[0].to, n->out[0].in, *r);
-        return;
+        struct kap_rows routine = *r;
+        k = routine.n = n->is_tracked ? kap_host_tracker_note_rows(n, r) : r->n;
+        kap_counter_add(&n->out[0].count, routine.n);
+        deliver_rows(n->out[0].to, n->out[0].in, routine);
     }
     struct kap_field fields[KAP_ROWS_FIELDS];
     struct kap_point p;
-    for (uint32_t k = 0; (n->nout || is_observed) && k < r->n && !kap_rows_has_task_failed(r); k++) {
+    for (; (n->nout || is_observed) && k < r->n && !kap_rows_has_task_failed(r); k++) {
         kap_rows_point(r, r->at[k], fields, &p);
         kap_rows_set_current(r, k);
         kap_emit_point(n, &p);
@@ -240,6 +246,7 @@ void kap_windows_emit(struct kap_windows *w, const struct kap_batch_begin *b, co
     kap_counter_add(&n->out[0].count, 1);
     if (v.v.type == KAP_MISSING)
         return;
+    kap_failing_hosts_note_success(n->out[0].to, b->group);
     if (w->type != v.v.type || w->name != v.name)
         flush_results(w);
     w->type = v.v.type;
@@ -370,6 +377,7 @@ static void feed_rows(struct row_set *w, struct kap_node *entry, const struct ka
     w->room.used = 0;
     kap_counter_add(&s->activity_count, n);
     kap_counter_add(&entry->collected, n);
+    kap_instance_note_arrival(s);
     kap_timing_begin(s, n);
     deliver_rows(entry, 0, (struct kap_rows){ &w->points, all_indices, n, nfields, w->own });
     kap_timing_end(s, n);

@@ -14,6 +14,7 @@
 #include "base/data/binary.h"
 #include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/plan.h"
+#include "stream/runtime/group_lifecycle.h"
 
 #include <time.h>
 
@@ -23,8 +24,15 @@
  *      G  number of the node, index in its order of groups, the group's dimensions and tags, the group's blob
  *
  * Groups appear in the order in which they were saved. All numbers are little-endian, and a string is preceded by its
- * length. Groups are identified by measurement, dimensions and tags, so that another process can read the snapshot. */
+ * length. Groups are identified by measurement, dimensions and tags, so that another process can read the snapshot.
+ *
+ * The root node has no state, so release 0.4.0 skips G records with its number. They are used for two other things:
+ * - The groups of the host tracker (host_tracker.h).
+ * - The *annex* of a node, which precedes its groups. In place of an index it has ANNEX_BIT and the node's number. Its
+ *   blob has a version, the time of the snapshot, the struct kap_watch_hashes, and for each index in the node's order
+ *   of groups the time at which data last arrived. */
 enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', NODES_MAX = 65536 };
+enum { ROOT_NUMBER = 0, TRACKER_NUMBER = NODES_MAX, ANNEX_BIT = 1 << 30, ANNEX_VERSION = 1 };
 
 static void put_str(struct kap_buf *b, struct kap_str s)
 {
@@ -128,7 +136,7 @@ static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_gro
     if (sv->blob.n == 0)
         return;
     kap_buf_addc(&sv->out, RECORD_GROUP);
-    kap_add_le32(&sv->out, (uint32_t)(n - n->instance->nodes));
+    kap_add_le32(&sv->out, (uint32_t)n->gn->index);
     kap_add_le32(&sv->out, gs->order_index);
     put_group(&sv->out, gs->group);
     put_str(&sv->out, kap_buf_str(&sv->blob));
@@ -168,12 +176,46 @@ static void save_nodes(struct kap_instance *s)
     }
 }
 
+/* Appends the node's annex to the node records. */
+static void save_annex(struct kap_saving *sv, const struct kap_node *n)
+{
+    const struct kap_instance *s = n->instance;
+    struct kap_watch_hashes watch = n->saved_watch;
+    /* A backfill passes the state of a `stats` node on unchanged, so the live node still has to notice an edit. */
+    if (n->gn->watched && !(s->is_backfilling && watch.source))
+        watch = kap_watch_compute_hashes(n->gn);
+    kap_buf_reset(&sv->blob);
+    kap_buf_addc(&sv->blob, ANNEX_VERSION);
+    kap_add_le32(&sv->blob, kap_lifecycle_to_seconds(kap_node_now(n)));
+    kap_add_le64(&sv->blob, watch.source);
+    kap_add_le64(&sv->blob, watch.measurements);
+    for (uint32_t i = 0; i < n->norder; i++)
+        kap_add_le32(&sv->blob, n->group_order[i] ? n->arrivals_s[n->group_order[i] - 1] : 0);
+    kap_buf_addc(&sv->node_records, RECORD_GROUP);
+    kap_add_le32(&sv->node_records, ROOT_NUMBER);
+    kap_add_le32(&sv->node_records, ANNEX_BIT | (n == s->host_tracker ? TRACKER_NUMBER : (uint32_t)n->gn->index));
+    put_group(&sv->node_records, &(struct kap_group){ .dims = &(struct kap_dims){ 0 }, .tags = kap_tags_empty });
+    put_str(&sv->node_records, kap_buf_str(&sv->blob));
+}
+
+/* Writes the annexes of the nodes that have groups, if the task has a use for them. */
+static void save_annexes(struct kap_instance *s)
+{
+    bool are_needed = s->graph->defaults.follow_hosts || s->graph->defaults.forget_groups_ns > 0;
+    for (size_t i = 0; i < s->n; i++)
+        are_needed |= s->nodes[i].gn->watched != NULL;
+    for (size_t i = 0; are_needed && i < kap_instance_count_nodes(s); i++)
+        if (s->nodes[i].run->save && s->nodes[i].norder > s->nodes[i].holes)
+            save_annex(s->saving, &s->nodes[i]);
+}
+
 void kap_instance_save_begin(struct kap_instance *s)
 {
     kap_instance_save_end(s);
     s->save_count++;
     s->saving = KAP_NEW(struct kap_saving);
     save_nodes(s);
+    save_annexes(s);
 }
 
 /* The result of save_next_group(): no group is left, one was skipped, or one was saved. */
@@ -184,11 +226,12 @@ enum step { STEP_END, STEP_SKIPPED, STEP_SAVED };
 static enum step save_next_group(struct kap_instance *s)
 {
     struct kap_saving *sv = s->saving;
-    while (sv->node < s->n && (!s->nodes[sv->node].run->save || sv->at >= s->nodes[sv->node].norder)) {
+    const size_t count = kap_instance_count_nodes(s);
+    while (sv->node < count && (!s->nodes[sv->node].run->save || sv->at >= s->nodes[sv->node].norder)) {
         sv->node++;
         sv->at = 0;
     }
-    if (sv->node == s->n)
+    if (sv->node == count)
         return STEP_END;
     struct kap_node *n = &s->nodes[sv->node];
     struct kap_group_state *gs = kap_node_group_at(n, sv->at++);
@@ -286,6 +329,8 @@ static enum kap_status load_group(struct kap_instance *s, struct kap_node *n, st
                                   struct kap_error *err)
 {
     struct kap_group *g = get_group(s, d);
+    if (kap_node_has_group(n, g))
+        s->arrival_s = KAP_MAX(s->arrival_s, n->arrivals_s[g->index]);
     const enum kap_status st = n->run->load(n, n->state, kap_node_group_state(n, g), g, get_str(d), err);
     kap_group_unref(s->groups, g);
     return st;
@@ -296,9 +341,44 @@ struct group_record {
     struct kap_node *node;
     /* The index that the group had in the node's order of groups. */
     uint32_t order;
+    /* The number of annexes that the node had before the record. A merged snapshot has two for a `stats` node. */
+    uint32_t generation;
+    /* When data of the group last arrived. */
+    uint32_t arrival_s;
     /* The snapshot from the group's identity on, which its blob follows. */
     struct kap_str rest;
 };
+
+/* A decoded annex. */
+struct annex {
+    uint32_t saved_s;
+    struct kap_watch_hashes watch;
+    /* The encoded times of the groups. */
+    struct kap_str arrivals;
+    /* The number of annexes of the node up to this one. */
+    uint32_t generation;
+};
+
+/* Decodes the blob of an annex. Returns false if it is damaged or has an unknown version. */
+static bool decode_annex(struct kap_str blob, struct annex *ret)
+{
+    struct kap_reader d = { .in = blob };
+    if (kap_get_byte(&d, "version") != ANNEX_VERSION)
+        return false;
+    ret->saved_s = kap_get_le32(&d, "time");
+    ret->watch.source = kap_get_le64(&d, "hash");
+    ret->watch.measurements = kap_get_le64(&d, "hash");
+    ret->arrivals = d.in;
+    return !d.bad;
+}
+
+/* Returns when data last arrived for the group at this index, or `default_s` if the annex does not say. */
+static uint32_t get_arrival(const struct annex *annex, size_t order, uint32_t default_s)
+{
+    if (order >= annex->arrivals.n / 4)
+        return default_s;
+    return kap_get_le32(&(struct kap_reader){ .in = kap_strn(annex->arrivals.p + 4 * order, 4) }, "time");
+}
 
 /* The state of kap_instance_load(). */
 struct loading {
@@ -311,6 +391,8 @@ struct loading {
     size_t numbers, numbers_cap;
     /* Says for each node of the instance whether it has been matched with a record. */
     bool *is_matched;
+    /* The latest annex of each node of the instance. */
+    struct annex *annexes;
     /* The group records, which are sorted before they are loaded. */
     struct group_record *v;
     size_t n, cap;
@@ -366,8 +448,8 @@ static enum kap_status read_node(struct kap_instance *s, struct loading *l, stru
     return blob.n ? n->run->load(n, n->state, NULL, NULL, blob, err) : KAP_OK;
 }
 
-/* Skips a group's identity and blob. Fails the reader if they are truncated. */
-static void skip_group(struct kap_reader *d)
+/* Skips a group's identity, and returns its blob. Fails the reader if they are truncated. */
+static struct kap_str skip_group(struct kap_reader *d)
 {
     (void)kap_get_le32(d, "flag");
     (void)get_str(d);
@@ -375,21 +457,40 @@ static void skip_group(struct kap_reader *d)
         (void)get_str(d);
     for (uint64_t texts = (uint64_t)get_count(d) * 2; texts > 0; texts--)
         (void)get_str(d);
-    (void)get_str(d);
+    return get_str(d);
+}
+
+/* Reads the annex of the node with this number, if a node of the instance gets its state. */
+static void read_annex(struct kap_instance *s, struct loading *l, uint32_t number, struct kap_str blob)
+{
+    struct kap_node *n = number == TRACKER_NUMBER ? s->host_tracker : number < l->numbers ? l->by_number[number] : NULL;
+    struct annex *annex = n ? &l->annexes[n - s->nodes] : NULL;
+    if (!annex || !decode_annex(blob, annex) || annex->generation++ > 0)
+        return;
+    n->saved_watch = annex->watch;
+    kap_lifecycle_note_pause(s, (annex->saved_s + INT64_C(1)) * KAP_S);
 }
 
 /* Validates a group record, and adds it to the list of those to load if its node was matched. */
-static enum kap_status read_group(struct loading *l, struct kap_reader *d, struct kap_error *err)
+static enum kap_status read_group(struct kap_instance *s, struct loading *l, struct kap_reader *d,
+                                  struct kap_error *err)
 {
     const uint32_t number = kap_get_le32(d, "node");
     struct group_record r = { .order = kap_get_le32(d, "order") };
     r.node = number < l->numbers ? l->by_number[number] : NULL;
     r.rest = d->in;
-    skip_group(d);
-    if (number >= l->numbers || d->bad)
+    const struct kap_str blob = skip_group(d);
+    if ((number >= l->numbers && number != ROOT_NUMBER) || d->bad)
         return fail_truncated(err);
+    if (number == ROOT_NUMBER && r.order & ANNEX_BIT)
+        read_annex(s, l, r.order ^ ANNEX_BIT, blob);
+    else if (number == ROOT_NUMBER)
+        r.node = s->host_tracker;
     if (!r.node)
         return KAP_OK;
+    const struct annex *annex = &l->annexes[r.node - s->nodes];
+    r.generation = annex->generation;
+    r.arrival_s = get_arrival(annex, r.order, s->arrival_s);
     KAP_GROW(l->v, l->cap, l->n + 1);
     l->v[l->n++] = r;
     return KAP_OK;
@@ -401,6 +502,8 @@ static int compare_group_records(const void *a, const void *b)
     const struct group_record *x = a, *y = b;
     if (x->node != y->node)
         return x->node < y->node ? -1 : 1;
+    if (x->generation != y->generation)
+        return x->generation < y->generation ? -1 : 1;
     return x->order < y->order ? -1 : x->order > y->order;
 }
 
@@ -415,25 +518,33 @@ void kap_instance_lose_past(struct kap_instance *s, const struct kap_lost_past *
  * order, and not in the order in which they were saved. */
 static enum kap_status load_records(struct kap_instance *s, struct kap_str records, bool changed, struct kap_error *err)
 {
-    struct loading l = { .is_script_changed = changed, .is_matched = KAP_ARRAY(bool, s->n + 1) };
+    struct loading l = { .is_script_changed = changed,
+                         .is_matched = KAP_ARRAY(bool, s->n + 1),
+                         .annexes = KAP_ARRAY(struct annex, s->n + 1) };
+    kap_instance_note_arrival(s);
     enum kap_status st = KAP_OK;
     for (struct kap_reader d = { .in = records }; d.in.n && st == KAP_OK;) {
         const uint8_t record = kap_get_byte(&d, "record");
         if (record == RECORD_NODE)
             st = read_node(s, &l, &d, err);
         else if (record == RECORD_GROUP)
-            st = read_group(&l, &d, err);
+            st = read_group(s, &l, &d, err);
         else
             st = kap_fail(err, KAP_EINVAL, "the snapshot is damaged");
     }
     if (l.n)
         qsort(l.v, l.n, sizeof *l.v, compare_group_records);
-    for (size_t i = 0; i < l.n && st == KAP_OK; i++)
+    for (size_t i = 0; i < l.n && st == KAP_OK; i++) {
+        s->arrival_s = l.v[i].arrival_s;
+        if (l.v[i].generation > 1) /* The group was found by a backfill with the present script. */
+            l.v[i].node->saved_watch = l.annexes[l.v[i].node - s->nodes].watch;
         st = load_group(s, l.v[i].node, &(struct kap_reader){ .in = l.v[i].rest }, err);
+    }
     if (changed)
         kap_instance_lose_past(s, &(struct kap_lost_past){ l.is_matched, INT64_MAX, INT64_MIN });
     kap_free((void *)l.by_number);
     kap_free(l.is_matched);
+    kap_free(l.annexes);
     kap_free(l.v);
     return st;
 }
@@ -451,10 +562,11 @@ enum kap_status kap_instance_load(struct kap_instance *s, struct kap_str data, b
 
 /* A record of either type, as next_record() returns it. */
 struct record {
-    /* The whole encoded record, and the node-wide blob if it is a RECORD_NODE. */
+    /* The whole encoded record, and its blob. */
     struct kap_str bytes, blob;
-    /* The number of the node. */
+    /* The number of the node that the record belongs to, which may be TRACKER_NUMBER. */
     uint32_t number;
+    bool is_annex;
     /* The name and the lineage are set only for a RECORD_NODE. */
     struct kap_str name;
     uint64_t lineage;
@@ -473,13 +585,17 @@ static bool next_record(struct kap_reader *d, struct record *ret)
     const char *begin = d->in.p;
     const bool is_node = kap_get_byte(d, "record") == RECORD_NODE;
     ret->number = kap_get_le32(d, "node");
+    ret->is_annex = false;
     if (is_node) {
         ret->name = get_str(d);
         ret->lineage = kap_get_le64(d, "lineage");
         ret->blob = get_str(d);
     } else {
-        (void)kap_get_le32(d, "order");
-        skip_group(d);
+        const uint32_t order = kap_get_le32(d, "order");
+        ret->blob = skip_group(d);
+        ret->is_annex = ret->number == ROOT_NUMBER && order & ANNEX_BIT;
+        if (ret->number == ROOT_NUMBER)
+            ret->number = ret->is_annex ? order ^ ANNEX_BIT : TRACKER_NUMBER;
     }
     ret->bytes = kap_strn(begin, (size_t)(d->in.p - begin));
     return !d->bad;
@@ -498,6 +614,23 @@ static void mark_kept(const struct kap_graph *g, const struct record *r, bool *k
         kept[found->index] = true;
 }
 
+/* Returns whether the snapshot has groups of `stats` nodes, none of which counted what this one counts. */
+static bool has_other_source(const struct kap_graph_node *watcher, struct kap_str snapshot)
+{
+    const uint64_t source = kap_watch_compute_hashes(watcher).source;
+    struct record r = { 0 };
+    struct annex annex;
+    bool has_other = false;
+    for (struct kap_reader d = { .in = strip_prefix(snapshot) }; next_record(&d, &r);) {
+        if (!r.is_annex || !decode_annex(r.blob, &annex) || !annex.watch.source)
+            continue;
+        if (annex.watch.source == source)
+            return false;
+        has_other = true;
+    }
+    return has_other;
+}
+
 bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
 {
     bool *kept = KAP_ARRAY(bool, g->n + 1);
@@ -507,7 +640,20 @@ bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
     for (struct kap_reader d = { .in = strip_prefix(snapshot) }; next_record(&d, &r);)
         if (r.bytes.p[0] == RECORD_NODE)
             mark_kept(g, &r, kept);
+    for (size_t i = 0; i < g->n; i++)
+        if (g->nodes[i]->watched && has_other_source(g->nodes[i], snapshot))
+            kept[i] = false;
     return kept;
+}
+
+/* Returns whether a merged snapshot gets the record. A `stats` node with another source, and the host tracker, get the groups of both snapshots, because past points do not show the hosts that have been silent for long. */
+static bool is_merged(const struct kap_graph *g, const bool *kept, const struct record *r, bool is_of_kept)
+{
+    if (r->number >= g->n)
+        return r->number == TRACKER_NUMBER;
+    if (g->nodes[r->number]->watched && !kept[r->number])
+        return is_of_kept || r->bytes.p[0] == RECORD_GROUP;
+    return kept[r->number] == is_of_kept;
 }
 
 void kap_snapshot_merge(const struct kap_graph *g, const bool *kept, struct kap_str of_kept, struct kap_str of_others,
@@ -518,6 +664,6 @@ void kap_snapshot_merge(const struct kap_graph *g, const bool *kept, struct kap_
     kap_buf_adds(out, "KS3");
     for (size_t i = 0; i < KAP_COUNT(both); i++)
         for (struct kap_reader d = { .in = strip_prefix(both[i]) }; next_record(&d, &r);)
-            if (r.number < g->n && kept[r.number] == (i == 0))
+            if (is_merged(g, kept, &r, i == 0))
                 kap_buf_add(out, r.bytes);
 }

@@ -17,6 +17,7 @@
 
 struct kap_sideload_source; /* stream/nodes/sideload_source.h */
 struct kap_node;
+struct kap_retirements; /* alerts/state/retirements.h */
 
 /* An HTTP request of a node. All pointers are borrowed until the call returns. */
 struct kap_http_request {
@@ -122,9 +123,15 @@ struct kap_services {
     /* Returns whether another alert inhibits the event. May be NULL. */
     bool (*alert_is_inhibited)(void *ctx, const struct kap_event *ev);
     /* Ends the alerts of a group that an alert node has deleted. `last_ns` is the time of the group's last event. It is
-     * INT64_MIN if the node knows no open alert of the group, although an earlier run may have left one. May be
-     * NULL. */
-    void (*alert_end_group)(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns);
+     * INT64_MIN if the node knows no open alert of the group, although an earlier run may have left one. `reason` is the message of the recovery, or NULL for the default. The callback may be NULL. */
+    void (*alert_end_group)(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason);
+    /* Passes a command to the alert table (alerts/state/table.h), after the events so far. May be NULL. */
+    void (*alert_command)(void *ctx, struct kap_str command);
+    /* Calls kap_topics_each_inheritable() (alerts/state/succession.h). May be NULL. */
+    void (*alert_each_inheritable)(void *ctx, const struct kap_alert_lookup *who,
+                                   void (*fn)(void *arg, const struct kap_event *ev), void *arg);
+    /* The hosts that users have retired. May be NULL. */
+    struct kap_retirements *retirements;
     /* Counts the alerts that the alert table has ended without their nodes. When it changes, alert nodes compare their
      * levels with the table. May be NULL. */
     const _Atomic uint32_t *alert_end_count;

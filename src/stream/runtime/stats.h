@@ -56,6 +56,8 @@ struct kap_task_stats {
     int64_t bytes, cpu_ns;
     /* Number of groups that no longer get data, if the task's groups only grow. Otherwise it is 0. */
     int64_t silent_groups;
+    /* A node has recently failed for all points of some host (failing_hosts.h). */
+    bool may_have_failing_hosts;
     /* The `n` nodes, in the order of the graph. */
     struct kap_node_stats *nodes;
     size_t n;

@@ -4,6 +4,7 @@
 #include "base/base64.h"
 #include "base/mem.h"
 #include "stream/runtime/services.h"
+#include "stream/runtime/failing_hosts.h"
 
 void kap_field_buf_done(struct kap_field_buf *b)
 {
@@ -272,7 +273,9 @@ enum kap_status kap_node_predicate(struct kap_node *n, struct kap_lambda *l, str
     struct kap_lambda_env env = kap_lambda_env_point(p);
     env.clock = kap_node_services(n)->clock;
     env.scratch = kap_node_scratch(n);
-    return kap_lambda_eval_bool(l, s, &env, ret, err);
+    KAP_TRY(kap_lambda_eval_bool(l, s, &env, ret, err));
+    kap_failing_hosts_note_success(n, p->group);
+    return KAP_OK;
 }
 
 enum kap_status kap_args_strings(struct kap_strings *out, struct kap_arena *arena, const struct kap_arg *args,

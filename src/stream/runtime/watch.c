@@ -48,7 +48,24 @@ void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points, 
 void kap_watch_forget(struct kap_node *n, struct kap_group *g)
 {
     for (size_t i = 0; i < n->watch->n; i++)
-        kap_node_forget_group(n->watch->watchers[i], g);
+        kap_node_end_group(n->watch->watchers[i], g);
+}
+
+struct kap_watch_hashes kap_watch_compute_hashes(const struct kap_graph_node *watcher)
+{
+    KAP_AUTO_BUF struct kap_buf names = { 0 };
+    const struct kap_graph *g = watcher->graph;
+    for (size_t i = 0; i < g->ndbrps; i++)
+        kap_buf_addf(&names, "%.*s\n%.*s\n", KAP_STR_ARG(g->dbrps[i].db), KAP_STR_ARG(g->dbrps[i].rp));
+    /* The string properties of a `from` node are the names that it selects. */
+    for (const struct kap_graph_node *n = watcher->watched; n->nparents; n = n->parents[0])
+        for (const struct kap_prop *p = n->type->props; n->type->run->route_key && p->kind != KAP_PROP_END; p++)
+            if (p->kind == KAP_PROP_STRING) {
+                kap_buf_add(&names, *(const struct kap_str *)(const void *)((const char *)n->config + p->offset));
+                kap_buf_addc(&names, '\n');
+            }
+    const uint64_t measurements = kap_str_hash(kap_buf_str(&names));
+    return (struct kap_watch_hashes){ (watcher->watched->lineage ^ measurements) | 1, measurements };
 }
 
 void kap_node_update_watchers(struct kap_node *n, const struct kap_graph_node *source)

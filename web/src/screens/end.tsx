@@ -1,17 +1,33 @@
-/* The button that ends an alert, or the alerts of an incident, whose data will not come back. */
+/* The buttons for data that will not come back: they end an alert or the alerts of an incident, or retire a host. */
 import { confirm } from '../ask'
 import { alertName, Button, say, type useAction } from '../parts'
 import { call, mayChange } from '../server'
 import { author, named } from '../take'
-import type { AlertRow } from '../types'
+import { type AlertRow, isMany } from '../types'
 
 async function endAlerts(e: AlertRow): Promise<void> {
   const by = await author()
-  const effect = 'Handlers receive a recovery. If the problem lasts, its next point opens the alert again.'
+  const effect = 'Handlers receive a recovery. If the problem lasts, its next point opens the alert again. A host that sends no data is retired.'
   if (!by || !(await confirm(`End ${alertName(e)}`, effect))) return
   await call('POST', '/alerts/end', { ...named(e), ...by })
   say(`You ended ${alertName(e)}.`)
 }
 
-export const End = ({ e, act }: { e: AlertRow; act: ReturnType<typeof useAction>[0] }) =>
-  mayChange() ? <Button label="End…" act={() => act(() => endAlerts(e))} /> : null
+async function retireHost(host: string): Promise<void> {
+  const by = await author()
+  const effect = 'Its alerts end, and no rule reports it as missing. It is watched again if it writes more than 10 minutes from now.'
+  if (!by || !(await confirm(`Retire ${host}`, effect))) return
+  await call('POST', '/alerts/retire', { hosts: [host], ...by })
+  say(`You retired ${host}.`)
+}
+
+export function End({ e, act }: { e: AlertRow; act: ReturnType<typeof useAction>[0] }) {
+  const host = isMany(e) ? undefined : e.tags.host
+  if (!mayChange()) return null
+  return (
+    <>
+      <Button label="End…" act={() => act(() => endAlerts(e))} />
+      {host && <Button label="Retire…" act={() => act(() => retireHost(host))} />}
+    </>
+  )
+}

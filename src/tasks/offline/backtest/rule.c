@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/instance.h"
+#include "alerts/state/table.h"
 
 struct handler_queue { /* The simulated queue of a handler that combines bursts of alerts into one message. */
     struct kap_messages *messages;
@@ -201,6 +202,27 @@ static void on_alert(void *ctx, struct kap_event *ev)
         update_alert(r, ev);
 }
 
+/* Receives a recovery that the alert table raises. Like a node's event, it counts only in the anonymous topic. */
+static void on_forced_recovery(void *ctx, struct kap_event *ev)
+{
+    struct kap_event *passed = kap_topic_is_anonymous(ev->topic) ? kap_event_ref(ev) : kap_event_derive(ev, ev->topic);
+    on_alert(ctx, passed);
+    kap_event_unref(passed);
+}
+
+static void execute_command(void *ctx, struct kap_str command)
+{
+    const struct kap_rule *r = ctx;
+    kap_rule_topics_execute(r->topics, command, kap_runner_now(r->runner), on_forced_recovery);
+}
+
+static void end_group(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_end_group(who, last_ns, reason, &command);
+    execute_command(ctx, kap_buf_str(&command));
+}
+
 /* Returns the number of global handlers of an alert node, but at least 1. A node without any handler would emit no
  * events, and its alerts would be missing from the result. */
 static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *changes_only)
@@ -296,6 +318,8 @@ static void set_services(struct kap_rule *r)
     r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
     r->services.is_fast_forward = true;
     r->services.alert_collect = on_alert;
+    r->services.alert_command = execute_command;
+    r->services.alert_end_group = end_group;
     r->services.alert_globals = alert_globals;
     r->services.alert_open = alert_open;
     r->services.alert_close = alert_close;

@@ -18,6 +18,8 @@ struct kap_rule_topics {
     struct kap_map *reachable;
     const struct kap_backtest *b;
     kap_rule_topics_fn fn;
+    /* Receives the recoveries of the command that is being executed. */
+    void (*raise)(void *ctx, struct kap_event *ev);
     void *ctx;
     /* Returns `now_ns`, so that handlers with active hours go by the time of the data. */
     struct kap_clock clock;
@@ -69,6 +71,13 @@ static enum kap_status put_handlers(struct kap_rule_topics *t, struct kap_error 
 
 static void on_notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note);
 
+static void on_raise(void *ctx, struct kap_event *ev)
+{
+    const struct kap_rule_topics *t = ctx;
+    if (t->raise)
+        t->raise(t->ctx, ev);
+}
+
 enum kap_status kap_rule_topics_new(const struct kap_backtest *b, const struct kap_handler_type *const *types,
                                     kap_rule_topics_fn fn, void *ctx, struct kap_rule_topics **ret,
                                     struct kap_error *err)
@@ -79,7 +88,7 @@ enum kap_status kap_rule_topics_new(const struct kap_backtest *b, const struct k
                                                 .env = get_handler_env,
                                                 .env_ctx = t,
                                                 .clock = &t->clock,
-                                                .driver = { .ctx = t, .notify = on_notify } };
+                                                .driver = { .ctx = t, .notify = on_notify, .raise = on_raise } };
     t->reachable = kap_map_new();
     t->b = b;
     t->fn = fn;
@@ -253,6 +262,15 @@ void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, in
         t->next_tick_ns = kap_topics_get_next_tick(t->topics);
     t->reconcile_ns = now_ns;
     kap_decision_done(&nested);
+}
+
+void kap_rule_topics_execute(struct kap_rule_topics *t, struct kap_str command, int64_t now_ns,
+                             void (*raise)(void *ctx, struct kap_event *ev))
+{
+    t->now_ns = t->reconcile_ns = now_ns;
+    t->raise = raise;
+    kap_topics_execute(t->topics, command);
+    t->raise = NULL;
 }
 
 bool kap_rule_topics_is_inhibited(struct kap_rule_topics *t, const struct kap_event *ev)

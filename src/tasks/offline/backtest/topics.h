@@ -38,6 +38,9 @@ void kap_rule_topics_free(struct kap_rule_topics *t); /* Accepts NULL. */
 bool kap_rule_topics_is_inhibited(struct kap_rule_topics *t, const struct kap_event *ev);
 /* Applies an event to its topic, and calls the callback for each handler that gets it now. */
 void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, int64_t now_ns);
+/* Executes a command of an alert node. `raise` gets the recoveries that it causes, and must collect them. */
+void kap_rule_topics_execute(struct kap_rule_topics *t, struct kap_str command, int64_t now_ns,
+                             void (*raise)(void *ctx, struct kap_event *ev));
 /* Returns the number of handlers that an alert node gets from `global` sections of the configuration. Sets
  * *changes_only if one of these sections has `state-changes-only`. */
 size_t kap_rule_topics_globals(struct kap_rule_topics *t, const struct kap_graph_node *node, bool *changes_only);

@@ -243,6 +243,34 @@ static void on_alert(void *ctx, struct kap_event *ev)
         add_data(b, ev);
 }
 
+/* Receives a recovery that the alert table raises. Like a node's event, it counts only in the anonymous topic. */
+static void on_forced_recovery(void *ctx, struct kap_event *ev)
+{
+    struct kap_event *passed = kap_topic_is_anonymous(ev->topic) ? kap_event_ref(ev) : kap_event_derive(ev, ev->topic);
+    on_alert(ctx, passed);
+    kap_event_unref(passed);
+}
+
+static int64_t read_clock(void *ctx)
+{
+    const struct run *r = ctx;
+    return r->runner ? kap_runner_now(r->runner) : 0;
+}
+
+static void execute_command(void *ctx, struct kap_str command)
+{
+    kap_topics_execute(((const struct run *)ctx)->topics, command);
+}
+
+/* Ends the alerts of a group that is gone. The output of a test has no recovery for a group that a node deletes. */
+static void end_group(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_end_group(who, last_ns, reason, &command);
+    if (reason)
+        execute_command(ctx, kap_buf_str(&command));
+}
+
 /* --- httpOut, writes, requests and errors --- */
 
 static void add_json(struct kap_buf *b, const json_t *v)
@@ -359,6 +387,8 @@ static void set_services(struct run *r)
     r->services.hostname = KAP_STR("localhost");
     r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
     r->services.alert_collect = on_alert;
+    r->services.alert_command = execute_command;
+    r->services.alert_end_group = end_group;
     r->services.alert_globals = count_global_handlers;
     r->services.publish = on_publish;
     r->services.influxdb_write = on_write;
@@ -383,14 +413,17 @@ static enum kap_status run_task(struct run *r, struct kap_error *err)
 enum kap_status kap_task_test_run(const struct kap_task_test_case *c, struct kap_graph *graph,
                                   struct kap_task_test_outputs *ret, struct kap_error *err)
 {
-    struct run r = { .c = c, .graph = graph, .out = ret, .topics = kap_topics_new(&(struct kap_topics_options){ 0 }) };
+    struct run r = { .c = c, .graph = graph, .out = ret };
+    const struct kap_clock clock = { read_clock, read_clock, &r };
+    r.topics = kap_topics_new(
+        &(struct kap_topics_options){ .clock = &clock, .driver = { .ctx = &r, .raise = on_forced_recovery } });
     *ret = (struct kap_task_test_outputs){ .arena = kap_arena_new() };
     for (size_t i = 0; i < c->nexpect; i++)
         (void)find_or_add_output(ret, c->expect[i].kind, c->expect[i].key);
     set_services(&r);
     const int handle = kap_log_subscribe(on_log, &r);
     const enum kap_status st = run_task(&r, err);
-    kap_runner_free(r.runner);
+    kap_runner_free(KAP_STEAL(r.runner));
     kap_log_unsubscribe(handle);
     kap_topics_free(r.topics);
     kap_free(r.fields);

@@ -367,7 +367,7 @@ WORLD_TEST(an_alert_moves_with_the_number_of_its_node)
 static void end_group(struct world *w, const struct kap_alert_lookup *who, int64_t last_ns)
 {
     struct kap_buf command = { 0 };
-    kap_command_end_group(who, last_ns, &command);
+    kap_command_end_group(who, last_ns, NULL, &command);
     execute(w, &command);
 }
 

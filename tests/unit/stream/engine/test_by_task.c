@@ -100,6 +100,7 @@ static const struct kap_node_type gather_type = { .name = "gather",
                                                   .args = args,
                                                   .run = &gather_run };
 static const struct kap_node_type *all_nodes[100]; /* and gather() */
+static int64_t forget_groups_ns;
 
 /* --- engines --- */
 
@@ -134,7 +135,7 @@ static struct kap_str id_of(size_t task, char *buf)
 static void start(struct kap_engine *e, size_t task, const char *script, struct kap_str snapshot)
 {
     static const struct kap_dbrp dbrp = { { "db", 2 }, { "rp", 2 } };
-    const struct kap_registry registry = { .nodes = all_nodes };
+    const struct kap_registry registry = { .nodes = all_nodes, .defaults.forget_groups_ns = forget_groups_ns };
     KAP_AUTO_FREE char *text = kap_asprintf("var s = stream|from().measurement('m').groupBy('host')\n%s\n", script);
     struct kap_tick_script *s;
     struct kap_graph *g;
@@ -415,9 +416,8 @@ static struct kap_engine *make_aging(unsigned workers, int64_t forget_ns)
     struct kap_engine *e;
     services = kap_services_none;
     services.clock = &clock;
-    const struct kap_engine_options options = {
-        .workers = workers, .clock = &clock, .services = &services, .limits.forget_groups_ns = forget_ns
-    };
+    const struct kap_engine_options options = { .workers = workers, .clock = &clock, .services = &services };
+    forget_groups_ns = forget_ns;
     assert_int_equal(kap_engine_new(&options, &e, NULL), KAP_OK);
     return e;
 }

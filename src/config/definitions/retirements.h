@@ -1,0 +1,28 @@
+/* Stores retirements of hosts (alerts/state/retirements.h) as definitions, in this form:
+ *   {"tags": {"host": "web7"}, "task": "", "by": "ann", "start": "2027-01-01T10:00:02Z", "until": "2027-01-01T10:10:00Z"}
+ *
+ * All functions are thread-safe, but storing blocks and must not be done on the control loop. */
+#ifndef KAP_CONFIG_DEFINITIONS_RETIREMENTS_H
+#define KAP_CONFIG_DEFINITIONS_RETIREMENTS_H
+
+#include "alerts/state/retirements.h"
+#include "config/definitions/definitions.h"
+
+/* Connects the registry of definitions to the set that tasks read. */
+struct kap_stored_retirements {
+    struct kap_definitions *definitions;
+    struct kap_retirements *set;
+    /* Is called with `ctx` after a retirement was added to the set. It must not block. */
+    void (*on_added)(void *ctx);
+    void *ctx;
+    /* The time from which a new retirement also deletes old ones. */
+    _Atomic int64_t next_expiry_ns;
+};
+
+/* Applies the stored retirements, and from then on their changes. `st` is borrowed until kap_definitions_unregister(). */
+enum kap_status kap_stored_retirements_register(struct kap_stored_retirements *st, struct kap_error *err);
+/* Stores a copy of the retirement, in place of one with the same tags and task. Now and then it also deletes those that are older than a week, which all tasks have applied. */
+enum kap_status kap_stored_retirements_put(struct kap_stored_retirements *st, const struct kap_retirement *r,
+                                           struct kap_error *err);
+
+#endif

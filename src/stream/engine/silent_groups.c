@@ -1,0 +1,104 @@
+/* Visits all tasks of a worker for the sake of their *silent* groups, which no longer get data. It counts them for the problem GroupsGrow, deletes them in tasks that are short of memory (budget.c), and implements silent_groups.h. */
+#include "stream/engine/silent_groups.h"
+
+#include "base/mem.h"
+#include "stream/engine/core.h"
+#include "stream/runtime/group_lifecycle.h"
+
+/* Calls `visit` for each task of this worker that gets live input. The calls need no lock, because only this worker removes its tasks. */
+static void visit_tasks(struct kap_worker *w, void (*visit)(struct kap_task *t, void *ctx), void *ctx)
+{
+    struct kap_engine *e = w->engine;
+    size_t n = 0, i = 0;
+    void *value;
+    kap_lock(&e->tasks_lock);
+    struct kap_task **own = KAP_ARRAY(struct kap_task *, kap_map_len(e->tasks) + 1);
+    while (kap_map_next(e->tasks, &i, NULL, &value)) {
+        struct kap_task *t = value;
+        if (t->state == KAP_TASK_RUNNING && t->worker == w && t->is_admitted)
+            own[n++] = t;
+    }
+    kap_unlock(&e->tasks_lock);
+    for (i = 0; i < n; i++) {
+        visit(own[i], ctx);
+        if (kap_instance_has_failed(own[i]->instance))
+            kap_worker_end_failed_task(w, own[i]);
+    }
+    kap_free((void *)own);
+}
+
+static void count_silent_groups(struct kap_task *t, void *ctx)
+{
+    if (t->instance->graph->defaults.forget_groups_ns <= 0)
+        kap_lifecycle_count_silent(t->instance, t->worker->count_times_ns[0]);
+}
+
+static void sweep_groups(struct kap_task *t, void *ctx)
+{
+    kap_budget_sweep_groups(t);
+}
+
+/* Silence is measured from an earlier count, so that a suspension of the process does not make all groups silent. */
+int64_t kap_worker_check_groups(struct kap_worker *w)
+{
+    const int64_t interval_ns = KAP_SILENT_GROUPS_HOURS * KAP_HOUR / KAP_SILENT_COUNTS;
+    const int64_t now_ns = kap_clock_mono(w->engine->clock);
+    if (now_ns - w->counted_ns >= interval_ns) {
+        w->counted_ns = now_ns;
+        visit_tasks(w, count_silent_groups, NULL);
+        memmove(w->count_times_ns, w->count_times_ns + 1, (KAP_SILENT_COUNTS - 1) * sizeof *w->count_times_ns);
+        w->count_times_ns[KAP_SILENT_COUNTS - 1] = kap_clock_wall(w->engine->clock);
+    }
+    if (now_ns - w->swept_ns >= KAP_MINUTE) {
+        w->swept_ns = now_ns;
+        kap_budget_measure_process(w->engine);
+        visit_tasks(w, sweep_groups, NULL);
+    }
+    return KAP_MIN(w->counted_ns + interval_ns, w->swept_ns + KAP_MINUTE) - now_ns;
+}
+
+static void schedule_check(struct kap_task *t, void *ctx)
+{
+    kap_lifecycle_schedule_check(t->instance);
+}
+
+static void schedule_checks(struct kap_worker *w, struct kap_msg *m)
+{
+    visit_tasks(w, schedule_check, NULL);
+    kap_free(m);
+}
+
+void kap_engine_check_retirements(struct kap_engine *e)
+{
+    for (unsigned i = 0; i < e->nworkers; i++) {
+        struct kap_msg *m = KAP_NEW(struct kap_msg);
+        m->run = schedule_checks;
+        kap_worker_send(&e->workers[i], m);
+    }
+}
+
+/* The argument and the result of kap_engine_find_host_arrival(). */
+struct host_search {
+    struct kap_str host;
+    int64_t arrival_ns;
+};
+
+static void search_task(struct kap_task *t, void *ctx)
+{
+    struct host_search *search = ctx;
+    const int64_t arrival_ns = kap_lifecycle_find_host_arrival(t->instance, search->host);
+    search->arrival_ns = KAP_MAX(search->arrival_ns, arrival_ns);
+}
+
+static void search_tasks(struct kap_worker *w, void *search)
+{
+    visit_tasks(w, search_task, search);
+}
+
+int64_t kap_engine_find_host_arrival(struct kap_engine *e, struct kap_str host)
+{
+    struct host_search search = { host, 0 };
+    for (unsigned i = 0; i < e->nworkers; i++)
+        kap_worker_call(&e->workers[i], search_tasks, &search);
+    return search.arrival_ns;
+}

@@ -1,0 +1,287 @@
+/* Implements group_lifecycle.h, which deletes the groups of a task that are gone. */
+#include "stream/runtime/group_lifecycle.h"
+
+#include "alerts/state/retirements.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "stream/runtime/plan.h"
+
+/* Silent groups are reported only if there are REPORTED_MIN of them, because fewer cost too little. The task must also
+ * have gained GROWTH_MIN groups since the first count, which excludes tasks whose groups just return after long
+ * pauses. */
+enum { REPORTED_MIN = 1000, GROWTH_MIN = 100 };
+/* The number of checks within the time of forget-groups-after. */
+enum { FORGET_CHECKS = 8 };
+
+/* --- Facts about a group --- */
+
+struct kap_str kap_lifecycle_get_host(const struct kap_group *g)
+{
+    for (uint32_t i = 0; i < g->tags->n; i++)
+        if (kap_str_is(kap_sym_str(g->tags->v[i].key), KAP_HOST_TAG))
+            return g->tags->v[i].val;
+    return KAP_STR("");
+}
+
+int64_t kap_lifecycle_get_arrival(const struct kap_instance *s, const struct kap_group *g)
+{
+    uint32_t latest_s = 0;
+    for (size_t i = 0; i < kap_instance_count_nodes(s); i++)
+        if (kap_node_has_group(&s->nodes[i], g))
+            latest_s = KAP_MAX(latest_s, s->nodes[i].arrivals_s[g->index]);
+    return latest_s * KAP_S;
+}
+
+int64_t kap_lifecycle_find_host_arrival(struct kap_instance *s, struct kap_str host)
+{
+    uint32_t latest_s = 0;
+    struct kap_group *g;
+    for (size_t i = 0; i < kap_instance_count_nodes(s); i++)
+        for (uint32_t at = 0; kap_node_next_group(&s->nodes[i], &at, &g, NULL);)
+            if (kap_str_eq(kap_lifecycle_get_host(g), host))
+                latest_s = KAP_MAX(latest_s, s->nodes[i].arrivals_s[g->index]);
+    return latest_s * KAP_S;
+}
+
+bool kap_lifecycle_has_open_alert(const struct kap_instance *s, struct kap_group *g)
+{
+    for (size_t i = 0; i < s->n; i++) {
+        const struct kap_node *n = &s->nodes[i];
+        if (n->run->has_open_alert && kap_node_has_group(n, g) &&
+            n->run->has_open_alert(n->state, kap_node_find_state(n, g), g))
+            return true;
+    }
+    return false;
+}
+
+bool kap_lifecycle_is_watched(const struct kap_instance *s, const struct kap_group *g)
+{
+    for (size_t i = 0; i < s->n; i++)
+        if (s->nodes[i].gn->watched && kap_node_has_group(&s->nodes[i], g))
+            return true;
+    return false;
+}
+
+/* Finds the retirement that covers all data of the group. Prometheus rules are exempt: their query says what exists. */
+static bool find_retirement(const struct kap_instance *s, const struct kap_group *g, struct kap_retirement_terms *ret)
+{
+    if (!kap_retirements_find(s->services->retirements, s->task, g->tags, ret))
+        return false;
+    for (size_t i = 0; i < s->n; i++)
+        if (s->nodes[i].gn->type->survives_edits)
+            return false;
+    const int64_t arrival_ns = kap_lifecycle_get_arrival(s, g);
+    return arrival_ns && arrival_ns <= ret->until_ns;
+}
+
+bool kap_lifecycle_is_retired(const struct kap_instance *s, const struct kap_group *g)
+{
+    struct kap_retirement_terms terms;
+    return find_retirement(s, g, &terms);
+}
+
+/* Returns whether the group has had no data since this time, and no node exists to report that, as a deadman or a barrier without delete() does. With `includes_watched`, a deadman keeps only a group without tags. */
+static bool is_abandoned(const struct kap_instance *s, const struct kap_group *g, int64_t since_ns,
+                         bool includes_watched)
+{
+    const int64_t arrival_ns = kap_lifecycle_get_arrival(s, g);
+    if (!arrival_ns || arrival_ns + KAP_S > since_ns)
+        return false;
+    for (size_t i = 0; i < s->n; i++) {
+        const struct kap_node *n = &s->nodes[i];
+        if (!n->run->emits_without_data || !kap_node_has_group(n, g))
+            continue;
+        if (n->gn->watched ? !includes_watched || g->tags->n == 0 : !kap_plan(n->gn)->ends_groups)
+            return false;
+    }
+    return true;
+}
+
+int64_t kap_lifecycle_find_longest_period(const struct kap_graph *g)
+{
+    int64_t longest_ns = 0;
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_node_run *run = g->nodes[i]->type->run;
+        struct kap_node_lookback lookback = { 0 };
+        if (!run->interval_ns)
+            continue;
+        if (run->lookback)
+            run->lookback(g->nodes[i], &lookback);
+        const int64_t interval_ns = run->interval_ns(g->nodes[i]);
+        longest_ns = KAP_MAX(longest_ns, KAP_MAX(lookback.ns, interval_ns));
+    }
+    return longest_ns;
+}
+
+/* References to all groups that have state in a task. */
+struct group_list {
+    struct kap_group **v;
+    size_t n;
+};
+
+/* Lists each group once, in an order that is the same on all replicas. */
+static struct group_list list_groups(struct kap_instance *s)
+{
+    KAP_AUTO_FREE bool *is_listed = KAP_ARRAY(bool, kap_groups_limit(s->groups) + 1);
+    struct group_list list = { KAP_ARRAY(struct kap_group *, kap_groups_limit(s->groups) + 1), 0 };
+    struct kap_group *g;
+    for (size_t i = 0; i < kap_instance_count_nodes(s); i++)
+        for (uint32_t at = 0; kap_node_next_group(&s->nodes[i], &at, &g, NULL);) {
+            if (!is_listed[g->index])
+                list.v[list.n++] = kap_group_ref(g);
+            is_listed[g->index] = true;
+        }
+    return list;
+}
+
+static void free_group_list(struct kap_instance *s, struct group_list list)
+{
+    for (size_t i = 0; i < list.n; i++)
+        kap_group_unref(s->groups, list.v[i]);
+    kap_free((void *)list.v);
+}
+
+/* --- Deleting a group --- */
+
+void kap_lifecycle_end_below(struct kap_node *n, struct kap_group *g, const char *reason)
+{
+    struct kap_instance *s = n->instance;
+    kap_counter_add(&s->activity_count, 1);
+    s->gone_reason = reason;
+    if (kap_node_has_group(n, g))
+        kap_node_end_group(n, g);
+    else if (reason && n->gn->type->has_handlers) /* An edit may have cost the node its state of an open alert. */
+        (void)n->run->delete_group(n, n->state, NULL, g, 0);
+    s->gone_reason = NULL;
+}
+
+void kap_lifecycle_end_group(struct kap_instance *s, struct kap_group *g, const char *reason)
+{
+    kap_group_ref(g);
+    for (size_t i = 0; i < s->n; i++) /* Parents come before their children. */
+        if (s->nodes[i].gn->type->has_handlers ||
+            (kap_node_has_group(&s->nodes[i], g) && kap_serves_only_alerts(s->nodes[i].gn)))
+            kap_lifecycle_end_below(&s->nodes[i], g, reason);
+    kap_group_unref(s->groups, g);
+}
+
+void kap_lifecycle_end_silent_group(struct kap_instance *s, struct kap_group *g, int64_t since_ns)
+{
+    KAP_AUTO_BUF struct kap_buf reason = { 0 };
+    kap_buf_adds(&reason, "no data since ");
+    kap_time_rfc3339nano(&reason, since_ns / KAP_S * KAP_S);
+    kap_lifecycle_end_group(s, g, reason.p);
+}
+
+/* Deletes a silent group in all nodes. */
+static void forget_group(struct kap_instance *s, struct kap_group *g)
+{
+    if (s->graph->defaults.follow_hosts)
+        kap_lifecycle_end_silent_group(s, g, kap_lifecycle_get_arrival(s, g));
+    for (size_t i = 0; i < kap_instance_count_nodes(s); i++)
+        kap_lifecycle_end_below(&s->nodes[i], g, NULL);
+    kap_arena_reset(s->scratch);
+}
+
+static void retire_group(struct kap_instance *s, struct kap_group *g, const struct kap_sym *by)
+{
+    KAP_AUTO_FREE char *reason = kap_asprintf("retired by %s", by->n ? by->s : "a user");
+    kap_lifecycle_end_group(s, g, reason);
+    if (s->host_tracker)
+        kap_node_forget_group(s->host_tracker, g);
+    kap_arena_reset(s->scratch);
+}
+
+/* --- Checks on the task's timer --- */
+
+/* Returns the time between two checks for groups to forget, or 0 if the task forgets none. */
+static int64_t get_forget_interval(const struct kap_instance *s)
+{
+    const int64_t forget_ns = s->graph->defaults.forget_groups_ns;
+    return forget_ns > 0 ? KAP_MAX(forget_ns / FORGET_CHECKS, 100 * KAP_MS) : 0;
+}
+
+/* Sets the timer to the next time at which groups may be gone, but no later than `latest_ns`. */
+static void set_check_timer(struct kap_instance *s, int64_t now_ns, int64_t latest_ns)
+{
+    const int64_t interval_ns = get_forget_interval(s);
+    const int64_t forget_ns = interval_ns ? kap_time_truncate(now_ns, interval_ns) + interval_ns : INT64_MAX;
+    const int64_t retire_ns = kap_retirements_find_next_time(s->services->retirements, now_ns);
+    const int64_t at_ns = KAP_MIN(latest_ns, KAP_MIN(forget_ns, retire_ns));
+    if (at_ns == INT64_MAX || (s->next_check_ns && s->next_check_ns <= at_ns))
+        return;
+    s->next_check_ns = at_ns;
+    kap_node_set_timer(s->nodes, KAP_LIFECYCLE_TIMER, at_ns);
+}
+
+void kap_lifecycle_schedule_check(struct kap_instance *s)
+{
+    const bool has_retirements = !kap_retirements_is_empty(s->services->retirements);
+    if (s->is_backfilling || (!has_retirements && !get_forget_interval(s)) || kap_groups_limit(s->groups) == 0)
+        return;
+    /* A retirement may have started already, if the task was stopped or this member was cut off. */
+    const int64_t now_ns = kap_node_now(s->nodes);
+    set_check_timer(s, now_ns, has_retirements ? kap_retirement_choose_start(now_ns) : INT64_MAX);
+}
+
+void kap_lifecycle_note_pause(struct kap_instance *s, int64_t since_ns)
+{
+    const int64_t now_ns = kap_node_now(s->nodes), interval_ns = get_forget_interval(s);
+    if (now_ns - since_ns > 2 * interval_ns)
+        s->forget_from_ns = now_ns + 2 * interval_ns;
+}
+
+void kap_lifecycle_check(struct kap_instance *s, int64_t now_ns)
+{
+    const struct kap_node_defaults *options = &s->graph->defaults;
+    const int64_t interval_ns = get_forget_interval(s);
+    kap_lifecycle_note_pause(s, s->next_check_ns);
+    s->next_check_ns = 0;
+    const bool forgets = interval_ns && now_ns >= s->forget_from_ns;
+    /* The rounding makes an additional check on one replica find no further groups. */
+    const int64_t silent_ns = forgets ? kap_time_truncate(now_ns, interval_ns) - options->forget_groups_ns : 0;
+    const struct group_list list = list_groups(s);
+    for (size_t i = 0; i < list.n; i++) {
+        struct kap_retirement_terms terms;
+        if (find_retirement(s, list.v[i], &terms) && terms.start_ns <= now_ns)
+            retire_group(s, list.v[i], terms.by);
+        if (forgets && is_abandoned(s, list.v[i], silent_ns, options->follow_hosts))
+            forget_group(s, list.v[i]);
+    }
+    if (list.n)
+        set_check_timer(s, now_ns, INT64_MAX);
+    free_group_list(s, list);
+}
+
+/* --- Memory --- */
+
+void kap_lifecycle_count_silent(struct kap_instance *s, int64_t since_ns)
+{
+    const struct group_list list = list_groups(s);
+    const uint32_t all = (uint32_t)list.n;
+    uint32_t silent = 0;
+    for (size_t i = 0; i < list.n; i++)
+        silent += is_abandoned(s, list.v[i], since_ns, false);
+    free_group_list(s, list);
+    if (s->initial_groups == 0)
+        s->initial_groups = all;
+    const bool only_grows = silent >= REPORTED_MIN && silent > all - silent && all >= s->initial_groups + GROWTH_MIN;
+    atomic_store(&s->silent_groups, only_grows ? silent : 0);
+}
+
+/* Returns whether the group has a value for `tag`, or is grouped by measurement if `tag` is NULL. */
+static bool is_grouped_by(const struct kap_group *g, const struct kap_sym *tag)
+{
+    const struct kap_str *value = tag ? kap_tags_get(g->tags, tag) : NULL;
+    return tag ? value && value->n > 0 : g->dims->by_name;
+}
+
+void kap_lifecycle_sweep(struct kap_instance *s, const struct kap_sym *tag, int64_t since_ns)
+{
+    const struct group_list list = list_groups(s);
+    for (size_t i = 0; i < list.n; i++)
+        if (is_grouped_by(list.v[i], tag) && is_abandoned(s, list.v[i], since_ns, false) &&
+            !kap_lifecycle_has_open_alert(s, list.v[i]))
+            forget_group(s, list.v[i]);
+    free_group_list(s, list);
+}

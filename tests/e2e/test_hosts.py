@@ -1,0 +1,228 @@
+#!/usr/bin/env python3
+"""Hosts that come and go, on one server and in a cluster. unit/stream/nodes/test_group_lifecycle.c has the single rules.
+
+usage: test_hosts.py DEBUG_BUILD [RELEASE_BUILD]
+"""
+import json
+import pathlib
+import sys
+import time
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from browser import Browser  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_delivered, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
+from influxdb import SharedServers  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+CONFIG = '[alert]\n  single-messages = 0\n[task]\n  follow-hosts = true\n'
+DISK = """dbrp "machine"."autogen"
+stream|from().measurement('disk').groupBy('team', 'host', 'path')
+|alert().id('{{ .Tags.host }}:{{ .Tags.path }}').crit(lambda: "v" > 90).stateChangesOnly().topic('ops')"""
+SILENT = """dbrp "machine"."autogen"
+stream|from().measurement('system').groupBy(%s)
+|deadman(0.0, 1s).id('{{ .TaskName }}:{{ .Tags.host }}').stateChangesOnly().topic('ops')"""
+
+
+def make_disk_lines(start, minutes, team, **volumes):
+    return ''.join(f'disk,host=a,team={team},path={path} v={used} {start + 60 * minute}\n' for minute in minutes for path, used in volumes.items())
+
+
+def make_volume_story(start):
+    """A volume is full, its host changes the team, the volume is unmounted, and it is full again three hours later."""
+    return [make_disk_lines(start, range(5), 'db', root=1, mnt=99), make_disk_lines(start, range(5, 10), 'web', root=1, mnt=99),
+            make_disk_lines(start, range(10, 80), 'web', root=1), make_disk_lines(start, [179], 'web', root=1, mnt=99)]
+
+
+class Site(unittest.TestCase):
+    def begin(self, size, config=''):
+        cluster = Cluster(BUILD, ('serverA', 'serverB', 'serverC')[:size], CONFIG + config)
+        self.addCleanup(cluster.__exit__, None, None, None)
+        cluster.start()
+        if size > 1:
+            cluster.join()
+            wait_one_view(cluster.members)
+        self.members, self.member, self.sink = cluster.members, cluster.members[-1], Sink()
+        self.addCleanup(self.sink.close)
+        self.member.post('/alerts/topics/ops/handlers', {'id': 'page', 'kind': 'post', 'options': {'url': self.sink.url}})
+
+    def run_client(self, *args):
+        return self.member.client('kapacitor', *args)[1]
+
+    def define(self, task, script):
+        self.member.post('/tasks', {'id': task, 'type': 'stream', 'status': 'enabled', 'script': script})
+        self.wait_running(task)
+
+    def wait_running(self, task):
+        wait_for('the task runs', lambda: all(task in member.running() for member in self.members))
+
+    def write(self, series, value=1):
+        self.member.write(f'{series} v={value} {time.time_ns()}\n')
+
+    def levels(self, alert):
+        return [d.event['level'] for d in self.sink.all() if d.event['id'] == alert]
+
+    def wait_levels(self, alert, *levels):
+        wait_for(f'{alert} is {levels}', lambda: len(self.levels(alert)) >= len(levels))
+        self.assertEqual(self.levels(alert), list(levels), [(d.event['time'], d.event['message']) for d in self.sink.all()])
+
+    def let_die(self, host, task='silent'):
+        """A host writes once, and is reported. That also proves that the deadman has looked at all other hosts."""
+        self.write(f'system,host={host},team=db')
+        self.wait_levels(f'{task}:{host}', 'CRITICAL')
+        wait_settled(self.members)
+
+    def wait_why(self, alert, text):
+        wait_for(text, lambda: text in self.run_client('alerts', 'why', f'ops/{alert}'))
+
+
+class Volumes(Site):
+    def test_an_alert_follows_its_host_and_ends_with_its_volume(self):
+        self.begin(3)
+        self.define('disk', DISK)
+        parts = make_volume_story(int(time.time()) - 3 * 3600)
+        self.member.write(parts[0], precision='s')
+        self.wait_levels('a:mnt', 'CRITICAL')
+        wait_settled(self.members)
+        self.member.write(parts[1], precision='s')
+        self.wait_why('a:mnt', 'taken over by the group host=a,path=mnt,team=web')
+        wait_settled(self.members)
+        self.member.write(parts[2], precision='s')
+        self.wait_why('a:mnt', 'a:mnt: no data since')
+        wait_settled(self.members)
+        self.member.write(parts[3], precision='s')
+        self.wait_levels('a:mnt', 'CRITICAL', 'OK', 'CRITICAL')
+
+    @soak_only
+    def test_a_problem_names_the_hosts_without_the_field(self):
+        self.begin(1)
+        self.define('disk', DISK)
+
+        def is_named():
+            self.member.write('disk,host=a v=1\ndisk,host=b v=1\ndisk,host=upgraded used=1\n')
+            return 'task disk runs here, but all points of 1 host (upgraded)' in self.member.client('kapacitor-ctl', 'status', check=False)[1]
+        wait_for('the problem', is_named, 90, every=1)
+
+
+class Offline(SharedServers):
+    def test_a_backtest_and_a_task_test_decide_as_the_server_does(self):
+        lines = ''.join(make_volume_story(1577836800))
+        influx = self.start_influxdb(databases=['machine'])
+        influx.write(lines.splitlines(), 'machine')
+        member = self.start_member(BUILD, influx.make_section() + CONFIG + '[backtest]\n  low-priority = false\n')
+        expected = ('2020-01-01T00:00:00Z CRITICAL a:mnt: a:mnt is CRITICAL\n'
+                    '2020-01-01T01:11:00Z OK a:mnt: a:mnt: no data since 2020-01-01T00:09:00Z\n'
+                    '2020-01-01T02:59:00Z CRITICAL a:mnt: a:mnt is CRITICAL\n')
+        script, config, test = (self.folder / name for name in ('disk.tick', 'options.conf', 'disk.test.yaml'))
+        script.write_text(DISK)
+        config.write_text(CONFIG)
+        test.write_text(json.dumps({'script': script.name, 'cases': [{'name': 'mnt', 'precision': 's', 'data': lines, 'expect': {'alerts': expected}}]}))
+        member.client('kapacitor', 'test', '-config', str(config), str(test))
+        result = json.loads(member.client('kapacitor', 'backtest', str(script), '-json', '-from', '2020-01-01', '-to', '2020-01-01 04:00')[1])
+        self.assertEqual([alert['begin'] for alert in result['alerts']], ['2020-01-01T00:00:00Z', '2020-01-01T02:59:00Z'], result)
+        self.assertEqual(result['alerts'][0]['duration'], '1h11m0s')
+
+
+class Button(Site):
+    def test_the_console_retires_a_host_that_its_task_no_longer_knows(self):
+        self.begin(1)
+        self.define('disk', DISK)
+        self.write('disk,host=old,path=mnt', 99)
+        self.wait_levels('old:mnt', 'CRITICAL')
+        self.run_client('disable', 'disk')
+        self.run_client('enable', 'disk')
+        self.wait_running('disk')
+        browser = Browser()
+        self.addCleanup(browser.end)
+        browser.open(self.member.url + '/alerts/ops/old:mnt')
+        browser.sees('Retire…')
+        browser.eval('[...document.querySelectorAll("button")].find(b => b.textContent == "Retire…").click()')
+        browser.until('document.activeElement.matches(".ask input")', 25)
+        browser.type('ann\n')
+        browser.sees('Retire old')
+        browser.eval('document.querySelector(".ask .main").click()')
+        browser.sees('You retired old')
+        self.wait_levels('old:mnt', 'CRITICAL', 'OK')
+
+
+class Retiring(Site):
+    def test_a_retired_host_pages_nobody(self):
+        self.begin(3)
+        self.define('disk', DISK)
+        self.define('silent', SILENT % "'host'")
+        self.write('disk,host=scaled,path=mnt', 99)
+        self.wait_levels('scaled:mnt', 'CRITICAL')
+        wait_settled(self.members)
+        self.assertRegex(self.run_client('alerts', 'retire', '-by', 'ann', 'scaled', 'typo'), r'\A[^\n]*"typo"[^\n]*\n?\Z')
+        self.wait_why('scaled:mnt', 'retired by ann')
+        wait_for('all members have it', lambda: len({m.get('/cluster/status')['definitions'] for m in self.members}) == 1)
+        self.write('system,host=scaled')
+        self.write('disk,host=scaled,path=mnt', 99)
+        self.let_die('broken')
+        self.assertEqual(self.levels('silent:scaled'), [])
+        self.wait_levels('scaled:mnt', 'CRITICAL', 'OK')
+        self.assertIn('host=scaled', self.run_client('audit', '-kind', 'retirement'))
+        for body in {}, {'hosts': 'a'}, {'hosts': [' ']}, {'hosts': [1]}, {'hosts': ['a'] * 101}, {'hosts': ['a'], 'for': '2d'}:
+            self.assertEqual(self.member.request('POST', '/kapacitor/v1/alerts/retire', body)[0], 400, body)
+
+    def test_ending_a_deadman_retires_only_a_silent_host_and_survives_a_crash(self):
+        self.begin(1)
+        self.define('disk', DISK)
+        self.define('silent', SILENT % "'host'")
+        self.write('disk,host=old,path=mnt', 99)
+        self.let_die('old')
+        self.let_die('partly')
+        self.write('disk,host=partly,path=mnt', 99)
+        self.wait_levels('partly:mnt', 'CRITICAL')
+        self.run_client('alerts', 'end', 'ops/silent:partly', 'ops/silent:old')
+        self.wait_levels('old:mnt', 'CRITICAL', 'OK')
+        wait_delivered(self.members)
+        wait_stored(self.members)
+        self.member.kill()
+        self.member.start()
+        self.wait_running('silent')
+        self.let_die('marker')
+        self.assertEqual([self.levels(alert) for alert in ('silent:old', 'silent:partly', 'partly:mnt')], [['CRITICAL', 'OK']] * 2 + [['CRITICAL']])
+        self.write('system,host=old')
+        self.wait_levels('silent:old', 'CRITICAL', 'OK', 'CRITICAL')
+
+
+class Rules(Site):
+    def assert_acknowledged(self, alert):
+        for member in self.members:
+            shown = member.get(f'/alerts/events/ops/{alert}')
+            self.assertEqual((shown['level'], shown['by']['name']), ('CRITICAL', 'ann'))
+
+    def test_a_host_stays_down_when_its_rule_is_edited(self):
+        self.begin(1, '  fill = true\n')
+        self.define('silent', SILENT % "'host'")
+        self.let_die('down')
+        self.run_client('alerts', 'ack', '-by', 'ann', 'ops/silent:down')
+        (self.member.folder / 'new.tick').write_text(SILENT % "'host', 'team'")
+        self.run_client('define', 'silent', '-tick', str(self.member.folder / 'new.tick'))
+        self.let_die('marker')
+        self.assert_acknowledged('silent:down')
+        self.assertEqual(self.levels('silent:down'), ['CRITICAL'])
+        self.write('system,host=down,team=db')
+        self.wait_levels('silent:down', 'CRITICAL', 'OK', 'CRITICAL')
+
+    def test_a_host_stays_down_when_its_rule_is_renamed(self):
+        self.begin(1, '  fill = false\n')
+        self.define('silent', SILENT % "'host'")
+        self.let_die('down')
+        self.run_client('alerts', 'ack', '-by', 'ann', 'ops/silent:down')
+        self.run_client('delete', 'tasks', 'silent')
+        self.define('renamed', SILENT % "'host'")
+        self.wait_why('silent:down', 'taken over by the task renamed')
+        self.member.stop()
+        self.member.start()
+        self.wait_running('renamed')
+        self.let_die('marker', 'renamed')
+        self.assert_acknowledged('silent:down')
+        self.assertEqual(self.levels('renamed:down'), [])
+        wait_for('the recovery', lambda: self.write('system,host=down') or self.levels('silent:down') == ['CRITICAL', 'OK'])
+        wait_for('the next outage has the new name', lambda: self.levels('renamed:down'))
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + sys.argv[3:], verbosity=2)
