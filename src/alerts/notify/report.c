@@ -155,7 +155,7 @@ static struct kap_str make_labelled_headline(const struct kap_event *ev, struct 
     return kap_str(kap_arena_printf(arena, "%.*s (%.*s)", KAP_STR_ARG(text), KAP_STR_ARG(*where)));
 }
 
-static void describe_labelled(struct builder *m)
+static void describe_labelled(struct builder *m, const struct kap_rule_facts *rule)
 {
     const struct kap_event *ev = m->ev;
     struct kap_report *r = &m->report;
@@ -166,7 +166,7 @@ static void describe_labelled(struct builder *m)
     else if (ev->details.n > LINE_BYTES)
         r->description = ev->details; /* The title has only the beginning of such a long message. */
     struct kap_problem_report problem;
-    if (kap_problem_report_make(ev, m->arena, &problem)) {
+    if (!rule->has_only_single_reports && kap_problem_report_make(ev, m->arena, &problem)) {
         r->headline = problem.headline;
         r->description = problem.advice;
         add_row(m, &r->facts, KAP_STR("Cause"), problem.cause);
@@ -227,7 +227,7 @@ static struct kap_report describe_alert(const struct kap_event *ev, const struct
     struct builder m = { ev, arena, { .level = ev->level, .value = KAP_STR(""), .description = KAP_STR("") } };
     struct kap_report *r = &m.report;
     if (kap_event_has_labels(ev))
-        describe_labelled(&m);
+        describe_labelled(&m, rule);
     else
         describe_scripted(&m, rule);
     for (uint32_t i = 0; i < ev->tags->n; i++)

@@ -57,8 +57,7 @@ static json_t *make_digests(const struct kap_api *api, const char *key)
     const struct kap_config *config = kap_overrides_config(api->overrides);
     for (const struct kap_handler_type *const *type = api->handler_types; *type; type++)
         kap_config_each_service_setting(config, (*type)->section, add_setting, digests);
-    add_key(digests, "[alert]", "default-texts",
-            kap_str(kap_overrides_uses_classic_texts(api->overrides) ? "classic" : "report"));
+    add_key(digests, "[alert]", "default-texts", kap_overrides_get_default_texts(api->overrides));
     kap_sideload_each_folder(add_folder, digests);
     return digests;
 }
