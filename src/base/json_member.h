@@ -50,6 +50,33 @@ static inline void kap_json_member_time(struct kap_json *j, const char *key, int
     kap_json_time(j, value);
 }
 
+static inline void kap_json_member_null(struct kap_json *j, const char *key)
+{
+    kap_json_key(j, key);
+    kap_json_null(j);
+}
+
+/* Writes a member whose value is a complete JSON text, which is copied unchanged. */
+static inline void kap_json_member_raw(struct kap_json *j, const char *key, struct kap_str value)
+{
+    kap_json_key(j, key);
+    kap_json_raw(j, value);
+}
+
+/* Begins a member whose value is an object. The caller closes it with kap_json_object_end(). */
+static inline void kap_json_member_object(struct kap_json *j, const char *key)
+{
+    kap_json_key(j, key);
+    kap_json_object(j);
+}
+
+/* Begins a member whose value is an array. The caller closes it with kap_json_array_end(). */
+static inline void kap_json_member_array(struct kap_json *j, const char *key)
+{
+    kap_json_key(j, key);
+    kap_json_array(j);
+}
+
 /* Returns the text of a JSON string, borrowed from `v`. Returns an empty text if `v` is NULL or not a string. */
 static inline struct kap_str kap_json_text(const json_t *v)
 {

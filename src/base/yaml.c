@@ -442,9 +442,8 @@ static enum kap_status read_node(struct reader *r, const yaml_event_t *ev, const
     } else {
         anchor = ev->data.mapping_start.anchor;
         v = json_object();
-        json_t *seen = r->lines ? json_object() : NULL;
+        json_auto_t *seen = r->lines ? json_object() : NULL;
         st = read_mapping(r, depth + 1, v, seen);
-        json_decref(seen);
     }
     if (st != KAP_OK) {
         json_decref(v);
@@ -575,7 +574,7 @@ static enum kap_status read_yaml(struct kap_str text, kap_yaml_is_text_fn is_tex
     if (!yaml_parser_initialize(&r.parser))
         return kap_fail(err, KAP_EINTERNAL, "out of memory");
     yaml_parser_set_input_string(&r.parser, (const unsigned char *)text.p, text.n);
-    json_t *tree = lines ? json_array() : NULL;
+    json_auto_t *tree = lines ? json_array() : NULL;
     const enum kap_status st = lines ? read_documents(&r, tree) : read_document(&r, &tree);
     yaml_parser_delete(&r.parser);
     void *anchor;
@@ -584,7 +583,6 @@ static enum kap_status read_yaml(struct kap_str text, kap_yaml_is_text_fn is_tex
     kap_map_free(r.anchors);
     if (st == KAP_OK)
         *ret = r.aliased && !lines ? json_deep_copy(tree) : json_incref(tree);
-    json_decref(tree);
     return st;
 }
 

@@ -134,16 +134,14 @@ static struct kap_str find_error_reason(const json_t *response, struct kap_str b
 /* Converts a response with a status other than 200 to an error. */
 static enum kap_status fail_with_status(long status, struct kap_str body, struct kap_error *err)
 {
-    json_t *response = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
+    json_auto_t *response = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
     const struct kap_str why = find_error_reason(response, body);
     const enum kap_status kind = status == 404   ? KAP_ENOTFOUND
                                  : status == 403 ? KAP_ESTATE
                                  : status == 410 ? KAP_ETIMEOUT
                                                  : KAP_EIO;
-    const enum kap_status st = why.n ? kap_fail(err, kind, "%.*s (HTTP status %ld)", KAP_STR_ARG(why), status)
-                                     : kap_fail(err, kind, "HTTP status %ld", status);
-    json_decref(response);
-    return st;
+    return why.n ? kap_fail(err, kind, "%.*s (HTTP status %ld)", KAP_STR_ARG(why), status)
+                 : kap_fail(err, kind, "HTTP status %ld", status);
 }
 
 /* Hides the request's credentials in an error response. The token services of the clouds get them in a form. */

@@ -7,6 +7,7 @@
  * for the rest. */
 #include "history/history.h"
 
+#include "base/json_member.h"
 #include "history/alert_counts.h"
 #include "history/message_texts.h"
 #include "history/blocks.h"
@@ -366,8 +367,7 @@ void kap_history_read_notes(struct kap_history *h, bool (*fn)(void *ctx, const s
 
 static void put_json_text(struct kap_json *j, const char *key, struct kap_str s)
 {
-    kap_json_key(j, key);
-    kap_json_str(j, s);
+    kap_json_member_str(j, key, s);
 }
 
 static void report_change(struct kap_history *h, const struct kap_listed_alert *a)

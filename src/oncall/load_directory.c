@@ -14,12 +14,11 @@ static enum kap_status load_definition(struct kap_oncall *o, enum kap_oncall_kin
 {
     json_t *tree;
     KAP_TRY(kap_on_call_read_file(f->text, f->name, &tree, err));
-    json_t *stored = kap_oncall_get(o, kind, f->name);
+    json_auto_t *stored = kap_oncall_get(o, kind, f->name);
     enum kap_status st = kap_references_resolve(tree, f->path, err);
     *changed = st == KAP_OK && !json_equal(stored, tree);
     if (*changed)
         st = kap_oncall_put(o, kind, tree, KAP_HOST_FULL_ACCESS, NULL, err);
-    json_decref(stored);
     json_decref(tree);
     return st;
 }

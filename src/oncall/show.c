@@ -27,8 +27,7 @@ enum { MAX_PROBLEMS = 20 };
 
 static void write_people(struct kap_json *j, const char *key, const struct kap_str *v, size_t n)
 {
-    kap_json_key(j, key);
-    kap_json_array(j);
+    kap_json_member_array(j, key);
     for (size_t i = 0; i < n; i++)
         kap_json_str(j, v[i]);
     kap_json_array_end(j);
@@ -113,8 +112,7 @@ static void write_problems(const struct kap_oncall *o, const struct plan *plan, 
 {
     struct problem_writer p = { o, plan, j, kap_map_new(), 0 };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    kap_json_key(j, "problems");
-    kap_json_array(j);
+    kap_json_member_array(j, "problems");
     for (size_t i = 0; i < json_array_size(plan->problems); i++)
         add_problem(&p, kap_on_call_get_text(json_array_get(plan->problems, i)));
     if (plan->calendar_error) {
@@ -151,8 +149,7 @@ void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, str
 static void write_overrides(const struct kap_oncall *o, struct kap_str schedule, int64_t now_ns, struct kap_json *j)
 {
     void *p;
-    kap_json_key(j, "overrides");
-    kap_json_array(j);
+    kap_json_member_array(j, "overrides");
     for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);) {
         const struct override *v = p;
         if (!kap_str_eq(v->schedule, schedule) || v->duty.to_ns <= now_ns)
@@ -179,8 +176,7 @@ static void write_steps(const struct plan *p, int64_t now_ns, struct kap_json *j
                                          [KAP_STEP_SCHEDULE] = "schedule" };
     const struct kap_schedule *s = p->schedule;
     struct kap_steps *resolved = oncall_resolve_steps(p, now_ns);
-    kap_json_key(j, "steps");
-    kap_json_array(j);
+    kap_json_member_array(j, "steps");
     for (size_t i = 0; i < s->nsteps; i++) {
         const struct kap_step *step = &s->steps[i];
         kap_json_object(j);
@@ -189,8 +185,7 @@ static void write_steps(const struct plan *p, int64_t now_ns, struct kap_json *j
             write_people(j, "names", &step->schedule, 1);
         else
             write_people(j, "names", step->people.v, step->people.n);
-        kap_json_key(j, "people");
-        kap_json_array(j);
+        kap_json_member_array(j, "people");
         for (size_t k = 0; k < resolved->v[i].n; k++)
             kap_json_str(j, resolved->v[i].v[k].id);
         kap_json_array_end(j);
@@ -232,13 +227,11 @@ static void write_person(const struct person *p, struct kap_json *j)
 {
     kap_json_object(j);
     kap_json_member_str(j, "id", p->id);
-    kap_json_key(j, "contacts");
-    kap_json_array(j);
+    kap_json_member_array(j, "contacts");
     for (size_t i = 0; i < p->ncontacts; i++)
         kap_json_str(j, p->contacts[i].id);
     kap_json_array_end(j);
-    kap_json_key(j, "problems");
-    kap_json_array(j);
+    kap_json_member_array(j, "problems");
     for (size_t i = 0; i < json_array_size(p->problems); i++)
         kap_json_str(j, kap_on_call_get_text(json_array_get(p->problems, i)));
     kap_json_array_end(j);
@@ -269,8 +262,7 @@ static void write_handler_problems(struct kap_oncall *o, struct kap_json *j)
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct handlers all = { .arena = arena };
     kap_topics_each_handler(o->opts.topics, collect_oncall_handler, &all);
-    kap_json_key(j, "problems");
-    kap_json_array(j);
+    kap_json_member_array(j, "problems");
     for (size_t i = 0; i < all.n; i++) {
         struct kap_handler *h = kap_topics_find_handler(o->opts.topics, all.v[i][0], all.v[i][1]);
         const struct kap_str *schedule = h && h->type->escalates ? h->options : NULL;
@@ -291,13 +283,11 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
     void *v;
     kap_lock(&o->lock);
     kap_json_object(j);
-    kap_json_key(j, "people");
-    kap_json_array(j);
+    kap_json_member_array(j, "people");
     for (size_t i = 0; kap_map_next(o->people, &i, NULL, &v);)
         write_person(v, j);
     kap_json_array_end(j);
-    kap_json_key(j, "schedules");
-    kap_json_array(j);
+    kap_json_member_array(j, "schedules");
     for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &v);)
         write_schedule(o, v, now_ns, j);
     kap_json_array_end(j);
@@ -311,8 +301,7 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
 static void write_preview_side(const char *key, const struct plan *p, int64_t now_ns, struct kap_json *j)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    kap_json_key(j, key);
-    kap_json_object(j);
+    kap_json_member_object(j, key);
     write_who_is_on_call(p, oncall_list_overrides(p->owner, p->schedule->id, arena), now_ns, j);
     kap_json_object_end(j);
 }
@@ -369,8 +358,7 @@ static enum kap_status each_shift(struct kap_oncall *o, struct kap_str schedule,
 enum kap_status kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
                                        struct kap_json *j, struct kap_error *err)
 {
-    kap_json_key(j, "shifts");
-    kap_json_array(j);
+    kap_json_member_array(j, "shifts");
     const enum kap_status st = each_shift(o, schedule, from_ns, to_ns, write_shift, j, err);
     kap_json_array_end(j);
     return st;

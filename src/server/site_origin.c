@@ -19,11 +19,9 @@
 /* Returns whether the header of a checkpoint (tasks/checkpoint.h) names 0.4.0 or a later release as its writer. */
 static bool is_recent_checkpoint(const char *path)
 {
-    json_t *header = json_load_file(path, JSON_DISABLE_EOF_CHECK, NULL);
+    json_auto_t *header = json_load_file(path, JSON_DISABLE_EOF_CHECK, NULL);
     const char *version = json_string_value(json_object_get(header, "version"));
-    const bool is_recent = version && strverscmp(version, "0.4") >= 0;
-    json_decref(header);
-    return is_recent;
+    return version && strverscmp(version, "0.4") >= 0;
 }
 
 static bool has_recent_checkpoint(const char *folder)
@@ -65,10 +63,8 @@ static bool is_recent_definition(const struct kap_catalog_row *row)
 {
     if (row->kind != KAP_CATALOG_TASK)
         return row->kind >= KAP_CATALOG_INHIBITION;
-    json_t *task = json_loadb(row->blob.p, row->blob.n, 0, NULL);
-    const bool is_recent = json_object_get(task, "file") || json_object_get(task, "spread");
-    json_decref(task);
-    return is_recent;
+    json_auto_t *task = json_loadb(row->blob.p, row->blob.n, 0, NULL);
+    return json_object_get(task, "file") || json_object_get(task, "spread");
 }
 
 /* What the rows of the catalog show. */

@@ -3,7 +3,7 @@
 #include "tasks/checkpoint.h"
 
 #include "base/files.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/percent.h"
@@ -79,22 +79,17 @@ static void write_header(struct kap_buf *out, const struct kap_checkpoint_writer
     struct kap_json j;
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_key(&j, "format");
-    kap_json_i64(&j, KAP_CHECKPOINT_FORMAT);
-    kap_json_key(&j, "task");
-    kap_json_cstr(&j, w->task);
+    kap_json_member_i64(&j, "format", KAP_CHECKPOINT_FORMAT);
+    kap_json_member_cstr(&j, "task", w->task);
     kap_json_key(&j, "graph");
     snprintf(hex, sizeof hex, "%016llx", (unsigned long long)w->fingerprint);
     kap_json_cstr(&j, hex);
-    kap_json_key(&j, "version");
-    kap_json_cstr(&j, KAP_VERSION);
-    kap_json_key(&j, "bytes");
-    kap_json_i64(&j, bytes);
+    kap_json_member_cstr(&j, "version", KAP_VERSION);
+    kap_json_member_i64(&j, "bytes", bytes);
     kap_json_key(&j, "sum");
     snprintf(hex, sizeof hex, "%016llx", (unsigned long long)sum);
     kap_json_cstr(&j, hex);
-    kap_json_key(&j, "position");
-    kap_json_i64(&j, position_ns);
+    kap_json_member_i64(&j, "position", position_ns);
     kap_json_key(&j, "position_sum");
     snprintf(hex, sizeof hex, "%016llx", (unsigned long long)hash_position(position_ns));
     kap_json_cstr(&j, hex);
@@ -380,7 +375,7 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
     KAP_AUTO_BUF struct kap_buf file = { 0 };
     KAP_TRY(read_file(path, &file, err));
     struct kap_str rest = KAP_STR("");
-    json_t *header = split_header(kap_buf_str(&file), &rest);
+    json_auto_t *header = split_header(kap_buf_str(&file), &rest);
     const enum kap_status st = check_checkpoint(header, task, rest, err);
     if (st == KAP_OK) {
         kap_buf_add(state, rest);
@@ -388,7 +383,6 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
     } else if (!has_newer_format(header)) {
         kap_damage_copy(path, LOSS);
     }
-    json_decref(header);
     return st;
 }
 
@@ -408,12 +402,11 @@ static json_t *read_header(const char *path)
 bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_ns)
 {
     KAP_AUTO_FREE char *path = make_path(dir, task, SUFFIX);
-    json_t *header = read_header(path);
+    json_auto_t *header = read_header(path);
     const bool exists = header != NULL;
     *ret_ns = json_integer_value(json_object_get(header, "position"));
     if (!has_hex(header, "position_sum", hash_position(*ret_ns)))
         *ret_ns = 0;
-    json_decref(header);
     return exists;
 }
 
@@ -447,12 +440,11 @@ static char *read_task_id(const char *path)
     struct kap_str state = KAP_STR("");
     if (read_file(path, &file, NULL) != KAP_OK)
         return NULL;
-    json_t *header = split_header(kap_buf_str(&file), &state);
+    json_auto_t *header = split_header(kap_buf_str(&file), &state);
     const char *task = json_string_value(json_object_get(header, "task"));
     char *ret = task && (has_newer_format(header) || check_checkpoint(header, kap_str(task), state, NULL) == KAP_OK)
                     ? kap_strdup(task)
                     : NULL;
-    json_decref(header);
     return ret;
 }
 

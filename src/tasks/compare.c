@@ -59,7 +59,7 @@ static void write_canonical_vars(const json_t *vars, struct kap_buf *out)
 {
     struct kap_tick_vars v;
     struct kap_error err;
-    json_t *copy = json_deep_copy(vars);
+    json_auto_t *copy = json_deep_copy(vars);
     const char *name;
     json_t *var;
     json_object_foreach(copy, name, var) json_object_del(var, "description");
@@ -75,7 +75,6 @@ static void write_canonical_vars(const json_t *vars, struct kap_buf *out)
     } else {
         kap_buf_adds(out, "(invalid)\n"); /* Invalid vars must not equal absent ones. */
     }
-    json_decref(copy);
 }
 
 static int compare_strings(const void *a, const void *b)
@@ -196,10 +195,8 @@ bool kap_task_compare(const json_t *wanted, const json_t *current, const json_t 
         same &= kap_field_compare(keys[i], json_object_get(wanted, keys[i]), json_object_get(current, keys[i]), margin,
                                   diff);
 
-    json_t *databases = get_databases(wanted, kap_json_text(script));
-    json_t *current_databases = get_databases(current, kap_json_text(current_script));
+    json_auto_t *databases = get_databases(wanted, kap_json_text(script));
+    json_auto_t *current_databases = get_databases(current, kap_json_text(current_script));
     same &= kap_field_compare("dbrps", databases, current_databases, margin, diff);
-    json_decref(databases);
-    json_decref(current_databases);
     return same;
 }

@@ -81,10 +81,8 @@ static enum kap_status store_file_name(struct kap_tasks *t, const struct kap_tas
                                        struct kap_str file, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 }, ignored = { 0 };
-    json_t *tree = json_pack("{s:s%}", "file", file.p, file.n);
-    const enum kap_status st = kap_task_update_by(t, author, id, dump_json(tree, &body), &ignored, err);
-    json_decref(tree);
-    return st;
+    json_auto_t *tree = json_pack("{s:s%}", "file", file.p, file.n);
+    return kap_task_update_by(t, author, id, dump_json(tree, &body), &ignored, err);
 }
 
 /* Creates or replaces the task or template that is named after the file, with `tree` as the body of the request. Tasks
@@ -139,11 +137,9 @@ static enum kap_status load_script(struct kap_tasks *t, enum kap_definition_kind
     json_t *script = json_stringn(f->text.p, f->text.n);
     if (script == NULL)
         return kap_fail(err, KAP_EINVAL, "is not valid UTF-8");
-    json_t *tree = json_object();
+    json_auto_t *tree = json_object();
     json_object_set_new(tree, "script", script);
-    const enum kap_status st = create_or_replace(t, kind, f, tree, changed, err);
-    json_decref(tree);
-    return st;
+    return create_or_replace(t, kind, f, tree, changed, err);
 }
 
 static enum kap_status load_template_script(void *tasks, const struct kap_definition_file *f, bool *changed,

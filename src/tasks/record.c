@@ -105,8 +105,7 @@ void kap_definition_write_rule(const struct kap_definition *d, struct kap_json *
 {
     kap_json_member_str(j, "template-id", d->template_id);
     kap_json_member_cstr(j, "type", type_name(d->type));
-    kap_json_key(j, "dbrps");
-    kap_json_array(j);
+    kap_json_member_array(j, "dbrps");
     for (size_t i = 0; i < d->ndbrps; i++) {
         kap_json_object(j);
         kap_json_member_str(j, "db", d->dbrps[i].db);

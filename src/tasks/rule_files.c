@@ -221,7 +221,7 @@ static enum kap_status add_task(struct reader *r, const json_t *group, const jso
     kap_rule_script_write(r->name, r->store, group, rule, &script);
     if (script.n > KAP_TICK_SCRIPT_BYTES)
         return kap_fail(r->err, KAP_ELIMIT, "the rule is larger than %d bytes", KAP_TICK_SCRIPT_BYTES);
-    json_t *labels = kap_rule_merge_labels(group, rule);
+    json_auto_t *labels = kap_rule_merge_labels(group, rule);
     KAP_AUTO_FREE char *sorted = json_dumps(labels, JSON_SORT_KEYS | JSON_COMPACT);
     const char *dot = strrchr(r->name, '.');
     const struct kap_str stem = kap_strn(r->name, dot ? (size_t)(dot - r->name) : strlen(r->name));
@@ -235,7 +235,6 @@ static enum kap_status add_task(struct reader *r, const json_t *group, const jso
         .severity = make_id_part(f->arena, kap_json_get_str(labels, "severity"), SEVERITY_BYTES),
         .labels_hash = kap_str_hash(kap_str(sorted)),
     };
-    json_decref(labels);
     return KAP_OK;
 }
 

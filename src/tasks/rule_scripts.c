@@ -89,7 +89,7 @@ static struct kap_str find_offset(const json_t *group)
 void kap_rule_script_write(const char *file, const char *store, const json_t *group, const json_t *rule,
                            struct kap_buf *out)
 {
-    json_t *labels = kap_rule_merge_labels(group, rule);
+    json_auto_t *labels = kap_rule_merge_labels(group, rule);
     int64_t limit;
     kap_buf_adds(out, FIRST_LINE "batch\n    |queryProm(");
     write_string(out, kap_str_trim(kap_json_get_str(rule, "expr")));
@@ -112,7 +112,6 @@ void kap_rule_script_write(const char *file, const char *store, const json_t *gr
     write_pairs(out, "label", labels);
     write_pairs(out, "annotation", json_object_get(rule, "annotations"));
     kap_buf_adds(out, "    |alert()\n        .fromLabels()\n        .topic('alertmanager')\n");
-    json_decref(labels);
 }
 
 /* --- From a script to a rule --- */

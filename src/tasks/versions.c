@@ -269,18 +269,16 @@ enum kap_status kap_versions_check(const struct kap_definition *old, const struc
 {
     if (rq->if_version == 0)
         return KAP_OK;
-    json_t *versions = load_versions(old);
+    json_auto_t *versions = load_versions(old);
     const json_t *last = get_latest(versions);
     const int64_t number = kap_json_get_int(last, "version");
     enum kap_status st = KAP_OK;
     if (number != rq->if_version) {
         st = kap_fail(err, KAP_ESTATE, "the task was changed meanwhile: it has version %lld, not %lld",
                       (long long)number, (long long)rq->if_version);
-        json_t *response = json_pack("{s:s, s:o}", "error", err->msg, "newer", format_version(last, true));
+        json_auto_t *response = json_pack("{s:s, s:o}", "error", err->msg, "newer", format_version(last, true));
         put_json(response, out);
-        json_decref(response);
     }
-    json_decref(versions);
     return st;
 }
 

@@ -355,10 +355,8 @@ enum kap_status kap_definition_show(struct kap_tasks *t, enum kap_definition_kin
         kap_json_key(&j, fields[i].name);
         fields[i].write(&j, &v);
     }
-    if (v.warnings.n > strlen("[]")) {
-        kap_json_key(&j, "warnings");
-        kap_json_raw(&j, kap_buf_str(&v.warnings));
-    }
+    if (v.warnings.n > strlen("[]"))
+        kap_json_member_raw(&j, "warnings", kap_buf_str(&v.warnings));
     kap_json_object_end(&j);
     release_details(&v);
     return KAP_OK;

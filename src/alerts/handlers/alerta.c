@@ -71,8 +71,7 @@ static enum kap_status check_options(const void *options, const struct kap_handl
 /* Renders each template of `texts`, and writes the results as the JSON array `key`. */
 static enum kap_status write_rendered_list(const struct kap_rendering *r, const char *key, struct kap_strings texts)
 {
-    kap_json_key(r->j, key);
-    kap_json_array(r->j);
+    kap_json_member_array(r->j, key);
     for (size_t i = 0; i < texts.n; i++) {
         struct kap_str s;
         KAP_TRY(kap_event_render(key, texts.v[i], r->ev, r->env, r->arena, &s, r->err));
@@ -85,8 +84,7 @@ static enum kap_status write_rendered_list(const struct kap_rendering *r, const 
 /* Writes the event's tags as an array of "key=value" strings. */
 static void write_tags(const struct kap_rendering *r)
 {
-    kap_json_key(r->j, "tags");
-    kap_json_array(r->j);
+    kap_json_member_array(r->j, "tags");
     for (uint32_t i = 0; i < r->ev->tags->n; i++) {
         const struct kap_tag *t = &r->ev->tags->v[i];
         kap_json_cstr(r->j, kap_arena_printf(r->arena, "%s=%.*s", t->key->s, KAP_STR_ARG(t->val)));
@@ -104,8 +102,7 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
         timeout_ns = 24 * KAP_HOUR;
     const struct kap_links links = kap_alert_links(r->env, r->ev, r->arena);
     if (o->attributes.n || links.n) {
-        kap_json_key(r->j, "attributes");
-        kap_json_object(r->j);
+        kap_json_member_object(r->j, "attributes");
         KAP_TRY(kap_render_pairs(r, &o->attributes));
         if (links.n)
             kap_json_member_str(r->j, "kapacitorAlert", links.page);
@@ -117,8 +114,7 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     KAP_TRY(kap_render_member(r, "event", kap_or(o->event, KAP_STR("{{ .ID }}")), SIZE_MAX));
     KAP_TRY(kap_render_member(r, "group", kap_or(o->group, KAP_STR("{{ .Group }}")), SIZE_MAX));
     kap_json_member_str(r->j, "origin", kap_or(o->origin, c->origin));
-    kap_json_key(r->j, "rawData");
-    kap_json_raw(r->j, kap_event_data_text(r->ev, r->arena));
+    kap_json_member_raw(r->j, "rawData", kap_event_data_text(r->ev, r->arena));
     KAP_TRY(kap_render_member(r, "resource", kap_or(o->resource, KAP_STR("{{ .Name }}")), SIZE_MAX));
     KAP_TRY(write_rendered_list(r, "service", o->services.n ? o->services : default_services));
     kap_json_member_str(r->j, "severity", kap_str(severities[r->ev->level]));

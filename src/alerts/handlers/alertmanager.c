@@ -104,8 +104,7 @@ static enum kap_status add_rendered(const struct kap_rendering *r, const struct 
 /* Writes pairs with string values as the JSON object `key`. */
 static void write_string_map(struct kap_json *j, const char *key, const struct kap_pairs *p)
 {
-    kap_json_key(j, key);
-    kap_json_object(j);
+    kap_json_member_object(j, key);
     for (size_t i = 0; i < p->n; i++)
         kap_json_member_str(j, p->v[i].key.p, p->v[i].value.s);
     kap_json_object_end(j);

@@ -135,8 +135,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     write_field(j, "avatar_url", kap_or(o->avatar_url, c->avatar_url), username.n);
-    kap_json_key(j, "embeds");
-    kap_json_array(j);
+    kap_json_member_array(j, "embeds");
     write_embed(j, env, title, ev, username.n, arena);
     kap_json_array_end(j);
     write_field(j, "username", username, false);

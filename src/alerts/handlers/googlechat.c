@@ -63,8 +63,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     struct kap_json *j = kap_body_begin(&body);
     const struct kap_str message = kap_chat_text_make(env, ev, KAP_STYLE_GOOGLE, escapes, TEXT_CHARS, arena).whole;
     kap_json_member_str(j, "text", kap_with_links(env, ev, message, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
-    kap_json_key(j, "thread");
-    kap_json_object(j);
+    kap_json_member_object(j, "thread");
     kap_json_member_str(j, "threadKey", kap_cut_key(kap_or(o->thread, ev->id), THREAD_CHARS, arena));
     kap_json_object_end(j);
     const char *full_url = kap_arena_printf(arena, "%.*s%cmessageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD",

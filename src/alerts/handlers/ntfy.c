@@ -93,8 +93,7 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
 {
     if (links->n < 2)
         return;
-    kap_json_key(j, "actions");
-    kap_json_array(j);
+    kap_json_member_array(j, "actions");
     for (size_t i = 1; i < KAP_MIN(links->n, (size_t)BUTTONS + 1); i++) {
         const bool is_action = i <= links->nactions;
         kap_json_object(j);

@@ -21,13 +21,12 @@
  * default lifetime is an hour. Returns false if there is no token. */
 static bool parse_response(struct kap_str body, struct kap_buf *token, int64_t *life_ns)
 {
-    json_t *tree = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *tree = json_loadb(body.p, body.n, 0, NULL);
     const char *text = json_string_value(json_object_get(tree, "access_token"));
     const json_t *seconds = json_object_get(tree, "expires_in");
     const int64_t life_s = KAP_MIN(KAP_MAX(json_integer_value(seconds), 0), LONGEST_LIFE_NS / KAP_S);
     *life_ns = json_is_integer(seconds) ? life_s * KAP_S : KAP_HOUR;
     kap_buf_adds(token, text ? text : "");
-    json_decref(tree);
     return token->n > 0;
 }
 

@@ -56,8 +56,7 @@ static void write_list(struct kap_json *j, const char *key, struct kap_strings l
 {
     if (list.n == 0)
         return;
-    kap_json_key(j, key);
-    kap_json_array(j);
+    kap_json_member_array(j, key);
     for (size_t i = 0; i < list.n; i++)
         kap_json_str(j, list.v[i]);
     kap_json_array_end(j);
@@ -76,8 +75,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_member_str(j, "alias", ev->id);
     kap_json_member_str(j, "apiKey", c->api_key);
     kap_json_member_str(j, "description", kap_event_data_text(ev, arena));
-    kap_json_key(j, "details");
-    kap_json_object(j);
+    kap_json_member_object(j, "details");
     kap_json_member_str(j, "Level", is_recovery ? KAP_STR("RECOVERY") : kap_str(kap_level_name(ev->level)));
     kap_json_member_str(j, "Monitoring Tool", KAP_STR("Kapacitor"));
     if (links.n)

@@ -96,8 +96,7 @@ static enum kap_status build_recovery(const struct kap_opsgenie_options *o, cons
  * fit. */
 static void write_details(struct kap_json *j, const struct kap_event *ev, struct kap_str link)
 {
-    kap_json_key(j, "details");
-    kap_json_object(j);
+    kap_json_member_object(j, "details");
     if (ev->nrows)
         kap_json_member_str(j, "Kapacitor Task Name", kap_sym_str(ev->rows[0]->name));
     kap_json_member_str(j, "Level", kap_str(kap_level_name(ev->level)));
@@ -139,8 +138,7 @@ static void write_responders(struct kap_json *j, struct kap_strings teams, struc
 {
     if (teams.n + users.n == 0)
         return;
-    kap_json_key(j, "responders");
-    kap_json_array(j);
+    kap_json_member_array(j, "responders");
     for (size_t i = 0; i < teams.n; i++)
         write_responder(j, teams.v[i], "team", "name");
     for (size_t i = 0; i < users.n; i++)

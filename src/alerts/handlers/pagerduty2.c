@@ -184,8 +184,7 @@ static void write_details(struct kap_json *j, const struct kap_pairs *details, c
                           const struct kap_handler_env *env, struct kap_str data, struct kap_arena *arena)
 {
     bool has_result = false, has_text = false;
-    kap_json_key(j, "custom_details");
-    kap_json_object(j);
+    kap_json_member_object(j, "custom_details");
     for (size_t i = 0; i < details->n; i++) {
         struct kap_pair pair = details->v[i];
         has_result |= kap_str_is(pair.key, "result");
@@ -195,10 +194,8 @@ static void write_details(struct kap_json *j, const struct kap_pairs *details, c
         kap_json_keyn(j, pair.key);
         kap_pair_json(&pair, j);
     }
-    if (!has_result) {
-        kap_json_key(j, "result");
-        kap_json_raw(j, data);
-    }
+    if (!has_result)
+        kap_json_member_raw(j, "result", data);
     if (!has_text && ev->group_data && ev->details.n) /* The handler's `text` option was rendered into the details. */
         kap_json_member_str(j, "text", kap_cut_bytes(ev->details, TEXT_BYTES, arena));
     kap_json_object_end(j);
@@ -210,8 +207,7 @@ static void write_payload(struct kap_json *j, const struct options *o, const str
     const struct kap_str *host = kap_tags_get(ev->tags, kap_sym_c("host"));
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     kap_time_format(&time, ev->time_ns, KAP_STR("2006-01-02T15:04:05.000000000Z07:00"));
-    kap_json_key(j, "payload");
-    kap_json_object(j);
+    kap_json_member_object(j, "payload");
     kap_json_member_str(j, "summary", kap_cut(ev->message, SUMMARY_CHARS, arena));
     kap_json_member_str(j, "source",
                         kap_or(render_field("source", o->source, ev, env, arena), host ? *host : KAP_STR("unknown")));
@@ -246,8 +242,7 @@ static enum kap_status build_with_data(const void *options, const struct kap_han
         kap_json_member_str(j, "event_action", KAP_STR("trigger"));
         kap_json_member_str(j, "dedup_key", key);
         write_payload(j, o, ev, env, data, arena);
-        kap_json_key(j, "images");
-        kap_json_null(j);
+        kap_json_member_null(j, "images");
         KAP_TRY(write_links(j, o, &links, ev, env, arena, err));
         kap_json_member_str(j, "client", KAP_STR("kapacitor"));
         kap_json_member_str(j, "client_url", kap_or(links.page, env->api_url));

@@ -104,11 +104,10 @@ static struct kap_str encode_form_literals(struct kap_str form, struct kap_arena
 static enum kap_status check_json(struct kap_str body, struct kap_error *err)
 {
     json_error_t why;
-    json_t *tree = json_loadb(body.p, body.n, JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &why);
+    json_auto_t *tree = json_loadb(body.p, body.n, JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &why);
     if (!tree)
         return kap_fail(err, KAP_EINVAL, "the rendered body is not valid JSON at line %d column %d", why.line,
                         why.column);
-    json_decref(tree);
     return KAP_OK;
 }
 

@@ -101,8 +101,7 @@ static enum kap_status write_result(const struct kap_rendering *r, const struct 
     if (handlers.n) {
         kap_json_texts(j, "handlers", handlers);
     } else {
-        kap_json_key(j, "handlers");
-        kap_json_null(j);
+        kap_json_member_null(j, "handlers");
     }
     for (size_t i = 0; i < o->metadata.n; i++)
         if (!is_reserved_key(o->metadata.v[i].key.p))

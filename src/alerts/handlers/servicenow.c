@@ -132,8 +132,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     const struct kap_rendering r = { kap_body_begin(&body), ev, env, arena, err };
     const struct kap_str url = kap_or(o->url, c->url);
     if (expects_records(url)) {
-        kap_json_key(r.j, "records");
-        kap_json_array(r.j);
+        kap_json_member_array(r.j, "records");
         kap_json_object(r.j);
     }
     KAP_TRY(write_event(&r, o, c, supports_clear(url)));

@@ -114,8 +114,7 @@ static enum kap_status write_attachment(struct kap_json *j, const struct options
     if (titled)
         kap_json_member_str(j, "title", kap_event_escape_text(ev, env, titled->title, escapes, arena));
     kap_json_member_str(j, "text", kap_with_links(env, ev, body, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
-    kap_json_key(j, "mrkdwn_in");
-    kap_json_array(j);
+    kap_json_member_array(j, "mrkdwn_in");
     if (!text.is_report)
         kap_json_cstr(j, "text");
     if (o->layout.pretext.n)
@@ -149,8 +148,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     if (!c->token.n) { /* The API rejects a bot's request that has `as_user`, whatever its value. */
         kap_json_member_bool(j, "as_user", false);
     }
-    kap_json_key(j, "attachments");
-    kap_json_array(j);
+    kap_json_member_array(j, "attachments");
     /* An announcement does not repeat the layout of its alert, which may have mentions. */
     const struct options plain = { .color = KAP_STR("#1d5fc2") };
     KAP_TRY(write_attachment(j, kap_event_is_announcement(ev) ? &plain : o, env, ev, arena, err));
@@ -194,16 +192,14 @@ static uint64_t read_thread(struct kap_str response)
 /* Turns a reply into an ordinary message if Slack refuses its thread, which may be locked or deleted. */
 static bool leave_thread(struct kap_http_out *out, long status, struct kap_str response, struct kap_arena *arena)
 {
-    json_t *parsed = json_loadb(response.p, response.n, 0, NULL);
+    json_auto_t *parsed = json_loadb(response.p, response.n, 0, NULL);
     const char *error = json_string_value(json_object_get(parsed, "error"));
     const bool is_refused = error && (strstr(error, "thread") || strstr(error, "reply") ||
                                       strcmp(error, "invalid_arguments") == 0);
-    json_t *body = is_refused ? json_loadb(out->body.p, out->body.n, 0, NULL) : NULL;
+    json_auto_t *body = is_refused ? json_loadb(out->body.p, out->body.n, 0, NULL) : NULL;
     const bool was_reply = json_object_del(body, "thread_ts") == 0 && json_object_del(body, "reply_broadcast") == 0;
     if (was_reply)
         kap_body_replace(out, body, arena);
-    json_decref(body);
-    json_decref(parsed);
     return was_reply;
 }
 

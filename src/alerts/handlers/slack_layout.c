@@ -56,11 +56,9 @@ enum kap_status kap_slack_layout_read(struct kap_slack_layout *layout, struct ka
         return KAP_ENOTFOUND;
     if (!json_is_array(value))
         return json_is_null(value) ? KAP_OK : kap_option_no_list(err, key, value);
-    json_t *list = json_deep_copy(value);
-    const enum kap_status st = read_items(key, list, is_fields ? field_keys : button_keys,
-                                          is_fields ? &layout->fields : &layout->buttons, arena, err);
-    json_decref(list);
-    return st;
+    json_auto_t *list = json_deep_copy(value);
+    return read_items(key, list, is_fields ? field_keys : button_keys, is_fields ? &layout->fields : &layout->buttons,
+                      arena, err);
 }
 
 /* Writes a JSON field with the text cut, unless the text is empty. */
@@ -102,8 +100,7 @@ static enum kap_status write_items(const char *key, struct kap_slack_items items
 {
     if (items.n == 0)
         return KAP_OK;
-    kap_json_key(r->j, key);
-    kap_json_array(r->j);
+    kap_json_member_array(r->j, key);
     for (size_t i = 0; i < items.n; i++)
         KAP_TRY(write_item(&items.v[i], keys, r, escapes));
     kap_json_array_end(r->j);

@@ -89,8 +89,7 @@ static void write_adaptive_buttons(struct kap_json *j, const struct kap_links *l
 {
     if (links->n == 0)
         return;
-    kap_json_key(j, "actions");
-    kap_json_array(j);
+    kap_json_member_array(j, "actions");
     for (size_t i = 0; i < KAP_MIN(links->n, (size_t)BUTTONS); i++) {
         kap_json_object(j);
         kap_json_member_str(j, "type", KAP_STR("Action.OpenUrl"));
@@ -107,17 +106,14 @@ static void write_adaptive_card(struct kap_json *j, struct kap_str title, struct
                                 const struct kap_links *links)
 {
     kap_json_member_str(j, "type", KAP_STR("message"));
-    kap_json_key(j, "attachments");
-    kap_json_array(j);
+    kap_json_member_array(j, "attachments");
     kap_json_object(j);
     kap_json_member_str(j, "contentType", KAP_STR("application/vnd.microsoft.card.adaptive"));
-    kap_json_key(j, "content");
-    kap_json_object(j);
+    kap_json_member_object(j, "content");
     kap_json_member_str(j, "$schema", KAP_STR("http://adaptivecards.io/schemas/adaptive-card.json"));
     kap_json_member_str(j, "type", KAP_STR("AdaptiveCard"));
     kap_json_member_str(j, "version", KAP_STR("1.2"));
-    kap_json_key(j, "body");
-    kap_json_array(j);
+    kap_json_member_array(j, "body");
     write_text_block(j, title, "Bolder");
     write_text_block(j, text, "Default");
     kap_json_array_end(j);
@@ -132,14 +128,12 @@ static void write_message_card_buttons(struct kap_json *j, const struct kap_link
 {
     if (links->n == 0)
         return;
-    kap_json_key(j, "potentialAction");
-    kap_json_array(j);
+    kap_json_member_array(j, "potentialAction");
     for (size_t i = 0; i < KAP_MIN(links->n, (size_t)BUTTONS); i++) {
         kap_json_object(j);
         kap_json_member_str(j, "@type", KAP_STR("OpenUri"));
         kap_json_member_str(j, "name", links->all[i].text);
-        kap_json_key(j, "targets");
-        kap_json_array(j);
+        kap_json_member_array(j, "targets");
         kap_json_object(j);
         kap_json_member_str(j, "os", KAP_STR("default"));
         kap_json_member_str(j, "uri", links->all[i].url);

@@ -91,10 +91,8 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
 {
     if (links->n == 0)
         return;
-    kap_json_key(j, "reply_markup");
-    kap_json_object(j);
-    kap_json_key(j, "inline_keyboard");
-    kap_json_array(j);
+    kap_json_member_object(j, "reply_markup");
+    kap_json_member_array(j, "inline_keyboard");
     kap_json_array(j);
     for (size_t i = 0; i < links->n; i++) {
         if (i == 1 + links->nactions) {

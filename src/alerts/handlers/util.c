@@ -78,8 +78,7 @@ void kap_props_init_strings(void *object, const struct kap_prop *props)
 
 void kap_json_texts(struct kap_json *j, const char *key, struct kap_strings s)
 {
-    kap_json_key(j, key);
-    kap_json_array(j);
+    kap_json_member_array(j, key);
     for (size_t i = 0; i < s.n; i++)
         kap_json_str(j, s.v[i]);
     kap_json_array_end(j);

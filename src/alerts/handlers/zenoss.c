@@ -145,8 +145,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     const struct kap_rendering r = { j, ev, env, arena, err };
     kap_json_member_str(j, "action", kap_or(o->action, c->action));
     kap_json_member_str(j, "method", kap_or(o->method, c->method));
-    kap_json_key(j, "data");
-    kap_json_array(j);
+    kap_json_member_array(j, "data");
     KAP_TRY(write_event(&r, o, c));
     kap_json_array_end(j);
     kap_json_member_str(j, "type", kap_or(o->type, c->type));

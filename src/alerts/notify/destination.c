@@ -106,11 +106,10 @@ static json_t *options_to_json(const struct kap_handler *h)
 /* Returns the JSON text of a definition, which the caller frees with free(). Takes over the reference `options`. */
 static char *write_definition(const struct kap_handler *h, json_t *options)
 {
-    json_t *definition = json_pack("{s:s, s:o}", "kind", h->type->kind, "options", options);
+    json_auto_t *definition = json_pack("{s:s, s:o}", "kind", h->type->kind, "options", options);
     if (kap_handler_has_groups(h))
         json_object_set_new(definition, "group", json_true());
     char *text = json_dumps(definition, JSON_COMPACT | JSON_SORT_KEYS);
-    json_decref(definition);
     return text;
 }
 
@@ -194,10 +193,9 @@ bool kap_destination_has_groups(const struct kap_sym *options)
 
 const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena *arena)
 {
-    json_t *definition = parse_definition(options);
+    json_auto_t *definition = parse_definition(options);
     const char *kind = json_string_value(json_object_get(definition, "kind"));
     kind = kap_arena_printf(arena, "%s", kind ? kind : "");
-    json_decref(definition);
     return kind;
 }
 
@@ -206,12 +204,10 @@ enum kap_status kap_destination_open(const struct kap_sym *options, const struct
                                      struct kap_error *err)
 {
     KAP_AUTO_FREE char *name = kap_strndup(id.p, id.n);
-    json_t *definition = parse_definition(options);
+    json_auto_t *definition = parse_definition(options);
     char none[] = "";
     const struct kap_handler_spec spec = {
         .topic = none, .id = name, .kind = none, .match = none, .options = json_object_get(definition, "options")
     };
-    const enum kap_status status = kap_handler_new(type, &spec, env, ret, err);
-    json_decref(definition);
-    return status;
+    return kap_handler_new(type, &spec, env, ret, err);
 }

@@ -184,8 +184,7 @@ bool kap_handler_rule_read(struct kap_handler_rules *r, const char *key, const j
 
 static void write_hours(const struct kap_handler_rules *r, struct kap_json *j)
 {
-    kap_json_key(j, "hours");
-    kap_json_array(j);
+    kap_json_member_array(j, "hours");
     for (size_t i = 0; i < r->nhours; i++) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         kap_window_text(&r->hours[i], &text);
@@ -196,10 +195,8 @@ static void write_hours(const struct kap_handler_rules *r, struct kap_json *j)
 
 static void write_group(const struct kap_grouping *g, struct kap_json *j)
 {
-    kap_json_key(j, "group");
-    kap_json_object(j);
-    kap_json_key(j, "by");
-    kap_json_array(j);
+    kap_json_member_object(j, "group");
+    kap_json_member_array(j, "by");
     if (g->by_all)
         kap_json_cstr(j, "...");
     for (size_t i = 0; i < g->nby; i++)

@@ -438,7 +438,7 @@ enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct ka
         return may_have_arrived(s, code) ? KAP_UNSURE : KAP_RETRY;
     }
     const struct kap_str body = kap_buf_str(&s->body);
-    json_t *tree = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *tree = json_loadb(body.p, body.n, 0, NULL);
     const struct kap_http_rule rule = choose_rule(s, type, tree, body);
     if (rule.verdict != KAP_SENT) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -447,7 +447,6 @@ enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct ka
         kap_fail(err, KAP_EIO, "%.*s answered %ld%s%.*s", KAP_STR_ARG(host), s->status, why.n ? ": " : "",
                  KAP_STR_ARG(why));
     }
-    json_decref(tree);
     return rule.verdict;
 }
 

@@ -201,8 +201,7 @@ void kap_handler_spec_json(const struct kap_handler_spec *s, struct kap_json *j)
     kap_buf_adds(&href, "/handlers/");
     kap_link_escape(&href, kap_str(s->id));
     kap_json_object(j);
-    kap_json_key(j, "link");
-    kap_json_object(j);
+    kap_json_member_object(j, "link");
     kap_json_member_cstr(j, "rel", "self");
     kap_json_member_cstr(j, "href", href.p);
     kap_json_object_end(j);

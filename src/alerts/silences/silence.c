@@ -340,8 +340,7 @@ void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *
 static void write_lists(const struct kap_silence *s, struct kap_json *j)
 {
     if (s->nwindows) {
-        kap_json_key(j, "windows");
-        kap_json_array(j);
+        kap_json_member_array(j, "windows");
         for (size_t i = 0; i < s->nwindows; i++)
             kap_window_json(&s->windows[i], j);
         kap_json_array_end(j);
@@ -349,8 +348,7 @@ static void write_lists(const struct kap_silence *s, struct kap_json *j)
     write_text_if_set(j, "zone", s->zone_name);
     if (s->nalerts == 0)
         return;
-    kap_json_key(j, "alerts");
-    kap_json_array(j);
+    kap_json_member_array(j, "alerts");
     for (size_t i = 0; i < s->nalerts; i++)
         kap_silence_alert_json(&s->alerts[i], j);
     kap_json_array_end(j);
@@ -369,8 +367,7 @@ void kap_silence_members_json(const struct kap_silence *s, struct kap_json *j)
     write_text_if_set(j, "topic", s->topic);
     write_text_if_set(j, "event", s->event);
     if (s->ntags) {
-        kap_json_key(j, "tags");
-        kap_json_object(j);
+        kap_json_member_object(j, "tags");
         for (size_t i = 0; i < s->ntags; i++) {
             kap_json_keyn(j, s->tags[i].key);
             kap_json_str(j, s->tags[i].value);
@@ -378,16 +375,14 @@ void kap_silence_members_json(const struct kap_silence *s, struct kap_json *j)
         kap_json_object_end(j);
     }
     if (s->levels) {
-        kap_json_key(j, "levels");
-        kap_json_array(j);
+        kap_json_member_array(j, "levels");
         for (int l = KAP_LEVEL_OK; l <= KAP_LEVEL_CRITICAL; l++)
             if (s->levels >> l & 1)
                 kap_json_cstr(j, kap_level_name((enum kap_level)l));
         kap_json_array_end(j);
     }
     if (s->nmatchers) {
-        kap_json_key(j, "matchers");
-        kap_json_array(j);
+        kap_json_member_array(j, "matchers");
         for (size_t i = 0; i < s->nmatchers; i++)
             kap_matcher_json(&s->matchers[i], j);
         kap_json_array_end(j);

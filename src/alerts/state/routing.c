@@ -278,8 +278,7 @@ static void write_receiver(struct route *r, const struct kap_topic *t, const str
 void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, struct kap_json *j)
 {
     struct route r = { .ts = ts, .ev = kap_event_borrow(ev), .j = j, .wall_ns = kap_clock_wall(ts->opts.clock) };
-    kap_json_key(j, "receivers");
-    kap_json_array(j);
+    kap_json_member_array(j, "receivers");
     kap_lock(&ts->lock);
     add_topic(&r, ev->topic);
     for (size_t i = 0; i < r.ntopics; i++) {

@@ -37,8 +37,7 @@ static struct item *get_sorted_items(const struct kap_map *m, size_t *n)
 
 static void write_link(struct kap_json *j, const char *key, const char *rel, const char *href)
 {
-    kap_json_key(j, key);
-    kap_json_object(j);
+    kap_json_member_object(j, key);
     kap_json_member_cstr(j, "rel", rel);
     kap_json_member_cstr(j, "href", href);
     kap_json_object_end(j);
@@ -108,8 +107,7 @@ enum kap_status kap_topics_list_json(struct kap_topics *ts, const char *self, st
     KAP_TRY(read_level(min_level, &min, err));
     kap_json_object(j);
     write_link(j, "link", "self", self);
-    kap_json_key(j, "topics");
-    kap_json_array(j);
+    kap_json_member_array(j, "topics");
     kap_lock(&ts->lock);
     size_t n;
     KAP_AUTO_FREE struct item *topics = get_sorted_items(ts->topics, &n);
@@ -162,8 +160,7 @@ static void write_event(struct kap_str topic, struct kap_str id, const struct ka
     kap_json_object(j);
     write_topic_link(j, "link", "self", topic, "/events", id);
     kap_json_member_str(j, "id", id);
-    kap_json_key(j, "state");
-    kap_json_object(j);
+    kap_json_member_object(j, "state");
     kap_json_member_str(j, "message", texts.message);
     if (with_details)
         kap_json_member_str(j, "details", texts.details);
@@ -249,8 +246,7 @@ enum kap_status kap_topics_events_json(struct kap_topics *ts, struct kap_str top
     kap_json_object(j);
     write_topic_link(j, "link", "self", topic, "/events", KAP_STR(""));
     kap_json_member_str(j, "topic", topic);
-    kap_json_key(j, "events");
-    kap_json_array(j);
+    kap_json_member_array(j, "events");
     write_events(ts, topic, &ids, with_details, j);
     kap_free(ids.v);
     kap_json_array_end(j);
@@ -315,8 +311,7 @@ enum kap_status kap_topics_handlers_json(struct kap_topics *ts, const char *self
     kap_json_object(j);
     write_link(j, "link", "self", self);
     kap_json_member_str(j, "topic", topic);
-    kap_json_key(j, "handlers");
-    kap_json_array(j);
+    kap_json_member_array(j, "handlers");
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     for (size_t i = 0; t && i < t->ndefined; i++)

@@ -155,8 +155,7 @@ static void write_label(void *ctx, struct kap_str name, struct kap_str value)
 
 static void write_receivers(struct kap_json *j, struct kap_str topic)
 {
-    kap_json_key(j, "receivers");
-    kap_json_array(j);
+    kap_json_member_array(j, "receivers");
     kap_json_object(j);
     kap_json_member_str(j, "name", topic);
     kap_json_object_end(j);
@@ -173,16 +172,14 @@ static void write_task_alert(const struct query *q, const struct kap_event *ev, 
     stable.nth = 0;
     stable.level = KAP_LEVEL_OK;
     kap_event_format_key(&stable, key);
-    kap_json_key(j, "annotations");
-    kap_json_object(j);
+    kap_json_member_object(j, "annotations");
     /* This annotation is what amtool and Grafana show in their lists. */
     kap_json_member_str(j, "summary", ev->message);
     kap_json_object_end(j);
     kap_alertmanager_write_time(j, "endsAt", q->now_ns + ALERT_ENDS_AHEAD_NS);
     kap_json_member_str(j, "fingerprint", kap_strn(key, 16));
     kap_json_member_str(j, "generatorURL", KAP_STR(""));
-    kap_json_key(j, "labels");
-    kap_json_object(j);
+    kap_json_member_object(j, "labels");
     kap_event_labels(ev, write_label, j);
     kap_json_object_end(j);
 }
@@ -211,17 +208,13 @@ static void write_inhibitor(const struct query *q, const struct kap_event *ev, s
 
 static void write_status(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
-    kap_json_key(j, "status");
-    kap_json_object(j);
-    kap_json_key(j, "inhibitedBy");
-    kap_json_array(j);
+    kap_json_member_object(j, "status");
+    kap_json_member_array(j, "inhibitedBy");
     write_inhibitor(q, ev, j);
     kap_json_array_end(j);
-    kap_json_key(j, "mutedBy");
-    kap_json_array(j);
+    kap_json_member_array(j, "mutedBy");
     kap_json_array_end(j);
-    kap_json_key(j, "silencedBy");
-    kap_json_array(j);
+    kap_json_member_array(j, "silencedBy");
     const bool is_suppressed = list_silencers(q, ev, j) || kap_topics_is_inhibited(q->api->topics, ev);
     kap_json_array_end(j);
     kap_json_member_str(j, "state", is_suppressed ? KAP_STR("suppressed") : KAP_STR("active"));
@@ -297,16 +290,13 @@ static void open_group(struct listing *l, const struct kap_event *ev)
     l->has_open_group = true;
     l->group = kap_arena_str(l->q->arena, ev->topic);
     kap_json_object(l->j);
-    kap_json_key(l->j, "labels");
-    kap_json_object(l->j);
+    kap_json_member_object(l->j, "labels");
     write_label(l->j, KAP_STR("topic"), ev->topic);
     kap_json_object_end(l->j);
-    kap_json_key(l->j, "receiver");
-    kap_json_object(l->j);
+    kap_json_member_object(l->j, "receiver");
     write_label(l->j, KAP_STR("name"), ev->topic);
     kap_json_object_end(l->j);
-    kap_json_key(l->j, "alerts");
-    kap_json_array(l->j);
+    kap_json_member_array(l->j, "alerts");
 }
 
 /* Returns true if the request includes the state of the alert. One that is both silenced and inhibited needs both

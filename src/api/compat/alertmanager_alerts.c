@@ -296,7 +296,7 @@ static void submit_and_respond(const struct kap_api *api, struct kap_request *rq
 static void post_alerts(void *ctx, struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
-    json_t *alerts = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *alerts = json_loadb(body.p, body.n, 0, NULL);
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
     const struct kap_api *api = ctx;
     if (kap_api_is_waiting(api, true, &problem)) {
@@ -313,7 +313,6 @@ static void post_alerts(void *ctx, struct kap_request *rq)
         kap_json_describe_error(body, &problem);
         kap_alertmanager_refuse_invalid(rq, 400, 400, problem.p);
     }
-    json_decref(alerts);
 }
 
 const struct kap_route kap_routes_alertmanager_alerts[] = {

@@ -40,8 +40,7 @@ static void write_labels(const struct kap_event *ev, struct kap_json *j)
 {
     const struct kap_tags *labels = kap_event_copy_labels(ev);
     char hash[17];
-    kap_json_key(j, "labels");
-    kap_json_object(j);
+    kap_json_member_object(j, "labels");
     for (uint32_t i = 0; i < labels->n; i++)
         kap_json_member_str(j, labels->v[i].key->s, labels->v[i].val);
     kap_json_object_end(j);
@@ -63,8 +62,7 @@ void kap_posted_alert_json(const struct kap_event *ev, int64_t now_ns, struct ka
 {
     json_t *alert = recover_posted_members(ev), *v;
     const char *name;
-    kap_json_key(j, "annotations");
-    kap_json_object(j);
+    kap_json_member_object(j, "annotations");
     json_object_foreach(json_object_get(alert, "annotations"), name, v)
     {
         kap_json_member_str(j, name, kap_json_text(v));

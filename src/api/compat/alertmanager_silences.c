@@ -125,8 +125,7 @@ static void write_silence(struct kap_json *j, const struct kap_silence *s, int64
     static const char *const states[] = { "active", "pending", "expired" };
     kap_json_object(j);
     kap_json_member_str(j, "id", s->id);
-    kap_json_key(j, "status");
-    kap_json_object(j);
+    kap_json_member_object(j, "status");
     kap_json_member_str(j, "state", kap_str(states[kap_silence_state(s, now_ns)]));
     kap_json_object_end(j);
     kap_alertmanager_write_time(j, "updatedAt", s->created_ns);
@@ -182,10 +181,9 @@ static bool matches_filter(const struct kap_filter *filter, const struct kap_sil
         return true;
     kap_json_tree_init(&j, &tree);
     kap_silence_matchers_json(s, &j);
-    json_t *matchers = kap_json_tree_done(&j);
+    json_auto_t *matchers = kap_json_tree_done(&j);
     for (size_t i = 0; i < filter->n && wanted; i++)
         wanted = has_matcher(matchers, &filter->v[i]);
-    json_decref(matchers);
     return wanted;
 }
 

@@ -63,8 +63,7 @@ static void write_config(const struct kap_api *api, struct kap_json *j)
         kap_buf_addf(&text, "  routes:\n%.*s", KAP_STR_ARG(kap_buf_str(&c.routes)));
     kap_buf_addf(&text, "receivers:\n%s%.*s", c.has_default ? "" : "- name: " KAP_POSTED_TOPIC "\n",
                  KAP_STR_ARG(kap_buf_str(&c.receivers)));
-    kap_json_key(j, "config");
-    kap_json_object(j);
+    kap_json_member_object(j, "config");
     kap_json_member_str(j, "original", kap_buf_str(&text));
     kap_json_object_end(j);
     kap_buf_done(&c.routes);
@@ -83,12 +82,10 @@ static void write_peer(void *ctx, const struct kap_listed_member *m)
 
 static void write_cluster(const struct kap_api *api, struct kap_json *j)
 {
-    kap_json_key(j, "cluster");
-    kap_json_object(j);
+    kap_json_member_object(j, "cluster");
     kap_json_member_str(j, "name", api->hostname);
     kap_json_member_str(j, "status", KAP_STR("ready"));
-    kap_json_key(j, "peers");
-    kap_json_array(j);
+    kap_json_member_array(j, "peers");
     kap_cluster_each_member(api->cluster, write_peer, j);
     kap_json_array_end(j);
     kap_json_object_end(j);
@@ -104,8 +101,7 @@ static void show_status(void *ctx, struct kap_request *rq)
     write_cluster(api, &j);
     write_config(api, &j);
     kap_alertmanager_write_time(&j, "uptime", api->started_ns);
-    kap_json_key(&j, "versionInfo");
-    kap_json_object(&j);
+    kap_json_member_object(&j, "versionInfo");
     for (size_t i = 0; i < KAP_COUNT(empty_members); i++)
         kap_json_member_str(&j, empty_members[i], KAP_STR(""));
     kap_json_member_str(&j, "version", KAP_STR(KAP_VERSION));

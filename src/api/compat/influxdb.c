@@ -80,8 +80,7 @@ static void list_queues(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/influxdb/queues");
-    kap_json_key(&j, "queues");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "queues");
     kap_influxdb_each_queue(api->influxdb, list_queue, &(struct listing){ &j, api->hostname });
     kap_json_array_end(&j);
     kap_json_object_end(&j);
@@ -125,7 +124,7 @@ static void run_action(void *ctx, struct kap_request *rq)
     int64_t points;
     if (!require_admin(rq))
         return;
-    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *json = json_loadb(body.p, body.n, 0, NULL);
     const char *action = json_string_value(json_object_get(json, "action"));
     const struct kap_influxdb_queue_filter filter = read_queue_filter(rq, cluster);
     if (action && strcmp(action, "retry") == 0)
@@ -134,7 +133,6 @@ static void run_action(void *ctx, struct kap_request *rq)
         finish_command(api, rq, kap_influxdb_pause(api->influxdb, cluster, strcmp(action, "pause") == 0, &err), &err);
     else
         kap_reply_error(rq, 400, "must provide \"action\": \"retry\", \"pause\" or \"resume\"");
-    json_decref(json);
 }
 
 static void drop_points(void *ctx, struct kap_request *rq)

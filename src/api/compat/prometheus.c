@@ -86,8 +86,7 @@ static void serve_instant_query(void *ctx, struct kap_request *rq)
     kap_prometheus_begin_reply(rq, &j);
     kap_json_object(&j);
     kap_json_member_cstr(&j, "resultType", "scalar");
-    kap_json_key(&j, "result");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "result");
     kap_json_f64(&j, (double)now_ms / 1000);
     kap_json_str(&j, kap_buf_str(&value));
     kap_json_array_end(&j);

@@ -29,8 +29,7 @@ static void write_string_member(void *j, struct kap_str key, struct kap_str valu
  * the message is the summary. */
 static void write_annotations(struct kap_json *j, const struct kap_event *ev)
 {
-    kap_json_key(j, "annotations");
-    kap_json_object(j);
+    kap_json_member_object(j, "annotations");
     if (!kap_event_has_labels(ev))
         kap_json_member_str(j, "summary", ev->message);
     for (size_t i = 0; kap_event_has_labels(ev) && i < ev->nfields; i++) {
@@ -44,8 +43,7 @@ static void write_annotations(struct kap_json *j, const struct kap_event *ev)
 static void write_alert(struct kap_json *j, const struct kap_event *ev, bool is_firing, struct kap_str value)
 {
     kap_json_object(j);
-    kap_json_key(j, "labels");
-    kap_json_object(j);
+    kap_json_member_object(j, "labels");
     kap_event_labels(ev, write_string_member, j);
     kap_json_object_end(j);
     write_annotations(j, ev);
@@ -135,8 +133,7 @@ void kap_prometheus_show_alerts(void *api, struct kap_request *rq)
     struct alerts all = { .api = api, .listed = kap_map_new() };
     kap_prometheus_begin_reply(rq, &all.j);
     kap_json_object(&all.j);
-    kap_json_key(&all.j, "alerts");
-    kap_json_array(&all.j);
+    kap_json_member_array(&all.j, "alerts");
     kap_tasks_each_running(all.api->tasks, list_task_alerts, &all);
     kap_each_alert(api, list_other_alert, &all);
     kap_json_array_end(&all.j);
@@ -218,15 +215,13 @@ static struct kap_json *open_group(const struct rules *r, const struct kap_rule_
     kap_json_member_str(&l->j, "name", name);
     kap_json_member_str(&l->j, "file", file);
     write_seconds(&l->j, "interval", c->group.n ? interval_ns : 0);
-    kap_json_key(&l->j, "rules");
-    kap_json_array(&l->j);
+    kap_json_member_array(&l->j, "rules");
     return &l->j;
 }
 
 static void write_entries(struct kap_json *j, const char *key, struct kap_rule_entries entries)
 {
-    kap_json_key(j, key);
-    kap_json_object(j);
+    kap_json_member_object(j, key);
     for (size_t i = 0; i < entries.n; i++)
         write_string_member(j, kap_sym_str(entries.v[i].key), entries.v[i].val);
     kap_json_object_end(j);
@@ -335,8 +330,7 @@ void kap_prometheus_show_rules(void *api, struct kap_request *rq)
         (void)open_group(&r, &(struct kap_rule_config){ 0 }, 0);
     kap_prometheus_begin_reply(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "groups");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "groups");
     for (size_t i = 0; kap_map_next(r.groups, &i, NULL, &group);) {
         struct json_list *l = group;
         kap_json_array_end(&l->j);

@@ -92,19 +92,15 @@ static void write_measurement(void *ctx, struct kap_str db, struct kap_str rp, s
 
 static void begin_series(struct kap_json *j, const char *name, const char *const *columns, size_t n)
 {
-    kap_json_key(j, "series");
-    kap_json_array(j);
+    kap_json_member_array(j, "series");
     kap_json_object(j);
-    if (*name) {
+    if (*name)
         kap_json_member_cstr(j, "name", name);
-    }
-    kap_json_key(j, "columns");
-    kap_json_array(j);
+    kap_json_member_array(j, "columns");
     for (size_t i = 0; i < n; i++)
         kap_json_cstr(j, columns[i]);
     kap_json_array_end(j);
-    kap_json_key(j, "values");
-    kap_json_array(j);
+    kap_json_member_array(j, "values");
 }
 
 static void end_series(struct kap_json *j)
@@ -206,8 +202,7 @@ static void serve_query(void *ctx, struct kap_request *rq)
     int64_t id = 0;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "results");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "results");
     while (skip_blanks(&text), text.n)
         write_result(ctx, &j, take_statement(&text), kap_request_form(rq, "db"), id++);
     kap_json_array_end(&j);

@@ -144,8 +144,7 @@ static void respond_partial_v3(struct kap_request *rq, void *ctx, const char *wh
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_cstr(&j, "error", "partial write of line protocol occurred");
-    kap_json_key(&j, "data");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "data");
     for (const struct bad_line *l = bad->first; l; l = l->next)
         write_bad_line(&j, l);
     kap_json_array_end(&j);

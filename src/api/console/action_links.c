@@ -126,13 +126,12 @@ static enum kap_status create_silence(const struct link_request *v, struct kap_s
                                       struct kap_error *err)
 {
     struct kap_silence s;
-    json_t *json = json_pack("{s:s, s:o, s:s, s:s%, s:s%}", "id", make_silence_id(v), "alerts",
-                             list_open_alerts(&v->page.alerts), "duration", "2h", "author", by.p, by.n, "comment",
-                             note.p, note.n);
+    json_auto_t *json = json_pack("{s:s, s:o, s:s, s:s%, s:s%}", "id", make_silence_id(v), "alerts",
+                                  list_open_alerts(&v->page.alerts), "duration", "2h", "author", by.p, by.n, "comment",
+                                  note.p, note.n);
     enum kap_status st = kap_silence_make(json, v->page.alerts.now_ns, &s, err);
     if (st == KAP_OK)
         st = kap_stored_silences_put(v->api->silences, &s, v->page.alerts.now_ns, err);
-    json_decref(json);
     return st;
 }
 

@@ -203,8 +203,7 @@ static const char *describe_trouble(const struct row *r, const struct listing *l
 static void write_trouble(struct kap_json *j, const struct row *r, const struct listing *l)
 {
     static const char *const names[] = { "", "does-not-run", "all-fail", "no-data", "noisy", "never-alerted" };
-    kap_json_key(j, "trouble");
-    kap_json_object(j);
+    kap_json_member_object(j, "trouble");
     kap_json_member_str(j, "kind", kap_str(names[r->trouble]));
     kap_json_member_str(j, "text", kap_str(describe_trouble(r, l)));
     kap_json_member_bool(j, "cannot-alert", cannot_alert(r));
@@ -223,19 +222,16 @@ static void write_row(struct kap_json *j, const struct row *r, const struct list
     kap_json_member_time(j, "modified", r->modified_ns);
     if (r->last_enabled_ns)
         kap_json_member_time(j, "last-enabled", r->last_enabled_ns);
-    kap_json_key(j, "open");
-    kap_json_object(j);
+    kap_json_member_object(j, "open");
     for (int level = KAP_LEVEL_CRITICAL; level > KAP_LEVEL_OK; level--)
         kap_json_member_i64(j, kap_level_name((enum kap_level)level), (int64_t)r->open[level]);
     kap_json_object_end(j);
-    kap_json_key(j, "week");
-    kap_json_object(j);
+    kap_json_member_object(j, "week");
     kap_json_member_i64(j, "alerts", r->alerts);
     kap_json_member_i64(j, "ended", r->ended);
     kap_json_member_i64(j, "brief", r->brief);
     kap_json_member_i64(j, "messages", r->messages);
-    kap_json_key(j, "days");
-    kap_json_array(j);
+    kap_json_member_array(j, "days");
     for (size_t i = 0; i < KAP_HISTORY_DAYS; i++)
         kap_json_i64(j, r->days[i]);
     kap_json_array_end(j);
@@ -260,11 +256,9 @@ static void write_troubled_tasks(struct kap_json *j, const struct listing *l, si
         ncannot_alert += cannot_alert(l->rows[i]);
     }
     kap_json_member_i64(j, "cannot-alert", (int64_t)ncannot_alert);
-    kap_json_key(j, "look-at");
-    kap_json_object(j);
+    kap_json_member_object(j, "look-at");
     kap_json_member_i64(j, "total", (int64_t)n);
-    kap_json_key(j, "tasks");
-    kap_json_array(j);
+    kap_json_member_array(j, "tasks");
     for (int kind = TROUBLE_STOPPED; kind <= TROUBLE_NEVER_ALERTED; kind++)
         for (size_t i = 0; i < l->n && shown < limit; i++)
             if ((int)l->rows[i]->trouble == kind) {
@@ -279,8 +273,7 @@ static void write_troubled_tasks(struct kap_json *j, const struct listing *l, si
 static void write_page(struct kap_json *j, const struct listing *l, struct kap_str filter, size_t offset, size_t limit)
 {
     size_t found = 0;
-    kap_json_key(j, "tasks");
-    kap_json_array(j);
+    kap_json_member_array(j, "tasks");
     for (size_t i = 0; i < l->n; i++) {
         if (filter.n && !strcasestr(l->rows[i]->id.p, filter.p))
             continue;

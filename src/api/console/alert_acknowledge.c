@@ -446,7 +446,7 @@ static enum kap_status acknowledge_targets(const struct targets *t, struct kap_s
                                            struct kap_json *j, struct kap_error *err)
 {
     const size_t n = json_array_size(t->entries);
-    json_t *silences = json_object();
+    json_auto_t *silences = json_object();
     enum kap_status st = KAP_OK;
     for (size_t from = 0; from < n && st == KAP_OK; from += KAP_SILENCE_ALERTS) {
         json_t *silence = make_acknowledgement(t, by, note, from, KAP_MIN(n, from + KAP_SILENCE_ALERTS));
@@ -455,7 +455,6 @@ static enum kap_status acknowledge_targets(const struct targets *t, struct kap_s
     }
     if (st == KAP_OK)
         st = remove_acknowledgements(t, silences, err);
-    json_decref(silences);
     return st;
 }
 
@@ -507,8 +506,7 @@ static void handle_acknowledge(void *ctx, struct kap_request *rq)
         struct kap_json j;
         kap_json_init(&j, &shown, true);
         kap_json_object(&j);
-        kap_json_key(&j, "silences");
-        kap_json_array(&j);
+        kap_json_member_array(&j, "silences");
         if (note.n > NOTE_MAX) {
             kap_reply_error(rq, 400, "\"note\" is too long: at most %d bytes", NOTE_MAX);
         } else if (acknowledge_targets(&t, by, note, &j, &err) != KAP_OK) {

@@ -76,11 +76,9 @@ void alert_curve_write(struct alert_curve *c, const struct kap_api *api, struct 
     int64_t open = 0;
     if (c->from_ns < get_listed_since_ns(c))
         kap_history_read(api->history, &q, c, count_past_alert, NULL);
-    kap_json_key(j, "open");
-    kap_json_object(j);
+    kap_json_member_object(j, "open");
     kap_json_member_time(j, "from", c->from_ns);
-    kap_json_key(j, "counts");
-    kap_json_array(j);
+    kap_json_member_array(j, "counts");
     for (size_t i = 0; i < ALERT_CURVE_POINTS; i++)
         kap_json_i64(j, open += c->changes[i]);
     kap_json_array_end(j);

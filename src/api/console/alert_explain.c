@@ -172,8 +172,7 @@ static void reply_explanation(struct kap_request *rq, const struct kap_api *api,
     if (silences.n)
         kap_json_member_str(&a.j, "held-by", kap_buf_str(&silences));
     write_delayed_end(&a);
-    kap_json_key(&a.j, "receivers");
-    kap_json_array(&a.j);
+    kap_json_member_array(&a.j, "receivers");
     for (size_t i = 0; i < alert->ntopics; i++) {
         a.topic = alert->topics[i];
         kap_topics_each_receiver(api->topics, kap_sym_str(a.topic), alert->id, write_receiver, &a);

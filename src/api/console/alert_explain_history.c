@@ -96,8 +96,7 @@ static json_t *read_notifications(const struct kap_api *api, struct kap_request 
     struct kap_json_tree tree;
     kap_json_tree_init(&p->notifications, &tree);
     kap_json_object(&p->notifications);
-    kap_json_key(&p->notifications, "notifications");
-    kap_json_array(&p->notifications);
+    kap_json_member_array(&p->notifications, "notifications");
     kap_merged_list_cover_absent(api, rq, &q);
     kap_history_read(api->history, &q, p, NULL, add_notification);
     kap_json_array_end(&p->notifications);
@@ -138,10 +137,9 @@ static json_t *extract_notification(json_t *list, struct kap_str topic, struct k
 static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
 {
     struct response *a = ctx;
-    json_t *v = extract_notification(a->notifications, a->topic, r->id);
+    json_auto_t *v = extract_notification(a->notifications, a->topic, r->id);
     const struct kap_alert_notified notified = { kap_json_get_str(v, "result"), kap_json_get_str(v, "time") };
     kap_alert_explain_receiver(&a->j, a->topic, r, v ? &notified : NULL, a->silences);
-    json_decref(v);
 }
 
 /* Writes the receivers of the remaining notifications. These are handlers in the task's script, which belong to another
@@ -149,15 +147,13 @@ static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
 static void write_other_receivers(struct response *a)
 {
     while (json_array_size(a->notifications) > 0) {
-        json_t *first = json_incref(json_array_get(a->notifications, 0));
-        json_t *v = extract_notification(a->notifications, kap_json_get_str(first, "topic"),
-                                         kap_json_get_str(first, "handler"));
+        json_auto_t *first = json_incref(json_array_get(a->notifications, 0));
+        json_auto_t *v = extract_notification(a->notifications, kap_json_get_str(first, "topic"),
+                                              kap_json_get_str(first, "handler"));
         const struct kap_topic_receiver r = { .id = kap_json_get_str(v, "handler"),
                                               .kind = kap_json_get_str(v, "kind").p };
         const struct kap_alert_notified notified = { kap_json_get_str(v, "result"), kap_json_get_str(v, "time") };
         kap_alert_explain_receiver(&a->j, kap_json_get_str(v, "topic"), &r, &notified, KAP_STR(""));
-        json_decref(v);
-        json_decref(first);
     }
 }
 
@@ -183,8 +179,7 @@ static void reply_explanation(const struct kap_api *api, struct kap_request *rq,
     kap_json_member_str(&a.j, "id", alert->id);
     kap_json_member_str(&a.j, "level", kap_str(kap_level_name(alert->level)));
     kap_json_member_time(&a.j, "level-since", alert->time_ns);
-    kap_json_key(&a.j, "receivers");
-    kap_json_array(&a.j);
+    kap_json_member_array(&a.j, "receivers");
     kap_topics_each_past_receiver(api->topics, &ev, p->at_ns, write_receiver, &a);
     write_other_receivers(&a);
     kap_json_array_end(&a.j);

@@ -37,8 +37,7 @@ static void write_value(struct kap_json *j, const struct kap_value *v)
 
 static void write_fields(struct kap_json *j, const struct kap_listed_alert *a)
 {
-    kap_json_key(j, "fields");
-    kap_json_object(j);
+    kap_json_member_object(j, "fields");
     for (size_t i = 0; i < a->nfields; i++) {
         kap_json_keyn(j, kap_sym_str(a->fields[i].key));
         write_value(j, &a->fields[i].v);
@@ -48,8 +47,7 @@ static void write_fields(struct kap_json *j, const struct kap_listed_alert *a)
 
 static void write_tags(struct kap_json *j, const struct kap_tags *t)
 {
-    kap_json_key(j, "tags");
-    kap_json_object(j);
+    kap_json_member_object(j, "tags");
     for (uint32_t i = 0; i < t->n; i++)
         kap_json_member_str(j, kap_sym_str(t->v[i].key).p, t->v[i].val);
     kap_json_object_end(j);
@@ -69,8 +67,7 @@ static void write_notifications(const struct alert_selection *s, const struct ka
     static const char *const results[] = {
         [KAP_RESULT_SENT] = "sent", [KAP_RESULT_RETRYING] = "retrying", [KAP_RESULT_REFUSED] = "given-up"
     };
-    kap_json_key(j, "told");
-    kap_json_array(j);
+    kap_json_member_array(j, "told");
     for (size_t i = 0; i < a->nresults; i++) {
         const struct kap_listed_result *t = &a->results[i];
         struct kap_handler *h = kap_topics_find_handler(s->api->topics, kap_sym_str(t->topic), kap_sym_str(t->handler));
@@ -91,8 +88,7 @@ static void write_notifications(const struct alert_selection *s, const struct ka
 static void write_active_ack(void *ctx, const struct kap_silence *silence, const struct kap_silence_alert *a)
 {
     struct kap_json *j = ctx;
-    kap_json_key(j, "by");
-    kap_json_object(j);
+    kap_json_member_object(j, "by");
     kap_json_member_str(j, "name", silence->author);
     write_optional_time(j, "since", silence->created_ns);
     if (silence->comment.n)
@@ -115,8 +111,7 @@ static void write_acknowledgement(const struct alert_selection *s, const struct 
                                           kap_sym_str(i < a->ntopics ? a->topics[i] : a->former_topic), a->id,
                                           &a->timestamps, s->now_ns, write_active_ack, j);
     } else if (it->state == KAP_ALERT_ENDED && a->by_ns) {
-        kap_json_key(j, "by");
-        kap_json_object(j);
+        kap_json_member_object(j, "by");
         kap_json_member_str(j, "name", a->by);
         write_optional_time(j, "since", a->by_ns);
         if (a->note.n)
@@ -137,10 +132,8 @@ static void add_silence_id(void *ctx, const struct kap_silence *silence)
     struct silence_ids *found = ctx;
     if (silence->is_acknowledgement)
         return;
-    if (found->n++ == 0) {
-        kap_json_key(found->j, "silenced-by");
-        kap_json_array(found->j);
-    }
+    if (found->n++ == 0)
+        kap_json_member_array(found->j, "silenced-by");
     kap_json_str(found->j, silence->id);
 }
 
@@ -164,8 +157,7 @@ static void write_next_step(void *ctx, const struct kap_next_step *s)
     struct kap_json *j = ctx;
     kap_json_object(j);
     kap_json_member_u64(j, "step", s->step + 1);
-    kap_json_key(j, "people");
-    kap_json_array(j);
+    kap_json_member_array(j, "people");
     for (size_t i = 0; i < s->people->n; i++)
         kap_json_str(j, s->people->v[i].id);
     kap_json_array_end(j);
@@ -179,16 +171,14 @@ static void write_escalations(const struct alert_selection *s, const struct kap_
 {
     if (a->nescalations == 0)
         return;
-    kap_json_key(j, "escalation");
-    kap_json_array(j);
+    kap_json_member_array(j, "escalation");
     for (const struct kap_listed_escalation *e = a->escalations; e < a->escalations + a->nescalations; e++) {
         kap_json_object(j);
         kap_json_member_str(j, "schedule", kap_sym_str(e->schedule));
         kap_json_member_u64(j, "round", e->round);
         kap_json_member_u64(j, "step", e->step + 1);
         kap_json_member_bool(j, "paused", e->is_paused);
-        kap_json_key(j, "next");
-        kap_json_array(j);
+        kap_json_member_array(j, "next");
         kap_topics_each_next_step(s->api->topics, e, write_next_step, j);
         kap_json_array_end(j);
         kap_json_object_end(j);
@@ -201,8 +191,7 @@ static void write_escalations(const struct alert_selection *s, const struct kap_
 /* Writes "shared": the tag values that several, but not all, alerts of a folded row have. */
 static void write_shared_tags(struct kap_json *j, const struct alert_fold_summary *f)
 {
-    kap_json_key(j, "shared");
-    kap_json_array(j);
+    kap_json_member_array(j, "shared");
     for (size_t i = 0; i < f->nsome; i++) {
         kap_json_object(j);
         kap_json_member_str(j, "tag", kap_sym_str(f->some[i].tag));
@@ -218,13 +207,11 @@ static void write_fold(const struct alert_selection *s, const struct alert_row *
 {
     struct alert_fold_summary f;
     alert_fold_summarize(row, &f);
-    kap_json_key(j, "tags");
-    kap_json_object(j);
+    kap_json_member_object(j, "tags");
     for (size_t i = 0; i < f.nall; i++)
         kap_json_member_str(j, kap_sym_str(f.all[i].tag).p, f.all[i].value);
     kap_json_object_end(j);
-    kap_json_key(j, "fold");
-    kap_json_object(j);
+    kap_json_member_object(j, "fold");
     kap_json_member_str(j, "key", alert_fold_make_key(row, s->arena));
     kap_json_member_str(j, "tag", kap_sym_str(f.tag));
     kap_json_member_str(j, "value", f.value);
@@ -241,8 +228,7 @@ static void write_fold(const struct alert_selection *s, const struct alert_row *
 static void write_common_tags(const struct alert_row *row, struct kap_json *j)
 {
     const struct kap_tags *first = row->items[0].alert->tags;
-    kap_json_key(j, "tags");
-    kap_json_object(j);
+    kap_json_member_object(j, "tags");
     for (uint32_t t = 0; t < first->n; t++) {
         bool all = true;
         for (size_t i = 1; i < row->n && all; i++) {
@@ -262,8 +248,7 @@ static void write_incident(const struct alert_selection *s, const struct alert_r
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_incident_name(s->api->incidents, in, &name);
     write_common_tags(row, j);
-    kap_json_key(j, "incident");
-    kap_json_object(j);
+    kap_json_member_object(j, "incident");
     kap_json_member_str(j, "id", kap_str(in->id));
     kap_json_member_str(j, "name", kap_buf_str(&name));
     write_optional_time(j, "begun", in->begun_ns);
@@ -280,8 +265,7 @@ void alert_write_row(const struct alert_selection *s, const struct alert_row *ro
     const struct kap_listed_alert *a = it->alert;
     kap_json_object(j);
     kap_json_member_str(j, "topic", kap_sym_str(a->topics[0]));
-    kap_json_key(j, "topics");
-    kap_json_array(j);
+    kap_json_member_array(j, "topics");
     for (size_t i = 0; i < a->ntopics; i++)
         kap_json_str(j, kap_sym_str(a->topics[i]));
     kap_json_array_end(j);

@@ -111,11 +111,9 @@ static struct kap_alert_row describe_row(const struct alert_selection *s, const 
 static void write_counts(const struct alert_selection *s, struct kap_json *j)
 {
     static const char *const states[] = { "free", "taken", "ended", "silenced" };
-    kap_json_key(j, "counts");
-    kap_json_object(j);
+    kap_json_member_object(j, "counts");
     for (size_t i = 0; i < KAP_COUNT(states); i++) {
-        kap_json_key(j, states[i]);
-        kap_json_object(j);
+        kap_json_member_object(j, states[i]);
         for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
             kap_json_member_u64(j, kap_level_name((enum kap_level)l), s->counts[i][l]);
         kap_json_object_end(j);
@@ -134,8 +132,7 @@ static void write_response(const struct alert_selection *s, const struct alert_r
     kap_json_member_time(j, "time", s->now_ns);
     write_counts(s, j);
     kap_json_member_u64(j, "total", total);
-    kap_json_key(j, "events");
-    kap_json_array(j);
+    kap_json_member_array(j, "events");
     for (size_t i = 0; i < n; i++)
         alert_write_row(s, &rows[i], NULL, j);
     kap_json_array_end(j);

@@ -150,8 +150,7 @@ static enum kap_status retire_hosts(const struct kap_api *api, struct kap_reques
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "unknown");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "unknown");
     for (size_t i = 0; i < json_array_size(hosts); i++)
         if (!is_known[i])
             kap_json_str(&j, get_host(hosts, i));
@@ -165,7 +164,7 @@ static void handle_retire(void *ctx, struct kap_request *rq)
 {
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
     const struct kap_str text = kap_request_body(rq);
-    json_t *body = json_loadb(text.p, text.n, 0, NULL);
+    json_auto_t *body = json_loadb(text.p, text.n, 0, NULL);
     struct kap_error err;
     if (!body) {
         kap_json_describe_error(text, &problem);
@@ -173,7 +172,6 @@ static void handle_retire(void *ctx, struct kap_request *rq)
     } else if (retire_hosts(ctx, rq, body, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
     }
-    json_decref(body);
 }
 
 const struct kap_route kap_routes_alert_retire[] = {

@@ -88,14 +88,13 @@ static void count_topic(void *ctx, const struct kap_topic_stats *t)
 static void count_waiting(void *ctx, const struct kap_stuck_handler *s)
 {
     struct delivery_counts *c = ctx;
-    json_t *handler = json_stringn(s->handler.p, s->handler.n);
+    json_auto_t *handler = json_stringn(s->handler.p, s->handler.n);
     size_t i = 0;
     c->waiting += (int64_t)s->waiting;
     while (i < json_array_size(c->handlers) && !json_equal(json_array_get(c->handlers, i), handler))
         i++;
     if (s->waiting && i == json_array_size(c->handlers) && i < NAMED_HANDLERS_MAX)
         json_array_append(c->handlers, handler);
-    json_decref(handler);
 }
 
 /* Writes the current points per second, and their curve over the last hour. Agents write every ten seconds or every
@@ -106,8 +105,7 @@ static void write_points(const struct kap_api *api, double recent_rate, struct k
     double v[KAP_CURVE_POINTS];
     const size_t n = kap_point_rate_read(api->point_rate, v);
     kap_json_member_f64(j, "points-per-second", n > 2 ? (v[n - 2] + v[n - 3]) / 2 : recent_rate);
-    kap_json_key(j, "points-per-second-hour");
-    kap_json_array(j);
+    kap_json_member_array(j, "points-per-second-hour");
     for (size_t i = 0; i < n; i++)
         kap_json_i64(j, (int64_t)(v[i] + 0.5));
     kap_json_array_end(j);
@@ -127,8 +125,7 @@ static void write_stats(const struct kap_api *api, const char *self, struct kap_
     kap_topics_each_stats(api->topics, count_topic, &c);
     kap_alerts_each_stuck_handler(api->alerts, count_waiting, &c);
     kap_duration_format_go(&uptime, (int64_t)kap_api_uptime_s(api) * KAP_S);
-    kap_json_key(j, "figures");
-    kap_json_object(j);
+    kap_json_member_object(j, "figures");
     write_points(api, rates.points_per_second, j);
     kap_json_member_i64(j, "points", engine.points);
     kap_json_member_i64(j, "series", (int64_t)engine.series);
@@ -138,8 +135,7 @@ static void write_stats(const struct kap_api *api, const char *self, struct kap_
     kap_json_member_i64(j, "topics", c.topics);
     kap_json_member_i64(j, "topics-delivering", c.delivering);
     kap_json_member_i64(j, "deliveries-waiting", c.waiting);
-    kap_json_key(j, "waiting-for");
-    kap_json_array(j);
+    kap_json_member_array(j, "waiting-for");
     for (size_t i = 0; i < json_array_size(c.handlers); i++)
         kap_json_cstr(j, json_string_value(json_array_get(c.handlers, i)));
     kap_json_array_end(j);
@@ -234,13 +230,12 @@ static bool find_departure(void *ctx, const struct kap_history_note *n)
     const bool is_alive = kap_str_is(n->text, "member is alive");
     if (!is_alive && !kap_str_is(n->text, "member has failed") && !kap_str_is(n->text, "member has left"))
         return true;
-    json_t *fields = json_loadb(n->fields.p, n->fields.n, 0, NULL);
+    json_auto_t *fields = json_loadb(n->fields.p, n->fields.n, 0, NULL);
     const char *member = json_string_value(json_object_get(fields, "member"));
     if (member && strcmp(member, l->member) == 0) {
         l->at_ns = is_alive ? 0 : n->at_ns;
         l->done = true;
     }
-    json_decref(fields);
     return !l->done;
 }
 
@@ -278,9 +273,8 @@ static void apply_stats_cache(const struct kap_api *api, const char *id, json_t 
     } else {
         if (!json_object_get(cached, "away-since"))
             json_object_set_new(cached, "away-since", get_away_since(api, id));
-        json_t *copy = json_deep_copy(cached);
+        json_auto_t *copy = json_deep_copy(cached);
         json_object_update(m, copy);
-        json_decref(copy);
     }
     kap_unlock(&lock);
 }
@@ -297,14 +291,13 @@ static void add_definitions_behind(const struct kap_api *api, json_t *members)
     kap_json_object(&j);
     kap_cluster_write_status(api->cluster, &j);
     kap_json_object_end(&j);
-    json_t *status = kap_json_tree_done(&j);
+    json_auto_t *status = kap_json_tree_done(&j);
     json_array_foreach(members, i, m) json_array_foreach(json_object_get(status, "members"), k, member_status)
     {
         json_t *behind = json_object_get(member_status, "definitions-behind");
         if (behind && json_equal(json_object_get(member_status, "id"), json_object_get(m, "id")))
             json_object_set(m, "definitions-behind", behind);
     }
-    json_decref(status);
 }
 
 /* Handles GET /cluster/figures. "asked" marks the member that received the request. */
@@ -328,12 +321,11 @@ static void show_stats(void *ctx, struct kap_request *rq)
             break;
         const bool is_self = strcmp(id, self) == 0;
         const bool is_alive = strcmp(json_string_value(json_object_get(m, "status")), "alive") == 0;
-        json_t *stats = is_self ? get_own_stats(api, self) : is_alive ? find_member_stats(&others, id) : NULL;
+        json_auto_t *stats = is_self ? get_own_stats(api, self) : is_alive ? find_member_stats(&others, id) : NULL;
         if (!is_self)
             apply_stats_cache(api, id, m, stats);
         json_object_update(m, stats);
         json_object_set_new(m, "asked", json_boolean(is_self));
-        json_decref(stats);
     }
     if (!kap_request_is_from_member(rq))
         add_definitions_behind(api, members);
@@ -384,8 +376,7 @@ static bool add_log_line(void *ctx, const struct kap_history_note *n)
     kap_json_member_str(&l->j, "name", l->name);
     kap_json_member_str(&l->j, "level", n->level);
     kap_json_member_str(&l->j, "text", n->text);
-    kap_json_key(&l->j, "fields");
-    kap_json_raw(&l->j, n->fields);
+    kap_json_member_raw(&l->j, "fields", n->fields);
     kap_json_object_end(&l->j);
     return true;
 }
@@ -405,16 +396,14 @@ static void show_log(void *ctx, struct kap_request *rq)
     kap_cluster_get_ids(api->cluster, cluster, l.self);
     kap_json_tree_init(&l.j, &tree);
     kap_json_object(&l.j);
-    kap_json_key(&l.j, "entries");
-    kap_json_array(&l.j);
+    kap_json_member_array(&l.j, "entries");
     kap_history_read_notes(api->history, add_log_line, &l);
     kap_json_array_end(&l.j);
     kap_json_object_end(&l.j);
-    json_t *response = kap_json_tree_done(&l.j);
+    json_auto_t *response = kap_json_tree_done(&l.j);
     kap_merged_list_merge_page(api, rq, &merge, response);
     json_object_del(response, "total");
     kap_reply_tree(rq, response);
-    json_decref(response);
 }
 
 const struct kap_route kap_routes_cluster_stats[] = {

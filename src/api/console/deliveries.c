@@ -266,8 +266,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     kap_json_tree_init(&l.j, &tree);
     kap_json_object(&l.j);
     kap_json_link(&l.j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
-    kap_json_key(&l.j, "deliveries");
-    kap_json_array(&l.j);
+    kap_json_member_array(&l.j, "deliveries");
     q.with_receipts = true;
     kap_history_read(api->history, &q, &l, NULL, write_ended);
     kap_json_array_end(&l.j);

@@ -67,13 +67,12 @@ enum { ASKED_MEMBERS_MAX = 2, TASK_MEMBERS_MAX = 16 };
 /* Returns the time at which the samples in a JSON response begin, or INT64_MAX if it has none. */
 static int64_t get_samples_start(struct kap_str response)
 {
-    json_t *json = json_loadb(response.p, response.n, 0, NULL);
+    json_auto_t *json = json_loadb(response.p, response.n, 0, NULL);
     const json_t *series = json_object_get(json_object_get(json, "why"), "series");
     const char *from = json_string_value(json_object_get(series, "from"));
     int64_t ns;
     if (!from || kap_time_parse_rfc3339(kap_str(from), &ns, NULL) != KAP_OK)
         ns = INT64_MAX;
-    json_decref(json);
     return ns;
 }
 

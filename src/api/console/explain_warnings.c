@@ -3,7 +3,7 @@
 #include "api/console/explain_warnings.h"
 
 #include "api/v1/resource.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "cluster/input/writes.h"
 #include "stream/nodes/missing_data_warnings.h"
@@ -23,10 +23,8 @@ struct warnings {
 /* Adds a warning, and opens the array for the first one. */
 static void add_warning(struct warnings *w, const char *text)
 {
-    if (w->n == 0) {
-        kap_json_key(w->j, "warnings");
-        kap_json_array(w->j);
-    }
+    if (w->n == 0)
+        kap_json_member_array(w->j, "warnings");
     if (w->n++ < WARNINGS_MAX)
         kap_json_cstr(w->j, text);
 }

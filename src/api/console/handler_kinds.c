@@ -44,8 +44,7 @@ static bool is_needed(const struct kap_handler_need *needs, const struct kap_pro
 /* Writes the array "options". Properties that cannot be set in JSON are left out. */
 static void write_options(struct kap_json *j, const struct kap_prop *props, const struct kap_handler_need *needs)
 {
-    kap_json_key(j, "options");
-    kap_json_array(j);
+    kap_json_member_array(j, "options");
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
         if (!p->option || !get_type_name(p))
             continue;
@@ -73,8 +72,7 @@ static const char *find_selector_option(const struct kap_handler_type *t)
 /* Writes the member "service", which describes the kind's section in the configuration. */
 static void write_service(struct kap_json *j, const struct kap_handler_type *t)
 {
-    kap_json_key(j, "service");
-    kap_json_object(j);
+    kap_json_member_object(j, "service");
     kap_json_member_cstr(j, "section", t->section);
     write_optional(j, "key", t->config_name);
     write_optional(j, "named-by", find_selector_option(t));
@@ -102,8 +100,7 @@ static void list_kinds(void *ctx, struct kap_request *rq)
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "kinds");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "kinds");
     for (const struct kap_handler_type *const *t = api->handler_types; t && *t; t++)
         write_kind(&j, *t);
     kap_json_array_end(&j);

@@ -29,8 +29,7 @@ static void write_recovery(struct kap_json *j, const struct kap_listed_alert *a)
     kap_json_member_str(j, "was", kap_str(kap_level_name(a->worst)));
     if (a->by_ns == 0)
         return;
-    kap_json_key(j, "by");
-    kap_json_object(j);
+    kap_json_member_object(j, "by");
     kap_json_member_str(j, "name", a->by);
     if (a->note.n)
         kap_json_member_str(j, "note", a->note);
@@ -91,17 +90,15 @@ static void list_changes(void *ctx, struct kap_request *rq)
     const int64_t since_ns = kap_history_get_oldest_time(api->history);
     if (since_ns)
         kap_json_member_time(&l.j, "known-since", since_ns);
-    kap_json_key(&l.j, "changes");
-    kap_json_array(&l.j);
+    kap_json_member_array(&l.j, "changes");
     kap_history_read(api->history, &q, &l, add_change, NULL);
     kap_json_array_end(&l.j);
     kap_json_member_u64(&l.j, "total", l.n);
     kap_json_object_end(&l.j);
     kap_alert_filter_free(filter);
-    json_t *response = kap_json_tree_done(&l.j);
+    json_auto_t *response = kap_json_tree_done(&l.j);
     kap_merged_list_merge_page(api, rq, &merge, response);
     kap_reply_tree(rq, response);
-    json_decref(response);
 }
 
 const struct kap_route kap_routes_history[] = {

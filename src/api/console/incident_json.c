@@ -132,8 +132,7 @@ void incident_write_summary(const struct incident_view *v, const struct kap_inci
     kap_json_member_u64(j, "open", open);
     kap_json_member_u64(j, "times", in->times);
     find_people(v, in, &people);
-    kap_json_key(j, "by");
-    kap_json_array(j);
+    kap_json_member_array(j, "by");
     for (size_t i = 0; i < people.n; i++) {
         kap_json_object(j);
         kap_json_member_str(j, "name", people.v[i].name);
@@ -177,8 +176,7 @@ static void write_timeline_line(const struct transition *v, size_t n, struct kap
     kap_json_member_str(j, "what", kap_str(level == KAP_LEVEL_OK ? "ended" : "began"));
     kap_json_member_str(j, "level", kap_str(kap_level_name(level)));
     kap_json_member_u64(j, "count", n);
-    kap_json_key(j, "alerts");
-    kap_json_array(j);
+    kap_json_member_array(j, "alerts");
     for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED_ALERTS_MAX); i++)
         kap_json_str(j, v[i].id);
     kap_json_array_end(j);
@@ -222,8 +220,7 @@ void incident_write_timeline(const struct incident_view *v, const struct kap_inc
     qsort(all, n, sizeof *all, compare_transitions);
     for (size_t i = 0; i < n; i += count_together(&all[i], n - i))
         lines++;
-    kap_json_key(j, "timeline");
-    kap_json_array(j);
+    kap_json_member_array(j, "timeline");
     for (size_t i = 0, count; i < n; i += count, lines--) {
         count = count_together(&all[i], n - i);
         if (lines <= LINES_MAX)
@@ -263,12 +260,10 @@ void incident_write_curve(const struct incident_view *v, const struct kap_incide
         if (p->ended_ns)
             add_change(&c, p->ended_ns, -1);
     }
-    kap_json_key(j, "curve");
-    kap_json_object(j);
+    kap_json_member_object(j, "curve");
     write_optional_time(j, "from", c.from_ns);
     write_optional_time(j, "to", to_ns);
-    kap_json_key(j, "counts");
-    kap_json_array(j);
+    kap_json_member_array(j, "counts");
     for (size_t i = 0; i < CURVE_POINTS; i++)
         kap_json_i64(j, open += c.changes[i]);
     kap_json_array_end(j);

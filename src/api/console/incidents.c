@@ -60,8 +60,7 @@ static void list_incidents(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_time(&j, "time", v.alerts.now_ns);
-    kap_json_key(&j, "incidents");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "incidents");
     for (size_t i = v.nincidents; i-- > 0;) {
         const struct kap_incident *in = v.incidents[i];
         const bool is_wanted = incident_is_open(&v, in) || (last_ns && in->ended_ns >= v.alerts.now_ns - last_ns);
@@ -90,10 +89,9 @@ static void add_number(json_t *object, const char *key, json_int_t n)
 static void reply_local_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns,
                              struct kap_str incident_id)
 {
-    json_t *response = json_object();
+    json_auto_t *response = json_object();
     json_object_set_new(response, "sent", kap_incident_count_sent(api, rq, from_ns, incident_id));
     kap_reply_tree(rq, response);
-    json_decref(response);
 }
 
 /* Adds the member "sent" to the response: the counts of notifications by incident and handler, from all members. */
@@ -254,7 +252,7 @@ static void show_report(void *ctx, struct kap_request *rq)
     kap_json_member_time(&j, "to", expiring.now_ns);
     kap_json_object_end(&j);
     json_t *response = kap_json_tree_done(&j), *entry;
-    json_t *by_id = write_incidents(api, rq, from_ns, response);
+    json_auto_t *by_id = write_incidents(api, rq, from_ns, response);
     gather_sent(api, rq, from_ns, KAP_STR(""), response);
     json_array_foreach(json_object_get(response, "sent"), i, entry)
     {
@@ -268,7 +266,6 @@ static void show_report(void *ctx, struct kap_request *rq)
         kap_silences_each(kap_stored_silences_registry(api->silences), count_expiring, &expiring);
     json_object_set_new(response, "silences-ending", json_integer((json_int_t)expiring.n));
     kap_reply_tree(rq, response);
-    json_decref(by_id);
     json_decref(response);
 }
 

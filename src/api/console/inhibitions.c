@@ -54,10 +54,9 @@ static void show_inhibition(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, err.status, &err);
         return;
     }
-    json_t *entry = make_entry(id, kap_buf_str(&stored));
+    json_auto_t *entry = make_entry(id, kap_buf_str(&stored));
     kap_reply_findings(rq, kap_api_validate(api, "inhibitions", id, json_incref(entry)));
     reply_with(rq, entry);
-    json_decref(entry);
 }
 
 /* Creates or replaces an inhibition, and responds with what was stored. */

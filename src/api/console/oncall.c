@@ -293,8 +293,7 @@ static void test_contacts(void *ctx, struct kap_request *rq)
     }
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "contacts");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "contacts");
     for (size_t i = 0; i < t.n; i++) {
         struct kap_error err = { 0 };
         struct kap_handler *h = kap_topics_find_handler(api->topics, KAP_STR(""), t.ids[i]);

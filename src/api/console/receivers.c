@@ -44,9 +44,8 @@ static void add_handlers(struct receivers *all, struct kap_topics *topics)
         struct kap_json j;
         kap_json_tree_init(&j, &tree);
         (void)kap_topics_handler_json(topics, all->v[i].topic, all->v[i].id, &j, NULL);
-        json_t *definition = kap_json_tree_done(&j); /* A handler in a script has no definition. */
+        json_auto_t *definition = kap_json_tree_done(&j); /* A handler in a script has no definition. */
         all->v[i].match = kap_arena_str(all->arena, kap_json_get_str(definition, "match"));
-        json_decref(definition);
     }
 }
 
@@ -59,12 +58,11 @@ static void add_contact(void *ctx, struct kap_str id)
 static void add_contacts(struct receivers *all, struct kap_oncall *oncall, struct kap_str person)
 {
     const size_t first = all->n;
-    json_t *definition = kap_oncall_get(oncall, KAP_ONCALL_PERSON, person);
+    json_auto_t *definition = kap_oncall_get(oncall, KAP_ONCALL_PERSON, person);
     const json_t *contacts = json_object_get(definition, "contacts");
     (void)kap_oncall_each_contact(oncall, person, add_contact, all);
     for (size_t i = first; i < all->n; i++)
         all->v[i].match = kap_arena_str(all->arena, kap_json_get_str(json_array_get(contacts, i - first), "match"));
-    json_decref(definition);
 }
 
 /* Writes the value of an option that names a destination, unless it is empty or secret. An HTTP URL is reduced to its
@@ -86,8 +84,7 @@ static void write_destination(struct kap_json *j, const struct kap_handler *h)
         kap_json_member_cstr(j, "section", h->type->section);
     if (element.n)
         kap_json_member_str(j, "element", element);
-    kap_json_key(j, "to");
-    kap_json_array(j);
+    kap_json_member_array(j, "to");
     for (const struct kap_prop *p = h->type->props; p && p->kind != KAP_PROP_END; p++) {
         const void *member = (const char *)h->options + p->offset;
         if (!kap_destination_has_option(p))
@@ -132,8 +129,7 @@ static void list_receivers(void *ctx, struct kap_request *rq)
     json_decref(people);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "receivers");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "receivers");
     for (size_t i = 0; i < all.n; i++)
         write_receiver(&j, api->topics, &all.v[i], !kap_request_is_reader(rq));
     kap_json_array_end(&j);

@@ -35,8 +35,7 @@ static void write_rights(struct kap_json *j, const struct kap_user *u)
 {
     const char *names[KAP_PERMISSIONS];
     const size_t n = kap_permission_names(u->admin ? KAP_PERMIT_ALL | KAP_PERMIT_EXEC : u->permissions, names);
-    kap_json_key(j, "rights");
-    kap_json_array(j);
+    kap_json_member_array(j, "rights");
     for (size_t i = 0; i < n; i++)
         kap_json_cstr(j, names[i]);
     kap_json_array_end(j);
@@ -46,8 +45,7 @@ static void write_server(const struct kap_api *api, struct kap_json *j)
 {
     kap_uuid cluster = "", server = "";
     kap_cluster_get_ids(api->cluster, cluster, server);
-    kap_json_key(j, "server");
-    kap_json_object(j);
+    kap_json_member_object(j, "server");
     kap_json_member_str(j, "id", kap_str(server));
     kap_json_member_str(j, "cluster", kap_str(cluster));
     kap_json_member_str(j, "name", api->hostname);

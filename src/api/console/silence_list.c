@@ -123,8 +123,7 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
     kap_json_member_u64(&j, "total", p.n);
-    kap_json_key(&j, "silences");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "silences");
     for (size_t i = from; i < to; i++) {
         if (p.entries[i].json.n) /* The JSON is empty if the silence was deleted between the passes. */
             kap_json_raw(&j, kap_buf_str(&p.entries[i].json));

@@ -100,8 +100,7 @@ static void write_rows(const struct kap_silence *s, struct alert_selection *open
                        const char *count_key, const char *rows_key, struct kap_json *j)
 {
     size_t n = 0;
-    kap_json_key(j, rows_key);
-    kap_json_array(j);
+    kap_json_member_array(j, rows_key);
     for (size_t i = 0; i < open->n; i++) {
         if (match_alert(s, open->items[i].alert) != match)
             continue;
@@ -224,8 +223,7 @@ static void write_top_alerts(const struct prevented *k, struct kap_json *j)
             v[n++] = one;
     }
     qsort(v, n, sizeof *v, compare_counts);
-    kap_json_key(j, "alerts");
-    kap_json_array(j);
+    kap_json_member_array(j, "alerts");
     for (size_t i = 0; i < KAP_MIN(n, (size_t)PREVENTED_SHOWN_MAX); i++) {
         char *text = json_dumps(v[i], JSON_COMPACT);
         kap_json_raw(j, kap_str(text));
@@ -245,17 +243,14 @@ static void write_prevented(const struct kap_api *api, struct kap_request *rq, c
     kap_history_read(api->history, &q, &k, collect_matching_alert, NULL);
     kap_history_read(api->history, &q, &k, NULL, count_prevented);
     add_other_members(api, rq, &k);
-    kap_json_key(j, "kept-back");
-    kap_json_object(j);
+    kap_json_member_object(j, "kept-back");
     kap_json_member_time(j, "from", k.from_ns);
     kap_json_member_u64(j, "count", k.count);
-    kap_json_key(j, "levels");
-    kap_json_object(j);
+    kap_json_member_object(j, "levels");
     for (int l = KAP_LEVEL_CRITICAL; l >= KAP_LEVEL_OK; l--)
         kap_json_member_u64(j, kap_level_name((enum kap_level)l), k.levels[l]);
     kap_json_object_end(j);
-    kap_json_key(j, "half-hours");
-    kap_json_array(j);
+    kap_json_member_array(j, "half-hours");
     for (size_t i = 0; i < HALF_HOURS; i++)
         kap_json_u64(j, k.half_hours[i]);
     kap_json_array_end(j);

@@ -65,8 +65,7 @@ static void list_silences(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/silences");
-    kap_json_key(&j, "silences");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "silences");
     kap_silences_each(kap_stored_silences_registry(api->silences), list_silence, &l);
     kap_json_array_end(&j);
     kap_json_object_end(&j);

@@ -142,8 +142,7 @@ static void write_row(struct kap_json *j, const struct row *r)
     kap_json_object(j);
     kap_json_member_str(j, "id", r->id);
     kap_json_member_u64(j, "series", r->series);
-    kap_json_key(j, "open");
-    kap_json_object(j);
+    kap_json_member_object(j, "open");
     for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
         kap_json_member_u64(j, kap_level_name((enum kap_level)l), r->open[l]);
     kap_json_object_end(j);
@@ -176,8 +175,7 @@ static void list_watching(void *ctx, struct kap_request *rq)
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
     kap_json_member_u64(&j, "total", w.n);
-    kap_json_key(&j, "tasks");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "tasks");
     for (size_t i = 0; i < KAP_MIN(w.n, limit); i++)
         write_row(&j, w.rows[i]);
     kap_json_array_end(&j);

@@ -116,7 +116,7 @@ static enum kap_status read_groups(const struct kap_config_sso *c, struct kap_st
         split_groups(value, c->groups_separator.p[0], arena, ret);
         return KAP_OK;
     }
-    json_t *claims = kap_jwt_read_unverified(value);
+    json_auto_t *claims = kap_jwt_read_unverified(value);
     if (!claims)
         return kap_fail(err, KAP_EDENIED, "%s has no ID token, which [sso] groups-claim needs", c->groups_header.p);
     const json_t *claim = json_object_get(claims, c->groups_claim.p);
@@ -124,7 +124,6 @@ static enum kap_status read_groups(const struct kap_config_sso *c, struct kap_st
         add_group(ret, kap_json_text(claim), arena);
     for (size_t i = 0; i < json_array_size(claim); i++)
         add_group(ret, kap_json_text(json_array_get(claim, i)), arena);
-    json_decref(claims);
     return KAP_OK;
 }
 

@@ -71,7 +71,7 @@ static void check_query(struct name_check *f, const char *names)
 static void check_body(struct name_check *f, const char *names)
 {
     const struct kap_str body = kap_request_body(f->rq);
-    json_t *root = json_loadb(body.p ? body.p : "", body.n, JSON_ALLOW_NUL | JSON_DISABLE_EOF_CHECK, NULL);
+    json_auto_t *root = json_loadb(body.p ? body.p : "", body.n, JSON_ALLOW_NUL | JSON_DISABLE_EOF_CHECK, NULL);
     const char *name;
     json_t *v;
     f->kind = "member";
@@ -81,7 +81,6 @@ static void check_body(struct name_check *f, const char *names)
         if (!kap_name_is_among(names, kap_str(name)))
             report_unknown(f, kap_str(name));
     }
-    json_decref(root);
 }
 
 void kap_request_find_unknown(struct kap_request *rq)

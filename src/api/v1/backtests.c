@@ -142,7 +142,7 @@ static bool add_compared_rule(const struct input_builder *m)
         return check_file_access(m, other, json_object_get(other, "vars"));
     }
     const struct kap_str id = kap_body_str(m->body, "compare");
-    json_t *task = id.n ? find_task(m, id) : NULL;
+    json_auto_t *task = id.n ? find_task(m, id) : NULL;
     if (task) {
         add_script(m, id, id, task, json_object_get(task, "vars"));
         if (kap_body_str(m->body, "script").n && !json_object_get(m->body, "vars"))
@@ -151,9 +151,7 @@ static bool add_compared_rule(const struct input_builder *m)
         if (json_array_size(json_object_get(m->input, "dbrps")) == 0)
             json_object_set(m->input, "dbrps", json_object_get(task, "dbrps"));
     }
-    const bool ok = id.n == 0 || task;
-    json_decref(task);
-    return ok;
+    return id.n == 0 || task;
 }
 
 /* Checks the file access of the rule under test. Responds with an error and returns false if it is refused.

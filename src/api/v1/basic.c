@@ -88,9 +88,8 @@ static void show_readiness(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_cstr(&j, "status", why ? "not ready" : "ready");
-    if (is_disk_full || why) {
+    if (is_disk_full || why)
         kap_json_member_cstr(&j, "message", why ? why : disk.p);
-    }
     if (kap_request_is_from_member(rq) && !why)
         kap_problems_write_settings(api, &j);
     kap_json_object_end(&j);
@@ -106,7 +105,7 @@ static bool parse_log_level(struct kap_str name, enum kap_log_level *ret)
 static void set_log_level(void *ctx, struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
-    json_t *json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK, NULL);
+    json_auto_t *json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK, NULL);
     const json_t *v = json_object_get(json, "level");
     enum kap_log_level level;
     if (!json_is_object(json)) {
@@ -124,7 +123,6 @@ static void set_log_level(void *ctx, struct kap_request *rq)
         kap_log_set_level(level);
         kap_reply(rq, 204);
     }
-    json_decref(json);
 }
 
 /* POST /sideload/reload: makes the sideload nodes on all servers of the cluster read their sources again. */
@@ -174,8 +172,7 @@ static void list_routes(void *ctx, struct kap_request *rq)
     kap_json_object(&j);
     for (size_t i = 0; i < all.n;) {
         const char *pattern = all.v[i].pattern;
-        kap_json_key(&j, pattern);
-        kap_json_array(&j);
+        kap_json_member_array(&j, pattern);
         for (; i < all.n && strcmp(all.v[i].pattern, pattern) == 0; i++)
             kap_json_cstr(&j, all.v[i].method);
         kap_json_array_end(&j);

@@ -33,9 +33,8 @@ static void write_member_fields(struct kap_json *j, const struct kap_listed_memb
         { "status", m->status },
         { "fingerprint", m->fingerprint },
     };
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
         kap_json_member_str(j, texts[i].key, texts[i].value);
-    }
 }
 
 static void write_member(void *ctx, const struct kap_listed_member *m)
@@ -67,12 +66,10 @@ static void show_cluster(void *ctx, struct kap_request *rq)
     kap_json_member_cstr(&j, "state", kap_cluster_is_initialized(cluster) ? "initialized" : "uninitialized");
     kap_json_member_cstr(&j, "cluster-id", cluster_id);
     kap_json_member_cstr(&j, "local-member-id", member_id);
-    kap_json_key(&j, "members");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "members");
     kap_cluster_each_member(cluster, write_member, &j);
     kap_json_array_end(&j);
-    kap_json_key(&j, "observers");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "observers");
     kap_cluster_each_observer(cluster, write_observer, &j);
     kap_json_array_end(&j);
     kap_json_object_end(&j);
@@ -133,12 +130,11 @@ static void add_member(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_str body = kap_request_body(rq);
-    json_t *json = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
+    json_auto_t *json = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
     if (json_is_object(json))
         add_member_from_body(rq, api->cluster, json);
     else
         kap_reply_error(rq, 400, "invalid JSON");
-    json_decref(json);
 }
 
 static void make_join_token(void *ctx, struct kap_request *rq)

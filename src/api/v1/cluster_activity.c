@@ -101,12 +101,10 @@ void cluster_activity_write_local(const struct kap_api *api, struct kap_buf *out
     struct kap_json j;
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_key(&j, "past");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "past");
     kap_history_each_task(api->history, write_past, &j);
     kap_json_array_end(&j);
-    kap_json_key(&j, "runs");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "runs");
     kap_tasks_each_brief(api->tasks, write_running, &j);
     kap_json_array_end(&j);
     kap_json_object_end(&j);

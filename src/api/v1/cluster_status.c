@@ -57,8 +57,7 @@ static void write_entry(struct listing *l, struct kap_str name)
     const size_t n = l->list_members(l->cluster, name, ids, KAP_MEMBERS_MAX);
     kap_json_object(l->j);
     kap_json_member_str(l->j, l->key, name);
-    kap_json_key(l->j, l->list_key);
-    kap_json_array(l->j);
+    kap_json_member_array(l->j, l->list_key);
     for (size_t i = 0; i < n; i++) {
         kap_json_object(l->j);
         kap_json_member_cstr(l->j, "id", ids[i]);
@@ -83,8 +82,7 @@ static void begin_listing(struct listing *l, struct kap_request *rq, const struc
     kap_cluster_each_member(api->cluster, add_address, &l->addresses);
     kap_reply_json(rq, j);
     kap_json_object(j);
-    kap_json_key(j, list);
-    kap_json_array(j);
+    kap_json_member_array(j, list);
 }
 
 static void end_listing(struct kap_request *rq, struct kap_json *j)
@@ -166,8 +164,7 @@ static void stat_end(void *ctx)
 static void write_json(struct kap_json *j, const char *key, const json_t *value)
 {
     char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
-    kap_json_key(j, key);
-    kap_json_raw(j, kap_str(text ? text : "null"));
+    kap_json_member_raw(j, key, kap_str(text ? text : "null"));
     free(text);
 }
 

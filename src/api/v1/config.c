@@ -5,6 +5,7 @@
  * paths are /config, /config/SECTION and /config/SECTION/ELEMENT. */
 #include "api/v1/resource.h"
 
+#include "base/json_member.h"
 #include "base/percent.h"
 #include "config/config.h"
 #include "config/definitions/overrides.h"
@@ -53,13 +54,10 @@ static void write_element(struct kap_json *j, const struct kap_config *c, const 
     kap_link_escape(&href, name);
     kap_json_object(j);
     kap_json_link(j, "link", "self", href.p);
-    kap_json_key(j, "options");
-    kap_json_raw(j, kap_buf_str(&options));
-    kap_json_key(j, "redacted");
-    kap_json_raw(j, redacted.n > 2 ? kap_buf_str(&redacted) : KAP_STR("null"));
+    kap_json_member_raw(j, "options", kap_buf_str(&options));
+    kap_json_member_raw(j, "redacted", redacted.n > 2 ? kap_buf_str(&redacted) : KAP_STR("null"));
     if (overridden) {
-        kap_json_key(j, "overridden");
-        kap_json_array(j);
+        kap_json_member_array(j, "overridden");
         for (size_t i = 0; i < json_array_size(overridden); i++)
             kap_json_cstr(j, json_string_value(json_array_get(overridden, i)));
         kap_json_array_end(j);
@@ -75,8 +73,7 @@ static void write_section(struct kap_json *j, const struct kap_config *c, const 
     kap_buf_addf(&href, KAP_HTTP_BASE "/config/%s", section);
     kap_json_object(j);
     kap_json_link(j, "link", "self", href.p);
-    kap_json_key(j, "elements");
-    kap_json_array(j);
+    kap_json_member_array(j, "elements");
     for (size_t i = 0; kap_config_element_name(c, section, i, &name, &element); i++)
         write_element(j, c, section, element, name, NULL);
     kap_json_array_end(j);
@@ -102,8 +99,7 @@ static void list_sections(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/config");
-    kap_json_key(&j, "sections");
-    kap_json_object(&j);
+    kap_json_member_object(&j, "sections");
     for (size_t i = 0; (def = kap_config_overridable_at(c, i)) != NULL; i++) {
         if (!has_elements(c, def))
             continue;

@@ -73,8 +73,7 @@ static void show_data(void *ctx, struct kap_request *rq)
         if (st == KAP_OK)
             st = list_keys(api, "TAG", db, measurement, &j, &err);
     } else {
-        kap_json_key(&j, "measurements");
-        kap_json_array(&j);
+        kap_json_member_array(&j, "measurements");
         kap_engine_each_ingress(api->engine, write_measurement, &j);
         kap_json_array_end(&j);
     }

@@ -33,8 +33,7 @@ static void list_databases(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster/databases");
-    kap_json_key(&j, "databases");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "databases");
     kap_cluster_input_each_database(cluster_input, write_database, &j);
     kap_json_array_end(&j);
     kap_json_object_end(&j);
@@ -56,7 +55,7 @@ static void store_settings(const struct kap_api *api, struct kap_request *rq, st
 static void update_database(void *ctx, struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
-    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *json = json_loadb(body.p, body.n, 0, NULL);
     const json_t *name = json_object_get(json, "name"), *forward = json_object_get(json, "forward");
     const json_t *equal_points = json_object_get(json, "equal-points");
     const bool forwards = json_is_true(forward);
@@ -72,7 +71,6 @@ static void update_database(void *ctx, struct kap_request *rq)
     else
         store_settings(ctx, rq, kap_str(json_string_value(name)), forward ? &forwards : NULL,
                        equal_points ? &rule : NULL);
-    json_decref(json);
 }
 
 static void disable_forwarding(void *ctx, struct kap_request *rq)

@@ -17,10 +17,9 @@ static void list_letters(void *ctx, struct kap_request *rq)
     kap_json_key(&j, "dead-letters");
     kap_alerts_write_dead_letters(api->alerts, &j);
     kap_json_object_end(&j);
-    json_t *all = kap_json_tree_done(&j);
+    json_auto_t *all = kap_json_tree_done(&j);
     kap_merged_list_append_all(api, rq, "dead-letters", all);
     kap_reply_tree(rq, all);
-    json_decref(all);
 }
 
 /* Reads the ID of a dead letter from the rest of the path, which must be the ID followed by `suffix` ("" or "/replay").

@@ -129,10 +129,8 @@ static void write_json_fields(struct kap_json *j, const struct kap_kv *kv)
         const char *group = find_group(kv);
         if (open && open != group)
             kap_json_object_end(j);
-        if (group && open != group) {
-            kap_json_key(j, group);
-            kap_json_object(j);
-        }
+        if (group && open != group)
+            kap_json_member_object(j, group);
         open = group;
         write_json_field(j, group ? kv->key + strlen(group) + 1 : kv->key, kv);
     }

@@ -141,13 +141,12 @@ static void merge_response(const struct kap_merged_list *g, struct kap_member_re
         json_array_extend(json_object_get(response, g->list_key), list);
         *total = g->identity_keys ? KAP_MAX(*total, n) : *total + n;
     } else if (from->status != 404 || !g->may_be_unknown) {
-        json_t *body = json_loadb(from->body.n ? from->body.p : "", from->body.n, 0, NULL);
+        json_auto_t *body = json_loadb(from->body.n ? from->body.p : "", from->body.n, 0, NULL);
         const char *why = json_string_value(json_object_get(body, "error"));
         if (from->status)
             (void)kap_fail(&from->err, KAP_EIO, "it has answered with status %d: %s", from->status,
                            why ? why : "no list");
         add_missing(response, kap_str(from->member), from->err.msg);
-        json_decref(body);
     }
 }
 
@@ -176,7 +175,7 @@ void kap_merged_list_append_all(const struct kap_api *api, struct kap_request *r
 void kap_merged_list_merge_page(const struct kap_api *api, struct kap_request *rq, const struct kap_merged_list *g,
                                 json_t *response)
 {
-    json_t *all = json_incref(json_object_get(response, g->list_key));
+    json_auto_t *all = json_incref(json_object_get(response, g->list_key));
     json_int_t total = json_integer_value(json_object_get(response, "total"));
     KAP_AUTO_BUF struct kap_buf target = { 0 };
     write_target(rq, g->offset + g->limit, &target);
@@ -185,7 +184,6 @@ void kap_merged_list_merge_page(const struct kap_api *api, struct kap_request *r
     size_t found;
     json_object_set_new(response, g->list_key, make_page(g, all, &found));
     json_object_set_new(response, "total", json_integer(KAP_MAX(total, g->identity_keys ? (json_int_t)found : 0)));
-    json_decref(all);
 }
 
 void kap_reply_tree(struct kap_request *rq, const json_t *response)

@@ -84,9 +84,8 @@ static void check_member(void *ctx, const struct kap_listed_member *m)
         const struct kap_member_response *a = &c->responses.v[i];
         if (a->status != 503 || a->body.n == 0 || !kap_str_is(m->id, a->member))
             continue;
-        json_t *body = json_loadb(a->body.p, a->body.n, 0, NULL);
+        json_auto_t *body = json_loadb(a->body.p, a->body.n, 0, NULL);
         raise_unready(c, m, kap_json_get_cstr(body, "message"));
-        json_decref(body);
     }
 }
 

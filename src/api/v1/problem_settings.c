@@ -65,12 +65,10 @@ static json_t *make_digests(const struct kap_api *api, const char *key)
 void kap_problems_write_settings(const struct kap_api *api, struct kap_json *j)
 {
     KAP_AUTO_FREE char *key = kap_asprintf("%" PRIx64, kap_random_system_seed());
-    json_t *digests = make_digests(api, key);
+    json_auto_t *digests = make_digests(api, key);
     char *text = json_dumps(digests, JSON_COMPACT);
-    kap_json_key(j, "settings");
-    kap_json_raw(j, kap_str(text ? text : "null"));
+    kap_json_member_raw(j, "settings", kap_str(text ? text : "null"));
     free(text);
-    json_decref(digests);
 }
 
 /* The RPC addresses of this member and of the one that it is compared with. */
@@ -147,10 +145,9 @@ void kap_problems_check_settings(const struct kap_api *api, const struct kap_mem
         if (!json_is_object(theirs)) /* The member is not ready, or has release 0.4.0. */
             continue;
         const struct pair members = { kap_json_get_cstr(addresses, self), kap_json_get_cstr(addresses, r->member) };
-        json_t *ours = make_digests(api, kap_json_get_cstr(theirs, "key"));
+        json_auto_t *ours = make_digests(api, kap_json_get_cstr(theirs, "key"));
         compare_services(members, json_object_get(ours, "services"), json_object_get(theirs, "services"));
         compare_folders(members, json_object_get(ours, "folders"), json_object_get(theirs, "folders"));
-        json_decref(ours);
     }
     json_decref(addresses);
 }

@@ -72,7 +72,7 @@ static void set_sentences(json_t *object, const json_t *list)
 
 void kap_problems_set_sentences(json_t *object)
 {
-    json_t *list = list_own_problems(false);
+    json_auto_t *list = list_own_problems(false);
     json_t *advice = json_object();
     set_sentences(object, list);
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -80,7 +80,6 @@ void kap_problems_set_sentences(json_t *object)
         json_object_set(advice, kap_json_get_cstr(problem, "text"), json_object_get(problem, "advice"));
     }
     json_object_set_new(object, "advice", advice);
-    json_decref(list);
 }
 
 void kap_problems_write_stats(struct kap_stat_writer *w)

@@ -3,6 +3,7 @@
 #include "api/v1/recording.h"
 
 #include "base/gotime.h"
+#include "base/json_member.h"
 
 json_t *kap_body_object(struct kap_request *rq)
 {
@@ -89,8 +90,7 @@ void kap_reply_list(struct kap_request *rq, const char *key, const struct kap_li
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, key);
-    kap_json_array(&j);
+    kap_json_member_array(&j, key);
     for (size_t i = 0; i < n; i++) {
         struct kap_str unknown;
         if (write_entry(&j, q, fields, nfields, (const char *)entries + i * entry_size, field, &unknown))

@@ -117,23 +117,21 @@ static void start_recording(const struct kap_api *api, struct kap_request *rq, s
 
 static void record_stream(void *ctx, struct kap_request *rq)
 {
-    json_t *body = kap_body_object(rq);
+    json_auto_t *body = kap_body_object(rq);
     if (body)
         start_recording(ctx, rq, &(struct kap_record_request){ .kind = KAP_RECORD_STREAM }, body);
-    json_decref(body);
 }
 
 static void record_batch(void *ctx, struct kap_request *rq)
 {
-    json_t *body = kap_body_object(rq);
+    json_auto_t *body = kap_body_object(rq);
     if (body)
         start_recording(ctx, rq, &(struct kap_record_request){ .kind = KAP_RECORD_BATCH }, body);
-    json_decref(body);
 }
 
 static void record_query(void *ctx, struct kap_request *rq)
 {
-    json_t *body = kap_body_object(rq);
+    json_auto_t *body = kap_body_object(rq);
     if (!body)
         return;
     struct kap_record_request what = { .kind = KAP_RECORD_QUERY,
@@ -145,7 +143,6 @@ static void record_query(void *ctx, struct kap_request *rq)
         start_recording(ctx, rq, &what, body);
     else
         kap_reply_error(rq, 400, "unknown TaskType %.*s", KAP_STR_ARG(type));
-    json_decref(body);
 }
 
 const struct kap_route kap_routes_recordings[] = {

@@ -142,7 +142,7 @@ static void start_replay(const struct kap_api *api, struct kap_request *rq, stru
 
 static void replay_recording(void *ctx, struct kap_request *rq)
 {
-    json_t *body = kap_body_object(rq);
+    json_auto_t *body = kap_body_object(rq);
     struct kap_replay_request what = { .kind = KAP_REPLAY_RECORDING, .recording = kap_body_str(body, "recording") };
     struct kap_recording rec;
     struct kap_error err;
@@ -152,27 +152,24 @@ static void replay_recording(void *ctx, struct kap_request *rq)
     /* The replay runs on the member that has the recording. If none has it, the local attempt reports the error. */
     if (body && (is_local || !kap_proxy_to_any(api, rq)))
         start_replay(ctx, rq, &what, body);
-    json_decref(body);
 }
 
 static void replay_batch(void *ctx, struct kap_request *rq)
 {
-    json_t *body = kap_body_object(rq);
+    json_auto_t *body = kap_body_object(rq);
     struct kap_replay_request what = { .kind = KAP_REPLAY_BATCH };
     if (body)
         start_replay(ctx, rq, &what, body);
-    json_decref(body);
 }
 
 static void replay_query(void *ctx, struct kap_request *rq)
 {
-    json_t *body = kap_body_object(rq);
+    json_auto_t *body = kap_body_object(rq);
     struct kap_replay_request what = { .kind = KAP_REPLAY_QUERY,
                                        .query = kap_body_str(body, "query"),
                                        .cluster = kap_body_str(body, "cluster") };
     if (body)
         start_replay(ctx, rq, &what, body);
-    json_decref(body);
 }
 
 const struct kap_route kap_routes_replays[] = {

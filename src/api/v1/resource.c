@@ -95,8 +95,7 @@ void kap_reply_json(struct kap_request *rq, struct kap_json *j)
 
 void kap_json_link(struct kap_json *j, const char *key, const char *rel, const char *href)
 {
-    kap_json_key(j, key);
-    kap_json_object(j);
+    kap_json_member_object(j, key);
     kap_json_member_cstr(j, "rel", rel);
     kap_json_member_cstr(j, "href", href);
     kap_json_object_end(j);

@@ -62,12 +62,10 @@ static void write_mistake(const struct script_check *c, const char *message, con
     if (m.line)
         write_position(c, m.line, m.character, m.length);
     kap_json_member_cstr(c->j, "message", message);
-    if (hint->text[0]) {
+    if (hint->text[0])
         kap_json_member_cstr(c->j, "hint", hint->text);
-    }
-    if (m.correction[0]) {
+    if (m.correction[0])
         kap_json_member_cstr(c->j, "correction", m.correction);
-    }
     kap_json_object_end(c->j);
 }
 
@@ -82,8 +80,7 @@ static void write_values(const struct script_check *c, const struct kap_tick_scr
 {
     const struct kap_tick_value *v;
     const size_t n = kap_tick_find_values(script, arena, &v);
-    kap_json_key(c->j, "values");
-    kap_json_array(c->j);
+    kap_json_member_array(c->j, "values");
     for (size_t i = 0; i < n; i++) {
         kap_json_object(c->j);
         kap_json_member_str(c->j, v[i].level ? "level" : "name", v[i].level ? kap_str(v[i].level) : v[i].name);
@@ -101,8 +98,7 @@ static void write_dbrps(struct kap_json *j, const struct kap_tick_script *script
 {
     const struct kap_dbrp *dbrps;
     const size_t n = kap_tick_dbrps(script, &dbrps);
-    kap_json_key(j, "dbrps");
-    kap_json_array(j);
+    kap_json_member_array(j, "dbrps");
     for (size_t i = 0; i < n; i++) {
         kap_json_object(j);
         kap_json_member_str(j, "db", dbrps[i].db);
@@ -116,8 +112,7 @@ static void write_dbrps(struct kap_json *j, const struct kap_tick_script *script
  * global sections of the configuration. */
 static void write_alerts(struct kap_json *j, struct kap_topics *topics, const struct kap_graph *g)
 {
-    kap_json_key(j, "alerts");
-    kap_json_array(j);
+    kap_json_member_array(j, "alerts");
     for (size_t i = 0; i < g->n; i++) {
         const struct kap_graph_node *n = g->nodes[i];
         bool changes_only = false;
@@ -147,8 +142,7 @@ static enum kap_status evaluate_script(struct script_check *c, const struct kap_
                                     .warn = write_warning,
                                     .warn_ctx = c };
     struct kap_graph *graph = NULL;
-    kap_json_key(c->j, "warnings");
-    kap_json_array(c->j);
+    kap_json_member_array(c->j, "warnings");
     const enum kap_status st = kap_tick_eval(script, &opt, &graph, NULL, hint, err);
     kap_json_array_end(c->j);
     if (st == KAP_OK)
@@ -181,8 +175,7 @@ static void check_script(void *ctx, struct kap_request *rq)
         kap_json_cstr(&j, type == KAP_TASK_BATCH ? "batch" : type == KAP_TASK_STREAM ? "stream" : "invalid");
         kap_tick_script_free(script);
     }
-    kap_json_key(&j, "errors");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "errors");
     if (st != KAP_OK)
         write_mistake(&c, err.msg, &hint);
     kap_json_array_end(&j);

@@ -17,8 +17,7 @@ static void list_stores(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/storage/stores");
-    kap_json_key(&j, "storage");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "storage");
     for (size_t i = 0; i < KAP_COUNT(stores); i++) {
         KAP_AUTO_FREE char *href = kap_asprintf(KAP_HTTP_BASE "/storage/stores/%s", stores[i]);
         kap_json_object(&j);
@@ -49,7 +48,7 @@ static void run_store_action(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 404, "unknown storage \"%.*s\"", KAP_STR_ARG(name));
         return;
     }
-    json_t *json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK, NULL);
+    json_auto_t *json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK, NULL);
     const char *action = json_string_value(json_object_get(json, "action"));
     if (json == NULL) {
         KAP_AUTO_BUF struct kap_buf problem = { 0 };
@@ -60,7 +59,6 @@ static void run_store_action(void *ctx, struct kap_request *rq)
     } else {
         kap_reply(rq, 204);
     }
-    json_decref(json);
 }
 
 const struct kap_route kap_routes_storage[] = {

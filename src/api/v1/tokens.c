@@ -69,8 +69,7 @@ static void list_tokens(void *ctx, struct kap_request *rq)
     const size_t n = kap_tokens_list(api->users, &filter, kap_request_arena(rq), &tokens);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "tokens");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "tokens");
     for (size_t i = 0; i < n; i++) {
         kap_json_object(&j);
         write_token_fields(&j, &tokens[i], kap_clock_wall(api->clock));
@@ -200,14 +199,13 @@ static void store_token(const struct kap_api *api, struct kap_request *rq, const
 static void create_token(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    json_t *body = kap_body_object(rq);
+    json_auto_t *body = kap_body_object(rq);
     struct kap_token t = { .created_ns = kap_clock_wall(api->clock) / KAP_S * KAP_S };
     if (body && check_types(rq, body) && read_owner(api, rq, body, &t) && limit_permissions(rq, body, &t.user) &&
         read_duration(api, rq, body, &t)) {
         t.name = kap_str_trim(kap_json_get_str(body, "name"));
         store_token(api, rq, &t);
     }
-    json_decref(body);
 }
 
 const struct kap_route kap_routes_tokens[] = {

@@ -182,10 +182,9 @@ static void create_from_body(const struct kap_api *api, struct kap_request *rq, 
 
 static void create_user(void *ctx, struct kap_request *rq)
 {
-    json_t *body = read_body(rq);
+    json_auto_t *body = read_body(rq);
     if (body)
         create_from_body(ctx, rq, body);
-    json_decref(body);
 }
 
 static void update_from_body(const struct kap_api *api, struct kap_request *rq, const json_t *body)
@@ -211,10 +210,9 @@ static void update_user(void *ctx, struct kap_request *rq)
 {
     if (!require_name(rq))
         return;
-    json_t *body = read_body(rq);
+    json_auto_t *body = read_body(rq);
     if (body)
         update_from_body(ctx, rq, body);
-    json_decref(body);
 }
 
 static void delete_user(void *ctx, struct kap_request *rq)

@@ -138,12 +138,11 @@ static void check_at_each_store(const struct kap_api *api, const struct kap_prom
     for (const struct kap_prometheus_store *store = first; store < d->prometheus + d->nprometheus; store++) {
         if (!store->enabled)
             continue;
-        json_t *own = select_expressions(proposal, store->name);
+        json_auto_t *own = select_expressions(proposal, store->name);
         if (store == first)
             json_object_update(own, unassigned);
         has_others |= store != first;
         check_expressions(api, *store, own, end_ns, findings);
-        json_decref(own);
     }
     if (has_others && json_object_size(unassigned))
         json_array_append_new(findings, json_pack("{s:s, s:s, s:s, s:s, s:o}", "kind", "task", "id",
@@ -186,11 +185,10 @@ static void check_definitions(void *ctx, struct kap_request *rq)
             return;
         }
     }
-    json_t *response = json_pack("{s:o}", "findings", validate_with_store(ctx, rq, proposal));
+    json_auto_t *response = json_pack("{s:o}", "findings", validate_with_store(ctx, rq, proposal));
     KAP_AUTO_FREE char *text = json_dumps(response, JSON_INDENT(4));
     kap_buf_adds(kap_request_out(rq), text);
     kap_reply_body(rq, 200, NULL);
-    json_decref(response);
     json_decref(proposal);
 }
 

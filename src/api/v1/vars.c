@@ -24,13 +24,11 @@ static void write_stat_begin(void *ctx, const char *name, const char *const *tag
     kap_json_keyn(v->j, kap_buf_str(&key));
     kap_json_object(v->j);
     kap_json_member_cstr(v->j, "name", name);
-    kap_json_key(v->j, "tags");
-    kap_json_object(v->j);
+    kap_json_member_object(v->j, "tags");
     for (; *tags; tags += 2)
         kap_json_member_cstr(v->j, tags[0], tags[1]);
     kap_json_object_end(v->j);
-    kap_json_key(v->j, "values");
-    kap_json_object(v->j);
+    kap_json_member_object(v->j, "values");
 }
 
 static void write_stat_int(void *ctx, const char *name, int64_t value)
@@ -67,8 +65,7 @@ static void write_memory(struct vars_writer *v)
 {
     struct kap_process_stats p;
     kap_process_read_stats(&p);
-    kap_json_key(v->j, "memstats");
-    kap_json_object(v->j);
+    kap_json_member_object(v->j, "memstats");
     kap_api_each_memory(&p, "HeapInuse", write_stat_int, v);
     static const char *const go_only_names[] = { "StackInuse",  "StackSys",  "MSpanInuse", "MSpanSys",
                                                  "MCacheInuse", "MCacheSys", "GCSys",      "OtherSys",
@@ -95,8 +92,7 @@ static void write_identity(const struct kap_api *api, struct kap_json *j)
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         kap_json_member_cstr(j, texts[i].key, texts[i].v);
     kap_json_member_str(j, "host", api->hostname);
-    kap_json_key(j, "cmdline");
-    kap_json_array(j);
+    kap_json_member_array(j, "cmdline");
     for (const char *at = cmdline.p; at && at < cmdline.p + cmdline.n; at += strlen(at) + 1)
         kap_json_cstr(j, at);
     kap_json_array_end(j);
@@ -117,8 +113,7 @@ static void show_vars(void *ctx, struct kap_request *rq)
     kap_json_member_u64(&j, "num_enabled_tasks", counts.enabled);
     kap_json_member_u64(&j, "num_subscriptions", kap_api_subscription_count(api));
     write_memory(&v);
-    kap_json_key(&j, "kapacitor");
-    kap_json_object(&j);
+    kap_json_member_object(&j, "kapacitor");
     kap_api_each_stat(api, kap_request_server(rq), &form, &v);
     kap_json_object_end(&j);
     kap_json_object_end(&j);

@@ -179,13 +179,12 @@ static void suggest_rpc_port(struct kap_str address, struct kap_error *err)
     if (!parts.has_port)
         return;
     kap_http_client_request(&rq, &reply, arena);
-    json_t *health = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
+    json_auto_t *health = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
     const json_int_t port = json_integer_value(json_object_get(health, "rpc-port"));
     const char *port_name = json_string_value(json_object_get(health, "port"));
     if (port > 0)
         kap_fail(err, KAP_EINVAL, "%.*s is the port of %s: members are added by their RPC port, here %.*s:%d",
                  KAP_STR_ARG(address), port_name ? port_name : "the HTTP API", KAP_STR_ARG(parts.host), (int)port);
-    json_decref(health);
 }
 
 int kap_cluster_get_rpc_port(struct kap_cluster *c)

@@ -100,11 +100,9 @@ static void catalog_changed(void *ctx, const struct kap_catalog_entry *e, bool l
 /* Returns true if the JSON definition of a task has the status "enabled". */
 static bool is_task_enabled(struct kap_str task)
 {
-    json_t *json = json_loadb(task.p ? task.p : "", task.n, 0, NULL);
+    json_auto_t *json = json_loadb(task.p ? task.p : "", task.n, 0, NULL);
     const char *status = json_string_value(json_object_get(json, "status"));
-    const bool enabled = status && strcmp(status, "enabled") == 0;
-    json_decref(json);
-    return enabled;
+    return status && strcmp(status, "enabled") == 0;
 }
 
 /* Returns true for a task that is enabled here, and disabled or deleted in the cluster to which this member is added.

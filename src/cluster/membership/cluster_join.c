@@ -30,7 +30,7 @@ static uint64_t hash_definition(const struct kap_catalog_entry *e, bool with_sta
                                                   "reloading", "spread",   "versions",     "file" };
     if (e->kind == KAP_CATALOG_USER && e->id.n && e->id.p[0] == '_')
         return 0; /* These are tokens and sessions, which have random names. */
-    json_t *json = json_loadb(e->blob.p ? e->blob.p : "", e->blob.n, JSON_DECODE_ANY, NULL);
+    json_auto_t *json = json_loadb(e->blob.p ? e->blob.p : "", e->blob.n, JSON_DECODE_ANY, NULL);
     if (!json)
         return kap_str_hash(e->blob) | 1;
     for (size_t i = 0; i < KAP_COUNT(ignored_fields) && json_is_object(json); i++)
@@ -40,7 +40,6 @@ static uint64_t hash_definition(const struct kap_catalog_entry *e, bool with_sta
     char *text = json_dumps(json, JSON_SORT_KEYS | JSON_COMPACT | JSON_ENCODE_ANY);
     const uint64_t hash = kap_str_hash(kap_str(text ? text : "")) | 1;
     free(text);
-    json_decref(json);
     return hash;
 }
 
@@ -113,13 +112,12 @@ static void check_address(struct kap_str address, struct kap_observer_check *o)
                                          .timeout_ns = CHECK_TIMEOUT_NS / 2 };
     struct kap_http_reply reply;
     kap_http_client_request(&rq, &reply, arena);
-    json_t *health = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
+    json_auto_t *health = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
     const char *name = json_string_value(json_object_get(health, "name"));
     const char *id = json_string_value(json_object_get(health, "member-id"));
     const bool is_kapacitor = name && strcmp(name, "kapacitor") == 0 && id && kap_uuid_valid(kap_str(id));
     o->rpc_port = is_kapacitor ? (int)json_integer_value(json_object_get(health, "rpc-port")) : 0;
     snprintf(o->id, sizeof o->id, "%s", is_kapacitor ? id : "");
-    json_decref(health);
 }
 
 /* Returns the result for address number `i` of gossip-join. The address is checked again if the cached result is older

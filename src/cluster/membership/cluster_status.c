@@ -169,8 +169,7 @@ static void status_on_loop(void *arg)
     kap_json_member_u64(l->j, "gossip-health", kap_swim_stats(kap_gossip_core(c->gossip)).health);
     kap_json_member_u64(l->j, "definitions", catalog.entries);
     kap_json_member_u64(l->j, "definitions-unstored", catalog.unstored);
-    kap_json_key(l->j, "members");
-    kap_json_array(l->j);
+    kap_json_member_array(l->j, "members");
     size_t order[KAP_MEMBERS_MAX];
     kap_members_get_order(c->members, order);
     for (size_t i = 0; i < kap_members_count(c->members); i++)

@@ -36,10 +36,8 @@ static enum kap_status decode_spec(struct kap_str topic, struct kap_str text, st
                                    struct kap_error *err)
 {
     KAP_AUTO_FREE char *name = kap_strndup(topic.p, topic.n);
-    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
-    const enum kap_status st = kap_handler_spec_read(json, name, ret, err);
-    json_decref(json);
-    return st;
+    json_auto_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
+    return kap_handler_spec_read(json, name, ret, err);
 }
 
 /* This function and the next three are the callbacks of struct kap_definition_type. The parsed form is a struct

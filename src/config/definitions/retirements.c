@@ -83,8 +83,7 @@ enum kap_status kap_stored_retirements_put(struct kap_stored_retirements *st, co
         kap_buf_addf(&id, "%s/", r->task->s);
     kap_json_init(&j, &text, false);
     kap_json_object(&j);
-    kap_json_key(&j, "tags");
-    kap_json_object(&j);
+    kap_json_member_object(&j, "tags");
     for (uint32_t i = 0; i < r->tags->n; i++) {
         kap_buf_addf(&id, "%s%s=%.*s", i ? "," : "", r->tags->v[i].key->s, KAP_STR_ARG(r->tags->v[i].val));
         kap_json_member_str(&j, r->tags->v[i].key->s, r->tags->v[i].val);

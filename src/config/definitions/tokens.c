@@ -31,8 +31,7 @@ static void encode_token(const struct kap_token *t, struct kap_buf *out)
     kap_json_init(&j, out, false);
     kap_json_object(&j);
     kap_json_member_cstr(&j, "db", "");
-    kap_json_key(&j, "token");
-    kap_json_object(&j);
+    kap_json_member_object(&j, "token");
     kap_json_member_str(&j, "name", t->name);
     kap_json_member_str(&j, "user", t->user.name);
     kap_json_member_bool(&j, "admin", t->user.admin);
@@ -46,12 +45,11 @@ static void encode_token(const struct kap_token *t, struct kap_buf *out)
 
 bool kap_token_decode(struct kap_str json, struct kap_arena *arena, struct kap_token *ret)
 {
-    json_t *entry = json_loadb(json.p, json.n, 0, NULL);
+    json_auto_t *entry = json_loadb(json.p, json.n, 0, NULL);
     const json_t *token = json_object_get(entry, "token");
     const bool is_token = token != NULL;
     if (is_token)
         *ret = read_token(token, arena);
-    json_decref(entry);
     return is_token;
 }
 

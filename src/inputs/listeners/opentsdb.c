@@ -203,7 +203,7 @@ static void add_point(json_t *point, struct kap_parsed_input *ret, struct result
 static void read_points(struct kap_str body, struct kap_parsed_input *ret, struct result *result)
 {
     struct kap_error why = { .msg = "" };
-    json_t *json = NULL;
+    json_auto_t *json = NULL;
     (void)kap_json_read(body, &json, &why);
     if (json_is_object(json))
         add_point(json, ret, result);
@@ -214,7 +214,6 @@ static void read_points(struct kap_str body, struct kap_parsed_input *ret, struc
         count_invalid(ret, &result->first_error);
         result->failed++;
     }
-    json_decref(json);
 }
 
 /* Decompresses a gzip body. Returns false if it is invalid or exceeds BODY_BYTES. */

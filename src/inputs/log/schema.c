@@ -2,6 +2,7 @@
  * first merges the dictionaries of names of all segments by measurement, and then writes them sorted by name. */
 #include "inputs/log/schema.h"
 
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "inputs/log/own_series.h"
@@ -135,10 +136,8 @@ static void write_fields(const struct measurement *m, struct kap_json *j)
     kap_json_array(j);
     for (size_t i = 0; i < n; i++) {
         kap_json_object(j);
-        kap_json_key(j, "name");
-        kap_json_str(j, kap_strn(v[i].p, v[i].n - 2));
-        kap_json_key(j, "type");
-        kap_json_cstr(j, type_name((enum kap_type)v[i].p[v[i].n - 1]));
+        kap_json_member_str(j, "name", kap_strn(v[i].p, v[i].n - 2));
+        kap_json_member_cstr(j, "type", type_name((enum kap_type)v[i].p[v[i].n - 1]));
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -157,16 +156,13 @@ static size_t write_tag(const struct kap_tag *v, size_t i, size_t n, size_t most
     const size_t first = i;
     size_t count = 0;
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_str(j, kap_sym_str(v[first].key));
-    kap_json_key(j, "values");
-    kap_json_array(j);
+    kap_json_member_str(j, "name", kap_sym_str(v[first].key));
+    kap_json_member_array(j, "values");
     for (; i < n && v[i].key == v[first].key; i++)
         if ((i == first || !kap_str_eq(v[i].val, v[i - 1].val)) && count++ < most_values)
             kap_json_str(j, v[i].val);
     kap_json_array_end(j);
-    kap_json_key(j, "count");
-    kap_json_u64(j, count);
+    kap_json_member_u64(j, "count", count);
     kap_json_object_end(j);
     return i;
 }
@@ -193,16 +189,11 @@ static void write_tags(const struct measurement *m, size_t most_values, struct k
 static void write_measurement(const struct measurement *m, size_t most_values, struct kap_json *j)
 {
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_str(j, m->name);
-    kap_json_key(j, "series");
-    kap_json_u64(j, kap_map_len(m->series));
-    kap_json_key(j, "points");
-    kap_json_u64(j, m->span.points);
-    kap_json_key(j, "from");
-    kap_json_time(j, m->span.oldest_ns);
-    kap_json_key(j, "to");
-    kap_json_time(j, m->span.newest_ns);
+    kap_json_member_str(j, "name", m->name);
+    kap_json_member_u64(j, "series", kap_map_len(m->series));
+    kap_json_member_u64(j, "points", m->span.points);
+    kap_json_member_time(j, "from", m->span.oldest_ns);
+    kap_json_member_time(j, "to", m->span.newest_ns);
     kap_json_key(j, "fields");
     write_fields(m, j);
     kap_json_key(j, "tags");
@@ -223,10 +214,8 @@ static int compare_measurements(const void *a, const void *b)
 static void begin_list(struct kap_json *j, const struct kap_sym *name, const char *key)
 {
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_str(j, kap_sym_str(name));
-    kap_json_key(j, key);
-    kap_json_array(j);
+    kap_json_member_str(j, "name", kap_sym_str(name));
+    kap_json_member_array(j, key);
 }
 
 static void end_list(struct kap_json *j)
@@ -279,8 +268,7 @@ void kap_log_schema_write(const char *folder, const struct kap_log_schema_query 
         v[n++] = value;
     qsort((void *)v, n, sizeof *v, compare_measurements);
     kap_json_object(j);
-    kap_json_key(j, "truncated");
-    kap_json_bool(j, s.is_truncated);
+    kap_json_member_bool(j, "truncated", s.is_truncated);
     kap_json_key(j, "databases");
     write_databases(v, n, q->most_values, j);
     kap_json_object_end(j);

@@ -137,11 +137,9 @@ static bool fetch_from_instance(const _Atomic bool *cancel, struct kap_aws_crede
     kap_buf_addf(&path, "%s%.*s", roles_path, KAP_STR_ARG(kap_str_trim(kap_buf_str(&role))));
     if (!request_metadata("GET", path.p, header, kap_buf_str(&token), cancel, &keys))
         return false;
-    json_t *j = json_loadb(keys.p, keys.n, 0, NULL);
-    const bool ok = copy_credentials(ret, kap_json_get_str(j, "AccessKeyId"), kap_json_get_str(j, "SecretAccessKey"),
-                                     kap_json_get_str(j, "Token"));
-    json_decref(j);
-    return ok;
+    json_auto_t *j = json_loadb(keys.p, keys.n, 0, NULL);
+    return copy_credentials(ret, kap_json_get_str(j, "AccessKeyId"), kap_json_get_str(j, "SecretAccessKey"),
+                            kap_json_get_str(j, "Token"));
 }
 
 /* --- The role of the container, in ECS and EKS --- */

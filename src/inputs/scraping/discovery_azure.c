@@ -119,7 +119,7 @@ static enum kap_status add_all(const struct lookup *l, const char *path, item_fn
     char *url = kap_asprintf("%s%s?api-version=2023-03-01", l->endpoint, path);
     enum kap_status st = KAP_OK;
     while (url && st == KAP_OK && !atomic_load(l->cancel)) {
-        json_t *response = NULL;
+        json_auto_t *response = NULL;
         st = send_request(l, url, KAP_STR(""), &response, err);
         const json_t *items = st == KAP_OK ? json_object_get(response, "value") : NULL;
         for (size_t i = 0; st == KAP_OK && i < json_array_size(items); i++)
@@ -127,7 +127,6 @@ static enum kap_status add_all(const struct lookup *l, const char *path, item_fn
         kap_free(url);
         const struct kap_str next = kap_json_get_str(response, "nextLink");
         url = kap_str_has_prefix(next, kap_str(l->endpoint)) ? kap_strndup(next.p, next.n) : NULL;
-        json_decref(response);
     }
     kap_free(url);
     return st;

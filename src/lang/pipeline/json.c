@@ -93,10 +93,8 @@ static void write_property_calls(struct kap_json *j, const struct kap_prop *p, c
     for (const struct kap_graph_call *c = calls; c; c = c->next) {
         if (c->prop != p || !is_call_on(c, handler))
             continue;
-        if (!any) {
-            kap_json_key(j, p->name);
-            kap_json_array(j);
-        }
+        if (!any)
+            kap_json_member_array(j, p->name);
         any = true;
         write_args(j, c->args, c->nargs);
     }
@@ -141,8 +139,7 @@ static void write_creation_args(struct kap_json *j, const struct kap_graph_node 
 static void write_properties(struct kap_json *j, const struct kap_graph_node *n, int handler,
                              const struct kap_prop *props, const void *config)
 {
-    kap_json_key(j, "properties");
-    kap_json_object(j);
+    kap_json_member_object(j, "properties");
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
         if (!p->name || p->secret)
             continue;
@@ -151,16 +148,14 @@ static void write_properties(struct kap_json *j, const struct kap_graph_node *n,
         else
             write_plain_property(j, p, config);
     }
-    if (handler < 0 && n->quiet) {
+    if (handler < 0 && n->quiet)
         kap_json_member_bool(j, "quiet", true);
-    }
     kap_json_object_end(j);
 }
 
 static void write_handlers(struct kap_json *j, const struct kap_graph_node *n)
 {
-    kap_json_key(j, "handlers");
-    kap_json_array(j);
+    kap_json_member_array(j, "handlers");
     for (size_t i = 0; i < n->nhandlers; i++) {
         kap_json_object(j);
         kap_json_member_cstr(j, "type", n->handlers[i].type->method);
@@ -188,13 +183,11 @@ void kap_graph_json(const struct kap_graph *g, struct kap_json *j)
 {
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
     kap_json_object(j);
-    kap_json_key(j, "nodes");
-    kap_json_array(j);
+    kap_json_member_array(j, "nodes");
     for (size_t i = 0; i < g->n; i++)
         write_node(j, sorted[i]);
     kap_json_array_end(j);
-    kap_json_key(j, "edges");
-    kap_json_array(j);
+    kap_json_member_array(j, "edges");
     for (size_t i = 0; i < g->n; i++) {
         for (size_t c = 0; c < sorted[i]->nchildren; c++) {
             kap_json_object(j);
@@ -223,8 +216,7 @@ void kap_graph_compute_lineages(struct kap_graph *g)
             write_creation_args(&j, n, -1);
         if (!n->type->survives_edits)
             write_properties(&j, n, -1, n->type->props, n->config);
-        kap_json_key(&j, "parents");
-        kap_json_array(&j);
+        kap_json_member_array(&j, "parents");
         for (size_t p = 0; p < n->nparents && !n->type->survives_edits; p++)
             kap_json_u64(&j, n->parents[p]->lineage);
         kap_json_array_end(&j);

@@ -182,12 +182,10 @@ enum kap_status kap_tick_vars_from_json(const json_t *json, struct kap_tick_vars
 enum kap_status kap_tick_vars_parse(struct kap_str json, struct kap_tick_vars *ret, struct kap_error *err)
 {
     json_error_t why;
-    json_t *j = json_loadb(json.p, json.n, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &why);
+    json_auto_t *j = json_loadb(json.p, json.n, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &why);
     if (!j)
         return kap_fail(err, KAP_EINVAL, "line %d char %d: %s", why.line, why.column, why.text);
-    const enum kap_status st = kap_tick_vars_from_json(j, ret, err);
-    json_decref(j);
-    return st;
+    return kap_tick_vars_from_json(j, ret, err);
 }
 
 static void write_var(struct kap_json *j, const struct kap_tick_var *v, bool declared);

@@ -26,8 +26,7 @@ static void begin_entry(struct kap_json *j, const char *name, const char *argume
 
 static void write_properties(struct kap_json *j, const struct kap_prop *props)
 {
-    kap_json_key(j, "properties");
-    kap_json_array(j);
+    kap_json_member_array(j, "properties");
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
         if (!p->name)
             continue;
@@ -39,15 +38,13 @@ static void write_properties(struct kap_json *j, const struct kap_prop *props)
 
 static void write_nodes(struct kap_json *j, const struct kap_node_type *const *t)
 {
-    kap_json_key(j, "nodes");
-    kap_json_array(j);
+    kap_json_member_array(j, "nodes");
     for (; *t; t++) {
         if (!(*t)->name)
             continue;
         begin_entry(j, (*t)->name, (*t)->signature, (*t)->doc);
-        if ((*t)->has_handlers) {
+        if ((*t)->has_handlers)
             kap_json_member_bool(j, "handlers", true);
-        }
         write_properties(j, (*t)->props);
         kap_json_object_end(j);
     }
@@ -56,8 +53,7 @@ static void write_nodes(struct kap_json *j, const struct kap_node_type *const *t
 
 static void write_handlers(struct kap_json *j, const struct kap_handler_type *const *t)
 {
-    kap_json_key(j, "handlers");
-    kap_json_array(j);
+    kap_json_member_array(j, "handlers");
     for (; *t; t++) {
         if (!(*t)->method)
             continue;
@@ -73,8 +69,7 @@ void kap_tick_write_vocabulary(const struct kap_registry *registry, struct kap_j
     kap_json_object(j);
     write_nodes(j, registry->nodes);
     write_handlers(j, registry->handlers);
-    kap_json_key(j, "functions");
-    kap_json_array(j);
+    kap_json_member_array(j, "functions");
     for (const struct kap_lambda_fn *f = kap_lambda_fns; f->name; f++) {
         KAP_AUTO_BUF struct kap_buf signatures = { 0 };
         kap_lambda_fn_signatures(&signatures, f);

@@ -322,10 +322,8 @@ static void write_flux_body(const struct kap_influxdb_flux *q, struct kap_buf *o
     kap_json_member_cstr(&j, "type", "flux");
     kap_json_member_time(&j, "now", q->now_ns);
     kap_json_member_str(&j, "query", q->text);
-    kap_json_key(&j, "dialect");
-    kap_json_object(&j);
-    kap_json_key(&j, "annotations");
-    kap_json_array(&j);
+    kap_json_member_object(&j, "dialect");
+    kap_json_member_array(&j, "annotations");
     for (size_t i = 0; i < KAP_COUNT(annotations); i++)
         kap_json_cstr(&j, annotations[i]);
     kap_json_array_end(&j);

@@ -112,7 +112,7 @@ static void reject_invalid_utf8(struct kap_str lines, struct kap_buf *rejected, 
 void kap_find_rejected_lines(struct kap_str lines, struct kap_str response, struct kap_buf *rejected,
                              struct kap_buf *others)
 {
-    json_t *tree = json_loadb(response.p, response.n, JSON_ALLOW_NUL, NULL);
+    json_auto_t *tree = json_loadb(response.p, response.n, JSON_ALLOW_NUL, NULL);
     const json_t *data = json_object_get(tree, "data");
     if (json_is_object(data))
         reject_numbered_line(lines, data, rejected, others);
@@ -120,5 +120,4 @@ void kap_find_rejected_lines(struct kap_str lines, struct kap_str response, stru
         reject_invalid_utf8(lines, rejected, others);
     else
         reject_quoted_lines(lines, kap_json_get_str(tree, "message"), rejected, others);
-    json_decref(tree);
 }

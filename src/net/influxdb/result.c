@@ -226,12 +226,10 @@ static json_t *parse_document(const struct kap_result *r, struct kap_str text, j
 static enum kap_status read_document(void *ctx, struct kap_str text, struct kap_error *err)
 {
     json_error_t why;
-    json_t *root = parse_document(ctx, text, &why);
+    json_auto_t *root = parse_document(ctx, text, &why);
     if (!root)
         return kap_fail(err, KAP_EINVAL, "failed to decode JSON: %s at byte %d", why.text, why.position);
-    const enum kap_status st = read_root(ctx, root, err);
-    json_decref(root);
-    return st;
+    return read_root(ctx, root, err);
 }
 
 /* Returns true if the response is MessagePack. The first byte decides: JSON begins with an ASCII character, and a
@@ -274,7 +272,7 @@ enum kap_status kap_result_end(struct kap_result *r, struct kap_error *err)
 enum kap_status kap_result_check(struct kap_str response, struct kap_error *err)
 {
     json_error_t why;
-    json_t *root = json_loadb(response.p, response.n, JSON_ALLOW_NUL, &why);
+    json_auto_t *root = json_loadb(response.p, response.n, JSON_ALLOW_NUL, &why);
     if (!root)
         return kap_fail(err, KAP_EINVAL, "failed to decode JSON: %s at byte %d", why.text, why.position);
     enum kap_status st = check_error_member(root, err);
@@ -285,7 +283,6 @@ enum kap_status kap_result_check(struct kap_str response, struct kap_error *err)
         if (st == KAP_OK)
             st = check_error_member(result, err);
     }
-    json_decref(root);
     return st;
 }
 

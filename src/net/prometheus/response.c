@@ -158,13 +158,12 @@ void kap_prometheus_result_done(struct kap_prometheus_result *r)
 
 enum kap_status kap_prometheus_read_error(long status, struct kap_str body, struct kap_error *err)
 {
-    json_t *response = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *response = json_loadb(body.p, body.n, 0, NULL);
     struct kap_str why = kap_json_get_str(response, "error");
     if (why.n == 0) {
         why = kap_str_trim(kap_http_error_text(body));
         why.n = KAP_MIN(why.n, REASON_BYTES);
     }
     (void)kap_fail(err, KAP_EINVAL, "HTTP status %ld%s%.*s", status, why.n ? ": " : "", KAP_STR_ARG(why));
-    json_decref(response);
     return KAP_EINVAL;
 }

@@ -156,7 +156,7 @@ static void compare_fields(const struct diff_writer *c, const struct value_pair 
 {
     const char *key;
     json_t *v;
-    json_t *all = json_object();
+    json_auto_t *all = json_object();
     for (int i = 0; i < 2; i++)
         json_object_update(all, (json_t *)(uintptr_t)p->real[i]);
     json_object_foreach(all, key, v)
@@ -168,7 +168,6 @@ static void compare_fields(const struct diff_writer *c, const struct value_pair 
         else if (are_options || !is_bookkeeping(key))
             compare_field(c, key, &field);
     }
-    json_decref(all);
 }
 
 void kap_audit_write_difference(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,

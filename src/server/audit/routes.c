@@ -44,11 +44,10 @@ static bool matches_user(struct kap_str wanted, const json_t *o)
 static bool collect_record(void *ctx, int64_t time_ns, struct kap_str json)
 {
     struct listing *l = ctx;
-    json_t *o = json_loadb(json.p, json.n, 0, NULL);
+    json_auto_t *o = json_loadb(json.p, json.n, 0, NULL);
     if (o && matches_user(l->user, o) && matches_field(l->kind, o, "kind") && matches_field(l->id, o, "id") &&
         l->n++ < l->max_listed)
         json_array_append(l->list, o);
-    json_decref(o);
     return true;
 }
 
@@ -71,10 +70,9 @@ static void list_records(void *ctx, struct kap_request *rq)
     struct kap_journal *journal = api->audit ? kap_audit_journal(api->audit) : NULL;
     if (journal)
         kap_journal_read_newest(&journal, 1, from_ns, collect_record, &l);
-    json_t *response = json_pack("{s:o, s:I}", "changes", l.list, "total", (json_int_t)l.n);
+    json_auto_t *response = json_pack("{s:o, s:I}", "changes", l.list, "total", (json_int_t)l.n);
     kap_merged_list_merge_page(api, rq, &merged, response);
     kap_reply_tree(rq, response);
-    json_decref(response);
 }
 
 /* Handles POST /audit, with which another member adds a record. The route exists because it is part of the published
@@ -84,7 +82,7 @@ static void add_record(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     const struct kap_str body = kap_request_body(rq);
     int64_t time_ns;
-    json_t *o = json_loadb(body.n ? body.p : "", body.n, 0, NULL);
+    json_auto_t *o = json_loadb(body.n ? body.p : "", body.n, 0, NULL);
     if (!kap_request_is_from_member(rq)) {
         kap_reply_error(rq, 403, "only members of the cluster add to the audit");
     } else if (kap_time_parse_rfc3339(kap_str(json_string_value(json_object_get(o, "time"))), &time_ns, NULL) !=
@@ -94,7 +92,6 @@ static void add_record(void *ctx, struct kap_request *rq)
         kap_records_receive(api->records, KAP_RECORDS_AUDIT, time_ns, body);
         kap_reply(rq, 204);
     }
-    json_decref(o);
 }
 
 /* Only admins may use these routes, because a difference may show what only they may see. */

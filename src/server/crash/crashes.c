@@ -129,14 +129,13 @@ static json_t *format_time(int64_t ns)
 static void describe_crash(const json_t *crash, size_t n, struct kap_crash_notice *ret)
 {
     const char *work = json_string_value(json_array_get(json_object_get(crash, "work"), 0));
-    json_t *time = format_time(kap_crash_get_time(crash, "time"));
+    json_auto_t *time = format_time(kap_crash_get_time(crash, "time"));
     char count[32] = "";
     if (n > 1)
         snprintf(count, sizeof count, " %zu times, last", n);
     snprintf(ret->text, sizeof ret->text, "the server %s crashed%s at %s%s%s: %s; its log has the stack",
              kap_crash_get_text(crash, "host"), count, json_string_value(time), work ? " on " : "", work ? work : "",
              kap_crash_get_text(crash, "cause"));
-    json_decref(time);
 }
 
 /* Publishes the quarantined and postponed work, and this server's recent crashes, to the other modules

@@ -23,7 +23,7 @@ static void list_crashes(void *ctx, struct kap_request *rq)
 static void retry_work(void *ctx, struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
-    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *json = json_loadb(body.p, body.n, 0, NULL);
     const char *work = json_string_value(json_object_get(json, "work"));
     struct kap_error err;
     if (!work)
@@ -32,7 +32,6 @@ static void retry_work(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, err.status == KAP_ENOTFOUND ? 404 : 503, "%s", err.msg);
     else
         kap_reply(rq, 204);
-    json_decref(json);
 }
 
 /* Only admins may retry, because the work may crash members again. */

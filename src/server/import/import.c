@@ -195,9 +195,8 @@ struct topic {
 static bool import_state_item(void *ctx, const struct kap_bolt_item *item)
 {
     const struct topic *topic = ctx;
-    json_t *state = item->is_bucket ? NULL : json_loadb(item->value.p, item->value.n, 0, NULL);
+    json_auto_t *state = item->is_bucket ? NULL : json_loadb(item->value.p, item->value.n, 0, NULL);
     import_state(topic->t, topic->name, item->key, state);
-    json_decref(state);
     return true;
 }
 

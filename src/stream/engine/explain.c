@@ -2,6 +2,7 @@
  * copied there first. The JSON is then written on the calling thread. */
 #include "stream/engine/explain.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "stream/engine/core.h"
 
@@ -34,8 +35,7 @@ static void explain_alert(struct kap_instance *s, struct gathered *g)
         kap_buf_reset(&g->why);
         kap_json_init(&j, &g->why, false);
         kap_json_object(&j);
-        kap_json_key(&j, "node");
-        kap_json_cstr(&j, n->gn->name);
+        kap_json_member_cstr(&j, "node", n->gn->name);
         known = n->run->explain(n, n->state, &g->question->why, &g->values, &j);
         kap_json_object_end(&j);
     }
@@ -73,17 +73,14 @@ static void gathered_done(struct gathered *g)
 static void write_count(struct kap_json *j, int64_t count, const char *name, const char *text)
 {
     kap_json_object(j);
-    kap_json_key(j, "count");
-    kap_json_i64(j, count);
-    kap_json_key(j, name);
-    kap_json_cstr(j, text);
+    kap_json_member_i64(j, "count", count);
+    kap_json_member_cstr(j, name, text);
     kap_json_object_end(j);
 }
 
 static void write_number(struct kap_json *j, const char *name, int64_t value)
 {
-    kap_json_key(j, name);
-    kap_json_i64(j, value);
+    kap_json_member_i64(j, name, value);
 }
 
 /* Writes an object for each of KAP_NODE_REASONS reasons that has occurred. */
@@ -97,20 +94,17 @@ static void write_reasons(struct kap_json *j, const struct kap_node_reason *reas
 static void write_reason_list(struct kap_json *j, const char *key, const struct kap_node_reason *reasons,
                               const char *name)
 {
-    kap_json_key(j, key);
-    kap_json_array(j);
+    kap_json_member_array(j, key);
     write_reasons(j, reasons, name);
     kap_json_array_end(j);
 }
 
 static void write_edges(struct kap_json *j, const struct kap_node_stats *st)
 {
-    kap_json_key(j, "edges");
-    kap_json_array(j);
+    kap_json_member_array(j, "edges");
     for (size_t i = 0; i < st->nedges; i++) {
         kap_json_object(j);
-        kap_json_key(j, "to");
-        kap_json_cstr(j, st->edges[i].to->name);
+        kap_json_member_cstr(j, "to", st->edges[i].to->name);
         write_number(j, "processed", st->edges[i].processed);
         kap_json_object_end(j);
     }
@@ -119,8 +113,7 @@ static void write_edges(struct kap_json *j, const struct kap_node_stats *st)
 
 static void write_counters(struct kap_json *j, const struct kap_node_stats *st)
 {
-    kap_json_key(j, "counters");
-    kap_json_object(j);
+    kap_json_member_object(j, "counters");
     for (size_t i = 0; i < st->ncounters; i++)
         write_number(j, st->counter_names[i], st->counters[i]);
     kap_json_object_end(j);
@@ -136,10 +129,8 @@ static void write_fields(struct kap_json *j, const char *key, const struct kap_g
         const struct kap_explanation_value *v = &values->v[i];
         if (v->node != n || !v->field || v->kind != kind || (kind == KAP_EXPLANATION_LOWEST && i + 1 == values->n))
             continue;
-        if (!any) {
-            kap_json_key(j, key);
-            kap_json_object(j);
-        }
+        if (!any)
+            kap_json_member_object(j, key);
         any = true;
         kap_json_keyn(j, kap_sym_str(v->field));
         if (kind == KAP_EXPLANATION_LOWEST) {
@@ -172,19 +163,14 @@ static void write_node(struct kap_json *j, const struct kap_node_stats *st, cons
     const struct kap_graph_node *n = st->node;
     const struct kap_node_run *run = n->type->run;
     kap_json_object(j);
-    kap_json_key(j, "node");
-    kap_json_cstr(j, n->name);
-    kap_json_key(j, "kind");
-    kap_json_cstr(j, n->type->kind);
-    kap_json_key(j, "parents");
-    kap_json_array(j);
+    kap_json_member_cstr(j, "node", n->name);
+    kap_json_member_cstr(j, "kind", n->type->kind);
+    kap_json_member_array(j, "parents");
     for (size_t i = 0; i < n->nparents; i++)
         kap_json_cstr(j, n->parents[i]->name);
     kap_json_array_end(j);
-    if (n->edge != KAP_EDGE_NONE) {
-        kap_json_key(j, "emits");
-        kap_json_cstr(j, n->edge == KAP_EDGE_BATCH ? "batches" : "points");
-    }
+    if (n->edge != KAP_EDGE_NONE)
+        kap_json_member_cstr(j, "emits", n->edge == KAP_EDGE_BATCH ? "batches" : "points");
     if (n->line) {
         write_number(j, "line", n->line);
         write_number(j, "character", n->character);
@@ -192,8 +178,7 @@ static void write_node(struct kap_json *j, const struct kap_node_stats *st, cons
     write_values(j, n, values);
     write_number(j, "in", st->collected);
     write_number(j, "out", st->nedges > 0 ? st->edges[0].processed : 0); /* All children receive the same messages. */
-    kap_json_key(j, "dropped");
-    kap_json_array(j);
+    kap_json_member_array(j, "dropped");
     /* A node without children emits nothing, which does not count as dropping. */
     int64_t dropped = st->nedges > 0 && run->drop_reason ? st->collected - st->edges[0].processed - st->errors : 0;
     /* Subtract the drops that have their own reason. Those count points, so this does not work for batches. */
@@ -205,8 +190,7 @@ static void write_node(struct kap_json *j, const struct kap_node_stats *st, cons
     write_reasons(j, reasons + KAP_REASONS_DROPPED, "why");
     kap_json_array_end(j);
     write_reason_list(j, "late", reasons + KAP_REASONS_LATE, "why");
-    kap_json_key(j, "holds");
-    kap_json_cstr(j, st->nedges > 0 ? run->wait_reason : NULL);
+    kap_json_member_cstr(j, "holds", st->nedges > 0 ? run->wait_reason : NULL);
     write_reason_list(j, "errors", reasons + KAP_REASONS_ERRORS, "error");
     write_number(j, "groups", st->working_cardinality);
     write_number(j, "bytes", st->bytes);
@@ -226,21 +210,16 @@ enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, cons
     enum kap_status st = kap_engine_task_stats(e, id, &stats, &graph, err);
     if (st == KAP_OK && graph == g.graph) {
         kap_json_object(j);
-        kap_json_key(j, "nodes");
-        kap_json_array(j);
+        kap_json_member_array(j, "nodes");
         for (size_t i = 0; i < stats.n; i++)
             write_node(j, &stats.nodes[i], g.reasons[stats.nodes[i].node->index], &g.values);
         kap_json_array_end(j);
         if (add)
             add(ctx, graph, j);
-        if (g.backfilled_from_ns) {
-            kap_json_key(j, "filled_from");
-            kap_json_time(j, g.backfilled_from_ns);
-        }
-        if (g.why.n) {
-            kap_json_key(j, "why");
-            kap_json_raw(j, kap_buf_str(&g.why));
-        }
+        if (g.backfilled_from_ns)
+            kap_json_member_time(j, "filled_from", g.backfilled_from_ns);
+        if (g.why.n)
+            kap_json_member_raw(j, "why", kap_buf_str(&g.why));
         kap_json_object_end(j);
     } else if (st == KAP_OK) {
         st = kap_fail(err, KAP_ESTATE, "task '%.*s' was started anew meanwhile", KAP_STR_ARG(id));

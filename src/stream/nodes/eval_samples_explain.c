@@ -140,8 +140,7 @@ static void write_op(struct kap_json *j, enum kap_op op)
 /* Writes the members "values" and "tags" of the moment. */
 static void write_fields(const struct moment *m, struct kap_json *j)
 {
-    kap_json_key(j, "values");
-    kap_json_object(j);
+    kap_json_member_object(j, "values");
     for (size_t i = 0; i < m->nfields; i++) {
         kap_json_keyn(j, kap_sym_str(m->fields[i].key));
         if (m->fields[i].v.type == KAP_INT)
@@ -150,8 +149,7 @@ static void write_fields(const struct moment *m, struct kap_json *j)
             kap_json_f64(j, m->fields[i].v.f);
     }
     kap_json_object_end(j);
-    kap_json_key(j, "tags");
-    kap_json_object(j);
+    kap_json_member_object(j, "tags");
     for (uint32_t i = 0; i < m->s->tags->n; i++)
         kap_json_member_str(j, kap_sym_str(m->s->tags->v[i].key).p, m->s->tags->v[i].val);
     kap_json_object_end(j);
@@ -162,8 +160,7 @@ static void write_operands(const struct moment *m, const struct kap_lambda *l, s
 {
     const struct kap_sym *const *refs;
     const size_t n = kap_lambda_refs(l, &refs);
-    kap_json_key(j, "operands");
-    kap_json_array(j);
+    kap_json_member_array(j, "operands");
     for (size_t i = 0; i < n; i++)
         for (size_t k = 0; k < m->nfields; k++) {
             if (m->fields[k].key != refs[i])
@@ -192,8 +189,7 @@ static void write_condition(const struct moment *m, enum kap_level level, struct
         kap_json_member_bool(j, "holds", v.b);
     write_operands(m, l, j);
     if (n->e) {
-        kap_json_key(j, "nearest");
-        kap_json_object(j);
+        kap_json_member_object(j, "nearest");
         write_expression(j, "text", n->e);
         kap_json_member_f64(j, "value", n->value);
         write_op(j, n->op);
@@ -225,8 +221,7 @@ static void write_sentence(enum kap_level level, const struct kap_measure *measu
 static void write_column(const struct kap_eval_samples_series *s, size_t column, const char *key, struct kap_json *j)
 {
     const bool more = s->n == 0 || kap_eval_sample(s, s->n - 1)->time_ns != s->last_ns;
-    kap_json_key(j, key);
-    kap_json_array(j);
+    kap_json_member_array(j, key);
     for (size_t i = 0; i < s->n + more; i++) {
         const float *row = i < s->n ? kap_eval_samples_row(s, i) : s->rows;
         const double v = column < s->width ? round_float(row[column]) : NAN;
@@ -271,8 +266,7 @@ static void write_input(const struct moment *m, struct kap_json *j)
     if (!c || (c->kind == KAP_EXPLANATION_FIELD && passes_unchanged(c->node, m->r->alert)))
         return;
     const size_t i = (size_t)(c - m->r->columns);
-    kap_json_key(j, "came");
-    kap_json_object(j);
+    kap_json_member_object(j, "came");
     kap_json_member_str(j, "node", kap_str(c->node->name));
     kap_json_member_str(j, "field", kap_sym_str(c->field));
     if (c->kind == KAP_EXPLANATION_LOWEST) {
@@ -297,8 +291,7 @@ static void write_curve(const struct moment *m, const struct kap_measure *shown,
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_comparison_write_name(&curve, &name);
     kap_json_member_str(j, "field", kap_buf_str(&name));
-    kap_json_key(j, "values");
-    kap_json_array(j);
+    kap_json_member_array(j, "values");
     for (size_t i = 0; i < n; i++) {
         double v;
         load_sample(&sample, i);
@@ -315,17 +308,14 @@ static void write_series(const struct moment *m, const struct kap_measure *shown
 {
     const struct kap_eval_samples_series *s = m->s;
     const bool more = s->n == 0 || kap_eval_sample(s, s->n - 1)->time_ns != s->last_ns;
-    kap_json_key(j, "series");
-    kap_json_object(j);
+    kap_json_member_object(j, "series");
     write_curve(m, shown, s->n + more, j);
     kap_json_member_time(j, "from", s->n ? kap_eval_sample(s, 0)->time_ns : s->last_ns);
-    kap_json_key(j, "times");
-    kap_json_array(j);
+    kap_json_member_array(j, "times");
     for (size_t i = 0; i < s->n + more; i++)
         kap_json_i64(j, (i < s->n ? kap_eval_sample(s, i)->time_ns : s->last_ns) / KAP_MS);
     kap_json_array_end(j);
-    kap_json_key(j, "levels");
-    kap_json_array(j);
+    kap_json_member_array(j, "levels");
     for (size_t i = 0; i < s->n + more; i++)
         kap_json_i64(j, i < s->n ? kap_eval_sample(s, i)->level : (int64_t)s->level);
     kap_json_array_end(j);
@@ -347,8 +337,7 @@ static bool have_same_value(const struct kap_comparison *a, const struct kap_com
 /* Writes the member "limits" with the limit of each level that tests the value of the curve. */
 static void write_limits(const struct kap_measure *measures, const struct kap_measure *shown, struct kap_json *j)
 {
-    kap_json_key(j, "limits");
-    kap_json_array(j);
+    kap_json_member_array(j, "limits");
     for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL; l++) {
         const struct kap_comparison *c = &measures[l].comparison;
         if (!have_same_value(c, &shown->comparison))
@@ -366,8 +355,7 @@ static void write_limits(const struct kap_measure *measures, const struct kap_me
 static void write_events(const struct kap_eval_samples_store *r, struct kap_json *j)
 {
     size_t n = 0;
-    kap_json_key(j, "events");
-    kap_json_array(j);
+    kap_json_member_array(j, "events");
     for (const struct kap_eval_samples_series *s = r->first; s && n < EVENTS_SHOWN; s = s->next, n++)
         kap_json_cstr(j, s->id);
     kap_json_array_end(j);
@@ -456,8 +444,7 @@ bool kap_eval_samples_explain(const struct kap_eval_samples *samples, const stru
     kap_json_member_str(out, "level", kap_str(kap_level_name(m.level)));
     write_fields(&m, out);
     add_values(&m, values);
-    kap_json_key(out, "conditions");
-    kap_json_array(out);
+    kap_json_member_array(out, "conditions");
     for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
         if (r->levels[l])
             write_condition(&m, (enum kap_level)l, out);

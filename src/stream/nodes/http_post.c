@@ -9,6 +9,7 @@
 
 #include "alerts/notify/httppost.h"
 #include "base/escape_data.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/url.h"
@@ -152,8 +153,7 @@ static enum kap_status make_body(struct state *s, const struct kap_row *row, str
     struct kap_json j;
     kap_json_init(&j, body, false);
     kap_json_object(&j);
-    kap_json_key(&j, "series");
-    kap_json_array(&j);
+    kap_json_member_array(&j, "series");
     const bool ok = kap_row_json(row, &j);
     kap_json_array_end(&j);
     kap_json_object_end(&j);

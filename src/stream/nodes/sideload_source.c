@@ -481,11 +481,10 @@ static json_t *make_tree(const struct values *v, bool as_text)
 
 void kap_sideload_source_encode(const struct kap_sideload_source *s, struct kap_buf *out)
 {
-    json_t *trees = json_pack("[o, o]", make_tree(&s->values, false), make_tree(&s->values, true));
+    json_auto_t *trees = json_pack("[o, o]", make_tree(&s->values, false), make_tree(&s->values, true));
     char *text = json_dumps(trees, JSON_COMPACT);
     kap_buf_add(out, kap_str(text));
     free(text);
-    json_decref(trees);
 }
 
 enum kap_status kap_sideload_source_decode(const struct kap_services *services, struct kap_str location,

@@ -72,11 +72,9 @@ void kap_task_cost_json(const struct kap_task_stats *st, struct kap_json *j)
     const struct kap_node_stats **by_name = sort_nodes_by_name(st);
     kap_json_object(j);
     write_cost_members(st->bytes, st->cpu_ns, j);
-    kap_json_key(j, "nodes");
-    kap_json_object(j);
+    kap_json_member_object(j, "nodes");
     for (size_t i = 0; i < st->n; i++) {
-        kap_json_key(j, by_name[i]->node->name);
-        kap_json_object(j);
+        kap_json_member_object(j, by_name[i]->node->name);
         write_cost_members(by_name[i]->bytes, by_name[i]->cpu_ns, j);
         kap_json_object_end(j);
     }
@@ -89,12 +87,10 @@ void kap_task_stats_json(const struct kap_task_stats *st, struct kap_json *j)
 {
     const struct kap_node_stats **by_name = sort_nodes_by_name(st);
     kap_json_object(j);
-    kap_json_key(j, "task-stats");
-    kap_json_object(j);
+    kap_json_member_object(j, "task-stats");
     kap_json_member_f64(j, "throughput", st->throughput);
     kap_json_object_end(j);
-    kap_json_key(j, "node-stats");
-    kap_json_object(j);
+    kap_json_member_object(j, "node-stats");
     for (size_t i = 0; i < st->n; i++) {
         kap_json_key(j, by_name[i]->node->name);
         write_node_stats(by_name[i], j);

@@ -67,8 +67,7 @@ void kap_trace_unref(struct kap_trace *t)
 
 static void write_tags(struct kap_json *j, const struct kap_tags *tags)
 {
-    kap_json_key(j, "tags");
-    kap_json_object(j);
+    kap_json_member_object(j, "tags");
     for (uint32_t i = 0; tags && i < tags->n; i++) {
         kap_json_keyn(j, kap_sym_str(tags->v[i].key));
         kap_json_str(j, tags->v[i].val);
@@ -89,12 +88,10 @@ static void write_value(struct kap_json *j, const struct kap_value *v)
 
 static void write_point(struct kap_json *j, const struct kap_point *p)
 {
-    kap_json_key(j, "point");
-    kap_json_object(j);
+    kap_json_member_object(j, "point");
     kap_json_member_str(j, "name", kap_sym_str(p->name));
     write_tags(j, p->tags);
-    kap_json_key(j, "fields");
-    kap_json_object(j);
+    kap_json_member_object(j, "fields");
     for (uint32_t i = 0; i < p->nfields; i++) {
         kap_json_keyn(j, kap_sym_str(p->fields[i].key));
         write_value(j, &p->fields[i].v);
@@ -106,8 +103,7 @@ static void write_point(struct kap_json *j, const struct kap_point *p)
 
 static void write_batch(struct kap_json *j, const struct kap_batch_begin *b)
 {
-    kap_json_key(j, "batch");
-    kap_json_object(j);
+    kap_json_member_object(j, "batch");
     kap_json_member_str(j, "name", kap_sym_str(b->name));
     write_tags(j, b->group ? b->group->tags : NULL);
     kap_json_member_time(j, "time", b->time_ns);
@@ -190,8 +186,7 @@ void kap_trace_enter(struct kap_trace *t, const struct kap_node *at, const struc
         write_point(&t->j, p);
     else if (b)
         write_batch(&t->j, b);
-    kap_json_key(&t->j, "steps");
-    kap_json_array(&t->j);
+    kap_json_member_array(&t->j, "steps");
     kap_json_array(&t->errors_json);
     for (size_t i = 0; i < s->n; i++) {
         struct traced_node *tn = &t->nodes[i];
@@ -216,8 +211,7 @@ void kap_trace_error(struct kap_trace *t, const struct kap_node *n, const char *
  * its type gives. */
 static void write_ends(struct kap_trace *t)
 {
-    kap_json_key(&t->j, "ends");
-    kap_json_array(&t->j);
+    kap_json_member_array(&t->j, "ends");
     for (size_t i = 0; i < t->instance->n; i++) {
         const struct traced_node *tn = &t->nodes[i];
         const struct kap_node_run *run = tn->node->run;
@@ -244,8 +238,7 @@ void kap_trace_leave(struct kap_trace *t)
     kap_json_array_end(&t->j);
     write_ends(t);
     kap_json_array_end(&t->errors_json);
-    kap_json_key(&t->j, "errors");
-    kap_json_raw(&t->j, kap_buf_str(&t->errors));
+    kap_json_member_raw(&t->j, "errors", kap_buf_str(&t->errors));
     kap_json_member_u64(&t->j, "more", t->more);
     kap_json_object_end(&t->j);
     kap_buf_addc(&t->line, '\n');

@@ -4,7 +4,7 @@
 #include "tasks/offline/replay/recording.h"
 
 #include "base/gotime.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/data/json_split.h"
 #include "lang/pipeline/prometheus_store.h"
@@ -81,8 +81,7 @@ static void put_point(struct kap_json *j, const struct kap_point *p)
         f[i] = p->fields[i];
     qsort(f, p->nfields, sizeof *f, compare_field_keys);
     kap_json_object(j);
-    kap_json_key(j, "fields");
-    kap_json_object(j);
+    kap_json_member_object(j, "fields");
     for (uint32_t i = 0; i < p->nfields; i++) {
         kap_json_keyn(j, kap_sym_str(f[i].key));
         put_value(j, &f[i].v);
@@ -90,8 +89,7 @@ static void put_point(struct kap_json *j, const struct kap_point *p)
     kap_json_object_end(j);
     kap_json_key(j, "tags");
     put_tags(j, p->tags);
-    kap_json_key(j, "time");
-    kap_json_time(j, p->time_ns);
+    kap_json_member_time(j, "time", p->time_ns);
     kap_json_object_end(j);
     kap_free(f);
 }
@@ -109,34 +107,28 @@ static void put_group(struct kap_json *j, const struct kap_block *b)
         kap_buf_addf(&id, "%s%s=%.*s", i ? "," : "", b->tags->v[i].key->s, KAP_STR_ARG(b->tags->v[i].val));
     if (id.n == 0)
         return;
-    kap_json_key(j, "group");
-    kap_json_str(j, kap_buf_str(&id));
+    kap_json_member_str(j, "group", kap_buf_str(&id));
 }
 
 static void put_block(struct kap_json *j, const struct kap_block *b)
 {
     kap_json_object(j);
-    if (b->name->n) {
-        kap_json_key(j, "name");
-        kap_json_str(j, kap_sym_str(b->name));
-    }
+    if (b->name->n)
+        kap_json_member_str(j, "name", kap_sym_str(b->name));
     kap_json_key(j, "tmax");
     if (b->has_time)
         kap_json_time(j, b->time_ns);
     else
         kap_json_cstr(j, NO_TIME);
     put_group(j, b);
-    if (b->by_name) {
-        kap_json_key(j, "byname");
-        kap_json_bool(j, true);
-    }
+    if (b->by_name)
+        kap_json_member_bool(j, "byname", true);
     if (b->tags->n) {
         kap_json_key(j, "tags");
         put_tags(j, b->tags);
     }
     if (b->n) {
-        kap_json_key(j, "points");
-        kap_json_array(j);
+        kap_json_member_array(j, "points");
         for (size_t i = 0; i < b->n; i++)
             put_point(j, &b->points[i]);
         kap_json_array_end(j);

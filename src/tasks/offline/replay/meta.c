@@ -6,7 +6,7 @@
 
 #include "base/activity.h"
 #include "base/files.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/db_repair.h"
@@ -105,14 +105,12 @@ void kap_replay_copy(struct kap_arena *a, const struct kap_replay *from, struct 
 
 static void put_text(struct kap_json *j, const char *key, struct kap_str value)
 {
-    kap_json_key(j, key);
-    kap_json_str(j, value);
+    kap_json_member_str(j, key, value);
 }
 
 static void put_number(struct kap_json *j, const char *key, int64_t value)
 {
-    kap_json_key(j, key);
-    kap_json_i64(j, value);
+    kap_json_member_i64(j, key, value);
 }
 
 static void encode_entry(const struct kap_meta *m, struct kap_buf *out)
@@ -166,7 +164,7 @@ static enum kap_run_status get_status(const json_t *root, struct kap_str *error)
 /* Returns a new entry from the JSON of a row, or NULL if that cannot be parsed. */
 static struct kap_meta *decode_entry(enum kap_meta_kind kind, struct kap_str id, struct kap_str json)
 {
-    json_t *root = json_loadb(json.p, json.n, JSON_ALLOW_NUL, NULL);
+    json_auto_t *root = json_loadb(json.p, json.n, JSON_ALLOW_NUL, NULL);
     if (!root)
         return NULL;
     struct kap_meta *m = kap_meta_new(kind);
@@ -191,7 +189,6 @@ static struct kap_meta *decode_entry(enum kap_meta_kind kind, struct kap_str id,
         rep->real_clock = get_number(root, "real-clock") != 0;
         rep->status = get_status(root, &rep->error);
     }
-    json_decref(root);
     return m;
 }
 

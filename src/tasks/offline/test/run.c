@@ -323,14 +323,13 @@ static void on_publish(void *ctx, struct kap_str task, struct kap_str endpoint, 
 {
     struct run *r = ctx;
     struct kap_buf *b = get_output_text(r, KAP_TASK_TEST_HTTP_OUT, endpoint);
-    json_t *tree = ok ? json_loadb(json.p, json.n, 0, NULL) : NULL;
+    json_auto_t *tree = ok ? json_loadb(json.p, json.n, 0, NULL) : NULL;
     size_t i;
     json_t *series;
     kap_buf_reset(b); /* Only the latest result is kept. */
     if (!tree)
         kap_buf_adds(b, "(cannot be shown as JSON)\n");
     json_array_foreach(json_object_get(tree, "series"), i, series) add_series(b, series);
-    json_decref(tree);
 }
 
 static enum kap_status on_write(void *ctx, const struct kap_influxdb_lines *w, struct kap_error *err)
