@@ -1474,6 +1474,8 @@ bool route_delegate(struct kap_replog *d, struct pending_delivery *delivery);
 void route_note_failure(struct kap_replog *d, struct pending_delivery *delivery, bool is_unreached);
 /* Returns whether another member would try the delivery if the endpoint refused it from this one. */
 bool route_passes_on_refusal(struct kap_replog *d, const struct pending_delivery *delivery);
+/* Implements kap_replog_pass_on_refusal(). */
+void route_note_refusal(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler);
 /* Notes that the leader has reached the endpoint itself. */
 void route_note_reached(struct kap_replog *d, const struct pending_delivery *delivery);
 /* Notes that a follower has made a delegated delivery, so that it gets the next ones too. */

@@ -206,6 +206,13 @@ bool kap_replog_report_outcome(struct kap_replog *d, struct kap_replog_key key, 
     return lead_handle_outcome(d, key, intern_handler(d, handler), verdict);
 }
 
+void kap_replog_pass_on_refusal(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler)
+{
+    replog_enter(d);
+    d->is_tick_due = true;
+    route_note_refusal(d, key, handler);
+}
+
 void kap_replog_note_late(struct kap_replog *d, struct kap_str topic, struct kap_str id)
 {
     struct alert_queue *aq = alert_queue_find(d, topic, id);

@@ -10,7 +10,7 @@
  * follower tries in the order of the view, and only the last one gives the delivery up. A follower that is refused
  * before the leader has tried returns the delivery.
  *
- * replog.h describes kap_replog_pass_on_refusal(), and impl.h the other exported functions. route_delegate() and route_note_failure() pass a delivery to a follower, and
+ * impl.h describes the exported functions. route_delegate() and route_note_failure() pass a delivery to a follower, and
  * the other route_note_*() functions record who has reached the endpoint. The route_on_*() functions handle the
  * messages. The remaining ones return delegated deliveries to the leader. */
 #include "protocol/replicated_log/impl.h"
@@ -222,10 +222,8 @@ bool route_passes_on_refusal(struct kap_replog *d, const struct pending_delivery
     return d->view.role == ROLE_LEADER ? find_follower(d, &index) != NULL : delivery->returns_refusal;
 }
 
-void kap_replog_pass_on_refusal(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler)
+void route_note_refusal(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler)
 {
-    replog_enter(d);
-    d->is_tick_due = true;
     d->stats.failed++;
     struct pending_delivery *delivery = delivery_find(d, key, intern_handler(d, handler));
     if (!delivery || delivery->state != DELIVERY_IN_PROGRESS)
