@@ -14,6 +14,7 @@ import urllib.parse
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE))
 import npm  # noqa: E402
+from browser import Browser  # noqa: E402
 from cluster import Cluster, wait_delivered, wait_for, wait_one_view  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 from twilio_service import TOKEN, Twilio, compute_signature, post  # noqa: E402
@@ -139,6 +140,18 @@ class Calls(WithTwilio):
                          [('given-up', 'nobody answered the call'), ('given-up', "the SMS was not delivered (Twilio's error 30003)")])
         self.assertEqual(self.server.get('/alerts/dead-letters')['dead-letters'], [])
         self.expect_no_further_call()
+
+    def test_the_console_shows_a_call_that_nobody_answered(self):
+        self.start(ann=[make_contact(ANN)])
+        self.write(97, 'db-1')
+        self.expect('Call', ANN, 'db-1').end('no-answer')
+        wait_delivered(self.members)
+        browser = Browser()
+        self.addCleanup(browser.end)
+        browser.open(f'{self.server.url}/deliveries?event=db-1')
+        browser.sees('Calls and SMS that reached nobody', 'Arrived')
+        browser.eval('document.querySelector("button.id").click()')
+        browser.sees('nobody answered the call')
 
     def test_a_storm_is_one_call_also_after_a_rate_limit(self):
         hosts = [f'web-{i:02}' for i in range(40)]

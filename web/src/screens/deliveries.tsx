@@ -12,9 +12,7 @@ import { Button, Mark, Refusal, Section, State, say, useAction, useTitle, wide }
 import { go, path, place, withQuery } from '../route'
 import { call, drop, isGone, mayChange, useAnswer, useMembers } from '../server'
 import type { Delivery, Handler, Missing, Receiver } from '../types'
-
-/* A receipt is a later report of the service, such as that nobody answered a call. */
-const isReceipt = (d: Delivery) => !!d.ended && d.attempts === 0
+import { isReceipt } from './receipt'
 
 function describeResult(d: Delivery) {
   if (isReceipt(d)) return d.state === 'sent' ? 'reached' : 'not reached'
@@ -261,6 +259,7 @@ export function Deliveries() {
   // What is under way stands before all that has ended.
   const waiting = useAnswer<{ deliveries: Delivery[] }>(ask('', 50), 'deliveries').value?.deliveries.filter((d) => !d.ended) ?? []
   const letters = (lost.value?.deliveries ?? []).filter((d) => d['dead-letter'] !== undefined)
+  const unreached = (lost.value?.deliveries ?? []).filter(isReceipt)
   const one = useRef<HTMLElement>(null)
   // On a phone it is below the lists.
   const choose = (d: Delivery) => {
@@ -395,6 +394,11 @@ export function Deliveries() {
               {(handlers.value?.['dead-letters'] ?? 0) > letters.length && <p class="pad muted">These are the latest {letters.length}.</p>}
               <Rows rows={letters} chosen={shown} choose={choose} {...(mayChange() ? { marked, mark } : {})} />
             </>
+          )}
+          {unreached.length > 0 && (
+            <Section name="Calls and SMS that reached nobody" n={unreached.length}>
+              <Rows rows={unreached} chosen={shown} choose={choose} />
+            </Section>
           )}
           <Refusal error={sent.error} />
           {sent.value && (

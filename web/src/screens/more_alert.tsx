@@ -12,6 +12,7 @@ import { asWord } from '../terms'
 import type { AlertList, AlertRow, Change, Delivery, Explanation, History, Receivers } from '../types'
 import { Away, linked } from './alert'
 import { Escalation } from './escalation'
+import { isReceipt } from './receipt'
 
 export { End } from './end'
 
@@ -43,7 +44,6 @@ function Details({ text = '' }: { text?: string | undefined }) {
 /* "pager and chat accepted it within 0.4 s". The contacts of people are notified step by step, so each has its time. */
 function told(all: Delivery[]): string[] {
   const isContact = (d: Delivery) => d.handler.includes('/')
-  const isReceipt = (d: Delivery) => d.attempts === 0 // a later report of the service, such as that nobody answered a call
   const sent = all.filter((d) => d.state === 'sent' && !isContact(d))
   const slowest = Math.max(...sent.map((d) => duration(d.duration)))
   return [
@@ -84,7 +84,7 @@ function Happened({ e }: { e: Pick<AlertRow, 'topic' | 'id'> }) {
   const all = deliveries.value?.deliveries.filter((d) => d.event === e.id) ?? []
   const changes = history.value?.changes.filter((c) => c.id === e.id)
   // The latest notification of each handler.
-  const lost = all.find((d, i) => d.state !== 'sent' && all.findIndex((o) => o.handler === d.handler) === i)
+  const lost = all.find((d, i) => d.state !== 'sent' && !isReceipt(d) && all.findIndex((o) => o.handler === d.handler) === i)
   return (
     <div class="part">
       <h2>
