@@ -124,7 +124,7 @@ KIND(TASKS_LACK_POINTS, "TasksLackPoints", "", MEMBER, WARNING, 0, 0, 300,
 KIND(TASK_FAILS, "TaskFails", "task", CLUSTER, CRITICAL, 0, VARIES, POLLED,
      "The task {subject} [is/was] failing",
      "The task [cannot run, or its points fail](../internals/tasks.md#restarts-after-a-failure), so it misses "
-     "alerts.",
+     "alerts. If only the points of some hosts fail, the problem names them.",
      "Run `kapacitor explain` for the task, and correct its script or its data.")
 KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED,
      "Data [have/had] stopped arriving",
@@ -282,8 +282,8 @@ KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, P
      "Peers that verify the certificate refuse new connections.",
      "[Replace the certificate](repair.md#keys), and send the server SIGHUP.")
 KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0,
-     "The API of {host} [needs/needed] no password",
-     "Other machines can use the API without a password.",
-     "Set `[http] auth-enabled`, or bind the API to `127.0.0.1`.")
+     "{host} [is/was] open to other machines",
+     "Other machines can take the server over without credentials, through the API or the RPC port.",
+     "Close both with a [secure configuration](security.md), which `kapacitord init` writes.")
 
 /* clang-format on */
