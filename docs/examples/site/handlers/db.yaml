@@ -1,6 +1,8 @@
 topic: ops
 id: db-chat
 kind: slack
+acknowledgements: true
+threads: true
 match: >-
   "team" == 'db'
 options: {workspace: db}

@@ -1,6 +1,8 @@
 topic: ops
 id: web-chat
 kind: slack
+acknowledgements: true
+threads: true
 match: >-
   "team" == 'web'
 options: {workspace: web}
