@@ -15,7 +15,8 @@
 enum { KAP_STALL_TICKS = 20 }; /* A call that lasts for more ticks has stalled. */
 
 /* Marks the rest of the enclosing block as one call to the disk. */
-#define KAP_WATCH_DISK_CALL() __attribute__((cleanup(kap_stall_end_call))) const int disk_call = kap_stall_begin_call()
+#define KAP_WATCH_DISK_CALL() \
+    __attribute__((cleanup(kap_stall_end_call), unused)) const int disk_call = kap_stall_begin_call()
 /* The two halves of KAP_WATCH_DISK_CALL(). The result of the first identifies the call. */
 int kap_stall_begin_call(void);
 void kap_stall_end_call(const int *call);
