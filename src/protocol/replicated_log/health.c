@@ -15,7 +15,8 @@
 #define PUNCTUAL_NS (250 * KAP_MS)
 /* The time over which the share of late time is averaged. */
 #define AVERAGE_NS (6 * KAP_S)
-/* One pause counts for at most this long, so that a single suspension does not make a member slow. */
+/* A pause counts for at most this long, so that a single suspension does not make a member slow. The limit doubles
+ * right after another pause, as a badly starved member has only a tick every few seconds. */
 #define LONGEST_PAUSE_NS (2 * KAP_S)
 /* A member becomes slow when it is late for this share of the time. It stays slow until it is prompt again, which means
  * below the second share. */
@@ -65,8 +66,9 @@ bool health_is_peer_starved(const struct kap_replog *d, const struct peer *p)
  * never slow. */
 static void measure_lateness(struct kap_replog *d)
 {
-    const int64_t passed_ns = KAP_MIN(d->now - d->ticked_at, LONGEST_PAUSE_NS);
+    const int64_t passed_ns = KAP_MIN(d->now - d->ticked_at, (d->health.has_paused ? 2 : 1) * LONGEST_PAUSE_NS);
     const double late = passed_ns > PUNCTUAL_NS && d->health.has_regular_ticks ? 1 : 0;
+    d->health.has_paused = d->health.has_regular_ticks && passed_ns >= KAP_SILENCE_NS;
     d->health.has_regular_ticks = d->nlisted > 0;
     if (is_prompt(d))
         d->health.prompt_at = d->now;

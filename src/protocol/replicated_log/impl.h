@@ -637,6 +637,8 @@ struct health {
     int64_t prompt_at;
     /* `has_regular_ticks`: this member had peers at the previous tick. `is_slow`: it has KAP_IMPAIRED_SPEED. */
     bool has_regular_ticks, is_slow;
+    /* The latest tick came a second or more after the one before it. */
+    bool has_paused;
     /* `is_starved`: this member is so much slower than the leader that it refuses data. `is_needed`: it accepts them
      * all the same, as no other member gets any. */
     bool is_starved, is_needed;
