@@ -112,7 +112,7 @@ static void ask_next_follower(struct kap_replog *d, struct pending_delivery *del
 {
     size_t index = delivery->next_follower ? delivery->next_follower : 1;
     struct peer *p = find_follower(d, &index);
-    if (!p || d->view.is_leaving || delivery->is_sent_elsewhere) {
+    if (!p || view_is_draining(d) || delivery->is_sent_elsewhere) {
         lead_take_back(d, delivery);
         return;
     }
