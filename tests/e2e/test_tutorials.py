@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Follows the tutorials of docs/start as a reader does: saves each file, types each command into one shell, and compares the output with
-the page. Only the folder is another one. The shell has a network of its own, so the default ports are free.
+"""Follows the tutorials of docs/start and the API guide as a reader does: saves each file, types each command into one shell, and compares
+the output with the page. Only the folder is another one. The shell has a network of its own, so the default ports are free.
 The guides to production and routing are followed with docs/examples/site, and a mock in place of its services.
 
 usage: test_tutorials.py DEBUG_BUILD     (in scripts/isolate)
@@ -24,7 +24,7 @@ from telegraf import Host  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 # A reader is slower than the server, so the test repeats commands that only read until they show the result.
-READS = re.compile(r'grep |amtool |kapacitor.* (list|why|status)\b')
+READS = re.compile(r'grep |amtool |kapacitor.* (list|why|status)\b|curl .* \| grep ')
 VARIES = re.compile(r'\d{4}-\d\d-\d\d[T ][\d:.]+(Z| UTC)|([0-9a-f]{4}-){7}[0-9a-f]{4}')  # times and fingerprints
 SITE = ROOT / 'docs/examples/site'
 END = 'the exit code was '
@@ -99,6 +99,9 @@ class Tutorials(unittest.TestCase):
 
     def test_coming_from_prometheus(self):
         self.follow('prometheus.md')
+
+    def test_the_http_api(self):
+        self.follow('../guides/api.md')
 
 
 class ExampleSite(unittest.TestCase):
