@@ -147,6 +147,12 @@ class ExampleSite(unittest.TestCase):
         return balancer.start()
 
     def test_a_dead_host_pages_its_team(self):
+        self.follow_production_guide(lambda cluster: cluster.members[0])
+
+    def test_writes_pass_the_balancer_with_https(self):
+        self.follow_production_guide(self.start_balancer)
+
+    def follow_production_guide(self, get_write_target):
         received = []
         services = Endpoint(lambda request: received.append(request) or 200)
         self.addCleanup(services.close)
@@ -177,8 +183,8 @@ class ExampleSite(unittest.TestCase):
         expected = {'db1': {'hooks/db', 'ntfy'}, 'web1': {'hooks/web', 'pagerduty'}, 'stray1': {'pagerduty'}}
         lines = ''.join(host.collect(time.time()) for host in (Host('db1', team='db'), Host('web1', team='web'), Host('stray1')))
         token = {'Authorization': 'Token ' + (cluster.folder / 'cluster/telegraf.token').read_text().strip()}
-        balancer = self.start_balancer(cluster)
-        wait_for('the write is accepted', lambda: balancer.request('POST', '/api/v2/write?bucket=telegraf/autogen', lines, token)[0] == 204)
+        target = get_write_target(cluster)
+        wait_for('the write is accepted', lambda: target.request('POST', '/api/v2/write?bucket=telegraf/autogen', lines, token)[0] == 204)
 
         def list_receivers(host):
             """The mock's paths name the services, except that ntfy posts to the root."""
