@@ -15,12 +15,16 @@
 #include "client/flags.h"
 #include "config/config.h"
 #include "config/definitions/users.h"
+#include "config/toml.h"
 #include "init_certificates.h"
 
 #include <ctype.h>
+#include <dirent.h>
 #include <errno.h>
+#include <libgen.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define AUTHORITY_FILE "ca.pem"
 #define AUTHORITY_KEY_FILE "ca-key.pem"
@@ -28,6 +32,7 @@
 #define PASSWORD_FILE "admin-password"
 #define CERTIFICATE_FILE "https.pem"
 #define KEY_FILE "https-key.pem"
+#define CONFIG_FILE "kapacitor.conf"
 
 enum { MAX_FILE_BYTES = 1 << 20, MAX_HOST_BYTES = 253, SECRET_BYTES = 32, PASSWORD_BYTES = 16 };
 
@@ -39,12 +44,15 @@ struct output {
 /* One run of the command. All strings are in `arena` or in the command line. */
 struct init {
     struct kap_arena *arena;
-    /* The flags of these names. `from` and `console_url` are NULL if they are not given. */
+    /* The flags of these names. `from` and `console_url` have no default, so they may be NULL. */
     const char *dir, *from, *admin, *console_url, *config_dir, *data_dir;
     struct kap_flag_list certificates, keys;
     /* The hosts of the members and of `console_url`. IPv6 addresses have no brackets. */
     const char **members, *console_host;
     size_t nmembers;
+    /* The members of the run in `from`. */
+    const char **former_members;
+    size_t nformer_members;
     const char *secret, *password;
     /* The contents of the files in `certificates` and `keys`. */
     struct key_pair *given_pairs;
@@ -54,12 +62,99 @@ struct init {
     size_t noutputs;
 };
 
+static const char *join_path(const struct init *in, const char *folder, const char *name)
+{
+    return kap_arena_printf(in->arena, "%s%s%s", folder, kap_str_has_suffix(kap_str(folder), KAP_STR("/")) ? "" : "/",
+                            name);
+}
+
+static enum kap_status read_file(const struct init *in, const char *path, const char **ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    KAP_TRY(kap_text_read_file(path, MAX_FILE_BYTES, &text, err));
+    *ret = kap_arena_str(in->arena, kap_buf_str(&text)).p;
+    return KAP_OK;
+}
+
+/* --- The run in -from --- */
+
+static const char *make_former_config_path(const struct init *in, const char *member)
+{
+    return join_path(in, join_path(in, in->from, member), CONFIG_FILE);
+}
+
+/* Lists the folders in `from` that have a configuration. There are none if the user has moved them to the members. */
+static void list_former_members(struct init *in)
+{
+    struct dirent **entries = NULL;
+    const int n = scandir(in->from, &entries, NULL, alphasort);
+    for (int i = 0; i < n; i++) {
+        const char *name = entries[i]->d_name;
+        if (name[0] != '.' && access(make_former_config_path(in, name), F_OK) == 0) {
+            in->former_members = KAP_ARENA_GROW(in->arena, in->former_members, in->nformer_members);
+            in->former_members[in->nformer_members++] = kap_arena_str(in->arena, kap_str(name)).p;
+        }
+        free(entries[i]);
+    }
+    free(entries);
+}
+
+/* Returns the text of a key, or NULL if it is missing or empty. `section` is NULL for a key at the top level. */
+static const char *find_text(const struct init *in, const struct kap_toml *root, const char *section, const char *key)
+{
+    const struct kap_toml *table = section ? kap_toml_get(root, kap_str(section)) : root;
+    const struct kap_toml *value = table ? kap_toml_get(table, kap_str(key)) : NULL;
+    return value && value->kind == KAP_TOML_STRING && value->s.n ? kap_arena_str(in->arena, value->s).p : NULL;
+}
+
+static void set_default(const char **option, const char *value)
+{
+    if (!*option)
+        *option = value;
+}
+
+/* Takes the options that are not given from a former member's configuration. Without the former -console-url, renewed
+ * certificates would lack the name that the load balancer verifies. */
+static enum kap_status inherit_options(struct init *in, const char *member, struct kap_error *err)
+{
+    const char *path = make_former_config_path(in, member), *text = NULL;
+    struct kap_toml *root = NULL;
+    KAP_TRY(read_file(in, path, &text, err));
+    KAP_TRY(kap_toml_parse(kap_str(text), path, in->arena, &root, err));
+    set_default(&in->admin, find_text(in, root, "auth", "first-admin"));
+    set_default(&in->data_dir, find_text(in, root, NULL, "data_dir"));
+    const char *certificate = find_text(in, root, "http", "https-certificate");
+    if (certificate && certificate[0] == '/')
+        set_default(&in->config_dir, dirname(kap_arena_printf(in->arena, "%s", certificate)));
+    /* The members' own URLs are not kept, because the members may be others now. */
+    const char *url = find_text(in, root, "http", "console-url");
+    const char *own = kap_arena_printf(in->arena, "https://" KAP_HOST_FORMAT ":9092", KAP_HOST_ARG(kap_str(member)));
+    if (url && !strchr(url, ',') && strcmp(url, own) != 0)
+        set_default(&in->console_url, url);
+    return KAP_OK;
+}
+
+/* Returns the first member that the former run has or lacks, as `is_former` says. Returns NULL if there is none. */
+static const char *find_member(const struct init *in, bool is_former)
+{
+    for (size_t i = 0; i < in->nmembers; i++) {
+        bool is_listed = false;
+        for (size_t k = 0; k < in->nformer_members; k++)
+            is_listed |= strcasecmp(in->members[i], in->former_members[k]) == 0;
+        if (is_listed == is_former)
+            return in->members[i];
+    }
+    return NULL;
+}
+
 /* --- Arguments --- */
 
 static bool is_valid_host(const char *host)
 {
     if (certificate_is_ip_address(host))
         return true;
+    if (host[strspn(host, "0123456789.")] == '\0') /* This is a mistyped IPv4 address. */
+        return false;
     for (const char *c = host; *c; c++)
         if (!isalnum((unsigned char)*c) && !strchr("-._", *c))
             return false;
@@ -95,12 +190,37 @@ static enum kap_status read_console_url(struct init *in, struct kap_error *err)
 {
     struct kap_url url;
     in->console_url = kap_arena_str(in->arena, kap_str_trim(kap_str(in->console_url))).p;
-    if (kap_url_parse_http(kap_str(in->console_url), &url, err) != KAP_OK)
-        return kap_wrap(err, "-console-url");
-    in->console_host = copy_host(kap_address_split_optional(url.address), in->arena);
-    if (!kap_str_is_nocase(url.scheme, "https") || !is_valid_host(in->console_host) || url.login.n ||
-        url.rest.n > url.path.n)
+    if (kap_url_parse_http(kap_str(in->console_url), &url, err) == KAP_OK)
+        in->console_host = copy_host(kap_address_split_optional(url.address), in->arena);
+    if (!in->console_host || !kap_str_is_nocase(url.scheme, "https") || !is_valid_host(in->console_host) ||
+        url.login.n || url.rest.n > url.path.n)
         return kap_fail(err, KAP_EINVAL, "-console-url must have the form https://kapacitor.example.org");
+    return KAP_OK;
+}
+
+static enum kap_status check_members(const struct init *in, struct kap_error *err)
+{
+    if (in->nmembers == 0)
+        return kap_fail(err, KAP_EINVAL, "name the machines of the cluster: kapacitord init serverA serverB serverC");
+    for (size_t i = 0; i < in->nmembers && in->nmembers > 1; i++)
+        if (strcasecmp(in->members[i], "localhost") == 0)
+            return kap_fail(err, KAP_EINVAL, "replace localhost by the name at which the other members reach it");
+    if (in->nformer_members && !find_member(in, true))
+        return kap_fail(err, KAP_EINVAL, "name the present members too, such as %s, so that the new ones join them",
+                        in->former_members[0]);
+    return KAP_OK;
+}
+
+static enum kap_status apply_defaults(struct init *in, struct kap_error *err)
+{
+    if (in->from)
+        list_former_members(in);
+    if (in->nformer_members)
+        KAP_TRY(inherit_options(in, in->former_members[0], err));
+    set_default(&in->dir, "kapacitor-cluster");
+    set_default(&in->admin, "root");
+    set_default(&in->config_dir, "/etc/kapacitor");
+    set_default(&in->data_dir, "/var/lib/kapacitor");
     return KAP_OK;
 }
 
@@ -121,8 +241,8 @@ static enum kap_status read_arguments(struct init *in, char **args, size_t n, st
     for (size_t i = 0; i < n; i++)
         for (struct kap_str list = kap_str_trim(kap_str(args[i])); list.n;)
             KAP_TRY(add_member(in, kap_str_item(&list), err));
-    if (in->nmembers == 0)
-        return kap_fail(err, KAP_EINVAL, "name the machines of the cluster: kapacitord init serverA serverB serverC");
+    KAP_TRY(apply_defaults(in, err));
+    KAP_TRY(check_members(in, err));
     if (!kap_user_name_valid(kap_str(in->admin)))
         return kap_fail(err, KAP_EINVAL, "-admin must have only letters, digits, '-', '.', '@' and '_'");
     if (in->config_dir[0] != '/' || in->data_dir[0] != '/')
@@ -133,20 +253,6 @@ static enum kap_status read_arguments(struct init *in, char **args, size_t n, st
 }
 
 /* --- Secrets and certificates --- */
-
-static const char *join_path(const struct init *in, const char *folder, const char *name)
-{
-    return kap_arena_printf(in->arena, "%s%s%s", folder, kap_str_has_suffix(kap_str(folder), KAP_STR("/")) ? "" : "/",
-                            name);
-}
-
-static enum kap_status read_file(const struct init *in, const char *path, const char **ret, struct kap_error *err)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_TRY(kap_text_read_file(path, MAX_FILE_BYTES, &text, err));
-    *ret = kap_arena_str(in->arena, kap_buf_str(&text)).p;
-    return KAP_OK;
-}
 
 static enum kap_status read_pair(const struct init *in, const char *certificate, const char *key, struct key_pair *ret,
                                  struct kap_error *err)
@@ -168,6 +274,19 @@ static const char *make_secret_line(struct kap_arena *arena, size_t bytes)
     return kap_arena_str(arena, kap_buf_str(&line)).p;
 }
 
+static enum kap_status obtain_authority(struct init *in, struct kap_error *err)
+{
+    if (!in->from)
+        return certificate_create_authority(in->arena, &in->authority, err);
+    const char *key = join_path(in, in->from, AUTHORITY_KEY_FILE);
+    if (access(key, F_OK) != 0)
+        return kap_fail(err, KAP_EINVAL,
+                        "%s is missing: name the whole folder of the earlier run and put that key back, or give "
+                        "-certificate and -key",
+                        key);
+    return read_pair(in, join_path(in, in->from, AUTHORITY_FILE), key, &in->authority, err);
+}
+
 /* Creates or reads what all members share: the secret, the password, and the source of their certificates. */
 static enum kap_status obtain_secrets(struct init *in, struct kap_error *err)
 {
@@ -179,9 +298,7 @@ static enum kap_status obtain_secrets(struct init *in, struct kap_error *err)
         in->password = make_secret_line(in->arena, PASSWORD_BYTES);
     }
     if (in->certificates.n == 0)
-        return in->from ? read_pair(in, join_path(in, in->from, AUTHORITY_FILE),
-                                    join_path(in, in->from, AUTHORITY_KEY_FILE), &in->authority, err)
-                        : certificate_create_authority(in->arena, &in->authority, err);
+        return obtain_authority(in, err);
     in->given_pairs = KAP_ARENA_ARRAY(in->arena, struct key_pair, in->certificates.n);
     for (size_t i = 0; i < in->certificates.n; i++)
         KAP_TRY(read_pair(in, in->certificates.v[i], in->keys.n ? in->keys.v[i] : in->certificates.v[i],
@@ -309,7 +426,7 @@ static enum kap_status prepare_outputs(struct init *in, struct kap_error *err)
         add_folder(in, folder);
         add_output(in, join_path(in, folder, CERTIFICATE_FILE), pair.certificate);
         add_output(in, join_path(in, folder, KEY_FILE), pair.key);
-        add_output(in, join_path(in, folder, "kapacitor.conf"), make_configuration(in, in->members[i]));
+        add_output(in, join_path(in, folder, CONFIG_FILE), make_configuration(in, in->members[i]));
     }
     return KAP_OK;
 }
@@ -349,23 +466,55 @@ static const char *quote_shell(const struct init *in, const char *path)
     return kap_arena_str(in->arena, kap_buf_str(&word)).p;
 }
 
+static void print_installation(const struct init *in, const char *member)
+{
+    printf("    install -b -m 640 -g kapacitor %s/* %s\n"
+           "    systemctl enable kapacitor && systemctl restart kapacitor\n\n",
+           member, quote_shell(in, in->config_dir));
+}
+
+static void print_first_steps(const struct init *in)
+{
+    printf("    admin:    %s\n    password: %s\n", in->admin, in->password);
+    puts(in->nmembers == 1
+             ? "1. Open the port 9092 for users and writers."
+             : "1. Open the ports 9090 (TCP and UDP) and 9091 between the members, and 9092 for users and writers.");
+    puts("2. Append your services, such as [[slack]], to the " CONFIG_FILE " of each folder, and copy the folder to\n"
+         "   its machine. There, as root and with the name of that folder (-b keeps the former " CONFIG_FILE "):\n");
+    print_installation(in, in->members[0]);
+    fputs("3. ", stdout);
+}
+
+/* A running member must keep its configuration, because the new one lacks the services that the user has added. */
+static void print_later_steps(const struct init *in)
+{
+    const char *former = find_member(in, true), *added = find_member(in, false);
+    const char *renewed = former ? former : in->members[0];
+    printf("The secrets are those of %s.\n", in->from);
+    if (in->nformer_members == 0)
+        puts("It has no member's folder, so its options are unknown. Check that you have repeated them, such as "
+             "-console-url.");
+    printf("\nTo renew the certificate of a running member, copy its folder to it. There, as root:\n\n"
+           "    install -b -m 640 -g kapacitor %s/" CERTIFICATE_FILE " %s/" KEY_FILE " %s\n"
+           "    systemctl reload kapacitor\n\n",
+           renewed, renewed, quote_shell(in, in->config_dir));
+    if (!added)
+        return;
+    puts("For a new member, open the same ports as for the others, and append their services, such as [[slack]],\n"
+         "to its " CONFIG_FILE ". Copy its folder to it. There, as root:\n");
+    print_installation(in, former ? added : "MEMBER");
+}
+
 static void print_next_steps(const struct init *in)
 {
     KAP_AUTO_FREE char *absolute = realpath(in->dir, NULL);
     const char *dir = quote_shell(in, absolute ? absolute : in->dir), *first = in->members[0];
     printf("Wrote a folder for each member into %s. It has secrets, so keep it in a safe place.\n\n", in->dir);
     if (in->from)
-        printf("The secrets are those of %s. A running member needs only " CERTIFICATE_FILE " and " KEY_FILE
-               ", and then `systemctl reload kapacitor`.\n\n",
-               in->from);
+        print_later_steps(in);
     else
-        printf("    admin:    %s\n    password: %s\n", in->admin, in->password);
-    printf("1. Open the ports 9090 (TCP and UDP) and 9091 between the members, and 9092 for users and writers.\n"
-           "2. Copy each folder to its machine. There, as root (-b keeps the former kapacitor.conf):\n\n"
-           "    install -b -m 640 -g kapacitor %s/* %s\n"
-           "    systemctl enable kapacitor && systemctl restart kapacitor\n\n"
-           "3. Check the cluster from here:\n\n",
-           first, quote_shell(in, in->config_dir));
+        print_first_steps(in);
+    puts("Check from here that each member is listed:\n");
     if (in->authority.certificate)
         printf("    export SSL_CERT_FILE=%s/" AUTHORITY_FILE "\n", dir);
     KAP_AUTO_BUF struct kap_buf user = { 0 };
@@ -383,11 +532,7 @@ static void print_next_steps(const struct init *in)
 enum kap_status init_run(char **args, size_t n, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct init in = { .arena = arena,
-                       .dir = "kapacitor-cluster",
-                       .admin = "root",
-                       .config_dir = "/etc/kapacitor",
-                       .data_dir = "/var/lib/kapacitor" };
+    struct init in = { .arena = arena };
     KAP_TRY(read_arguments(&in, args, n, err));
     KAP_TRY(obtain_secrets(&in, err));
     KAP_TRY(prepare_outputs(&in, err));

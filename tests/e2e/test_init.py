@@ -66,6 +66,29 @@ class Files(unittest.TestCase):
         self.assertNotIn(files['more/admin-password'], output)
         self.assertEqual([self.verify('more/d'), self.verify('other/d')], [True, False])
 
+    def test_a_later_run_keeps_the_options_unless_they_are_given(self):
+        run_init(self.folder, '-console-url', 'https://alerts.example.org', '-admin', 'ann', '-config-dir', '/opt/k', '-data-dir', '/srv/k', 'a', 'b')
+        run_init(self.folder, '-from', 'kapacitor-cluster', '-dir', 'renewed', 'a', 'b')
+        run_init(self.folder, '-from', 'renewed', '-dir', 'moved', '-data-dir', '/mnt/k', 'a', 'b')
+        files = self.read_files()
+        self.assertTrue(self.verify('renewed/b', '-verify_hostname', 'alerts.example.org'))
+        self.assertEqual(files['renewed/b/kapacitor.conf'], files['kapacitor-cluster/b/kapacitor.conf'])
+        self.assertEqual(files['moved/b/kapacitor.conf'], files['renewed/b/kapacitor.conf'].replace('/srv/k', '/mnt/k'))
+
+    def test_a_later_run_replaces_no_configuration_of_a_running_member(self):
+        self.assertNotIn('9091', run_init(self.folder, 'a'))
+        for members, installed in ('a', []), ('a,d', ['d/*']):
+            output = run_init(self.folder, '-from', 'kapacitor-cluster', '-dir', members, members)
+            self.assertEqual(re.findall('-g kapacitor (.*) /etc/kapacitor', output), ['a/https.pem a/https-key.pem', *installed])
+        self.assertIn('console-url = "https://a:9092,https://d:9092"', self.read_files()['a,d/d/kapacitor.conf'])
+
+    def test_a_later_run_says_what_it_lacks(self):
+        run_init(self.folder, '-dir', 'first', 'a')
+        self.assertIn('name the present members too, such as a', run_init(self.folder, '-from', 'first', 'd', code=1))
+        self.assertIn('name the whole folder', run_init(self.folder, '-from', 'first/a', 'a', code=1))
+        (self.folder / 'first/a').rename(self.folder / 'installed')
+        self.assertIn('its options are unknown', run_init(self.folder, '-from', 'first', 'a'))
+
     def test_each_member_gets_the_given_certificate_with_its_name(self):
         certificate, key = self_signed(self.folder)
         run_init(self.folder, '-dir', 'first', 'a')
@@ -81,6 +104,7 @@ class Files(unittest.TestCase):
     def test_a_mistake_leaves_no_files(self):
         for args, cause in (([], 'name the machines'), (['a', 'A'], 'named twice'), (['a:9091'], 'without a scheme or a port'), (['../a'], 'host name'),
                             (['a', 'ca.pem'], 'exists'), (['-admin', 'a b', 'a'], '-admin'), (['-console-url', 'http://a', 'a'], 'https://'),
+                            (['10.0.0.300'], 'IP address'), (['localhost', 'b'], 'replace localhost'), (['-console-url', 'a', 'a'], 'form https://'),
                             (['-from', 'absent', 'a'], 'absent/cluster-secret'), ([f'h{i}' for i in range(129)], 'at most 128')):
             self.assertIn(cause, run_init(self.folder, *args, code=1))
             self.assertEqual(list(self.folder.iterdir()), [])
