@@ -4,6 +4,7 @@
 
 #include "base/base64.h"
 #include "base/json_member.h"
+#include "base/members.h"
 #include "base/problems.h"
 #include "base/random.h"
 #include "cluster/membership/cluster_api.h"
@@ -15,17 +16,21 @@
 #include <inttypes.h>
 #include <openssl/hmac.h>
 
-/* Digests are cut to this length. That is enough to notice a difference, as each check uses another key. */
+/* Digests are cut to this length. Two values then have the same digest once in 16 million cases. */
 enum { DIGEST_BYTES = 3 };
 
-static json_t *make_digest(const json_t *digests, struct kap_str value)
+json_t *kap_problems_make_digest(const char *key, struct kap_str value)
 {
-    const char *key = kap_json_get_cstr(digests, "key");
     unsigned char mac[EVP_MAX_MD_SIZE] = { 0 };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     HMAC(EVP_sha256(), key, (int)strlen(key), (const unsigned char *)value.p, value.n, mac, NULL);
     kap_base64(&text, kap_strn((const char *)mac, DIGEST_BYTES));
     return json_string(text.p);
+}
+
+static json_t *make_digest(const json_t *digests, struct kap_str value)
+{
+    return kap_problems_make_digest(kap_json_get_cstr(digests, "key"), value);
 }
 
 static void add_key(json_t *digests, const char *service, const char *key, struct kap_str value)
@@ -71,60 +76,110 @@ void kap_problems_write_settings(const struct kap_api *api, struct kap_json *j)
     free(text);
 }
 
-/* The RPC addresses of this member and of the one that it is compared with. */
-struct pair {
-    const char *self, *other;
+/* A member's digests, and those of this member for the same key. */
+struct compared_member {
+    const char *address;
+    json_t *theirs, *ours;
 };
 
-/* Raises a problem for each service in `present` that is not in `absent`. */
-static void report_missing_services(json_t *present, const json_t *absent, const char *having, const char *lacking)
+/* This member, followed by those that have responded. */
+struct comparison {
+    struct compared_member members[KAP_MEMBERS_MAX];
+    size_t n;
+};
+
+static void add_to_list(struct kap_buf *list, const char *item)
 {
-    for (void *at = json_object_iter(present); at; at = json_object_iter_next(present, at)) {
-        const char *service = json_object_iter_key(at);
-        if (!json_object_get(absent, service))
-            kap_problem_raise(KAP_PROBLEM_SETTINGS_DIFFER, kap_str(service),
-                              "%s is enabled on %s, but not on %s: give all members the same settings, and send SIGHUP",
-                              service, having, lacking);
-    }
+    kap_buf_addf(list, "%s%s", list->n ? ", " : "", item);
+}
+
+static json_t *get_service(const json_t *digests, const char *service)
+{
+    return json_object_get(json_object_get(digests, "services"), service);
+}
+
+/* Raises a problem and returns true if only some members have enabled a service. */
+static bool report_missing_service(const struct comparison *c, const char *service)
+{
+    KAP_AUTO_BUF struct kap_buf having = { 0 }, lacking = { 0 };
+    for (size_t i = 0; i < c->n; i++)
+        add_to_list(get_service(c->members[i].theirs, service) ? &having : &lacking, c->members[i].address);
+    if (lacking.n)
+        kap_problem_raise(KAP_PROBLEM_SETTINGS_DIFFER, kap_str(service),
+                          "%s is enabled on %s, but not on %s: give all members the same settings, and send SIGHUP",
+                          service, kap_buf_str(&having).p, lacking.p);
+    return lacking.n > 0;
 }
 
 /* Returns whether `theirs` has another digest for the entry at an iterator of our digests. A missing one does not count,
- * as that member may have another release, or may not run the task. */
+ * as that member may have another release. */
 static bool is_different(void *at, const json_t *theirs)
 {
     const json_t *digest = json_object_get(theirs, json_object_iter_key(at));
     return digest && !json_equal(digest, json_object_iter_value(at));
 }
 
-static void compare_service(struct pair members, const char *service, json_t *ours, const json_t *theirs)
+/* Adds the keys of a service in which a member differs to the object `keys`. Returns whether there are any. */
+static bool collect_different_keys(const struct compared_member *m, const char *service, json_t *keys)
 {
-    KAP_AUTO_BUF struct kap_buf keys = { 0 };
-    for (void *at = json_object_iter(ours); at; at = json_object_iter_next(ours, at))
-        if (is_different(at, theirs))
-            kap_buf_addf(&keys, "%s%s", keys.n ? ", " : "", json_object_iter_key(at));
-    if (keys.n)
+    json_t *ours = get_service(m->ours, service);
+    bool has_any = false;
+    for (void *at = json_object_iter(ours); at; at = json_object_iter_next(ours, at)) {
+        if (is_different(at, get_service(m->theirs, service))) {
+            json_object_set_new(keys, json_object_iter_key(at), json_true());
+            has_any = true;
+        }
+    }
+    return has_any;
+}
+
+/* The problem names the members on both sides, which shows the one that was forgotten. */
+static void compare_service(const struct comparison *c, const char *service)
+{
+    KAP_AUTO_BUF struct kap_buf equal = { 0 }, different = { 0 }, names = { 0 };
+    json_auto_t *keys = json_object();
+    for (const struct compared_member *m = c->members; m < c->members + c->n; m++)
+        add_to_list(collect_different_keys(m, service, keys) ? &different : &equal, m->address);
+    for (void *at = json_object_iter(keys); at; at = json_object_iter_next(keys, at))
+        add_to_list(&names, json_object_iter_key(at));
+    if (different.n)
         kap_problem_raise(KAP_PROBLEM_SETTINGS_DIFFER, kap_str(service),
-                          "%s and %s differ in %s %s: give all members the same settings", members.self, members.other,
-                          service, keys.p);
+                          "the settings on %s differ from those on %s in %s %s: give all members the same settings",
+                          different.p, kap_buf_str(&equal).p, service, kap_buf_str(&names).p);
 }
 
-static void compare_services(struct pair members, json_t *ours, json_t *theirs)
+static void compare_services(const struct comparison *c)
 {
-    report_missing_services(ours, theirs, members.self, members.other);
-    report_missing_services(theirs, ours, members.other, members.self);
-    for (void *at = json_object_iter(ours); at; at = json_object_iter_next(ours, at))
-        compare_service(members, json_object_iter_key(at), json_object_iter_value(at),
-                        json_object_get(theirs, json_object_iter_key(at)));
+    json_auto_t *all = json_object();
+    for (size_t i = 0; i < c->n; i++)
+        json_object_update(all, json_object_get(c->members[i].theirs, "services"));
+    for (void *at = json_object_iter(all); at; at = json_object_iter_next(all, at))
+        if (!report_missing_service(c, json_object_iter_key(at)))
+            compare_service(c, json_object_iter_key(at));
 }
 
-static void compare_folders(struct pair members, json_t *ours, const json_t *theirs)
+/* A member without a digest of the folder is on neither side, as it runs no task that uses the folder. */
+static void compare_folder(const struct comparison *c, const char *folder)
 {
-    for (void *at = json_object_iter(ours); at; at = json_object_iter_next(ours, at))
-        if (is_different(at, theirs))
-            kap_problem_raise(
-                KAP_PROBLEM_SETTINGS_DIFFER, kap_str(json_object_iter_key(at)),
-                "%s and %s differ in the sideload files in %s: give all members the same files, and send SIGHUP",
-                members.self, members.other, json_object_iter_key(at));
+    KAP_AUTO_BUF struct kap_buf equal = { 0 }, different = { 0 };
+    for (const struct compared_member *m = c->members; m < c->members + c->n; m++) {
+        const json_t *ours = json_object_get(json_object_get(m->ours, "folders"), folder);
+        const json_t *theirs = json_object_get(json_object_get(m->theirs, "folders"), folder);
+        if (ours && theirs)
+            add_to_list(json_equal(ours, theirs) ? &equal : &different, m->address);
+    }
+    if (different.n)
+        kap_problem_raise(KAP_PROBLEM_SETTINGS_DIFFER, kap_str(folder),
+                          "the sideload files in %s on %s differ from those on %s, so tasks keep their present values: "
+                          "give all members the same files, and send SIGHUP",
+                          folder, different.p, kap_buf_str(&equal).p);
+}
+
+static void compare_folders(const struct comparison *c)
+{
+    json_t *folders = json_object_get(c->members[0].ours, "folders");
+    for (void *at = json_object_iter(folders); at; at = json_object_iter_next(folders, at))
+        compare_folder(c, json_object_iter_key(at));
 }
 
 static void add_address(void *by_id, const struct kap_listed_member *m)
@@ -140,15 +195,19 @@ void kap_problems_check_settings(const struct kap_api *api, const struct kap_mem
     kap_uuid cluster, self;
     kap_cluster_get_ids(api->cluster, cluster, self);
     kap_cluster_each_member(api->cluster, add_address, addresses);
-    for (const struct kap_member_response *r = responses->v; r < responses->v + responses->n; r++) {
-        const json_t *theirs = json_object_get(r->json, "settings");
+    json_t *own = make_digests(api, self);
+    struct comparison c = { .members = { { kap_json_get_cstr(addresses, self), own, own } }, .n = 1 };
+    for (size_t i = 0; i < responses->n && c.n < KAP_COUNT(c.members); i++) {
+        json_t *theirs = json_object_get(responses->v[i].json, "settings");
         if (!json_is_object(theirs)) /* The member is not ready, or has release 0.4.0. */
             continue;
-        const struct pair members = { kap_json_get_cstr(addresses, self), kap_json_get_cstr(addresses, r->member) };
-        json_auto_t *ours = make_digests(api, kap_json_get_cstr(theirs, "key"));
-        compare_services(members, json_object_get(ours, "services"), json_object_get(theirs, "services"));
-        compare_folders(members, json_object_get(ours, "folders"), json_object_get(theirs, "folders"));
+        c.members[c.n++] = (struct compared_member){ kap_json_get_cstr(addresses, responses->v[i].member), theirs,
+                                                     make_digests(api, kap_json_get_cstr(theirs, "key")) };
     }
+    compare_services(&c);
+    compare_folders(&c);
+    for (size_t i = 0; i < c.n; i++)
+        json_decref(c.members[i].ours);
     json_decref(addresses);
 }
 

@@ -9,6 +9,8 @@
 
 #include "api/v1/fan_out.h"
 
+/* Returns the digest of a value as a new JSON string. */
+json_t *kap_problems_make_digest(const char *key, struct kap_str value);
 /* Writes the digests of this member's settings into the JSON object that is open in `j`. */
 void kap_problems_write_settings(const struct kap_api *api, struct kap_json *j);
 /* Raises a problem for each setting that differs in one of the responses of the other members. */

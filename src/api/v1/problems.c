@@ -179,10 +179,11 @@ static void merge_member(const struct merged_reports *all, const char *id, const
     json_array_extend(all->handlers, handlers);
 }
 
+/* Returns whether the problem's own text names the members that it is about. */
 static bool is_about_member(const json_t *problem)
 {
     const struct kap_problem_type *type = find_type(problem);
-    return type && strcmp(type->tag, "member") == 0;
+    return type && (strcmp(type->tag, "member") == 0 || type == &kap_problem_types[KAP_PROBLEM_SETTINGS_DIFFER]);
 }
 
 /* Adds to a problem's text which other members have found it. `is_own` means that this member has found it too. The
