@@ -60,6 +60,11 @@ class Pager(unittest.TestCase):
         member.process.send_signal(signal.SIGHUP)
         wait_for('the reload', lambda: member.get('/config/smtp/')['options']['host'] == mark)
 
+    def wait_for_difference(self, member, text=''):
+        """Waits until the member itself has found a difference. Those that only others have found begin with "at"."""
+        wait_for('the difference', lambda: any(problem['text'].startswith('the settings on') and problem['text'].endswith(text)
+                                               for problem in member.get('/cluster/status')['problem-list']), 60, every=0.5)
+
     def list_letters(self):
         return [letter['event'] for letter in self.scene.first.get('/alerts/dead-letters')['dead-letters']]
 
@@ -92,6 +97,7 @@ class Members(Pager):
         leader, follower = self.start(2)
         runs = leader.folder / 'runs'
         self.set_key(follower, 'older')
+        self.wait_for_difference(leader)  # A key that is noticed after the refusal would cause a retry.
         leader.post('/alerts/topics/t/handlers', {'id': 'run', 'kind': 'exec', 'options': {'prog': 'sh', 'args': ['-c', f'echo >>{runs}; exit 1']}})
         leader.write('m,host=a v=2')
         wait_for('the dead letters of both handlers', lambda: self.list_letters() == ['a', 'a'])
@@ -106,6 +112,19 @@ class Members(Pager):
         self.expect_page('a')
         self.assertIn(('a', 'revoked'), self.requests)
         self.assertEqual(self.list_letters(), [])
+
+    def test_a_key_that_is_corrected_only_on_a_follower_sends_the_open_alerts(self):
+        leader, second, third = self.start(3)
+        leader.write('m,host=a v=2')
+        wait_for('all have refused it', self.list_letters)
+        self.set_key(third, 'mistyped')
+        wait_for('all have refused it again', lambda: len(self.requests) >= 6, 60)
+        self.wait_for_difference(leader, f'on {third.rpc_address} differ from those on {leader.rpc_address}, {second.rpc_address} '
+                                         'in [pagerduty2] routing-key: give all members the same settings')
+        self.set_key(third, 'valid')
+        wait_for('the page', lambda: self.pages, 60)
+        wait_for('the problem ends', lambda: not self.scene.list_problems('HandlerFails'))
+        self.assertEqual(self.requests, [('a', key) for last in ('revoked', 'mistyped', 'valid') for key in ('revoked', 'revoked', last)])
 
     def test_differences_are_named_without_their_values(self):
         leader, follower = self.start(2)

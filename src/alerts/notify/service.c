@@ -6,11 +6,12 @@
 #include <assert.h>
 #include <stdatomic.h>
 
-/* The versions of the services that are or were configured. The first element without a type ends the list. */
+/* The versions and retry times of the services. The first element without a type ends the list. */
 enum { SERVICES_MAX = 64 };
 static struct service_version {
     _Atomic(const struct kap_handler_type *) type;
     _Atomic uint32_t version;
+    _Atomic int64_t retry_ns;
 } versions[SERVICES_MAX + 1];
 
 /* Returns the property of the type's configuration section with this key, or NULL. */
@@ -105,14 +106,26 @@ bool kap_service_set_version(const struct kap_handler_type *type, uint32_t versi
 {
     struct service_version *v = find_version(type);
     assert(v < versions + SERVICES_MAX);
-    if (atomic_exchange(&v->version, version) == version)
-        return false;
+    const bool has_changed = atomic_exchange(&v->version, version) != version;
     v->type = type;
-    return true;
+    return has_changed;
 }
 
 uint32_t kap_service_get_version(const struct kap_handler_type *type)
 {
     const struct service_version *v = find_version(type);
     return v->type == type ? v->version : 0;
+}
+
+void kap_service_set_retry_time(const struct kap_handler_type *type, int64_t wall_ns)
+{
+    struct service_version *v = find_version(type);
+    if (v->type == type)
+        v->retry_ns = wall_ns;
+}
+
+int64_t kap_service_get_retry_time(const struct kap_handler_type *type)
+{
+    const struct service_version *v = find_version(type);
+    return v->type == type ? v->retry_ns : 0;
 }

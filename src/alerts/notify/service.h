@@ -29,5 +29,10 @@ struct kap_handler_env kap_service_assume(const struct kap_handler_type *type, c
 bool kap_service_set_version(const struct kap_handler_type *type, uint32_t version);
 /* Returns that version, or 0 if it was never set. */
 uint32_t kap_service_get_version(const struct kap_handler_type *type);
+/* Sets the service's retry time, by the wall clock: refused notifications that were queued before it are sent again.
+ * Does nothing unless the service's version has been set. */
+void kap_service_set_retry_time(const struct kap_handler_type *type, int64_t wall_ns);
+/* Returns that time, or 0 if it was never set. */
+int64_t kap_service_get_retry_time(const struct kap_handler_type *type);
 
 #endif

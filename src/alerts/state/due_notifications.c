@@ -242,7 +242,8 @@ static void record_sent(struct kap_nflog_entry *r, const struct kap_handler *h, 
 bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     return r->result == KAP_RESULT_REFUSED &&
-           (!h || (kap_due_get_handler_version(h) == r->handler_version && h->replaces_ns <= r->queued_ns));
+           (!h || (kap_due_get_handler_version(h) == r->handler_version && h->replaces_ns <= r->queued_ns &&
+                   kap_service_get_retry_time(h->type) <= r->queued_ns));
 }
 
 /* --- Recoveries at pinned destinations --- */

@@ -2,6 +2,7 @@
  * and /:routes, which lists all routes. Also implements kap_api_is_waiting() of api.h. In the table of routes, a
  * pattern that begins with "//" is at the root of the server instead of below /kapacitor/v1. */
 #include "api/v1/resource.h"
+#include "api/v1/member_services.h"
 #include "api/v1/problem_checks.h"
 #include "api/v1/problem_settings.h"
 #include "base/activity.h"
@@ -90,8 +91,10 @@ static void show_readiness(void *ctx, struct kap_request *rq)
     kap_json_member_cstr(&j, "status", why ? "not ready" : "ready");
     if (is_disk_full || why)
         kap_json_member_cstr(&j, "message", why ? why : disk.p);
-    if (kap_request_is_from_member(rq) && !why)
+    if (kap_request_is_from_member(rq) && !why) {
         kap_problems_write_settings(api, &j);
+        kap_member_services_write(api, &j);
+    }
     kap_json_object_end(&j);
     kap_reply_body(rq, why ? 503 : 200, NULL);
 }

@@ -15,6 +15,7 @@ sources += files(
     'logs.c',
     'merged_list.c',
     'metric_names.c',
+    'member_services.c',
     'metrics.c',
     'patch.c',
     'path_segments.c',

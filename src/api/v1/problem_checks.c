@@ -4,6 +4,7 @@
 #include "api/v1/problem_checks.h"
 
 #include "api/v1/fan_out.h"
+#include "api/v1/member_services.h"
 #include "api/v1/problem_settings.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
@@ -100,7 +101,7 @@ static void find_unready_member(void *ctx, const struct kap_listed_member *m)
 /* Raises a problem for each member that is not ready. Such a member may be unable to send an alert about itself, so the
  * others ask it. The periodic check always asks. A check for a request waits for the responses only to learn whether a
  * known problem has ended. */
-static void check_readiness(struct check *c)
+static void check_readiness(struct check *c, bool is_periodic)
 {
     const struct kap_api *api = c->api;
     KAP_AUTO_BUF struct kap_buf why = { 0 }, example = { 0 };
@@ -110,6 +111,8 @@ static void check_readiness(struct check *c)
         kap_cluster_each_member(api->cluster, find_unready_member, c);
     if (c->should_ask_members || kap_problems_do_settings_differ())
         c->responses = kap_fan_out(api, NULL, KAP_STR("/ready"), KAP_STR(""));
+    if (is_periodic)
+        kap_member_services_retry_changed(api, &c->responses);
     if (kap_api_is_unready(api, &why)) {
         kap_tasks_each_moving(api->tasks, name_waiting_task, &example);
         kap_buf_add(&why, kap_buf_str(&example));
@@ -212,7 +215,7 @@ struct kap_cluster_check kap_problems_run_checks(const struct kap_api *api, bool
 {
     const uint64_t mark = kap_problems_new_generation();
     struct check c = { .api = api, .should_ask_members = is_periodic };
-    check_readiness(&c);
+    check_readiness(&c, is_periodic);
     check_server(&c);
     check_inputs(&c);
     kap_problems_check_tasks(api);
