@@ -142,23 +142,41 @@ static bool notify_step_contact(struct kap_reconcile *v, struct kap_handler *h, 
     return !has_failed(v, page);
 }
 
+/* How well a person or the people of a step can be reached. A higher value is better. */
+enum reach {
+    /* All contacts have failed. */
+    REACH_NONE,
+    /* A message was sent, but the call after it has failed, so no response is expected. */
+    REACH_UNANSWERED,
+    /* A response may still come. */
+    REACH_AWAITED,
+};
+
 /* Notifies the person's contacts in order. Each one follows its `after` delay from `start_ns`, or at once if the one
- * before has failed. Returns false if all contacts have failed. */
-static bool notify_person(struct kap_reconcile *v, const struct kap_step_person *p, int64_t start_ns, int64_t since_ns)
+ * before has failed. */
+static enum reach notify_person(struct kap_reconcile *v, const struct kap_step_person *p, int64_t start_ns,
+                                int64_t since_ns)
 {
-    bool is_reachable = false, has_previous_failed = false;
+    enum reach reach = REACH_NONE;
+    bool has_previous_failed = false, has_working_call = false;
     for (size_t i = 0; i < p->n; i++) {
         int64_t at_ns = start_ns + (has_previous_failed ? 0 : p->contacts[i].after_ns);
         if (kap_storm_applies(v->ts, p->contacts[i].handler))
             at_ns = KAP_MAX(at_ns, since_ns + INCIDENT_WAIT_NS);
         if (at_ns > v->now_ns) {
             kap_reconcile_again(v, at_ns);
-            return true;
+            return REACH_AWAITED;
         }
-        has_previous_failed = !notify_step_contact(v, p->contacts[i].handler, since_ns);
-        is_reachable |= !has_previous_failed;
+        struct kap_handler *h = p->contacts[i].handler;
+        has_previous_failed = !notify_step_contact(v, h, since_ns);
+        const bool is_call = kap_handler_makes_calls(h);
+        has_working_call |= is_call && !has_previous_failed;
+        if (!has_previous_failed)
+            reach = REACH_AWAITED;
+        else if (is_call && !has_working_call && is_contact_eligible(v, h))
+            reach = KAP_MIN(reach, REACH_UNANSWERED);
     }
-    return is_reachable;
+    return reach;
 }
 
 /* Sends changes of the level to the contacts that were notified, even if it is no longer their turn. A contact that may
@@ -194,24 +212,26 @@ static bool is_step_obsolete(const struct kap_escalation *e, const struct kap_st
     return steps->v[i].selection == KAP_PEOPLE_NEXT && e->shift_ns > get_step_start(e, steps, i);
 }
 
-/* Notifies the people of step `i`, and returns false if none of them can be reached. A person whom several steps name
+/* Notifies the people of step `i`, and returns the best result among them. A person whom several steps name
  * is notified once in a round, unless a step exists to repeat that. A person who begins a shift gets the alert anew,
  * but the next person after that one does not. */
-static bool notify_step(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps,
-                        size_t i)
+static enum reach notify_step(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps,
+                              size_t i)
 {
     const struct kap_step_people *step = &steps->v[i];
     int64_t start_ns = get_step_start(e, steps, i), since_ns = step->repeats ? start_ns : e->round_ns;
     if (is_step_obsolete(e, steps, i))
-        return true;
+        return REACH_AWAITED;
     if (e->shifted_steps >> i & 1) {
         start_ns = KAP_MAX(start_ns, e->shift_ns);
         since_ns = KAP_MAX(since_ns, e->shift_ns);
     }
-    bool is_reachable = false;
-    for (size_t k = 0; k < step->n; k++)
-        is_reachable |= notify_person(v, &step->v[k], start_ns, since_ns);
-    return is_reachable;
+    enum reach best = REACH_NONE;
+    for (size_t k = 0; k < step->n; k++) {
+        const enum reach reach = notify_person(v, &step->v[k], start_ns, since_ns);
+        best = KAP_MAX(best, reach);
+    }
+    return best;
 }
 
 /* Advances to the next step, and records when it started. */
@@ -224,20 +244,22 @@ static void take_step(struct kap_escalation *e, int64_t wall_ns)
 /* Notifies the contacts that are due in the steps so far, and takes the further steps whose time has come. */
 static void take_steps(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
-    bool is_reachable = false, is_any_reachable = false;
+    enum reach reach = REACH_NONE;
+    bool is_any_reachable = false;
     for (size_t i = 0; i <= e->step; i++) {
-        is_reachable = notify_step(v, e, steps, i);
-        is_any_reachable |= is_reachable && !is_step_obsolete(e, steps, i);
+        reach = notify_step(v, e, steps, i);
+        is_any_reachable |= reach != REACH_NONE && !is_step_obsolete(e, steps, i);
     }
     while ((size_t)e->step + 1 < steps->n) {
         const int64_t due_ns = get_step_start(e, steps, e->step) + steps->v[e->step + 1].after_ns -
                                steps->v[e->step].after_ns;
-        if (is_reachable && due_ns > v->now_ns) {
+        if (reach == REACH_AWAITED && due_ns > v->now_ns) {
             kap_reconcile_again(v, due_ns);
             break;
         }
         take_step(e, v->now_ns);
-        is_any_reachable |= is_reachable = notify_step(v, e, steps, e->step);
+        reach = notify_step(v, e, steps, e->step);
+        is_any_reachable |= reach != REACH_NONE;
     }
     e->reached_nobody = !is_any_reachable;
 }
