@@ -65,6 +65,7 @@ static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_b
     add_bits(&b, entry->possible_levels, 4); /* Earlier releases write 0 for these bits, and ignore them. */
     add_bits(&b, entry->is_acknowledged, 1);
     add_bits(&b, entry->was_acknowledged, 1);
+    add_bits(&b, entry->is_unanswered, 1);
     add_sym(out, entry->handler);
     kap_add_le64(out, entry->destination.address);
     add_sym(out, entry->destination.options);
@@ -98,6 +99,7 @@ static void decode_nflog_entry(struct kap_active_alert *alert, struct kap_reader
     entry->possible_levels = take_bits(&v, 4) & 0xf;
     entry->is_acknowledged = take_bits(&v, 1);
     entry->was_acknowledged = take_bits(&v, 1) || entry->is_acknowledged; /* Release 0.4.0 has only the first bit. */
+    entry->is_unanswered = take_bits(&v, 1);
     entry->queued_ns = get_wall_time(r);
     v = kap_get_le64(r, "number");
     entry->tag = (uint32_t)(v >> 32);

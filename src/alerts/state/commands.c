@@ -422,6 +422,7 @@ static void execute_unanswered(struct kap_topics *ts, struct kap_reader *r, stru
     if (!entry || !entry->is_open || entry->queued_ns > sent_ns)
         return;
     entry->result = entry->listed_result = KAP_RESULT_REFUSED;
+    entry->is_unanswered = true;
     entry->listed_result_ns = kap_clock_wall(ts->opts.clock);
     entry->level = entry->confirmed_level = KAP_LEVEL_OK;
     entry->is_open = false;

@@ -152,7 +152,9 @@ static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o
             continue;
         a->results = KAP_ARENA_GROW(arena, a->results, a->nresults);
         a->results[a->nresults++] = (struct kap_listed_result){ o->topic->name, r->handler, r->listed_result,
-                                                                r->listed_result_ns };
+                                                                r->listed_result_ns,
+                                                                r->is_unanswered &&
+                                                                    r->listed_result == KAP_RESULT_REFUSED };
     }
     for (size_t i = 0; i < o->nescalations; i++) {
         const struct kap_escalation *e = &o->escalations[i];

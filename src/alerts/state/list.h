@@ -27,6 +27,7 @@ struct kap_listed_result { /* The result of one handler's first notification at 
     const struct kap_sym *topic, *handler;
     enum kap_send_result result; /* It is RETRYING, SENT or REFUSED. */
     int64_t time_ns;             /* Wall-clock time of the result. */
+    bool is_unanswered;          /* The result is REFUSED because a call or an SMS has not reached its person. */
 };
 
 /* The progress of an alert through the steps of an on-call schedule. A round is one pass through the steps. */

@@ -465,6 +465,7 @@ static bool update_listed_result(const struct kap_active_alert *o, struct kap_nf
         r->listed_result == n->result)
         return false;
     r->listed_result = n->result;
+    r->is_unanswered = false;
     r->listed_result_ns = n->wall_ns;
     return true;
 }

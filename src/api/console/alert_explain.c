@@ -105,7 +105,8 @@ static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     if (result)
         kap_time_rfc3339nano(&time, result->time_ns);
-    const struct kap_alert_notified notified = { kap_str(result ? results[result->result] : ""), kap_buf_str(&time) };
+    const char *word = !result ? "" : result->is_unanswered ? "not reached" : results[result->result];
+    const struct kap_alert_notified notified = { kap_str(word), kap_buf_str(&time) };
     kap_alert_explain_receiver(&a->j, kap_sym_str(a->topic), r, result ? &notified : NULL, kap_buf_str(a->silences));
 }
 

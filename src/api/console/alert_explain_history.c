@@ -81,7 +81,7 @@ static bool add_notification(void *ctx, const struct kap_recorded_delivery *d)
     kap_json_member_str(j, "topic", d->topic);
     kap_json_member_str(j, "handler", d->handler);
     kap_json_member_str(j, "kind", d->kind);
-    kap_json_member_str(j, "result", d->sent ? KAP_STR("sent") : KAP_STR("refused"));
+    kap_json_member_cstr(j, "result", d->sent ? "sent" : d->attempts ? "refused" : "not reached");
     kap_json_member_time(j, "time", d->last.at_ns);
     kap_json_object_end(j);
     p->n++;
@@ -92,7 +92,9 @@ static bool add_notification(void *ctx, const struct kap_recorded_delivery *d)
  * be asked. The caller owns the result. */
 static json_t *read_notifications(const struct kap_api *api, struct kap_request *rq, struct past_state *p)
 {
-    struct kap_history_query q = { .from_ns = p->since_ns - CLOCK_SKEW_NS, .to_ns = INT64_MAX, .event = p->alert.id };
+    struct kap_history_query q = {
+        .from_ns = p->since_ns - CLOCK_SKEW_NS, .to_ns = INT64_MAX, .event = p->alert.id, .with_receipts = true
+    };
     struct kap_json_tree tree;
     kap_json_tree_init(&p->notifications, &tree);
     kap_json_object(&p->notifications);
@@ -117,7 +119,8 @@ struct response {
 };
 
 /* Removes all notifications of a handler from the list. Returns the earliest one that was accepted, else the latest
- * one, or NULL if there is none. The caller owns the result. */
+ * one, or NULL if there is none. A call or an SMS that has not reached its person does not count as accepted. The
+ * caller owns the result. */
 static json_t *extract_notification(json_t *list, struct kap_str topic, struct kap_str handler)
 {
     json_t *ret = NULL;
@@ -125,7 +128,8 @@ static json_t *extract_notification(json_t *list, struct kap_str topic, struct k
         json_t *v = json_array_get(list, i);
         if (!kap_str_eq(kap_json_get_str(v, "topic"), topic) || !kap_str_eq(kap_json_get_str(v, "handler"), handler))
             continue;
-        if (!ret || !kap_str_is(kap_json_get_str(ret, "result"), "sent")) {
+        if (!ret || !kap_str_is(kap_json_get_str(ret, "result"), "sent") ||
+            kap_str_is(kap_json_get_str(v, "result"), "not reached")) {
             json_decref(ret);
             ret = json_incref(v);
         }
