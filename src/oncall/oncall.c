@@ -31,6 +31,25 @@ static const struct kap_handler_type *find_contact_type(const char *kind)
     return *t && !(*t)->internal && !(*t)->escalates ? *t : NULL;
 }
 
+/* Fails for an unknown kind of contact, and names the kind that was probably meant. */
+static enum kap_status fail_unknown_kind(const char *kind, struct kap_error *err)
+{
+    static const char *const synonyms[][2] = {
+        { "call", "twilio" }, { "phone", "twilio" }, { "sms", "twilio" }, { "email", "smtp" }, { "mail", "smtp" }
+    };
+    const char *meant = NULL;
+    for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++)
+        if (strcasecmp((*t)->kind, kind) == 0 && find_contact_type((*t)->kind))
+            meant = (*t)->kind;
+    for (size_t i = 0; i < KAP_COUNT(synonyms); i++)
+        if (strcasecmp(synonyms[i][0], kind) == 0)
+            meant = synonyms[i][1];
+    if (meant)
+        return kap_fail(err, KAP_EINVAL, "no handler of the kind \"%s\" sends messages, did you mean \"%s\"?", kind,
+                        meant);
+    return kap_fail(err, KAP_EINVAL, "no handler of the kind \"%s\" sends messages", kind);
+}
+
 static void free_person(struct person *p)
 {
     if (!p)
@@ -59,7 +78,7 @@ static enum kap_status make_handler(const struct kap_oncall *o, struct person *p
     struct kap_handler_env env;
     struct kap_handler_spec spec = *given;
     if (!type)
-        return kap_fail(err, KAP_EINVAL, "no handler of the kind \"%s\" sends messages", given->kind);
+        return fail_unknown_kind(given->kind, err);
     c->id = make_contact_id(p, type->kind);
     KAP_AUTO_FREE char *id = kap_strndup(c->id.p, c->id.n);
     spec.id = id;

@@ -42,6 +42,16 @@ static enum kap_status read_args(void *options, struct kap_arena *arena, const s
     return KAP_OK;
 }
 
+/* Explains a JSON body without quotes, which YAML reads as a map or a list. Returns KAP_ENOTFOUND for all other options,
+ * which `props` then reads. */
+static enum kap_status refuse_unquoted_body(void *options, struct kap_arena *arena, const char *key,
+                                            const json_t *value, struct kap_error *err)
+{
+    if (strcasecmp(key, "body") != 0 || (!json_is_object(value) && !json_is_array(value)))
+        return KAP_ENOTFOUND;
+    return kap_fail(err, KAP_EINVAL, "write the whole body in quotes, as in body: '{\"text\": \"{{ .Message }}\"}'");
+}
+
 /* Returns the [[httppost]] section that the option `endpoint` names, or NULL if there is none. */
 static const struct kap_httppost_endpoint *find_endpoint(const struct options *o, const struct kap_handler_env *env)
 {
@@ -262,6 +272,7 @@ const struct kap_handler_type kap_handler_post = {
     .init = init_options,
     .args = read_args,
     .props = props,
+    .option = refuse_unquoted_body,
     .options_shown = "httppost.HandlerConfig",
     .check = check_handler,
     .check_script = check_script,

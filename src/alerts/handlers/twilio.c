@@ -117,6 +117,21 @@ static struct kap_str normalize_number(struct kap_str text, struct kap_arena *ar
     return kap_str(kap_arena_printf(arena, "+%s", all.p + prefix));
 }
 
+/* Explains the usual mistakes with phone numbers in a file. YAML reads +12025550123 as an integer, which no longer shows
+ * whether it had a country code. Returns KAP_ENOTFOUND for all other options, which `props` then reads. */
+static enum kap_status refuse_miswritten_number(void *options, struct kap_arena *arena, const char *key,
+                                                const json_t *value, struct kap_error *err)
+{
+    if (strcasecmp(key, "from") == 0)
+        return kap_fail(err, KAP_EINVAL, "'from' is a key of [twilio]; the option of a handler is 'sender'");
+    if (strcasecmp(key, "to") == 0 && json_is_array(value))
+        return kap_fail(err, KAP_EINVAL, "'to' is one phone number; add a contact or a handler for each number");
+    if ((strcasecmp(key, "to") == 0 || strcasecmp(key, "sender") == 0) && json_is_number(value))
+        return kap_fail(err, KAP_EINVAL,
+                        "write the phone number in quotes and with its country code, as in %s: '+12025550123'", key);
+    return KAP_ENOTFOUND;
+}
+
 static enum kap_status check_number(const void *options, struct kap_error *err)
 {
     const struct options *o = options;
@@ -342,6 +357,7 @@ const struct kap_handler_type kap_handler_twilio = {
     .options_size = sizeof(struct options),
     .init = init_options,
     .props = props,
+    .option = refuse_miswritten_number,
     /* Whoever can write points must not choose which numbers are called at the account's expense. */
     .has_literal_options = true,
     .check = check_options,

@@ -39,6 +39,22 @@ TEST(a_number_needs_its_country_code)
         check_number(wrong[i], NULL);
 }
 
+TEST(a_miswritten_number_is_explained)
+{
+    static const char *const rows[][2] = { { "{\"to\":12025550111}", "in quotes and with its country code, as in to:" },
+                                           { "{\"sender\":12025550111}", "as in sender:" },
+                                           { "{\"to\":[\"+12025550111\"]}", "one phone number" },
+                                           { "{\"from\":\"+12025550111\"}", "is 'sender'" } };
+    struct made m = make_unchecked(&kap_handler_twilio, "{}", NULL);
+    for (size_t i = 0; i < KAP_COUNT(rows); i++) {
+        json_auto_t *options = json_loads(rows[i][0], 0, NULL);
+        struct kap_error err;
+        assert_int_equal(kap_handler_options_read(&kap_handler_twilio, options, m.options, m.arena, &err), KAP_EINVAL);
+        assert_non_null(strstr(err.msg, rows[i][1]));
+    }
+    kap_arena_free(m.arena);
+}
+
 static void check_random_number(struct kap_random *r)
 {
     static const char *const separators[] = { "",    "",  " ",       "-",       ".",       "/",
