@@ -11,6 +11,7 @@
 #include <ctype.h>
 
 enum { LONGEST_SECRET = 1024 }; /* This many bytes beyond the cut are searched too, to find a secret that spans it. */
+enum { SHORTEST_KEY = 6 };      /* A shorter constant in a body, such as "sms", is not taken for a key. */
 
 /* --- Finding secrets --- */
 
@@ -35,40 +36,6 @@ static bool is_secret_name(struct kap_str name)
     return false;
 }
 
-/* Adds the values of the string properties of `object` that are marked as secret, until `all` has `cap` of them. */
-static void add_secrets(struct kap_strings *all, size_t cap, const struct kap_prop *props, const void *object)
-{
-    for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
-        if (p->kind != KAP_PROP_STRING || !kap_prop_is_hidden(p))
-            continue;
-        const struct kap_str *value = (const void *)((const char *)object + p->offset);
-        if (value->n && all->n < cap)
-            all->v[all->n++] = *value;
-    }
-}
-
-struct kap_strings kap_sent_secrets(const struct kap_handler_type *type, const void *options,
-                                    const struct kap_handler_env *env, struct kap_arena *arena)
-{
-    enum { SECRETS_MAX = 64 };
-    struct kap_str found[SECRETS_MAX];
-    struct kap_strings all = { found, 0 };
-    add_secrets(&all, SECRETS_MAX, type->props, options);
-    for (size_t i = 0; env->config && i < env->nconfigs; i++)
-        add_secrets(&all, SECRETS_MAX, type->config_props, (const char *)env->config + i * type->config_size);
-    struct kap_strings ret = { all.n ? KAP_ARENA_ARRAY(arena, struct kap_str, all.n) : NULL, all.n };
-    for (size_t i = 0; i < all.n; i++)
-        ret.v[i] = kap_arena_str(arena, all.v[i]); /* The configuration may be freed before the request ends. */
-    return ret;
-}
-
-/* --- Hiding secrets in texts --- */
-
-static bool is_part_of_word(char c)
-{
-    return isalnum((unsigned char)c) || c == '_';
-}
-
 /* Returns the end of the value that begins at `i`: a quoted string, or the text up to the next separator. The quotes
  * themselves are escaped if the value is inside another string. */
 static size_t find_value_end(struct kap_str s, size_t i)
@@ -86,6 +53,75 @@ static size_t find_value_end(struct kap_str s, size_t i)
     for (i++; i < s.n && s.p[i] != quote; i++)
         i += s.p[i] == '\\';
     return KAP_MIN(i, s.n);
+}
+
+/* Adds a copy of the value, because the configuration may be freed before the request ends. */
+static void add_secret(struct kap_strings *all, struct kap_str value, struct kap_arena *arena)
+{
+    all->v = KAP_ARENA_GROW(arena, all->v, all->n);
+    all->v[all->n++] = kap_arena_str(arena, value);
+}
+
+/* Returns the value that follows the character at `i`, if that ends the name of a field in JSON, a form or XML.
+ * Otherwise returns "". */
+static struct kap_str read_field_value(struct kap_str s, size_t i)
+{
+    const char separator = s.p[i++];
+    if (separator != ':' && separator != '=' && separator != '>')
+        return KAP_STR("");
+    while (i < s.n && isspace((unsigned char)s.p[i]))
+        i++;
+    if (i < s.n && (s.p[i] == '"' || s.p[i] == '\''))
+        return kap_strn(s.p + i + 1, KAP_MAX(find_value_end(s, i), i + 1) - i - 1);
+    size_t end = i;
+    while (separator != ':' && end < s.n && !strchr(separator == '=' ? "&\"<\n" : "<\"", s.p[end]))
+        end++;
+    return kap_strn(s.p + i, end - i);
+}
+
+/* Adds the values of the fields that have no action in the template of a body. Services have all kinds of names for
+ * their keys, so any such value may be one, as in a header. */
+static void add_constant_fields(struct kap_strings *all, struct kap_str body, struct kap_arena *arena)
+{
+    for (size_t i = 0; i < body.n; i++) {
+        const struct kap_str value = kap_str_trim(read_field_value(body, i));
+        if (value.n < SHORTEST_KEY || memmem(value.p, value.n, "{{", 2))
+            continue;
+        add_secret(all, value, arena);
+        i = (size_t)(value.p - body.p) + value.n - 1;
+    }
+}
+
+/* Adds the values of the string properties of `object` that are marked as secret. */
+static void add_secrets(struct kap_strings *all, const struct kap_prop *props, const void *object,
+                        struct kap_arena *arena)
+{
+    for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
+        if (p->kind != KAP_PROP_STRING || !kap_prop_is_hidden(p))
+            continue;
+        const struct kap_str *value = (const void *)((const char *)object + p->offset);
+        if (value->n)
+            add_secret(all, *value, arena);
+        if (p->is_template)
+            add_constant_fields(all, *value, arena);
+    }
+}
+
+struct kap_strings kap_sent_secrets(const struct kap_handler_type *type, const void *options,
+                                    const struct kap_handler_env *env, struct kap_arena *arena)
+{
+    struct kap_strings all = { 0 };
+    add_secrets(&all, type->props, options, arena);
+    for (size_t i = 0; env->config && i < env->nconfigs; i++)
+        add_secrets(&all, type->config_props, (const char *)env->config + i * type->config_size, arena);
+    return all;
+}
+
+/* --- Hiding secrets in texts --- */
+
+static bool is_part_of_word(char c)
+{
+    return isalnum((unsigned char)c) || c == '_';
 }
 
 /* This handles forms such as "token": "..", token=.. and Token: .. . With `is_prose`, a colon counts only before a quoted value, so that "invalid token: expired" stays readable. */

@@ -2,6 +2,7 @@
 #include "made.h"
 #include "seeded.h"
 
+#include "alerts/notify/sent_content.h"
 #include "base/percent.h"
 
 /* Returns the request's Content-Type and body, or the error. `type` is the handler's own header, or NULL. */
@@ -71,6 +72,51 @@ static void check_random_message(struct kap_random *r)
 TEST(any_message_arrives_unchanged)
 {
     for_seeds(300, check_random_message);
+}
+
+TEST(a_body_without_quotes_is_explained)
+{
+    struct made m = make_unchecked(&kap_handler_post, "{}", NULL);
+    json_auto_t *options = json_pack("{s:{s:s}}", "body", "text", "{{ .Message }}");
+    struct kap_error err;
+    assert_int_equal(kap_handler_options_read(&kap_handler_post, options, m.options, m.arena, &err), KAP_EINVAL);
+    assert_non_null(strstr(err.msg, "write the whole body in quotes"));
+    kap_arena_free(m.arena);
+}
+
+static void check_random_key(struct kap_random *r)
+{
+    static const char alphabet[] = "aZ09+/=-_:.";
+    /* The template before and after the key, and what the history shows. */
+    static const char *const rows[][3] = {
+        { "{\"t\": \"Alert: {{ .Message }}\", \"k\" : \"", "\", \"by\": \"sms\"}",
+          "{\"t\": \"Alert: disk-full\", \"k\" : \"***\", \"by\": \"sms\"}" },
+        { "k=", "&t={{ .Message }}", "k=***&t=disk-full" },
+        { "t={{ .Message }}&k=", "\r\n", "t=disk-full&k=***" },
+        { "<a><k>", "</k>{{ .Message }}</a>", "<a><k>***</k>disk-full</a>" },
+        { "<a k='", "'>{{ .Message }}</a>", "<a k='***'>disk-full</a>" },
+    };
+    const char *const *row = rows[kap_random_below(r, KAP_COUNT(rows))];
+    KAP_AUTO_BUF struct kap_buf key = { 0 }, shown = { 0 }, response = { 0 };
+    for (uint64_t n = 6 + kap_random_below(r, 30); n; n--)
+        kap_buf_addc(&key, alphabet[kap_random_below(r, sizeof alphabet - 1)]);
+    KAP_AUTO_FREE char *body = kap_asprintf("%s%s%s", row[0], key.p, row[1]);
+    KAP_AUTO_FREE char *request = render(body, NULL, "disk-full");
+    json_auto_t *tree = json_pack("{s:s}", "body", body);
+    KAP_AUTO_FREE char *options = json_dumps(tree, 0);
+    struct made m = make_unchecked(&kap_handler_post, options, NULL);
+    const struct kap_strings secrets = kap_sent_secrets(&kap_handler_post, m.options, &m.env, m.arena);
+    kap_sent_text(&shown, kap_str(strchr(request, ' ') + 1), secrets);
+    assert_string_equal(shown.p, row[2]);
+    kap_buf_addf(&response, "(%s) is unknown", key.p);
+    kap_sent_redact_error(&response, secrets);
+    assert_string_equal(response.p, "(***) is unknown");
+    kap_arena_free(m.arena);
+}
+
+TEST(a_key_in_the_body_is_hidden_in_the_history_and_in_errors)
+{
+    for_seeds(300, check_random_key);
 }
 
 int main(void)
