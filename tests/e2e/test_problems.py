@@ -100,6 +100,23 @@ class Messages(unittest.TestCase):
             text = wait_for('the recovery', lambda: find_text('Resolved: An alert of t/night had reached nobody'), MARGIN_S)
             self.assertNotIn('correct the schedule', text)
 
+    def test_a_page_begins_with_the_headline_unless_the_site_has_older_texts(self):
+        def receive_page(texts):
+            pages = []
+            with Scene(BUILD, 1) as scene:
+                pager = Endpoint(lambda request: pages.append(json.loads(request.body)['payload']['summary']) or 202)
+                scene.callback(pager.close)
+                scene.first.config.write_text(f'{scene.first.config.read_text()}\n[alert]\ndefault-texts = "{texts}"\n'
+                                              f'[pagerduty2]\nenabled = true\nrouting-key = "key"\nurl = "{pager.url}"\n')
+                scene.start()
+                scene.first.post('/alerts/topics/kapacitor/handlers', {'id': 'pager', 'kind': 'pagerduty2'})
+                scene.first.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'night'}})
+                scene.define('t', problem_cases.RULE)
+                scene.first.write('m v=2')
+                return wait_for('the page', lambda: [page for page in pages if 'nobody was notified' in page], MARGIN_S)[0]
+        self.assertRegex(receive_page('report'), '^An alert of t/night has reached nobody: the schedule night does not exist')
+        self.assertRegex(receive_page('single-report'), r'^(at \S+: )?the schedule night does not exist')
+
 
 class OneCause(unittest.TestCase):
     def test_handlers_that_fail_in_the_same_way_are_one_problem(self):

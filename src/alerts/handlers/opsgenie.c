@@ -8,6 +8,7 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
+#include "alerts/notify/problem_report.h"
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
@@ -82,7 +83,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
         kap_json_member_str(j, "Kapacitor Alert", links.page);
     kap_json_object_end(j);
     kap_json_member_str(j, "entity", ev->id);
-    kap_json_member_str(j, "message", ev->message);
+    kap_json_member_str(j, "message", kap_problem_report_make_page_title(env, ev, arena));
     kap_json_member_str(j, "monitoring_tool", KAP_STR("kapacitor"));
     kap_json_member_str(j, "note", is_recovery ? ev->message : KAP_STR(""));
     write_list(j, "recipients", o->recipients.n ? o->recipients : c->recipients);

@@ -8,6 +8,7 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/opsgenie2.h"
+#include "alerts/notify/problem_report.h"
 #include "base/base64.h"
 #include "base/json_member.h"
 
@@ -171,7 +172,8 @@ static enum kap_status build_alert(const struct kap_opsgenie_options *o, const s
                         kap_cut(details.n ? details : kap_event_data_text(ev, arena), TEXT_CHARS, arena));
     write_details(j, ev, links.page);
     kap_json_member_str(j, "entity", kap_cut(ev->id, KEY_CHARS, arena));
-    kap_json_member_str(j, "message", kap_cut(ev->message, MESSAGE_CHARS, arena));
+    kap_json_member_str(j, "message",
+                        kap_cut(kap_problem_report_make_page_title(env, ev, arena), MESSAGE_CHARS, arena));
     kap_json_member_str(j, "note", KAP_STR(""));
     kap_json_member_str(j, "priority", choose_priority(kap_str_trim(o->priority), ev->level));
     write_responders(j, o->teams.n ? o->teams : c->teams, o->recipients.n ? o->recipients : c->recipients);

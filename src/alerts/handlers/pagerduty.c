@@ -8,6 +8,7 @@
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/new_incident.h"
 #include "alerts/handlers/util.h"
+#include "alerts/notify/problem_report.h"
 
 /* Maximum length of the description, in characters. */
 #define TEXT_CHARS 1024
@@ -61,7 +62,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "client", KAP_STR("kapacitor"));
     kap_json_member_str(j, "client_url", kap_or(links.page, env->api_url));
-    kap_json_member_str(j, "description", kap_cut(ev->message, TEXT_CHARS, arena));
+    kap_json_member_str(j, "description",
+                        kap_cut(kap_problem_report_make_page_title(env, ev, arena), TEXT_CHARS, arena));
     kap_json_member_str(j, "details", kap_event_get_details(ev, arena));
     kap_json_member_str(j, "event_type", kap_str(ev->level == KAP_LEVEL_OK ? "resolve" : open_event_type));
     kap_json_member_str(j, "incident_key", kap_cut_key(ev->id, 255, arena));

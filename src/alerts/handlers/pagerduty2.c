@@ -11,6 +11,7 @@
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/new_incident.h"
 #include "alerts/handlers/util.h"
+#include "alerts/notify/problem_report.h"
 
 /* Size limits of the summary, the deduplication key, one rendered text, and the whole request. */
 enum { SUMMARY_CHARS = 1024, KEY_CHARS = 255, TEXT_BYTES = 10000, EVENT_BYTES = 512000 };
@@ -208,7 +209,8 @@ static void write_payload(struct kap_json *j, const struct options *o, const str
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     kap_time_format(&time, ev->time_ns, KAP_STR("2006-01-02T15:04:05.000000000Z07:00"));
     kap_json_member_object(j, "payload");
-    kap_json_member_str(j, "summary", kap_cut(ev->message, SUMMARY_CHARS, arena));
+    kap_json_member_str(j, "summary",
+                        kap_cut(kap_problem_report_make_page_title(env, ev, arena), SUMMARY_CHARS, arena));
     kap_json_member_str(j, "source",
                         kap_or(render_field("source", o->source, ev, env, arena), host ? *host : KAP_STR("unknown")));
     kap_json_member_str(j, "severity",

@@ -8,6 +8,7 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
+#include "alerts/notify/problem_report.h"
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
@@ -77,7 +78,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_member_str(j, "entity_id", ev->id);
     kap_json_member_str(j, "message_type", choose_message_type(o->message_type, ev->level));
     kap_json_member_str(j, "monitoring_tool", KAP_STR("kapacitor"));
-    kap_json_member_str(j, "state_message", ev->message);
+    kap_json_member_str(j, "state_message", kap_problem_report_make_page_title(env, ev, arena));
     kap_json_member_i64(j, "timestamp", second);
     if (links.n) /* VictorOps shows this link as an annotation of the incident. */
         kap_json_member_str(j, "vo_annotate.u.Kapacitor", links.page);

@@ -2,6 +2,7 @@
  * server/monitor/monitor.c has given its alert. */
 #include "alerts/notify/problem_report.h"
 
+#include "alerts/notify/rule_facts.h"
 #include "base/problem_texts.h"
 
 /* Returns the value of a label, which is empty if the event lacks it. */
@@ -69,4 +70,20 @@ bool kap_problem_report_make(const struct kap_event *ev, struct kap_arena *arena
     ret->cause = has_ended ? KAP_STR("") : describe_cause(ev->message, arena);
     ret->manual = has_ended ? KAP_STR("") : kap_problem_make_manual_path(type, arena);
     return true;
+}
+
+struct kap_str kap_problem_report_make_page_title(const struct kap_handler_env *env, const struct kap_event *ev,
+                                                  struct kap_arena *arena)
+{
+    struct kap_problem_report problem;
+    struct kap_rule_facts rule = { 0 };
+    /* A handler with a group or with texts of its own has already set the message. */
+    if (ev->group_data || !env->find_rule_facts || !kap_problem_report_make(ev, arena, &problem))
+        return ev->message;
+    env->find_rule_facts(env->ctx, ev, arena, &rule);
+    if (rule.uses_classic_texts || rule.has_only_single_reports)
+        return ev->message;
+    if (problem.cause.n == 0)
+        return problem.headline;
+    return kap_str(kap_arena_printf(arena, "%.*s: %.*s", KAP_STR_ARG(problem.headline), KAP_STR_ARG(problem.cause)));
 }
