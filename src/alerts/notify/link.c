@@ -3,9 +3,17 @@
 #include "alerts/notify/link.h"
 
 #include "alerts/notify/action_link.h"
+#include "alerts/notify/rule_facts.h"
+#include "alerts/state/group_event.h"
+#include "alerts/state/notified_alerts.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "base/url.h"
+
+#include <ctype.h>
+
+/* The longest filter in a link. Chats count links towards the length of a message. */
+enum { FILTER_BYTES = 100 };
 
 static void add_path_segment(struct kap_buf *out, struct kap_str s)
 {
@@ -54,6 +62,81 @@ struct kap_strings kap_console_urls(struct kap_str console_url, struct kap_arena
             ret.n++;
     }
     return ret;
+}
+
+/* --- The list of a report's alerts --- */
+
+/* Returns whether the text stands for itself in a filter (alerts/state/filter.h), without quotes or escapes. */
+static bool is_plain_word(struct kap_str text)
+{
+    for (size_t i = 0; i < text.n; i++)
+        if (!isalnum((unsigned char)text.p[i]) && (!text.p[i] || !strchr("-_.:/", text.p[i])))
+            return false;
+    return text.n > 0;
+}
+
+/* Appends a term if it is plain and fits. Without it, the list only has more alerts. */
+static void add_term(struct kap_buf *filter, struct kap_str name, struct kap_str value)
+{
+    if (is_plain_word(name) && is_plain_word(value) && filter->n + name.n + value.n + 2 <= FILTER_BYTES)
+        kap_buf_addf(filter, "%s%.*s=%.*s", filter->n ? " " : "", KAP_STR_ARG(name), KAP_STR_ARG(value));
+}
+
+/* Returns whether a term with this tag, or label of a group, matches all alerts of the notification. Some names have
+ * another meaning in a filter, and some labels are not tags of the alerts. */
+static bool selects_all_alerts(const struct kap_link_env *env, const struct kap_tag *tag)
+{
+    static const char *const reserved[] = { "alertname", "event", "id", "level", "severity", "task", "topic" };
+    if (kap_str_has_prefix(kap_sym_str(tag->key), KAP_STR("kapacitor_")))
+        return false;
+    for (size_t i = 0; i < KAP_COUNT(reserved); i++)
+        if (kap_str_is(kap_sym_str(tag->key), reserved[i]))
+            return false;
+    for (size_t i = 0; i < env->nevents; i++) {
+        const struct kap_str *value = kap_tags_get(env->events[i]->tags, tag->key);
+        if (!value || !kap_str_eq(*value, tag->val))
+            return false;
+    }
+    return true;
+}
+
+/* Appends a group's label `alertname` as a text to search for, if that finds all its alerts. A term "alertname=" would
+ * compare the task, which may have many Prometheus rules. */
+static void add_rule_name(struct kap_buf *filter, const struct kap_event *group)
+{
+    const struct kap_str *name = kap_tags_get(group->tags, kap_sym_c("alertname"));
+    if (!name || !is_plain_word(*name) || filter->n + name->n + 1 > FILTER_BYTES)
+        return;
+    for (size_t i = 0; i < group->nrows; i++) {
+        const struct kap_grouped_alert a = kap_group_get_alert(group, i);
+        if (!kap_str_eq(a.task, *name) && !kap_str_has_prefix(a.id, *name))
+            return;
+    }
+    kap_buf_addf(filter, " %.*s", KAP_STR_ARG(*name));
+}
+
+/* Returns the URL of the link "Open". For a report about several alerts, that is the list at `page`, filtered by their
+ * topic and common tags. Sites with older default texts keep the whole list. */
+static struct kap_str make_open_url(const struct kap_handler_env *env, struct kap_str page, struct kap_arena *arena)
+{
+    const struct kap_link_env *links = &env->links;
+    if (!links->is_summary || !env->find_rule_facts || (links->nevents < 2 && !kap_notified_alerts_get_group(env)))
+        return page;
+    const struct kap_event *first = links->events[0];
+    struct kap_rule_facts rule = { 0 };
+    env->find_rule_facts(env->ctx, first, arena, &rule);
+    if (rule.uses_classic_texts || rule.has_only_single_reports)
+        return page;
+    KAP_AUTO_BUF struct kap_buf filter = { 0 }, url = { 0 };
+    add_term(&filter, KAP_STR("topic"), first->topic);
+    if (kap_event_is_group(first))
+        add_rule_name(&filter, first);
+    for (uint32_t i = 0; i < first->tags->n; i++)
+        if (selects_all_alerts(links, &first->tags->v[i]))
+            add_term(&filter, kap_sym_str(first->tags->v[i].key), first->tags->v[i].val);
+    kap_buf_addf(&url, "%.*s?filter=", KAP_STR_ARG(page));
+    kap_url_escape_part(&url, kap_buf_str(&filter));
+    return kap_arena_str(arena, kap_buf_str(&url));
 }
 
 /* --- All links of a notification --- */
@@ -119,7 +202,7 @@ struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct
                              links->token(env->ctx, links, ev, token);
     ret.all = KAP_ARENA_ARRAY(arena, struct kap_link, n + 2);
     ret.page = ret.single_url = make_page_url(consoles[0], links, ev, arena);
-    ret.all[ret.n++] = (struct kap_link){ KAP_STR("Open"), ret.page };
+    ret.all[ret.n++] = (struct kap_link){ KAP_STR("Open"), make_open_url(env, ret.page, arena) };
     if (has_actions) {
         ret.single_url = make_action_url(consoles[0], token, "", arena);
         ret.all[ret.n++] = (struct kap_link){ KAP_STR("Acknowledge"),
