@@ -5,9 +5,11 @@ usage: test_reports.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import json
 import pathlib
+import re
 import sys
 import time
 import unittest
+import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, wait_delivered, wait_for, wait_one_view  # noqa: E402
@@ -23,9 +25,12 @@ GAP = '\u200b'
 class Case(unittest.TestCase):
     maxDiff = None
 
-    def start(self, config='', names=('server',)):
+    def start(self, config='', names=('server',), has_links=False):
         self.mailbox, self.slack = self.enterContext(Mailbox()), self.enterContext(Slack())
-        self.members = self.enterContext(Cluster(BUILD, names, self.mailbox.config + self.slack.config + config)).start().join().members
+        cluster = self.enterContext(Cluster(BUILD, names, self.mailbox.config + self.slack.config + config))
+        for member in cluster.members if has_links else ():
+            member.config.write_text(member.config.read_text().replace('[http]\n', f'[http]\nconsole-url = "{member.url}"\n'))
+        self.members = cluster.start().join().members
         self.member = self.members[0]
         wait_one_view(self.members)
 
@@ -95,6 +100,29 @@ class SeveralAlerts(Case):
         self.assertRegex(self.mailbox.read('Own title')[0], r'^CRITICAL: 2 alerts, Down\n\nDelete logs.\n\n'
                          r'CRITICAL: Full \(a\), disk=sda\nCRITICAL: Full \(b\), disk=sdb\n\nSince: .*\n\nRunbook: http://wiki/$')
 
+    def read_open_link(self, channel):
+        return re.search(rf'<{self.member.url}/([^|]*)\|Open>', self.slack.read(channel)['text'])[1]
+
+    def test_open_lists_the_alerts_of_the_report(self):
+        self.start('[alert]\nsingle-messages = 1\n', has_links=True)
+        self.post_alert({'topic': 'other', 'dc': 'ams'}, {})
+        self.add_rule('cpu')
+        self.add_chat('burst')
+        self.member.write('\n'.join(f'cpu,host={host},dc=ams,level=3,room=a\\ b v=95' for host in 'abc'))
+        self.wait_for_open(4)
+        self.add_chat('group', group={**GROUP, 'by': ['alertname', 'severity']})
+        for channel, term in ('burst', 'dc%3Dams'), ('group', 'cpu'):
+            query = self.read_open_link(channel)
+            self.assertEqual(query, f'?filter=topic%3Dops%20{term}')
+            self.assertEqual(sorted(e['id'] for e in self.member.get(f'/alerts/events{query}')['events']), ['cpu:a', 'cpu:b', 'cpu:c'])
+
+    def test_open_has_no_filter_with_older_texts(self):
+        self.start('[alert]\nsingle-messages = 1\ndefault-texts = "single-report"\n', has_links=True)
+        self.add_rule('cpu')
+        self.add_chat('burst')
+        self.member.write('\n'.join(f'cpu,host={host} v=95' for host in 'abc'))
+        self.assertEqual(self.read_open_link('burst'), '')
+
     def test_classic_texts_stay(self):
         self.start('[alert]\ndefault-texts = "classic"\n')
         self.add_rule('cpu')
@@ -134,6 +162,18 @@ class Markup(Case):
         self.assertEqual([message['text'], message['fields'][0]['value'], self.slack.read('group')['text']], [wanted] * 3)
         self.assertEqual(message['pretext'], '<!here> &lt;!here>')
         self.assertEqual(wait_for('the request', lambda: paths), ['/log/a%2Fb'])
+
+    def test_pushover_gets_the_html_of_the_author_and_not_of_the_data(self):
+        forms = []
+        pushover = Endpoint(lambda request: forms.append(dict(urllib.parse.parse_qsl(request.body.decode()))) or (200, b'{"status":1}'))
+        self.addCleanup(pushover.close)
+        self.start(f'[pushover]\nenabled = true\ntoken = "token"\nuser-key = "user"\nurl = "{pushover.url}"\n')
+        self.add_rule('log', ".message('<b>{{ .Fields.line }}</b>')")
+        self.add_handler('html', 'pushover', {'html': True})
+        self.add_handler('plain', 'pushover', {})
+        self.member.write('log,host=a v=95,line="</b><a href=x>"')
+        wait_for('both messages', lambda: len(forms) == 2)
+        self.assertEqual({form.get('html'): form['message'] for form in forms}, {'1': '<b>&lt;/b>&lt;a href=x></b>', None: '<b></b><a href=x></b>'})
 
     def test_the_annotation_of_a_rule_keeps_its_link_and_mention(self):
         def respond(_):

@@ -68,6 +68,21 @@ TEST(data_are_followed_through_functions_and_variables)
     check_text("{{ safeHtml .a }} {{ .a }}", "<!a>", "<!a> &lt;!a>");
 }
 
+TEST(decoded_data_are_text)
+{
+    check_text("<!b> {{ base64decode .a }}", "PCFhPg==", "<!b> &lt;!a>");
+    check_text("{{ .a | base64encode | base64decode }}", "@here", "@" GAP "here");
+}
+
+TEST(data_are_followed_through_collections)
+{
+    check_text("{{ $d := dict \"own\" \"<!b>\" \"x\" .a }}{{ $d.own }} {{ $d.x }} {{ index $d \"x\" }}", "<!a>",
+               "<!b> &lt;!a> &lt;!a>");
+    check_text("{{ range $k, $v := dict .a \"<!b>\" }}{{ $k }} {{ $v }}{{ end }}", "<!a>", "&lt;!a> <!b>");
+    check_text("{{ range list \"<!a>\" .a }}{{ . }}{{ end }}", "<!a>", "<!a>&lt;!a>");
+    check_text("{{ list (dict \"x\" .a) }} {{ print (list .a) }}", "<!a>", "[map[x:&lt;!a>]] [&lt;!a>]");
+}
+
 TEST(no_chain_of_functions_lets_a_bracket_of_data_through)
 {
     static const char *const steps[] = { "trimSpace",
@@ -81,6 +96,9 @@ TEST(no_chain_of_functions_lets_a_bracket_of_data_through)
                                          "reReplaceAll \"[x ]\" \"\"",
                                          "reReplaceAll \"(.)(<)\" \"$2$1\"",
                                          "stringSlice .a | join \"%\"",
+                                         "base64encode | base64decode",
+                                         "list .a | print",
+                                         "dict .a | print",
                                          "print .m" };
     static const char *const pieces[] = { "<", "!", "x", " ", "%3C", "3C", "`", "http://", "\\" };
     struct kap_random random;
