@@ -189,7 +189,7 @@ static void add_form(const struct action_page *v, enum link_action preferred, st
     if (all->n > 1)
         kap_buf_adds(out, "<div>The buttons apply to the open alerts below.</div>\n");
     if (all->incident_receiver.n) {
-        kap_buf_adds(out, "<div>An acknowledgement also applies to later alerts of this incident for ");
+        kap_buf_adds(out, "<div>An acknowledgement also applies to later alerts of this incident that go to ");
         kap_html_text(out, all->receiver);
         kap_buf_adds(out, ".</div>\n");
     }
@@ -245,6 +245,7 @@ void action_page_write_expired(struct kap_buf *out)
     begin_page(out, KAP_STR("The link has ended"));
     kap_buf_adds(out,
                  "<h1>This link has ended</h1>\n<p>Links in notifications are valid for 7 days, and for an hour after "
-                 "their alert is OK.</p>\n<p><a href=\"../\">All alerts</a></p>\n");
+                 "their alert is OK. If this one is newer, check that you have copied all of it.</p>\n"
+                 "<p><a href=\"../\">All alerts</a></p>\n");
     end_page(out);
 }
