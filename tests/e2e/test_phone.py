@@ -128,6 +128,26 @@ class Calls(WithTwilio):
             self.assertIn(heard, post(behind_proxy, form, self.sign(signed, form))[1])
         self.assertEqual(self.get_owners(), {'db-1': 'ann'})
 
+    def test_an_unanswered_call_after_an_sms_takes_the_next_step_and_is_explained(self):
+        def get_results(query=''):
+            return {r['handler']: r['result'] for r in self.server.get(f'/alerts/why/disk/db-1{query}')['receivers']}
+        self.start(ann=[make_contact(ANN, call=False), make_contact(ANN, match='level() == CRITICAL')], ben=[make_contact(BEN)])
+        self.write(85, 'db-1')
+        self.expect('Message', ANN, 'WARNING')
+        wait_delivered(self.members)
+        self.assertEqual(get_results()['ben/twilio'], 'not sent')
+        self.write(97, 'db-1')
+        self.expect('Message', ANN, 'CRITICAL')
+        call = self.expect('Call', ANN, 'CRITICAL')
+        wait_delivered(self.members)
+        call.end('no-answer')
+        self.expect('Call', BEN, 'db-1')
+        wanted = {'ann/twilio': 'sent', 'ann/twilio-2': 'not reached', 'ben/twilio': 'sent'}
+        wait_for('both explanations', lambda: get_results() == get_results('?at=2100-01-01T00:00:00Z') == wanted)
+        self.server.stop()
+        self.server.start()
+        wait_for('the stored results', lambda: get_results() == wanted)
+
     def test_the_escalation_goes_on_at_once_if_nobody_answers(self):
         self.start(ann=[make_contact(ANN), make_contact(ANN, call=False, after='30m')], ben=[make_contact(BEN)])
         self.write(97, 'db-1')
@@ -219,6 +239,12 @@ class Sms(WithTwilio):
         (folder / 'people').mkdir(parents=True, exist_ok=True)
         (folder / f'people/{name}.yaml').write_text(text)
         self.server.client('kapacitor', 'apply', str(folder))
+
+    def test_a_wrong_kind_gets_a_suggestion(self):
+        self.start()
+        for kind in 'SMS', 'Twilio':
+            person = json.dumps({'id': 'ann', 'contacts': [make_contact(ANN, kind=kind)]})
+            self.assertIn('did you mean "twilio"?', json.loads(self.server.request('POST', '/kapacitor/v1/oncall/people', person)[1])['error'])
 
     def test_the_recipe_for_other_providers(self):
         requests = {}
