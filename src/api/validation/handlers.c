@@ -57,9 +57,7 @@ enum kap_status kap_validate_handler(const struct kap_handler_spec *spec, struct
 
 /* --- Services --- */
 
-/* Returns true if handlers can be checked against this section: the configuration is available, and the section is not
- * about to be changed. */
-static bool is_section_known(const struct validation *v, const char *section)
+bool validation_is_section_known(const struct validation *v, const char *section)
 {
     return section && v->site->config && !validation_is_listed(v, "configures", section);
 }
@@ -69,7 +67,7 @@ bool validation_check_element(struct validation *v, const char *section, struct 
     KAP_AUTO_BUF struct kap_buf others = { 0 };
     struct kap_str other;
     size_t index;
-    if (name.n == 0 || !is_section_known(v, section))
+    if (name.n == 0 || !validation_is_section_known(v, section))
         return true;
     for (size_t i = 0; kap_config_element_name(v->site->config, section, i, &other, &index); i++) {
         if (kap_str_eq(other, name))
@@ -98,7 +96,7 @@ void validation_check_service(struct validation *v, const struct kap_handler_typ
 {
     const struct kap_str name = kap_service_get_name(type, options);
     const bool is_template = name.n && memmem(name.p, name.n, "{{", 2);
-    const bool is_known = is_section_known(v, type->section) && !is_template;
+    const bool is_known = validation_is_section_known(v, type->section) && !is_template;
     struct kap_handler_env env = kap_service_assume(type, options, v->arena);
     struct kap_error err;
     if (type->escalates)
@@ -113,6 +111,8 @@ void validation_check_service(struct validation *v, const struct kap_handler_typ
         validation_warn(v, "invalid", "%s: %s", type->kind, err.msg);
     else if (is_known && kap_service_choose(type, options, &env, &err) != KAP_OK)
         validation_warn(v, "disabled", "[%s] is not enabled in the configuration, so nothing is sent", type->section);
+    else
+        validation_check_destination(v, type, options);
 }
 
 /* --- Handlers of topics --- */
@@ -163,7 +163,7 @@ void validation_check_handler(struct validation *v, const json_t *body)
         validation_check_match(v, h, spec.match);
         if (strcmp(spec.kind, "aggregate") == 0 && kap_json_get_str(spec.options, "topic").n)
             validation_require_handler(v, kap_json_get_str(spec.options, "topic"));
-        if (v->site->topics && is_section_known(v, h->type->section) && !is_disabled(v, spec.kind) &&
+        if (v->site->topics && validation_is_section_known(v, h->type->section) && !is_disabled(v, spec.kind) &&
             kap_topics_check_handler(v->site->topics, &spec, false, &err) != KAP_OK)
             validation_refuse(v, "invalid", err.msg);
     }

@@ -69,6 +69,8 @@ struct validation {
     /* The outlines of the proposed tasks, owned. An entry is NULL for a task without a named topic. */
     struct kap_task_outline **outlines;
     size_t noutlines;
+    /* The keys of these JSON objects are the topics and the schedules that something sends alerts to. */
+    json_t *used_topics, *used_schedules;
 };
 
 /* These two add a finding about the current subject, and return it borrowed: a warning, or an error for a definition
@@ -90,6 +92,9 @@ void validation_check_inhibition(struct validation *v, const json_t *body);
 void validation_check_person(struct validation *v, const json_t *body);
 void validation_check_schedule(struct validation *v, const json_t *body);
 
+/* Returns true if handlers can be checked against this section: the configuration is available, and the section is not
+ * about to be changed. */
+bool validation_is_section_known(const struct validation *v, const char *section);
 /* Warns and returns false if the configuration's [[section]] has no element `name`. Returns true if it has one, if the
  * name is empty, or if the section is not known. This and the next function are in handlers.c. */
 bool validation_check_element(struct validation *v, const char *section, struct kap_str name);
@@ -121,5 +126,17 @@ void validation_check_match(struct validation *v, const struct kap_handler *h, c
 /* Adds the tags that `match` uses as texts to the JSON object `tags`, as keys. Adds nothing if the match can never be
  * true for events of `task`. */
 void validation_list_tags(const struct kap_expr *match, struct kap_str task, json_t *tags);
+/* Returns true if `match` compares "severity" with 'info', 'warning' or 'critical' (match.c). */
+bool validation_compares_severity(const struct kap_expr *match);
+
+/* Warns if a handler with these options has no destination, or a malformed one (destinations.c). */
+void validation_check_destination(struct validation *v, const struct kap_handler_type *type, const void *options);
+/* Warns if an expression of the node reads a field that an earlier node has removed (fields.c). */
+void validation_check_fields(struct validation *v, const struct kap_graph_node *node);
+
+/* Adds a name to `used_topics` or `used_schedules`. This and the next function are in unused.c. */
+void validation_mark_used(json_t *used, struct kap_str name);
+/* Warns of proposed handlers and schedules that no alert will reach. Call it after validation_compare_stored_tasks(). */
+void validation_check_unused(struct validation *v);
 
 #endif

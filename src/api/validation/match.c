@@ -7,6 +7,7 @@
  * certain is reported. */
 #include "api/validation/internal.h"
 
+#include "base/mem.h"
 #include "lang/lambda/regex.h"
 
 /* The possible results of a condition when some of its values are unknown. */
@@ -225,4 +226,21 @@ void validation_list_tags(const struct kap_expr *match, struct kap_str task, jso
     const struct kap_expr task_name = { .kind = KAP_EXPR_CALL, .name = KAP_STR("taskName") };
     if (holds_at_some_level(match, (struct assumption){ .subject = &task_name, .text = task }))
         add_tags(match, false, tags);
+}
+
+bool validation_compares_severity(const struct kap_expr *match)
+{
+    static const char *const severities[] = { "info", "warning", "critical" };
+    const struct kap_expr severity = { .kind = KAP_EXPR_REFERENCE, .name = KAP_STR("severity") };
+    if (!match || (match->kind != KAP_EXPR_BINARY && match->kind != KAP_EXPR_UNARY))
+        return false;
+    if (!is_comparison(match))
+        return validation_compares_severity(match->left) || validation_compares_severity(match->right);
+    const enum outcome of_others = find_outcome(match,
+                                                &(struct assumption){ .subject = &severity, .text = KAP_STR("x") });
+    for (size_t i = 0; i < KAP_COUNT(severities); i++)
+        if (find_outcome(match, &(struct assumption){ .subject = &severity, .text = kap_str(severities[i]) }) !=
+            of_others)
+            return true;
+    return false;
 }

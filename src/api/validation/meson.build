@@ -1,9 +1,12 @@
 sources += files(
+    'destinations.c',
+    'fields.c',
     'handlers.c',
     'inhibitions.c',
     'match.c',
     'people.c',
     'tasks.c',
     'topics.c',
+    'unused.c',
     'validation.c',
 )

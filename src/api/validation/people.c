@@ -54,6 +54,7 @@ static void check_reference(struct validation *v, enum kap_oncall_kind kind, str
 
 void validation_require_schedule(struct validation *v, struct kap_str name)
 {
+    validation_mark_used(v->used_schedules, name);
     check_reference(v, KAP_ONCALL_SCHEDULE, name);
 }
 
@@ -63,11 +64,23 @@ static void check_contact(void *ctx, const struct kap_handler *contact)
     validation_check_service(ctx, contact->type, contact->options);
 }
 
+/* Of a stored contact only the destination is checked, because other warnings may quote its options. */
+static void check_stored_contact(void *ctx, const struct kap_handler *contact)
+{
+    validation_check_destination(ctx, contact->type, contact->options);
+}
+
 void validation_check_person(struct validation *v, const json_t *body)
 {
     struct kap_error err;
-    if (kap_oncall_check_person(body, check_contact, v, &err) != KAP_OK)
+    json_t *stored = json_is_null(body) && v->site->oncall
+                         ? kap_oncall_get(v->site->oncall, KAP_ONCALL_PERSON, kap_str(v->subject.id))
+                         : NULL;
+    if (stored)
+        (void)kap_oncall_check_person(stored, check_stored_contact, v, &err);
+    else if (kap_oncall_check_person(body, check_contact, v, &err) != KAP_OK)
         validation_refuse(v, "invalid", err.msg);
+    json_decref(stored);
 }
 
 /* Checks the references to `people`. `seen` has the names that were already checked, so that each is reported once. */

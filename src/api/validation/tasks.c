@@ -37,6 +37,7 @@ static void check_node(struct validation *v, const struct kap_graph_node *node)
     bool changes_only = false;
     v->subject.line = node->line;
     v->subject.character = node->character;
+    validation_check_fields(v, node);
     for (size_t i = 0; i < KAP_COUNT(references); i++) {
         if (node->type != references[i].type)
             continue;

@@ -72,9 +72,23 @@ void validation_add_handler(struct validation *v, const json_t *body)
 
 void validation_require_handler(struct validation *v, struct kap_str topic)
 {
+    validation_mark_used(v->used_topics, topic);
     if ((v->site->topics || validation_is_listed(v, "complete", "handlers")) &&
         get_whole_topic(v, topic)->nhandlers == 0)
         validation_warn(v, "no-handler", "the topic %.*s has no handler, so nobody is notified", KAP_STR_ARG(topic));
+}
+
+/* Returns true if the handler seems to take "severity" for the level of the node's alerts, which it is in silences and
+ * inhibitions. If the data may have such a tag, only a server says so, because `check -strict` fails on a warning. The
+ * tasks of rule files, which send to KAP_POSTED_TOPIC, do have the tag. */
+static bool mistakes_severity(const struct validation *v, const struct known_handler *h,
+                              const struct kap_alert_outline *a)
+{
+    for (size_t i = 0; i < a->kept.n; i++)
+        if (kap_str_is(a->kept.v[i], "severity"))
+            return false;
+    return (v->site->topics || kap_alert_drops_tag(a, KAP_STR("severity"))) &&
+           !kap_str_is(a->topic, KAP_POSTED_TOPIC) && validation_compares_severity(kap_tick_lambda_expr(h->match));
 }
 
 /* Warns about each tag that the match of `h` needs and that the alert node `a` of `task` drops. Tags that are keys of
@@ -82,11 +96,19 @@ void validation_require_handler(struct validation *v, struct kap_str topic)
 static void check_tags(struct validation *v, const struct known_handler *h, const char *task,
                        const struct kap_alert_outline *a, json_t *reported)
 {
-    if (!h->match || (!a->has_only_kept && a->deleted.n == 0))
+    const bool has_wrong_severity = h->match && mistakes_severity(v, h, a);
+    if (!h->match || (!a->has_only_kept && a->deleted.n == 0 && !has_wrong_severity))
         return;
     json_t *tags = json_object(), *value;
     const char *tag;
     validation_list_tags(kap_tick_lambda_expr(h->match), kap_str(task), tags);
+    if (has_wrong_severity && json_object_get(tags, "severity") && !json_object_get(reported, "severity")) {
+        validation_warn(v, "match",
+                        "the handler %s matches the tag \"severity\", which %s does not set; for the level of "
+                        "its alerts, write level() == CRITICAL",
+                        h->id, *task ? task : "this rule");
+        json_object_set_new(reported, "severity", json_true());
+    }
     json_object_foreach(tags, tag, value)
     {
         if (json_object_get(reported, tag) || !kap_alert_drops_tag(a, kap_str(tag)))
@@ -128,6 +150,7 @@ void validation_add_alerts(struct validation *v, const struct kap_graph *g)
         struct known_alert own = { v->subject.id, &outline->v[i] };
         struct known_topic *t = get_whole_topic(v, own.outline->topic);
         json_t *reported = json_object();
+        validation_mark_used(v->used_topics, own.outline->topic);
         v->subject.line = own.outline->line;
         v->subject.character = own.outline->character;
         for (size_t k = 0; k < t->nhandlers; k++)
@@ -146,7 +169,10 @@ static void check_stored_alert(void *ctx, struct kap_str task, const struct kap_
 {
     struct validation *v = ctx;
     struct known_topic *t = kap_map_get(v->topics, a->topic);
-    if (!t || !validation_keeps_stored(v, "tasks", task.p))
+    if (!validation_keeps_stored(v, "tasks", task.p))
+        return;
+    validation_mark_used(v->used_topics, a->topic);
+    if (!t)
         return;
     for (size_t i = 0; i < t->nalerts; i++)
         check_ids(v, &t->alerts[i], task.p, a);

@@ -67,7 +67,13 @@ json_t *kap_validate_proposal(const struct kap_validation_site *site, const json
         { "inhibitions", "inhibition", validation_check_inhibition },
     };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct validation v = { site, proposal, json_array(), .arena = arena, .topics = kap_map_new() };
+    struct validation v = { site,
+                            proposal,
+                            json_array(),
+                            .arena = arena,
+                            .topics = kap_map_new(),
+                            .used_topics = json_object(),
+                            .used_schedules = json_object() };
     for (size_t i = 0; i < KAP_COUNT(passes); i++) {
         json_t *all = json_object_get(proposal, passes[i].kinds), *body;
         const char *id;
@@ -79,6 +85,9 @@ json_t *kap_validate_proposal(const struct kap_validation_site *site, const json
     }
     validation_compare_stored_tasks(&v);
     validation_check_removals(&v);
+    validation_check_unused(&v);
     validation_free_topics(&v);
+    json_decref(v.used_topics);
+    json_decref(v.used_schedules);
     return v.findings;
 }

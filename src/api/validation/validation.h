@@ -1,8 +1,8 @@
 /* Finds mistakes in definitions (tasks, handlers, ..) and between them, without storing anything. It is used by
  * `kapacitor check`, `define` and `apply`, by the API, and by the forms of the console.
  *
- * The input is a *proposal*: definitions by kind and ID, each in the format that the API takes. A task that is null
- * stands for the stored one.
+ * The input is a *proposal*: definitions by kind and ID, each in the format that the API takes. A task or a person
+ * that is null stands for the stored one.
  *     {"templates": {ID: ..}, "tasks": {ID: ..}, "handlers": {"TOPIC/ID": ..}, "people": {ID: ..},
  *      "schedules": {ID: ..}, "inhibitions": {ID: ..}, "complete": ["tasks"], "configures": ["slack"]}
  * For the kinds in "complete", the proposal replaces all stored definitions. The configuration sections in "configures"

@@ -105,6 +105,42 @@ TEST(unknown_names_in_a_script_are_named)
     expect_findings("", "batch|query('SELECT v FROM d.r.m').period(1m).cron('x')|log()", NULL, "script");
 }
 
+#define READS(condition) ALERT ".warn(lambda: " condition ")"
+
+TEST(a_field_that_a_node_has_replaced_is_named)
+{
+    static const char *const wrong[] = {
+        BY_HOST WINDOW "|mean('v')" READS("\"v\" < 10"),
+        BY_HOST WINDOW "|mean('v').as('m')|log()" READS("\"mean\" < 10"),
+        BY_HOST WINDOW "|max('v')" READS("abs(\"v\") > 1.0"),
+        BY_HOST WINDOW "|sum('v')|where(lambda: \"w\" > 1)|log()",
+        BY_HOST "|eval(lambda: \"v\" * 2.0).as('twice')" READS("\"v\" > 1"),
+    };
+    static const char *const right[] = {
+        BY_HOST WINDOW "|mean('v')" READS("\"mean\" < 10 AND \"host\" == 'a' AND hour(\"time\") > 8"),
+        BY_HOST WINDOW "|mean('v').as('v')" READS("\"v\" < 10"),
+        BY_HOST WINDOW "|max('v')" READS("\"w\" > 1"),
+        BY_HOST WINDOW "|mean('v')|default().field('v', 1.0)" READS("\"v\" < 10"),
+        BY_HOST WINDOW "|mean('v')|stateCount(lambda: \"mean\" > 1)" READS("\"state_count\" > 2"),
+        BY_HOST WINDOW "|mean('v')|derivative('mean')" READS("\"mean\" > 2"),
+        BY_HOST WINDOW "|mean('v')" READS("isPresent(\"v\") AND \"v\" > 1"),
+        BY_HOST "|eval(lambda: \"v\" * 2.0).as('twice').keep()" READS("\"v\" > 1"),
+    };
+    for (size_t i = 0; i < KAP_COUNT(wrong); i++)
+        expect_findings("", wrong[i], NULL, "invalid");
+    for (size_t i = 0; i < KAP_COUNT(right); i++)
+        expect_findings("", right[i], NULL, "");
+}
+
+TEST(severity_is_not_the_level_and_an_address_needs_its_at_sign)
+{
+    expect_findings("\"severity\" =~ /warning|critical/", BY_HOST WINDOW ALERT, NULL, "match");
+    expect_findings("\"severity\" == 'emerg'", BY_HOST WINDOW ALERT, NULL, "dropped-tag");
+    expect_findings("\"severity\" == 'critical'", BY_HOST "|groupBy('severity')" WINDOW ALERT, NULL, "");
+    expect_findings("", BY_HOST ALERT ".email('a@example.org, ben.example.org')", NULL, "invalid");
+    expect_findings("", BY_HOST ALERT ".email('root', 'A. B <a@example.org>', '{{ .Tags.owner }}')", NULL, "");
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
