@@ -30,6 +30,7 @@ static void print_help(FILE *to)
         "tickfmt: formats TICKscripts.\n\nusage: tickfmt [options] [FILE...]    no file, or \"-\": standard input\n\n"
         "options:\n");
     kap_flags_print(flags, &out);
+    kap_buf_adds(&out, "\nExample:\n  tickfmt -w tasks/*.tick\n");
     fwrite(out.p, 1, out.n, to);
 }
 
