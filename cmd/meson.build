@@ -2,14 +2,13 @@
 programs = {
     'kapacitord': ['init.c', 'init_certificates.c', 'main.c'],
     'kapacitor': [
+        'alert_names.c',
         'apply.c',
         'apply_access.c',
         'audit.c',
         'backtest.c',
         'check.c',
         'compare.c',
-        'completion.c',
-        'completion_shells.c',
         'convert.c',
         'convert_accounts.c',
         'convert_hours.c',
@@ -40,6 +39,7 @@ programs = {
         'services.c',
         'show.c',
         'silence.c',
+        'syntax.c',
         'task_commands.c',
         'test.c',
         'tokens.c',
@@ -47,7 +47,7 @@ programs = {
         'users.c',
         'versions.c',
     ],
-    'kapacitor-ctl': ['crash.c', 'main.c', 'member.c', 'queue.c'],
+    'kapacitor-ctl': ['main.c'],
     'tickfmt': ['main.c'],
 }
 # `version` names the commit, also of an archive without a repository.

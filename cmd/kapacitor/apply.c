@@ -714,19 +714,13 @@ static int finish_run(struct apply_run *r)
 const char *apply_parse_arguments(const struct kap_command *self, char **args, size_t n, int *code)
 {
     struct kap_error err;
-    size_t used = 0;
-    const char *dir = n > 0 && args[0][0] != '-' ? args[0] : NULL;
-    const size_t skip = dir ? 1 : 0;
-    if (kap_flags_parse(self->flags, args + skip, n - skip, &used, &err) != KAP_OK) {
-        *code = kap_command_usage_error(self, err.msg);
+    if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK) {
+        *code = kap_command_usage_error(err.msg);
         return NULL;
     }
-    used += skip;
-    if (!dir && used < n)
-        dir = args[used++];
-    if (dir && used == n)
-        return dir;
-    *code = kap_command_usage_error(self, dir ? "Only one directory can be given." : "Must provide a directory.");
+    if (n == 1)
+        return args[0];
+    *code = kap_command_usage_error(n ? "Only one directory can be given." : "Must provide a directory.");
     return NULL;
 }
 
@@ -822,7 +816,6 @@ static const struct kap_flag apply_flags[] = {
 };
 
 const struct kap_command kap_apply_commands[] = {
-    { "apply", "Apply a directory of tasks, templates, handlers, users, schedules and configuration to the server.",
-      "[options] DIR", apply_flags, run_apply },
+    { "apply", apply_flags, run_apply },
     { 0 },
 };

@@ -66,11 +66,11 @@ static int run_audit(struct kap_client *c, const struct kap_command *self, char 
     json_t *response, *change;
     size_t i;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n > 0)
-        return kap_command_usage_error(self, "Takes no arguments");
+        return kap_command_usage_error("Takes no arguments");
     if (last && (kap_duration_parse_influx(kap_str(last), &last_ns, NULL) != KAP_OK || last_ns <= 0))
-        return kap_command_usage_error(self, "-last must be a duration like 24h or 7d");
+        return kap_command_usage_error("-last must be a duration like 24h or 7d");
     kap_buf_adds(&path, "/audit?from=");
     kap_time_rfc3339nano(&path, kap_clock_wall(&kap_clock_system) - last_ns);
     add_parameter(&path, "user", user);
@@ -95,7 +95,6 @@ static int run_audit(struct kap_client *c, const struct kap_command *self, char 
 }
 
 const struct kap_command kap_audit_commands[] = {
-    { "audit", "List who changed tasks, handlers, users and the configuration, and how.", "[options]", flags,
-      run_audit },
+    { "audit", flags, run_audit },
     { 0 },
 };

@@ -43,9 +43,9 @@ static int print_error(const struct kap_error *err, const struct kap_backtest_sc
 }
 
 /* Prints a usage error. Returns 1 instead of the usual 2, which this command reserves for -at-most. */
-static int print_usage_error(const struct kap_command *self, const char *what)
+static int print_usage_error(const char *what)
 {
-    (void)kap_command_usage_error(self, what);
+    (void)kap_command_usage_error(what);
     return EXIT_INVALID;
 }
 
@@ -251,7 +251,8 @@ static void handle_line(struct response_reader *reader, json_t *line)
     json_t *result = json_object_get(line, "result");
     const char *error = json_string_value(json_object_get(line, "error"));
     if (progress && reader->shows_progress)
-        fprintf(stderr, "\r%3.0f %%, %" PRId64 " points", 100 * json_real_value(json_object_get(progress, "done")),
+        dprintf(STDERR_FILENO, "\r%3.0f %%, %" PRId64 " points",
+                100 * json_real_value(json_object_get(progress, "done")),
                 (int64_t)kap_json_get_int(progress, "points"));
     if (result)
         reader->result = json_incref(result);
@@ -328,7 +329,7 @@ static enum kap_status run_on_server(struct kap_client *c, const struct kap_back
         return kap_fail(err, KAP_EINVAL, "the script is no text in UTF-8");
     enum kap_status st = kap_client_follow_post(c, "/backtests", kap_str(text), on_response_chunk, &reader, err);
     if (reader.shows_progress)
-        fputs("\r                              \r", stderr);
+        dprintf(STDERR_FILENO, "\r                              \r");
     *ret = reader.result;
     if (st == KAP_OK && reader.error)
         st = kap_fail(err, KAP_EINVAL, "%s", reader.error);
@@ -484,18 +485,18 @@ static int run_backtest(struct kap_client *c, const struct kap_command *self, ch
     json_t *result = NULL;
     int64_t at_most;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return print_usage_error(self, err.msg);
+        return print_usage_error(err.msg);
     if (n != 1)
-        return print_usage_error(self, "Must provide one script or task.");
+        return print_usage_error("Must provide one script or task.");
     const char *complaint = check_flags(&at_most, &b.long_ns);
     if (complaint)
-        return print_usage_error(self, complaint);
+        return print_usage_error(complaint);
     const bool is_rule_file = kap_rule_file_has_extension(args[0]) && !is_task_id(args[0]);
     if (is_rule_file &&
         (options.data || options.compare || options.vars || options.values || options.influxdb || options.dbrps.n))
-        return print_usage_error(self, "-data, -compare, -vars, -values, -influxdb and -dbrp are not for rule files.");
+        return print_usage_error("-data, -compare, -vars, -values, -influxdb and -dbrp are not for rule files.");
     if (!is_rule_file && options.alert)
-        return print_usage_error(self, "-alert needs a rule file.");
+        return print_usage_error("-alert needs a rule file.");
     b.data = options.data;
     b.values = kap_str(options.values ? options.values : "");
     enum kap_status st = read_range(&b, &err);
@@ -538,9 +539,6 @@ static const struct kap_flag flags[] = {
 };
 
 const struct kap_command kap_backtest_commands[] = {
-    { "backtest",
-      "Show what a rule would have sent on past data. Nothing is sent or written. The exit code is 1 when the rule or "
-      "the data cannot be read, or the rule fails for each point.",
-      "SCRIPT|RULE-FILE|TASK [options]", flags, run_backtest, "<files>" },
+    { "backtest", flags, run_backtest },
     { 0 },
 };

@@ -416,11 +416,11 @@ static int run_check(struct kap_client *c, const struct kap_command *self, char 
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n == 0)
-        return kap_command_usage_error(self, "Must provide at least one file.");
+        return kap_command_usage_error("Must provide at least one file.");
     if (options.pipeline && strcmp(options.pipeline, "dot") != 0 && strcmp(options.pipeline, "json") != 0)
-        return kap_command_usage_error(self, "-pipeline is dot or json.");
+        return kap_command_usage_error("-pipeline is dot or json.");
     struct check_run r = { 0 };
     const bool is_ready = read_config(&r.config, &err) == KAP_OK && read_vars(&r.vars, &err) == KAP_OK;
     const int code = is_ready ? check_paths(&r, args, n) : kap_program_report_error(&err);
@@ -440,7 +440,6 @@ static const struct kap_flag flags[] = {
 };
 
 const struct kap_command kap_check_commands[] = {
-    { "check", "Check scripts, other definitions, or a directory for apply, without a server. Errors give exit code 1.",
-      "[options] FILE|DIR..", flags, run_check, "<files>" },
+    { "check", flags, run_check },
     { 0 },
 };

@@ -1,55 +1,36 @@
 /* The commands of `kapacitor`, the command-line client of the server's HTTP API, and the helpers that they share.
  *
- * Each source file exports a table of its commands. main.c finds a command there by name and runs it; the help and the
- * shell completion are generated from the same tables. The program has one thread and runs one command. */
+ * Each source file exports a table of its commands. syntax.c says how users spell them, and has their help. The program
+ * has one thread and runs one command. */
 #ifndef KAP_CMD_KAPACITOR_COMMANDS_H
 #define KAP_CMD_KAPACITOR_COMMANDS_H
 
 #include "client/format.h"
 #include "client/program.h"
-
-/* One command, such as `kapacitor define`. */
-struct kap_command {
-    const char *name;
-    /* The short description in the list of commands. */
-    const char *summary;
-    /* The synopsis that the help prints after the command's name. */
-    const char *usage;
-    /* The command's flags, ending with an empty entry, or NULL if it has none. */
-    const struct kap_flag *flags;
-    /* Runs the command and returns the program's exit code. `c` is the client for the server, and `self` is this entry.
-     * `args` are the `n` words after the command's name. */
-    int (*run)(struct kap_client *c, const struct kap_command *self, char **args, size_t n);
-    /* The words that a shell offers after the command, separated by spaces, or NULL for none. "<files>" stands for file
-     * names, and a kind such as "<tasks>" for the IDs that the server lists. */
-    const char *completions;
-};
+#include "client/syntax.h"
 
 /* The command tables of the source files. Each ends with an entry whose name is NULL. */
 extern const struct kap_command kap_define_commands[], kap_task_commands[], kap_check_commands[], kap_test_commands[],
     kap_backtest_commands[], kap_apply_commands[], kap_show_commands[], kap_top_commands[], kap_explain_commands[],
     kap_server_commands[], kap_delivery_commands[], kap_open_alert_commands[], kap_replay_commands[],
-    kap_service_commands[], kap_completion_commands[], kap_user_commands[], kap_token_commands[],
-    kap_compare_commands[], kap_audit_commands[], kap_version_commands[], kap_oncall_commands[], kap_export_commands[],
-    kap_silence_commands[];
+    kap_service_commands[], kap_user_commands[], kap_token_commands[], kap_compare_commands[], kap_audit_commands[],
+    kap_version_commands[], kap_oncall_commands[], kap_export_commands[], kap_silence_commands[];
 extern const struct kap_command kap_convert_commands[];
-/* These append the completion script for zsh and for fish to `out`. */
-void kap_completion_zsh(struct kap_buf *out);
-void kap_completion_fish(struct kap_buf *out);
-/* All command tables, in the order of the help. The array ends with NULL. */
-extern const struct kap_command *const kap_command_groups[];
+/* The forms of the command line, with all command tables. */
+extern const struct kap_cli kap_command_line;
 
-/* Prints the complaint `what` and the command's help to standard error. Returns the exit code KAP_EXIT_ARGUMENTS. */
-int kap_command_usage_error(const struct kap_command *self, const char *what);
-/* Appends the command's synopsis, summary and flags to `out`. */
-void kap_command_help(const struct kap_command *self, struct kap_buf *out);
+/* Prints the complaint `what` and the usage of the running command to standard error. Returns the exit code
+ * KAP_EXIT_ARGUMENTS. */
+int kap_command_usage_error(const char *what);
+/* Does the same for an unknown verb or a wrong number of arguments, and derives the complaint from the syntax. */
+int kap_command_report_mismatch(void);
 /* Prints the line of a TICKscript that the error `message` refers to, with a caret and a suggestion, to standard error.
  * The script is evaluated again to get the suggestion, which is dropped if the local error is not the one in `message`.
  * `is_template` says that the script is that of a template, not of a task. */
 void kap_command_show_script_error(struct kap_str script, const char *message, bool is_template);
-/* Prints the command's help and "Error: `what`" to standard error, and returns the exit code KAP_EXIT_FAILED. Commands
+/* Prints "Error: `what`" and the usage to standard error, and returns the exit code KAP_EXIT_FAILED. Commands
  * use it instead of kap_command_usage_error() where the client of Kapacitor 1.5.7 exits with that code. */
-int kap_command_missing_argument(const struct kap_command *self, const char *what);
+int kap_command_missing_argument(const char *what);
 /* Set by the flag -json. A command offers that flag by putting KAP_JSON_FLAG into its table of flags. */
 extern bool kap_command_json;
 #define KAP_JSON_FLAG \

@@ -539,11 +539,11 @@ static int run_compare(struct kap_client *client, const struct kap_command *self
     int64_t last_ns = 0;
     (void)client; /* The default server is not used, because the arguments name both sides. */
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (collect)
-        return n == 1 ? run_collect(args[0]) : kap_command_usage_error(self, "Must name the server");
+        return n == 1 ? run_collect(args[0]) : kap_command_usage_error("Must name the server");
     if (n != 2)
-        return kap_command_usage_error(self, "Must name two servers, or files");
+        return kap_command_usage_error("Must name two servers, or files");
     enum kap_status st = read_duration("last", last, DEFAULT_LAST_NS, &last_ns, &err);
     if (st == KAP_OK)
         st = read_duration("near", near, DEFAULT_NEAR_NS, &c.near_ns, &err);
@@ -564,11 +564,6 @@ static int run_compare(struct kap_client *client, const struct kap_command *self
 }
 
 const struct kap_command kap_compare_commands[] = {
-    { "compare", "List the alerts in which two servers differ, with the reason as far as it is known.",
-      "[-last 24h] URL URL\n       kapacitor compare [-last 24h] FILE URL\n       kapacitor compare -collect FILE "
-      "[-every "
-      "10s] [-for 24h] URL\n\n"
-      "A file was written by -collect, or by the handler log of a server. The exit code is 3 if alerts differ.",
-      flags, run_compare, "<files>" },
+    { "compare", flags, run_compare },
     { 0 },
 };

@@ -222,9 +222,9 @@ static int run_convert(struct kap_client *c, const struct kap_command *self, cha
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n != 2 || !*args[1])
-        return kap_command_usage_error(self, "Must provide a file and a directory.");
+        return kap_command_usage_error("Must provide a file and a directory.");
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct conversion cv = { args[0],
                              arena,
@@ -253,7 +253,6 @@ static const struct kap_flag flags[] = {
 };
 
 const struct kap_command kap_convert_commands[] = {
-    { "convert", "Convert an alertmanager.yml to a directory for apply. Errors give exit code 1, lost settings 3.",
-      "[options] FILE DIR", flags, run_convert, "<files>" },
+    { "convert", flags, run_convert },
     { 0 },
 };

@@ -169,23 +169,22 @@ static void show_warnings(struct kap_client *c, const char *kinds, json_t *defin
     json_decref(proposal);
 }
 
-/* Parses the flags that follow the ID in `args[0]`. On a usage error, prints it, sets `*code` to the exit code and
+/* Parses the flags, and moves the ID to `args[0]`. On a usage error, prints it, sets `*code` to the exit code and
  * returns false. `missing` is the message for a missing ID. */
 static bool read_arguments(const struct kap_command *self, char **args, size_t n, const char *missing, int *code)
 {
-    size_t used;
     struct kap_error err;
+    if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK) {
+        *code = kap_command_usage_error(err.msg);
+        return false;
+    }
     if (n == 0 || args[0][0] == '-') {
-        *code = kap_command_usage_error(self, missing);
+        *code = kap_command_usage_error(missing);
         return false;
     }
-    if (kap_flags_parse(self->flags, args + 1, n - 1, &used, &err) != KAP_OK) {
-        *code = kap_command_usage_error(self, err.msg);
-        return false;
-    }
-    if (used != n - 1) {
-        KAP_AUTO_FREE char *what = kap_asprintf("Unexpected argument \"%s\".", args[1 + used]);
-        *code = kap_command_usage_error(self, what);
+    if (n > 1) {
+        KAP_AUTO_FREE char *what = kap_asprintf("Unexpected argument \"%s\".", args[1]);
+        *code = kap_command_usage_error(what);
         return false;
     }
     return true;
@@ -263,7 +262,7 @@ static void suggest_handler_kind(const json_t *spec, struct kap_error *err)
 static int define_topic_handler(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     if (n != 1)
-        return kap_command_usage_error(self, "Must provide a path to a handler file.");
+        return kap_command_usage_error("Must provide a path to a handler file.");
     struct kap_error err;
     json_t *list = NULL, *defined = json_object();
     enum kap_status st = read_file(args[0], kap_handler_file_read, &list, &err);
@@ -305,11 +304,8 @@ static const struct kap_flag template_flags[] = {
 };
 
 const struct kap_command kap_define_commands[] = {
-    { "define", "Create or change a task; a running one is reloaded. Omitted options keep their values.",
-      "TASK-ID [options]", task_flags, define_task, "<tasks>" },
-    { "define-template", "Create or change a template; its tasks are reloaded.", "TEMPLATE-ID [options]",
-      template_flags, define_template, "<templates>" },
-    { "define-topic-handler", "Create or change handlers of topics from a YAML or JSON file.", "FILE", NULL,
-      define_topic_handler, "<files>" },
+    { "define", task_flags, define_task },
+    { "define-template", template_flags, define_template },
+    { "define-topic-handler", NULL, define_topic_handler },
     { 0 },
 };

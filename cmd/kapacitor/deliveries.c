@@ -82,8 +82,8 @@ static int run_deliveries(struct kap_client *c, const struct kap_command *self, 
     static const char *const keys[] = { "topic", "handler", "event", "level", "state", "since", "attempts", "error" };
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
-    return n ? kap_command_usage_error(self, "Takes no arguments")
+        return kap_command_usage_error(err.msg);
+    return n ? kap_command_usage_error("Takes no arguments")
              : list_as_table(c, "deliveries", columns, keys, KAP_COUNT(columns));
 }
 
@@ -119,12 +119,12 @@ static int run_dead_letters(struct kap_client *c, const struct kap_command *self
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n == 1 && strcmp(args[0], "list") == 0)
         return list_dead_letters(c);
     const bool replay = n > 1 && strcmp(args[0], "replay") == 0;
     if (!replay && !(n > 1 && strcmp(args[0], "delete") == 0))
-        return kap_command_usage_error(self, "Must specify 'list', 'replay' or 'delete', the latter with IDs or 'all'");
+        return kap_command_report_mismatch();
     enum kap_status st = KAP_OK;
     if (n == 2 && strcmp(args[1], "all") == 0)
         st = replay_or_delete_all(c, replay, &err);
@@ -135,10 +135,7 @@ static int run_dead_letters(struct kap_client *c, const struct kap_command *self
 }
 
 const struct kap_command kap_delivery_commands[] = {
-    { "deliveries", "List pending deliveries, with the last response of their endpoints.", "[-json]", json_flags,
-      run_deliveries, NULL },
-    { "dead-letters", "List, replay or delete deliveries that have failed permanently.",
-      "list\n       kapacitor dead-letters replay all|ID...\n       kapacitor dead-letters delete all|ID...",
-      json_flags, run_dead_letters, "list replay delete" },
+    { "deliveries", json_flags, run_deliveries },
+    { "dead-letters", json_flags, run_dead_letters },
     { 0 },
 };

@@ -179,11 +179,11 @@ static int run_trace(struct kap_client *c, const struct kap_command *self, char 
     struct kap_error err;
     int64_t left = -1;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n != 1)
-        return kap_command_usage_error(self, "Must specify one task ID");
+        return kap_command_usage_error("Must specify one task ID");
     if (count && (!kap_str_to_i64(kap_str(count), &left) || left < 1))
-        return kap_command_usage_error(self, "-count is a number from 1 on");
+        return kap_command_usage_error("-count is a number from 1 on");
     if (only_node && check_node(c, args[0], &err) != KAP_OK)
         return kap_program_report_error(&err);
     KAP_AUTO_BUF struct kap_buf query = { 0 };
@@ -256,11 +256,11 @@ static int run_explain(struct kap_client *c, const struct kap_command *self, cha
     struct kap_error err;
     int64_t wait_ns = 2 * KAP_S;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n != 1)
-        return kap_command_usage_error(self, "Must specify one task ID");
+        return kap_command_usage_error("Must specify one task ID");
     if (wait_for && (kap_duration_parse_go(kap_str(wait_for), &wait_ns, NULL) != KAP_OK || wait_ns < 0))
-        return kap_command_usage_error(self, "-wait is a duration such as 10s");
+        return kap_command_usage_error("-wait is a duration such as 10s");
     json_t *last = json_object(), *response = NULL;
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "/explain/");
@@ -302,9 +302,7 @@ static const struct kap_flag trace_flags[] = {
 };
 
 const struct kap_command kap_explain_commands[] = {
-    { "explain", "Show what each node of a running task does, and why it drops points.",
-      "[-wait DURATION] [-json] TASK-ID", explain_flags, run_explain, "<tasks>" },
-    { "trace", "Follow points through the nodes of a running task.",
-      "[-count N] [-every N] [-limit N] [-node NAME] [-json] TASK-ID", trace_flags, run_trace, "<tasks>" },
+    { "explain", explain_flags, run_explain },
+    { "trace", trace_flags, run_trace },
     { 0 },
 };

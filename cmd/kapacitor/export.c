@@ -229,7 +229,7 @@ static int export_definitions(struct kap_client *c, const struct kap_command *se
     if (!dir)
         return code;
     if (options.secrets.folder && options.secrets.env_file)
-        return kap_command_usage_error(self, "Only one of -secret-files and -secret-env can be given.");
+        return kap_command_usage_error("Only one of -secret-files and -secret-env can be given.");
     struct export_run r = { dir };
     struct kap_error err;
     if (definitions_fetch(c, &r.on_server, &err) != KAP_OK)
@@ -256,7 +256,6 @@ static const struct kap_flag export_flags[] = {
 };
 
 const struct kap_command kap_export_commands[] = {
-    { "export", "Write all definitions except users and the configuration to a directory, as apply reads them.",
-      "[options] DIR", export_flags, export_definitions },
+    { "export", export_flags, export_definitions },
     { 0 },
 };

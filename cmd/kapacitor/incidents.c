@@ -50,8 +50,13 @@ static void add_name(struct kap_buf *out, const json_t *incident)
         kap_buf_addf(out, " (%lld times)", (long long)kap_json_get_int(incident, "times"));
 }
 
+static json_int_t count_unsilenced(const json_t *incident)
+{
+    return kap_json_get_int(incident, "open") - kap_json_get_int(incident, "silenced");
+}
+
 /* Appends who first acknowledged the incident, with their note ("ann: new disk is on its way") or else with the delay
- * ("ben after 2 min"). Appends "nobody" if it was not acknowledged. */
+ * ("ben after 2 min"). Appends "nobody" if it was not acknowledged, and "ann (1 of 7)" if only in part. */
 static void add_acknowledger(struct kap_buf *out, const json_t *incident)
 {
     const json_t *first = json_array_get(json_object_get(incident, "by"), 0);
@@ -60,6 +65,9 @@ static void add_acknowledger(struct kap_buf *out, const json_t *incident)
         return;
     }
     kap_buf_adds(out, kap_json_get_cstr(first, "name"));
+    const json_t *count = json_object_get(first, "count"); /* Servers up to 0.4.0 do not send it. */
+    if (count && json_integer_value(count) < count_unsilenced(incident))
+        kap_buf_addf(out, " (%lld of %lld)", json_integer_value(count), count_unsilenced(incident));
     if (*kap_json_get_cstr(first, "note")) {
         kap_buf_addf(out, ": %s", kap_json_get_cstr(first, "note"));
         return;
@@ -160,7 +168,27 @@ int kap_alerts_print_report(struct kap_client *c, const char *last)
     return kap_command_print(&out);
 }
 
-int kap_alerts_list_incidents(struct kap_client *c, const char *last)
+/* Appends the incident's state in the words of `alert list`, or "1 of 7 acknowledged". */
+static void add_state(struct kap_buf *out, const json_t *incident)
+{
+    const char *state = kap_json_get_cstr(incident, "state");
+    const json_int_t acknowledged = kap_json_get_int(incident, "acknowledged");
+    if (acknowledged > 0 && acknowledged < count_unsilenced(incident))
+        kap_buf_addf(out, "%lld of %lld acknowledged", acknowledged, count_unsilenced(incident));
+    else if (strcmp(state, "free") == 0)
+        kap_buf_adds(out, "unacknowledged");
+    else
+        kap_buf_adds(out, strcmp(state, "taken") == 0 ? "acknowledged" : state);
+}
+
+/* Returns the highest level of the open alerts, as the console shows it, or of all alerts if none is open. */
+static const char *get_current_level(const json_t *incident)
+{
+    const char *level = kap_json_get_cstr(incident, "open-level");
+    return *level && kap_json_get_int(incident, "open") ? level : kap_json_get_cstr(incident, "level");
+}
+
+int kap_alerts_list_incidents(struct kap_client *c, const char *last, bool has_api_states)
 {
     static const struct kap_text_column columns[] = {
         { "ID", 0, false, false },    { "Level", 0, false, false }, { "Since", 0, false, false },
@@ -182,10 +210,14 @@ int kap_alerts_list_incidents(struct kap_client *c, const char *last)
     {
         KAP_AUTO_FREE char *open = kap_asprintf("%lld of %lld", (long long)kap_json_get_int(incident, "open"),
                                                 (long long)kap_json_get_int(incident, "alerts"));
+        KAP_AUTO_BUF struct kap_buf state = { 0 }, since = { 0 };
+        const char *begun = kap_json_get_cstr(incident, "begun");
+        add_state(&state, incident);
         const char *const cells[] = { kap_json_get_cstr(incident, "id"),
-                                      kap_json_get_cstr(incident, "level"),
-                                      kap_json_get_cstr(incident, "begun"),
-                                      kap_json_get_cstr(incident, "state"),
+                                      has_api_states ? kap_json_get_cstr(incident, "level")
+                                                     : get_current_level(incident),
+                                      has_api_states ? begun : kap_command_shorten_time(begun, &since),
+                                      has_api_states ? kap_json_get_cstr(incident, "state") : kap_buf_str(&state).p,
                                       open,
                                       kap_json_get_cstr(incident, "name") };
         kap_text_table_add_row(t, cells);

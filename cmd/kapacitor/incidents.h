@@ -11,7 +11,8 @@
 /* Prints a summary of the period `last`, 12 hours by default: the open and ended incidents, who acknowledged them, and
  * the notifications. */
 int kap_alerts_print_report(struct kap_client *c, const char *last);
-/* Lists the open incidents and, if `last` is not NULL, those that ended within that time. At most 1000 are listed. */
-int kap_alerts_list_incidents(struct kap_client *c, const char *last);
+/* Lists the open incidents and, if `last` is not NULL, those that ended within that time. At most 1000 are listed.
+ * With `has_api_states` the table says "free" and "taken", which scripts expect of `alerts incidents`. */
+int kap_alerts_list_incidents(struct kap_client *c, const char *last, bool has_api_states);
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "client/table.h"
 #include "commands.h"
+#include "findings.h"
 
 #include <stdio.h>
 
@@ -17,10 +18,9 @@ static const char *from, *to;
 static bool is_forced;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "from", &from,
-      "With override: when it begins, such as '2027-01-04 18:00' in the zone of the schedule. Default: now." },
-    { KAP_FLAG_STRING, "to", &to, "With override: when it ends." },
-    { KAP_FLAG_BOOL, "force", &is_forced,
-      "With remove person: remove them even if a schedule or an override names them." },
+      "When it begins, such as '2027-01-04 18:00' in the zone of the schedule. Default: now." },
+    { KAP_FLAG_STRING, "to", &to, "When it ends." },
+    { KAP_FLAG_BOOL, "force", &is_forced, "Delete a person even if a schedule or an override names them." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -119,6 +119,24 @@ static void add_problems(const json_t *list, const char *prefix, json_t *out)
     }
 }
 
+/* Prints a warning for each contact of these people that has no valid destination. */
+static void warn_about_contacts(struct kap_client *c, const json_t *people)
+{
+    json_t *stored = json_object(), *proposal = json_pack("{s:o}", "people", stored), *finding;
+    size_t i;
+    for (i = 0; i < json_array_size(people); i++)
+        json_object_set_new(stored, kap_json_get_cstr(json_array_get(people, i), "id"), json_null());
+    json_t *findings = findings_fetch(c, proposal);
+    json_array_foreach(findings, i, finding)
+    {
+        KAP_AUTO_FREE char *person = kap_asprintf("person %s", kap_json_get_cstr(finding, "id"));
+        if (!finding_is_error(finding))
+            finding_print(finding, person, "warning");
+    }
+    json_decref(findings);
+    json_decref(proposal);
+}
+
 /* Prints the problems that the server has found in schedules and people. Fails if there are any, so that it can be used
  * in CI. */
 static int check_schedules(struct kap_client *c)
@@ -131,6 +149,7 @@ static int check_schedules(struct kap_client *c)
     const json_t *schedules = json_object_get(response, "schedules");
     json_t *problems = json_array();
     add_problems(schedules, "", problems);
+    warn_about_contacts(c, json_object_get(response, "people"));
     add_problems(json_object_get(response, "people"), "person ", problems);
     json_array_extend(problems, json_object_get(response, "problems"));
     for (size_t i = 0; i < json_array_size(problems); i++)
@@ -147,13 +166,13 @@ static int check_schedules(struct kap_client *c)
 }
 
 /* Creates an override, and prints its time range as the server has stored it. */
-static int put_override(struct kap_client *c, const struct kap_command *self, const char *schedule, const char *person)
+static int put_override(struct kap_client *c, const char *schedule, const char *person)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
     json_t *response, *body;
     if (!to)
-        return kap_command_usage_error(self, "Must say with -to when the override ends");
+        return kap_command_usage_error("Must say with -to when the override ends");
     body = json_pack("{s:s, s:s, s:s}", "schedule", schedule, "person", person, "to", to);
     if (from)
         json_object_set_new(body, "from", json_string(from));
@@ -176,7 +195,7 @@ static int put_override(struct kap_client *c, const struct kap_command *self, co
 
 /* Deletes a person, a schedule or an override, as `kind` selects. The server refuses to delete a person whom a schedule
  * or an override still names. With -force it only warns. */
-static int remove_definition(struct kap_client *c, const struct kap_command *self, const char *kind, const char *id)
+static int remove_definition(struct kap_client *c, const char *kind, const char *id)
 {
     static const char *const kinds[][2] = { { "person", "people" },
                                             { "schedule", "schedules" },
@@ -196,7 +215,7 @@ static int remove_definition(struct kap_client *c, const struct kap_command *sel
             fprintf(stderr, "`kapacitor oncall remove person -force %s` removes the person anyway.\n", id);
         return code;
     }
-    return kap_command_usage_error(self, "Must specify 'person', 'schedule' or 'override'");
+    return kap_command_usage_error("Must specify 'person', 'schedule' or 'override'");
 }
 
 /* Lets the server send a test message to each contact of the person. Fails if any of them fails. */
@@ -227,7 +246,7 @@ static int run_oncall(struct kap_client *c, const struct kap_command *self, char
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n == 1 && strcmp(args[0], "list") == 0)
         return list_schedules(c);
     if (n == 1 && strcmp(args[0], "check") == 0)
@@ -235,17 +254,13 @@ static int run_oncall(struct kap_client *c, const struct kap_command *self, char
     if (n == 2 && strcmp(args[0], "test") == 0)
         return test_contacts(c, args[1]);
     if (n == 3 && strcmp(args[0], "override") == 0)
-        return put_override(c, self, args[1], args[2]);
+        return put_override(c, args[1], args[2]);
     if (n == 3 && strcmp(args[0], "remove") == 0)
-        return remove_definition(c, self, args[1], args[2]);
-    return kap_command_usage_error(self, "Must specify 'list', 'check', 'test', 'override' or 'remove'");
+        return remove_definition(c, args[1], args[2]);
+    return kap_command_report_mismatch();
 }
 
 const struct kap_command kap_oncall_commands[] = {
-    { "oncall", "Show who is on call, check schedules, and override shifts.",
-      "list\n       kapacitor oncall check\n       kapacitor oncall test PERSON\n       kapacitor oncall override "
-      "[-from "
-      "TIME] -to TIME SCHEDULE PERSON\n       kapacitor oncall remove [-force] person|schedule|override ID",
-      flags, run_oncall, "list check test override remove" },
+    { "oncall", flags, run_oncall },
     { 0 },
 };

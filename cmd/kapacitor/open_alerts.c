@@ -5,10 +5,12 @@
  *
  * Each subcommand calls the API below /alerts, and its function returns the exit code. The subcommands `report` and
  * `incidents` are in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
+#include "alert_names.h"
 #include "base/clock.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "client/names.h"
 #include "client/table.h"
 #include "incidents.h"
 #include "alerts/state/succession.h"
@@ -17,55 +19,24 @@
  * authentication. */
 static const char *by, *to, *ack_duration, *note, *state, *at, *last;
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "by", &by, "With ack, end and retire: who does it. ack needs it without authentication." },
-    { KAP_FLAG_STRING, "to", &to, "With ack: hands the alerts over to this person, who is notified." },
+    { KAP_FLAG_STRING, "by", &by, "Who does it. ack needs it without authentication." },
+    { KAP_FLAG_STRING, "to", &to, "Hands the alerts over to this person, who is notified." },
     { KAP_FLAG_STRING, "for", &ack_duration,
       "With ack: the escalation begins again after this time. Default: never. With retire: points within this time do "
       "not bring the host back. Default: 10m." },
-    { KAP_FLAG_STRING, "note", &note, "With ack: a note that everybody sees." },
+    { KAP_FLAG_STRING, "note", &note, "A note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
-      "With list: unacknowledged, acknowledged, silenced or ended, separated by commas. Default: "
+      "unacknowledged, acknowledged, silenced or ended, separated by commas. Default: "
       "the first two." },
-    { KAP_FLAG_STRING, "at", &at, "With why: the state at this time (UTC), such as 03:05. Default: now." },
+    { KAP_FLAG_STRING, "at", &at, "The state at this time (UTC), such as 03:05. Default: now." },
     { KAP_FLAG_STRING, "last", &last,
-      "With report: the time that it covers. Default: 12h. With incidents: also those that ended in this time." },
+      "Also list the incidents that have ended in this time. Default for a report: 12h." },
     KAP_JSON_FLAG,
     { 0 },
 };
 
-/* Fetches all pages of the alerts that match the filter and -state into one array, which the caller owns. `*ret_total`
- * is the server's count, which is greater than the array's size if the list changed while it was read. */
-static enum kap_status fetch_alerts(struct kap_client *c, const char *filter, json_t **ret, size_t *ret_total,
-                                    struct kap_error *err)
-{
-    KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *all = json_array(), *response;
-    size_t total = 0, before;
-    do {
-        before = json_array_size(all);
-        kap_buf_reset(&path);
-        kap_buf_addf(&path, "/alerts/events?limit=1000&offset=%zu&filter=", before);
-        kap_client_escape(&path, filter);
-        if (state) {
-            kap_buf_adds(&path, "&state=");
-            kap_client_escape(&path, state);
-        }
-        const enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &response, err);
-        if (st != KAP_OK) {
-            json_decref(all);
-            return st;
-        }
-        json_array_extend(all, json_object_get(response, "events"));
-        total = (size_t)json_integer_value(json_object_get(response, "total"));
-        json_decref(response);
-    } while (json_array_size(all) < total && json_array_size(all) > before);
-    *ret = all;
-    *ret_total = total;
-    return KAP_OK;
-}
-
-/* Lists the alerts that match the filter made of `words`. */
-static int list_alerts(struct kap_client *c, char **words, size_t n)
+/* Lists the alerts that match the filter made of `words`. `incident` is the ID of their incident, or NULL for all. */
+static int list_alerts(struct kap_client *c, const char *incident, char **words, size_t n)
 {
     static const struct kap_text_column columns[] = {
         { "Topic", 0, false, false }, { "ID", 0, false, false }, { "Level", 0, false, false },
@@ -77,7 +48,8 @@ static int list_alerts(struct kap_client *c, char **words, size_t n)
     size_t i, total;
     for (i = 0; i < n; i++)
         kap_buf_addf(&filter, "%s%s", i ? " " : "", words[i]);
-    if (fetch_alerts(c, filter.n ? filter.p : "", &all, &total, &err) != KAP_OK)
+    const struct kap_alert_search search = { filter.p, incident ? KAP_OPEN_STATES ",ended" : state, incident };
+    if (kap_alerts_fetch(c, search, &all, &total, &err) != KAP_OK)
         return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(all);
@@ -102,25 +74,11 @@ static int list_alerts(struct kap_client *c, char **words, size_t n)
     return kap_command_print(&out);
 }
 
-/* Posts an action, such as an acknowledgement, for the named alerts to `path`. Each name is TOPIC/ID and is split at
- * its first slash, so the ID may contain slashes. */
-static int change_alerts(struct kap_client *c, const struct kap_command *self, const char *path, char **names, size_t n)
+/* Posts an action to `path`, with the flags. `key` is "alerts" or "incident", and `target` is borrowed. */
+static int post_action(struct kap_client *c, const char *path, const char *key, json_t *target)
 {
     struct kap_error err;
-    json_t *body = json_object(), *alerts = json_array();
-    for (size_t i = 0; i < n; i++) {
-        const char *slash = strchr(names[i], '/');
-        if (!slash) {
-            json_decref(body);
-            json_decref(alerts);
-            return kap_command_usage_error(self, "Alerts are named by TOPIC/ID");
-        }
-        json_t *name = json_object();
-        json_object_set_new(name, "topic", json_stringn(names[i], (size_t)(slash - names[i])));
-        json_object_set_new(name, "id", json_string(slash + 1));
-        json_array_append_new(alerts, name);
-    }
-    json_object_set_new(body, "alerts", alerts);
+    json_t *body = json_pack("{s:O}", key, target);
     if (by)
         json_object_set_new(body, "by", json_string(by));
     if (to)
@@ -132,6 +90,20 @@ static int change_alerts(struct kap_client *c, const struct kap_command *self, c
     const enum kap_status st = kap_client_call_json(c, "POST", path, body, NULL, &err);
     json_decref(body);
     return st == KAP_OK ? 0 : kap_program_report_error(&err);
+}
+
+/* Posts an action, such as an acknowledgement, for the named alerts and incidents. An incident is passed on as a whole,
+ * so that its acknowledgement also covers the alerts that join it later. */
+static int change_alerts(struct kap_client *c, const char *path, char **names, size_t n)
+{
+    json_auto_t *alerts = json_array();
+    json_auto_t *incidents = json_array();
+    int code = kap_alerts_resolve_names(c, names, n, alerts, incidents);
+    if (code == 0 && json_array_size(alerts))
+        code = post_action(c, path, "alerts", alerts);
+    for (size_t i = 0; code == 0 && i < json_array_size(incidents); i++)
+        code = post_action(c, path, "incident", json_array_get(incidents, i));
+    return code;
 }
 
 /* Retires the hosts, and warns of those that no task knows, as their names may be misspelled. */
@@ -151,7 +123,9 @@ static int retire_hosts(struct kap_client *c, char **names, size_t n)
         return kap_command_print_json(response);
     const json_t *unknown = json_object_get(response, "unknown");
     for (size_t i = 0; i < json_array_size(unknown); i++)
-        kap_buf_addf(&out, "No task on this member has a group whose tag host is \"%.*s\". Is the name right?\n",
+        kap_buf_addf(&out,
+                     "No task on this member has a group whose tag host is \"%.*s\". Is the name right? Give exact "
+                     "host names, separated by spaces.\n",
                      KAP_STR_ARG(kap_json_text(json_array_get(unknown, i))));
     json_decref(response);
     return out.n ? kap_command_print(&out) : 0;
@@ -194,7 +168,7 @@ static void add_endpoint_response(struct kap_client *c, const json_t *receiver, 
 
 /* Prints for each handler when it was sent the alert's state, or why it was not. With -at, this is for the state at
  * that past time. */
-static int explain_notifications(struct kap_client *c, const struct kap_command *self, const char *name)
+static int explain_notifications(struct kap_client *c, const char *topic, const char *id)
 {
     static const struct kap_text_column columns[] = {
         { "Topic", 0, false, false },  { "Handler", 0, false, false },     { "Kind", 0, false, false },
@@ -204,14 +178,10 @@ static int explain_notifications(struct kap_client *c, const struct kap_command 
     struct kap_error err;
     json_t *response, *receiver;
     size_t i;
-    const char *slash = strchr(name, '/');
-    if (!slash)
-        return kap_command_usage_error(self, "Alerts are named by TOPIC/ID");
-    KAP_AUTO_FREE char *topic = kap_strndup(name, (size_t)(slash - name));
     kap_buf_adds(&path, "/alerts/why/");
     kap_client_escape(&path, topic);
     kap_buf_addc(&path, '/');
-    kap_client_escape(&path, slash + 1);
+    kap_client_escape(&path, id);
     if (at) {
         int64_t at_ns;
         if (kap_program_parse_time("at", at, kap_clock_wall(&kap_clock_system), &at_ns, &err) != KAP_OK)
@@ -245,6 +215,17 @@ static int explain_notifications(struct kap_client *c, const struct kap_command 
     kap_text_table_free(t);
     json_decref(response);
     return kap_command_print(&out);
+}
+
+static int explain_named_alert(struct kap_client *c, char *name)
+{
+    json_auto_t *alerts = json_array();
+    json_auto_t *incidents = json_array();
+    const int code = kap_alerts_resolve_names(c, &name, 1, alerts, incidents);
+    const json_t *alert = json_array_get(alerts, 0);
+    if (!alert)
+        return code ? code : kap_command_usage_error("Must specify one of the alerts that 'incident show' lists");
+    return explain_notifications(c, kap_json_get_cstr(alert, "topic"), kap_json_get_cstr(alert, "id"));
 }
 
 /* Appends a table that says for each handler whether it would be notified. */
@@ -294,6 +275,8 @@ static int show_route(struct kap_client *c, const char *topic, char **labels, si
     format_route(response, topic, &out);
     const int code = kap_command_json ? kap_command_print_json(json_incref(response)) : kap_command_print(&out);
     json_decref(response);
+    if (!reaches_somebody && !kap_command_json)
+        (void)kap_names_suggest(c, KAP_STR("<topics>"), "", topic);
     return reaches_somebody ? code : KAP_EXIT_FAILED;
 }
 
@@ -311,21 +294,21 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n > 0 && strcmp(args[0], "list") == 0)
-        return list_alerts(c, args + 1, n - 1);
+        return list_alerts(c, NULL, args + 1, n - 1);
     if (n > 1 && (strcmp(args[0], "ack") == 0 || strcmp(args[0], "take") == 0))
-        return change_alerts(c, self, "/alerts/take", args + 1, n - 1);
+        return change_alerts(c, "/alerts/take", args + 1, n - 1);
     if (n > 1 && (strcmp(args[0], "unack") == 0 || strcmp(args[0], "release") == 0))
-        return change_alerts(c, self, "/alerts/release", args + 1, n - 1);
+        return change_alerts(c, "/alerts/release", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "escalate") == 0)
-        return change_alerts(c, self, "/alerts/escalate", args + 1, n - 1);
+        return change_alerts(c, "/alerts/escalate", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "end") == 0)
-        return change_alerts(c, self, "/alerts/end", args + 1, n - 1);
+        return change_alerts(c, "/alerts/end", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "retire") == 0)
         return retire_hosts(c, args + 1, n - 1);
     if (n == 2 && strcmp(args[0], "why") == 0)
-        return explain_notifications(c, self, args[1]);
+        return explain_named_alert(c, args[1]);
     if (n > 1 && strcmp(args[0], "route") == 0)
         return show_route(c, args[1], args + 2, n - 2);
     if (n == 1 && strcmp(args[0], "end-links") == 0)
@@ -333,23 +316,36 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
     if (n == 1 && strcmp(args[0], "report") == 0)
         return kap_alerts_print_report(c, last);
     if (n == 1 && strcmp(args[0], "incidents") == 0)
-        return kap_alerts_list_incidents(c, last);
-    return kap_command_usage_error(
-        self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'unack', "
-              "'escalate', 'end' or 'why' with alerts, or 'route' with a topic, or 'retire' with hosts");
+        return kap_alerts_list_incidents(c, last, true);
+    return kap_command_report_mismatch();
+}
+
+static int show_incident(struct kap_client *c, const char *id)
+{
+    struct kap_error err;
+    if (kap_alerts_probe_incident(c, id, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    return list_alerts(c, id, NULL, 0);
+}
+
+static int run_incident(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+{
+    struct kap_error err;
+    if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
+        return kap_command_usage_error(err.msg);
+    if (n == 1 && strcmp(args[0], "list") == 0)
+        return kap_alerts_list_incidents(c, last, false);
+    if (n == 2 && strcmp(args[0], "show") == 0)
+        return show_incident(c, args[1]);
+    if (n > 1 && strcmp(args[0], "ack") == 0)
+        return change_alerts(c, "/alerts/take", args + 1, n - 1);
+    if (n > 1 && strcmp(args[0], "unack") == 0)
+        return change_alerts(c, "/alerts/release", args + 1, n - 1);
+    return kap_command_report_mismatch();
 }
 
 const struct kap_command kap_open_alert_commands[] = {
-    { "alerts", "List, acknowledge, end and explain open alerts.",
-      "list [options] [FILTER...]\n       kapacitor alerts ack [-by NAME | -to PERSON] [-for DURATION] [-note "
-      "TEXT] TOPIC/ID...\n       "
-      "kapacitor "
-      "alerts unack|escalate|end "
-      "TOPIC/ID...\n       kapacitor alerts retire [-by NAME] [-for DURATION] HOST...\n       kapacitor alerts why "
-      "[-at TIME] TOPIC/ID\n       kapacitor alerts route TOPIC "
-      "[TAG=VALUE...] [level=LEVEL] [task=ID]\n       kapacitor alerts incidents [-last "
-      "DURATION]\n       kapacitor alerts report [-last DURATION]\n       kapacitor alerts end-links\n\n       "
-      "kapacitor alerts list host=db-* level=critical",
-      flags, run_alerts, "list ack unack escalate end retire why route incidents report end-links" },
+    { "incident", flags, run_incident },
+    { "alerts", flags, run_alerts },
     { 0 },
 };

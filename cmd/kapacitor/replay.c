@@ -163,19 +163,20 @@ static void show_progress(const json_t *state, int64_t began_ns)
     const int64_t bytes = json_integer_value(json_object_get(state, "size"));
     if (!isatty(STDERR_FILENO) || seconds < 1)
         return;
-    fprintf(stderr, "\r%s: %llds", kap_json_get_cstr(state, "id"), (long long)seconds);
+    dprintf(STDERR_FILENO, "\r");
+    fprintf(stderr, "%s: %llds", kap_json_get_cstr(state, "id"), (long long)seconds);
     if (options.length_ns > 0)
         fprintf(stderr, " of %llds", (long long)(options.length_ns / KAP_S));
     if (bytes > 0)
         fprintf(stderr, ", %lld KiB", (long long)(bytes / 1024));
-    fputs("\033[K", stderr);
+    dprintf(STDERR_FILENO, "\033[K");
 }
 
 /* Erases the progress line. */
 static void end_progress(void)
 {
     if (isatty(STDERR_FILENO))
-        fputs("\r\033[K", stderr);
+        dprintf(STDERR_FILENO, "\r\033[K");
 }
 
 /* Polls the operation until it is no longer running. `*state` is the server's description of it, and is replaced by
@@ -242,12 +243,12 @@ static int run_with_range(struct kap_client *c, const char *path, json_t *body, 
     return kap_program_report_error(&err);
 }
 
-static int record_stream(struct kap_client *c, const struct kap_command *self)
+static int record_stream(struct kap_client *c)
 {
     struct kap_error err;
     int64_t duration_ns;
     if (!options.task || !options.duration)
-        return kap_command_missing_argument(self, "both task and duration are required");
+        return kap_command_missing_argument("both task and duration are required");
     if (kap_duration_parse_influx(kap_str(options.duration), &duration_ns, &err) != KAP_OK)
         return kap_program_report_error(&err);
     options.length_ns = duration_ns;
@@ -258,20 +259,20 @@ static int record_stream(struct kap_client *c, const struct kap_command *self)
     return run_operation(c, "/recordings/stream", body, RECORD_FAILED);
 }
 
-static int record_batch(struct kap_client *c, const struct kap_command *self)
+static int record_batch(struct kap_client *c)
 {
     if (!options.task)
-        return kap_command_missing_argument(self, "task is required");
+        return kap_command_missing_argument("task is required");
     json_t *body = json_object();
     put_string(body, "id", options.id);
     put_string(body, "task", options.task);
     return run_with_range(c, "/recordings/batch", body, RECORD_FAILED);
 }
 
-static int record_query(struct kap_client *c, const struct kap_command *self)
+static int record_query(struct kap_client *c)
 {
     if (!options.query || !options.type)
-        return kap_command_missing_argument(self, "both query and type are required");
+        return kap_command_missing_argument("both query and type are required");
     json_t *body = json_object();
     put_string(body, "id", options.id);
     put_string(body, "query", options.query);
@@ -294,18 +295,18 @@ static int run_record(struct kap_client *c, const struct kap_command *self, char
     static const struct {
         const char *name;
         const struct kap_flag *flags;
-        int (*run)(struct kap_client *c, const struct kap_command *self);
+        int (*run)(struct kap_client *c);
     } kinds[] = { { "stream", record_stream_flags, record_stream },
                   { "batch", record_batch_flags, record_batch },
                   { "query", record_query_flags, record_query } };
     struct kap_error err;
     if (n == 0)
-        return kap_command_usage_error(self, "Must specify 'stream', 'batch' or 'query'");
+        return kap_command_usage_error("Must specify 'stream', 'batch' or 'query'");
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         if (strcmp(args[0], kinds[i].name) != 0)
             continue;
         const char *complaint = read_flags(kinds[i].flags, args + 1, n - 1, &err);
-        return complaint ? kap_command_usage_error(self, complaint) : kinds[i].run(c, self);
+        return complaint ? kap_command_usage_error(complaint) : kinds[i].run(c);
     }
     return report_unknown_kind("record", args[0]);
 }
@@ -315,11 +316,11 @@ static int run_replay(struct kap_client *c, const struct kap_command *self, char
     struct kap_error err;
     const char *complaint = read_flags(replay_flags, args, n, &err);
     if (complaint)
-        return kap_command_usage_error(self, complaint);
+        return kap_command_usage_error(complaint);
     if (!options.recording)
-        return kap_command_missing_argument(self, "must pass recording ID");
+        return kap_command_missing_argument("must pass recording ID");
     if (!options.task)
-        return kap_command_missing_argument(self, "must pass task ID");
+        return kap_command_missing_argument("must pass task ID");
     json_t *body = json_object();
     put_replay_fields(body);
     put_string(body, "recording", options.recording);
@@ -330,17 +331,17 @@ static int run_replay_live(struct kap_client *c, const struct kap_command *self,
 {
     struct kap_error err;
     if (n == 0)
-        return kap_command_usage_error(self, "Must specify 'batch' or 'query'");
+        return kap_command_usage_error("Must specify 'batch' or 'query'");
     const bool batch = strcmp(args[0], "batch") == 0;
     if (!batch && strcmp(args[0], "query") != 0)
         return report_unknown_kind("replay-live", args[0]);
     const char *complaint = read_flags(batch ? live_batch_flags : live_query_flags, args + 1, n - 1, &err);
     if (complaint)
-        return kap_command_usage_error(self, complaint);
+        return kap_command_usage_error(complaint);
     if (batch && !options.task)
-        return kap_command_missing_argument(self, "task is required");
+        return kap_command_missing_argument("task is required");
     if (!batch && (!options.query || !options.task))
-        return kap_command_missing_argument(self, "both query and task are required");
+        return kap_command_missing_argument("both query and task are required");
     json_t *body = json_object();
     put_replay_fields(body);
     if (batch)
@@ -351,16 +352,8 @@ static int run_replay_live(struct kap_client *c, const struct kap_command *self,
 }
 
 const struct kap_command kap_replay_commands[] = {
-    { "record", "Record the result of a query or a snapshot of the live data stream.",
-      "stream -task ID -duration DURATION\n       kapacitor record batch -task ID -start TIME|-past DURATION [-stop "
-      "TIME]\n"
-      "       kapacitor record query -query TEXT -type stream|batch [-cluster NAME]\n\nPrints the recording's ID.",
-      record_flags, run_record, "stream batch query" },
-    { "replay", "Replay a recording to a task.", "-recording ID -task ID [options]\n\nPrints the replay's ID.",
-      replay_flags, run_replay },
-    { "replay-live", "Replay the results of queries to a task, without a recording.",
-      "batch -task ID -start TIME|-past DURATION [-stop TIME]\n"
-      "       kapacitor replay-live query -task ID -query TEXT [-cluster NAME]\n\nPrints the replay's ID.",
-      live_flags, run_replay_live, "batch query" },
+    { "record", record_flags, run_record },
+    { "replay", replay_flags, run_replay },
+    { "replay-live", live_flags, run_replay_live },
     { 0 },
 };

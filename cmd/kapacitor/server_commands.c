@@ -14,7 +14,7 @@
 static int run_level(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     if (n != 1)
-        return kap_command_usage_error(self, "Must specify one level: debug, info or error");
+        return kap_command_usage_error("Must specify one level: debug, info or error");
     struct kap_error err;
     json_t *body = json_pack("{s:s}", "level", args[0]);
     const enum kap_status st = kap_client_call_json(c, "POST", "/loglevel", body, NULL, &err);
@@ -59,12 +59,12 @@ static int run_stats(struct kap_client *c, const struct kap_command *self, char 
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     const bool general = n == 1 && strcmp(args[0], "general") == 0;
     if (n != 1)
-        return kap_command_missing_argument(self, "must provide a stats category");
+        return kap_command_missing_argument("must provide a stats category");
     if (!general && strcmp(args[0], "ingress") != 0)
-        return kap_command_usage_error(self, "Must specify 'general' or 'ingress'");
+        return kap_command_usage_error("Must specify 'general' or 'ingress'");
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *vars = NULL;
     if (kap_client_call_json(c, "GET", "/debug/vars", NULL, &vars, &err) != KAP_OK)
@@ -144,7 +144,7 @@ static int run_logs(struct kap_client *c, const struct kap_command *self, char *
 static int run_watch(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     if (n == 0)
-        return kap_command_missing_argument(self, "must provide task ID.");
+        return kap_command_missing_argument("must provide task ID.");
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "/tasks/");
     kap_client_escape(&path, args[0]);
@@ -164,13 +164,11 @@ static int run_version(struct kap_client *c, const struct kap_command *self, cha
 }
 
 const struct kap_command kap_server_commands[] = {
-    { "level", "Set the server's log level.", "debug|info|error", NULL, run_level, "debug info error" },
-    { "stats", "Show statistics of the server.", "general|ingress [-json]", stats_flags, run_stats, "general ingress" },
-    { "vars", "Print all statistics of the server as JSON.", "", NULL, run_vars },
-    { "logs", "Follow the server's log.", "[NAME=VALUE...]\n       kapacitor logs service=http lvl=info+", NULL,
-      run_logs },
-    { "watch", "Follow the log of a task.", "TASK-ID [NAME=VALUE...]\n       kapacitor watch cpu_alert node=log5", NULL,
-      run_watch, "<tasks>" },
-    { "version", "Print the version of this client.", "", NULL, run_version },
+    { "level", NULL, run_level },
+    { "stats", stats_flags, run_stats },
+    { "vars", NULL, run_vars },
+    { "logs", NULL, run_logs },
+    { "watch", NULL, run_watch },
+    { "version", NULL, run_version },
     { 0 },
 };

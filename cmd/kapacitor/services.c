@@ -67,9 +67,9 @@ static int run_service_tests(struct kap_client *c, const struct kap_command *sel
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n == 0)
-        return kap_command_missing_argument(self, "must provide at least one service name or pattern.");
+        return kap_command_missing_argument("must provide at least one service name or pattern.");
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *results = json_array();
     enum kap_status st = KAP_OK;
@@ -138,17 +138,15 @@ static enum kap_status download_backup(struct kap_client *c, const char *path, s
 static int run_backup(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     if (n != 1)
-        return kap_command_missing_argument(self, "must provide file path for backup.");
+        return kap_command_missing_argument("must provide file path for backup.");
     if (args[0][0] == '-' && args[0][1])
-        return kap_command_usage_error(self, "There are no options; a file of such a name is written ./-NAME.");
+        return kap_command_usage_error("There are no options; a file of such a name is written ./-NAME.");
     struct kap_error err;
     return download_backup(c, args[0], &err) == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
 const struct kap_command kap_service_commands[] = {
-    { "service-tests", "Test services with their current configuration, one attempt each.",
-      "[-json] SERVICE|PATTERN...", test_flags, run_service_tests, "<service-tests>" },
-    { "backup", "Save all definitions, the open alerts and the audit log.",
-      "FILE\n\nTo restore, stop the server and run: kapacitord restore FILE", NULL, run_backup, "<files>" },
+    { "service-tests", test_flags, run_service_tests },
+    { "backup", NULL, run_backup },
     { 0 },
 };

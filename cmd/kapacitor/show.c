@@ -102,10 +102,10 @@ static int run_list(struct kap_client *c, const struct kap_command *self, char *
     json_t *all = NULL;
     void (*format)(const json_t *, struct kap_buf *) = NULL;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n == 0)
-        return kap_command_usage_error(self, "Must specify 'tasks', 'templates', 'recordings', 'replays', 'topics', "
-                                             "'topic-handlers' or 'service-tests'");
+        return kap_command_usage_error("Must specify 'tasks', 'templates', 'recordings', 'replays', 'topics', "
+                                       "'topic-handlers' or 'service-tests'");
     const char *kind = args[0];
     if (strcmp(kind, "tasks") == 0) {
         st = kap_command_list(c, "/tasks", "tasks", args + 1, n - 1, task_fields, &all, &err);
@@ -159,9 +159,9 @@ static int show_task(struct kap_client *c, const struct kap_command *self, char 
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n != 1)
-        return kap_command_usage_error(self, "Must specify one task ID");
+        return kap_command_usage_error("Must specify one task ID");
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *task = NULL;
@@ -185,9 +185,9 @@ static int show_template(struct kap_client *c, const struct kap_command *self, c
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n != 1)
-        return kap_command_usage_error(self, "Must specify one template ID");
+        return kap_command_usage_error("Must specify one template ID");
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *tmpl = NULL;
@@ -206,9 +206,9 @@ static int show_topic(struct kap_client *c, const struct kap_command *self, char
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n != 1)
-        return kap_command_usage_error(self, "Must specify one topic ID");
+        return kap_command_usage_error("Must specify one topic ID");
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *topic = NULL, *events = NULL, *handlers = NULL;
@@ -242,34 +242,32 @@ static int show_topic_handler(struct kap_client *c, const struct kap_command *se
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
-    if (n != 2)
-        return kap_command_usage_error(self, "Must specify both topic and handler IDs");
+        return kap_command_usage_error(err.msg);
+    const char *slash = n == 1 ? strrchr(args[0], '/') : NULL;
+    if (n != 2 && !(slash && slash[1]))
+        return kap_command_usage_error("Must specify both topic and handler IDs");
+    KAP_AUTO_FREE char *topic = slash ? kap_strndup(args[0], (size_t)(slash - args[0])) : kap_strdup(args[0]);
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     json_t *handler = NULL;
     kap_buf_adds(&path, "/alerts/topics/");
-    kap_client_escape(&path, args[0]);
+    kap_client_escape(&path, topic);
     kap_buf_adds(&path, "/handlers/");
-    kap_client_escape(&path, args[1]);
+    kap_client_escape(&path, slash ? slash + 1 : args[1]);
     if (kap_client_call_json(c, "GET", path.p, NULL, &handler, &err) != KAP_OK)
         return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(handler);
-    kap_format_topic_handler(args[0], handler, &out);
+    kap_format_topic_handler(topic, handler, &out);
     json_decref(handler);
     return kap_command_print(&out);
 }
 
 const struct kap_command kap_show_commands[] = {
-    { "list", "List tasks, templates, recordings, replays, topics, topic handlers or service tests.",
-      "tasks|templates|recordings|replays|topics|service-tests [ID-OR-PATTERN...] [-json]\n"
-      "       kapacitor list topic-handlers [TOPIC [ID-OR-PATTERN...]] [-json]",
-      list_flags, run_list, "tasks templates recordings replays topics topic-handlers service-tests" },
-    { "show", "Show a task.", "[-replay REPLAY-ID] [-json] TASK-ID", show_flags, show_task, "<tasks>" },
-    { "show-template", "Show a template.", "[-json] TEMPLATE-ID", list_flags, show_template, "<templates>" },
-    { "show-topic", "Show a topic with its events.", "[-json] TOPIC", list_flags, show_topic, "<topics>" },
-    { "show-topic-handler", "Show a handler of a topic.", "[-json] TOPIC HANDLER-ID", list_flags, show_topic_handler,
-      "<topics>" },
+    { "list", list_flags, run_list },
+    { "show", show_flags, show_task },
+    { "show-template", list_flags, show_template },
+    { "show-topic", list_flags, show_topic },
+    { "show-topic-handler", list_flags, show_topic_handler },
     { 0 },
 };

@@ -284,7 +284,7 @@ static void print_effect(struct kap_client *c, const json_t *silence)
 
 /* Creates a silence from the flags and from the arguments, which are the terms of a filter and a duration. Prints its
  * ID. */
-static int add_silence(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int add_silence(struct kap_client *c, char **args, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf filter = { 0 }, out = { 0 };
     struct kap_error err;
@@ -293,7 +293,7 @@ static int add_silence(struct kap_client *c, const struct kap_command *self, cha
     for (size_t i = 0; i < n; i++)
         duration_index = strpbrk(args[i], "=~") ? duration_index : i;
     if (duration_index == n && !until_ok && !windows.n)
-        return kap_command_usage_error(self, "Must say for how long: 30m, 2h, 1d; or -until-ok, or in which windows");
+        return kap_command_usage_error("Must say for how long: 30m, 2h, 1d; or -until-ok, or in which windows");
     for (size_t i = 0; i < n; i++)
         if (i != duration_index)
             kap_buf_addf(&filter, "%s ", args[i]);
@@ -399,11 +399,11 @@ static int list_silences(struct kap_client *c)
     return kap_command_print(&out);
 }
 
-static int remove_silences(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+static int remove_silences(struct kap_client *c, char **args, size_t n)
 {
     struct kap_error err;
     if (n == 0)
-        return kap_command_usage_error(self, "Must name a silence");
+        return kap_command_usage_error("Must name a silence");
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_BUF struct kap_buf path = { 0 };
         kap_buf_adds(&path, "/alerts/silences/");
@@ -418,20 +418,17 @@ static int run_silence(struct kap_client *c, const struct kap_command *self, cha
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n > 0 && strcmp(args[0], "add") == 0)
-        return add_silence(c, self, args + 1, n - 1);
+        return add_silence(c, args + 1, n - 1);
     if (n == 1 && strcmp(args[0], "list") == 0)
         return list_silences(c);
     if (n > 0 && strcmp(args[0], "remove") == 0)
-        return remove_silences(c, self, args + 1, n - 1);
-    return kap_command_usage_error(self, "Must specify 'add', 'list' or 'remove'");
+        return remove_silences(c, args + 1, n - 1);
+    return kap_command_report_mismatch();
 }
 
 const struct kap_command kap_silence_commands[] = {
-    { "silence", "Add, list and remove silences, which mute matching alerts.",
-      "add [options] [FILTER...] [DURATION]\n       kapacitor silence list\n       kapacitor silence remove ID...\n\n"
-      "       kapacitor silence add -comment deploy topic=cpu 'host=web*' 2h",
-      flags, run_silence, "add list remove" },
+    { "silence", flags, run_silence },
     { 0 },
 };

@@ -7,6 +7,7 @@
  * kap_command_finish_reload() disables and enables a task on Kapacitor 1.x, which ignores a request to reload and is
  * recognized by having no versions of tasks. */
 #include "base/mem.h"
+#include "client/names.h"
 #include "commands.h"
 
 #include <stdio.h>
@@ -79,10 +80,7 @@ static enum kap_status delete_each(struct kap_client *c, const char *list, const
  * nothing. */
 static enum kap_status require_task(struct kap_client *c, char *name, struct kap_error *err)
 {
-    static char all[] = "*";
     json_t *found;
-    const char *names[1000];
-    int n = 0;
     if (strpbrk(name, "*?["))
         return KAP_OK;
     KAP_TRY(kap_command_list(c, "/tasks", "tasks", &name, 1, "&fields=link", &found, err));
@@ -90,15 +88,10 @@ static enum kap_status require_task(struct kap_client *c, char *name, struct kap
     json_decref(found);
     if (nfound > 0)
         return KAP_OK;
-    KAP_TRY(kap_command_list(c, "/tasks", "tasks", (char *[]){ all }, 1, "&fields=link", &found, err));
-    for (size_t i = 0; i < json_array_size(found) && n < (int)KAP_COUNT(names); i++) {
-        const char *id = json_string_value(json_object_get(json_array_get(found, i), "id"));
-        if (id)
-            names[n++] = id;
-    }
-    const int near = kap_closest(name, names, (size_t)n);
-    (void)kap_fail(err, KAP_ENOTFOUND, "there is no task \"%s\"%s%s%s", name, near >= 0 ? ", did you mean \"" : "",
-                   near >= 0 ? names[near] : "", near >= 0 ? "\"?" : "");
+    found = kap_names_fetch(c, KAP_STR("<tasks>"), "");
+    const char *meant = kap_names_find_closest(found, name);
+    (void)kap_fail(err, KAP_ENOTFOUND, "there is no task \"%s\"%s%s%s", name, meant ? ", did you mean \"" : "",
+                   meant ? meant : "", meant ? "\"?" : "");
     json_decref(found);
     return KAP_ENOTFOUND;
 }
@@ -143,7 +136,7 @@ static int change_tasks(struct kap_client *c, const struct kap_command *self, ch
     enum kap_status st = KAP_OK;
     json_t *all = NULL;
     if (n == 0)
-        return kap_command_usage_error(self, "Must pass at least one task ID");
+        return kap_command_usage_error("Must pass at least one task ID");
     for (size_t i = 0; i < n && st == KAP_OK; i++)
         st = require_task(c, args[i], &err);
     if (st == KAP_OK)
@@ -160,11 +153,15 @@ static int change_tasks(struct kap_client *c, const struct kap_command *self, ch
 /* --- The command `delete` --- */
 
 /* Warns if the pattern matched nothing. As in Kapacitor 1.5.7 this is not an error, so that scripts can delete what may
- * not exist. */
-static void warn_if_none(const json_t *found, const char *what, const char *pattern)
+ * not exist. `topic` is that of a handler. */
+static void warn_if_none(struct kap_client *c, const json_t *found, const char *what, const char *topic,
+                         const char *pattern)
 {
-    if (json_array_size(found) == 0)
-        fprintf(stderr, "warning: there is no %s \"%s\"\n", what, pattern);
+    if (json_array_size(found) > 0)
+        return;
+    KAP_AUTO_FREE char *kind = kap_asprintf("<%ss>", what);
+    fprintf(stderr, "warning: there is no %s \"%s\"\n", what, pattern);
+    (void)kap_names_suggest(c, kap_str(kind), topic, pattern);
 }
 
 /* Deletes the objects that match the patterns from a paged list. `list_key` and `query` are as for kap_command_list(),
@@ -176,7 +173,7 @@ static enum kap_status delete_paged(struct kap_client *c, const char *path, cons
     for (size_t i = 0; i < n; i++) {
         json_t *all;
         KAP_TRY(kap_command_list(c, path, list_key, &patterns[i], 1, query, &all, err));
-        warn_if_none(all, what, patterns[i]);
+        warn_if_none(c, all, what, "", patterns[i]);
         const enum kap_status st = delete_each(c, path, all, doing, err);
         json_decref(all);
         KAP_TRY(st);
@@ -186,7 +183,7 @@ static enum kap_status delete_paged(struct kap_client *c, const char *path, cons
 
 /* Works like delete_paged() for topics and their handlers, which the API lists without pages. */
 static enum kap_status delete_unpaged(struct kap_client *c, const char *path, const char *list_key, char **patterns,
-                                      size_t n, const char *what, struct kap_error *err)
+                                      size_t n, const char *what, const char *topic, struct kap_error *err)
 {
     KAP_AUTO_FREE char *doing = kap_asprintf("deleting %s", what);
     for (size_t i = 0; i < n; i++) {
@@ -195,7 +192,7 @@ static enum kap_status delete_unpaged(struct kap_client *c, const char *path, co
         kap_buf_addf(&url, "%s?pattern=", path);
         kap_client_escape(&url, patterns[i]);
         KAP_TRY(kap_client_call_json(c, "GET", url.p, NULL, &response, err));
-        warn_if_none(json_object_get(response, list_key), what, patterns[i]);
+        warn_if_none(c, json_object_get(response, list_key), what, topic, patterns[i]);
         const enum kap_status st = delete_each(c, path, json_object_get(response, list_key), doing, err);
         json_decref(response);
         KAP_TRY(st);
@@ -203,12 +200,29 @@ static enum kap_status delete_unpaged(struct kap_client *c, const char *path, co
     return KAP_OK;
 }
 
+/* The arguments are a topic and patterns, or one name in the form TOPIC/ID. */
+static int delete_handlers(struct kap_client *c, char **args, size_t n)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    struct kap_error err;
+    char *slash = n == 1 ? strrchr(args[0], '/') : NULL, *id = slash ? slash + 1 : NULL;
+    if (n == 1 && !(id && *id))
+        return kap_command_usage_error("Must pass a topic and at least one ID");
+    KAP_AUTO_FREE char *topic = slash ? kap_strndup(args[0], (size_t)(slash - args[0])) : kap_strdup(args[0]);
+    kap_buf_adds(&path, "/alerts/topics/");
+    kap_client_escape(&path, topic);
+    kap_buf_adds(&path, "/handlers");
+    const enum kap_status st = delete_unpaged(c, path.p, "handlers", id ? &id : args + 1, id ? 1 : n - 1, "handler",
+                                              topic, &err);
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
+}
+
 static int delete_objects(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     enum kap_status st;
     if (n < 2)
-        return kap_command_usage_error(self, "Must pass at least one ID");
+        return kap_command_usage_error("Must pass at least one ID");
     const char *kind = args[0];
     if (strcmp(kind, "tasks") == 0)
         st = delete_paged(c, "/tasks", "tasks", args + 1, n - 1, "&fields=link", "task", &err);
@@ -219,16 +233,10 @@ static int delete_objects(struct kap_client *c, const struct kap_command *self, 
     else if (strcmp(kind, "replays") == 0)
         st = delete_paged(c, "/replays", "replays", args + 1, n - 1, "&fields=link", "replay", &err);
     else if (strcmp(kind, "topics") == 0)
-        st = delete_unpaged(c, "/alerts/topics", "topics", args + 1, n - 1, "topic", &err);
-    else if (strcmp(kind, "topic-handlers") == 0 && n < 3)
-        return kap_command_usage_error(self, "Must pass a topic and at least one ID");
-    else if (strcmp(kind, "topic-handlers") == 0) {
-        KAP_AUTO_BUF struct kap_buf path = { 0 };
-        kap_buf_adds(&path, "/alerts/topics/");
-        kap_client_escape(&path, args[1]);
-        kap_buf_adds(&path, "/handlers");
-        st = delete_unpaged(c, path.p, "handlers", args + 2, n - 2, "handler", &err);
-    } else
+        st = delete_unpaged(c, "/alerts/topics", "topics", args + 1, n - 1, "topic", "", &err);
+    else if (strcmp(kind, "topic-handlers") == 0)
+        return delete_handlers(c, args + 1, n - 1);
+    else
         st = kap_fail(&err, KAP_EINVAL,
                       "cannot delete '%s' did you mean 'tasks', 'templates', 'recordings', 'replays', 'topics' or "
                       "'topic-handlers'?",
@@ -237,13 +245,9 @@ static int delete_objects(struct kap_client *c, const struct kap_command *self, 
 }
 
 const struct kap_command kap_task_commands[] = {
-    { "enable", "Enable tasks and start them on live data.", "TASK-ID-OR-PATTERN...", NULL, change_tasks, "<tasks>" },
-    { "disable", "Disable tasks: they stop running.", "TASK-ID-OR-PATTERN...", NULL, change_tasks, "<tasks>" },
-    { "reload", "Restart tasks with their current definition.", "TASK-ID-OR-PATTERN...", NULL, change_tasks,
-      "<tasks>" },
-    { "delete", "Delete tasks, templates, recordings, replays, topics or topic handlers.",
-      "tasks|templates|recordings|replays|topics ID-OR-PATTERN...\n       kapacitor delete topic-handlers TOPIC "
-      "ID-OR-PATTERN...",
-      NULL, delete_objects, "tasks templates recordings replays topics topic-handlers" },
+    { "enable", NULL, change_tasks },
+    { "disable", NULL, change_tasks },
+    { "reload", NULL, change_tasks },
+    { "delete", NULL, delete_objects },
     { 0 },
 };

@@ -3,6 +3,7 @@
  * tasks/offline/test/task_test.h run each of them, and prints the summary. */
 #include "base/clock.h"
 #include "base/mem.h"
+#include "client/terminal.h"
 #include "commands.h"
 #include "config/config.h"
 #include "server/registry.h"
@@ -153,17 +154,19 @@ static int run_tests(struct kap_client *c, const struct kap_command *self, char 
     struct paths paths = { 0 };
     struct kap_task_test_result total = { 0 };
     struct kap_error err;
-    size_t used, broken = 0;
-    if (kap_flags_parse(self->flags, args, n, &used, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
-    if (used == n)
-        return kap_command_usage_error(self, "Must provide at least one file or folder.");
+    size_t broken = 0;
+    if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
+        return kap_command_usage_error(err.msg);
+    if (n == 0)
+        return kap_command_usage_error("Must provide at least one file or folder.");
     options.color = isatty(STDOUT_FILENO) && !getenv("NO_COLOR");
+    if (options.color)
+        kap_terminal_allow_colors();
     struct kap_config *config = NULL;
     struct kap_udfs *udfs = NULL;
     enum kap_status st = open_udfs(&config, &udfs, &err);
     if (st == KAP_OK)
-        st = find_files(args + used, n - used, &paths, &err);
+        st = find_files(args, n, &paths, &err);
     for (size_t i = 0; st == KAP_OK && i < paths.n; i++)
         broken += !run_test_file(paths.v[i], &total);
     for (size_t i = 0; i < paths.n; i++)
@@ -185,9 +188,6 @@ static const struct kap_flag flags[] = {
 };
 
 const struct kap_command kap_test_commands[] = {
-    { "test",
-      "Run tasks on sample data and compare the results with the expected ones, without a server. The exit code is "
-      "1 when there are differences.",
-      "[options] FILE.test.yaml|FOLDER..", flags, run_tests, "<files>" },
+    { "test", flags, run_tests },
     { 0 },
 };

@@ -15,9 +15,9 @@ static struct {
 } options;
 
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "for", &options.duration, "add: how long the token is valid. Default: 90d." },
+    { KAP_FLAG_STRING, "for", &options.duration, "How long the token is valid. Default: 90d." },
     { KAP_FLAG_LIST, "permission", &options.permissions,
-      "add: limit the token to this permission; may be given several times. Default: all of its user." },
+      "Limit the token to this permission; may be given several times. Default: all of its user." },
     { KAP_FLAG_STRING, "user", &options.user, "For admins: the user whose tokens are meant." },
     KAP_JSON_FLAG,
     { 0 },
@@ -115,20 +115,17 @@ static int run_command(struct kap_client *c, const struct kap_command *self, cha
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n == 1 && strcmp(args[0], "list") == 0)
         return list_tokens(c);
     if (n == 2 && strcmp(args[0], "add") == 0)
         return add_token(c, args[1]);
     if (n > 1 && strcmp(args[0], "revoke") == 0)
         return revoke_tokens(c, args + 1, n - 1);
-    return kap_command_usage_error(self, "Must specify 'list', or 'add' or 'revoke' with a name");
+    return kap_command_report_mismatch();
 }
 
 const struct kap_command kap_token_commands[] = {
-    { "token", "List, add and revoke tokens, which the clients read from KAPACITOR_TOKEN.",
-      "list [-json]\n       kapacitor token add NAME [-for 90d] [-permission api]...\n"
-      "       kapacitor token revoke NAME...",
-      flags, run_command, "list add revoke" },
+    { "token", flags, run_command },
     { 0 },
 };

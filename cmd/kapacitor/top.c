@@ -55,11 +55,11 @@ static int run_top(struct kap_client *c, const struct kap_command *self, char **
     struct kap_error err;
     int64_t wait_ns = INT64_C(2000000000), count = 1;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (interval && (kap_duration_parse_go(kap_str(interval), &wait_ns, NULL) != KAP_OK || wait_ns <= 0))
-        return kap_command_usage_error(self, "-interval is a duration such as 10s");
+        return kap_command_usage_error("-interval is a duration such as 10s");
     if (rounds && (!kap_str_to_i64(kap_str(rounds), &count) || count < 0))
-        return kap_command_usage_error(self, "-rounds is a number");
+        return kap_command_usage_error("-rounds is a number");
     json_t *before = NULL;
     int64_t at_ns;
     enum kap_status st = sample_costs(c, args, n, &before, &at_ns, &err);
@@ -70,7 +70,6 @@ static int run_top(struct kap_client *c, const struct kap_command *self, char **
 }
 
 const struct kap_command kap_top_commands[] = {
-    { "top", "Show the processor time and memory of tasks, the most expensive first.",
-      "[-interval DURATION] [-rounds N] [TASK-ID-OR-PATTERN...]", flags, run_top, "<tasks>" },
+    { "top", flags, run_top },
     { 0 },
 };

@@ -3,6 +3,7 @@
  * function returns the exit code. */
 #include "base/json_member.h"
 #include "base/mem.h"
+#include "client/names.h"
 #include "client/program.h"
 #include "client/table.h"
 #include "commands.h"
@@ -23,7 +24,7 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_LIST, "permission", &options.permissions,
       "api, respond_api, read_api, exec_api, file_api, config_api, write_points, all or none; may be given several "
       "times. Replaces the previous permissions." },
-    { KAP_FLAG_BOOL, "password", &options.password, "change: ask for a new password. Each user may change their own." },
+    { KAP_FLAG_BOOL, "password", &options.password, "Ask for a new password. Each user may change their own." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -132,8 +133,10 @@ static int remove_users(struct kap_client *c, char **names, size_t n)
         KAP_AUTO_BUF struct kap_buf path = { 0 };
         kap_buf_adds(&path, "/users/");
         kap_client_escape(&path, names[i]);
-        if (kap_client_call_json(c, "GET", path.p, NULL, NULL, &err) == KAP_ENOTFOUND)
+        if (kap_client_call_json(c, "GET", path.p, NULL, NULL, &err) == KAP_ENOTFOUND) {
             fprintf(stderr, "warning: there is no user \"%s\"\n", names[i]);
+            (void)kap_names_suggest(c, KAP_STR("<users>"), "", names[i]);
+        }
         if (kap_client_call_json(c, "DELETE", path.p, NULL, NULL, &err) != KAP_OK)
             return kap_program_report_error(&err);
     }
@@ -144,7 +147,7 @@ static int run_user(struct kap_client *c, const struct kap_command *self, char *
 {
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n > 0 && strcmp(args[0], "list") == 0)
         return list_users(c, args + 1, n - 1);
     if (n == 2 && strcmp(args[0], "add") == 0)
@@ -153,15 +156,10 @@ static int run_user(struct kap_client *c, const struct kap_command *self, char *
         return save_user(c, args[1], false);
     if (n > 1 && strcmp(args[0], "remove") == 0)
         return remove_users(c, args + 1, n - 1);
-    return kap_command_usage_error(self, "Must specify 'list', or 'add', 'change' or 'remove' with a name");
+    return kap_command_report_mismatch();
 }
 
 const struct kap_command kap_user_commands[] = {
-    { "user", "List, add, change and remove users.",
-      "list [-json] [PATTERN...]\n       kapacitor user add NAME [-type admin] [-permission api]...\n"
-      "       kapacitor user change NAME [-password] [-type normal] [-permission all]...\n"
-      "       kapacitor user remove NAME...\n\n"
-      "A password is asked for, or taken from the first line of standard input.",
-      flags, run_user, "list add change remove" },
+    { "user", flags, run_user },
     { 0 },
 };

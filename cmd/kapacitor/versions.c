@@ -84,11 +84,11 @@ static int run_versions(struct kap_client *c, const struct kap_command *self, ch
     json_t *response = NULL;
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
-        return kap_command_usage_error(self, err.msg);
+        return kap_command_usage_error(err.msg);
     if (n != 1)
-        return kap_command_usage_error(self, "Must specify one task ID");
+        return kap_command_usage_error("Must specify one task ID");
     if (options.note && !options.restore)
-        return kap_command_usage_error(self, "-note goes with -restore.");
+        return kap_command_usage_error("-note goes with -restore.");
     kap_buf_adds(&path, "/tasks/");
     kap_client_escape(&path, args[0]);
     if (options.restore && restore_version(c, path.p, &err) != KAP_OK)
@@ -112,7 +112,6 @@ static const struct kap_flag flags[] = {
 };
 
 const struct kap_command kap_version_commands[] = {
-    { "versions", "List the versions of a task: who changed it, when and why.", "[options] TASK-ID", flags,
-      run_versions, "<tasks>" },
+    { "versions", flags, run_versions },
     { 0 },
 };

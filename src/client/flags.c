@@ -3,6 +3,7 @@
 #include "client/flags.h"
 
 #include "base/mem.h"
+#include "client/terminal.h"
 
 bool kap_flags_parse_bool(const char *s, bool *ret)
 {
@@ -22,8 +23,7 @@ bool kap_flags_is_help(const char *arg)
     return strcmp(arg, "-h") == 0 || strcmp(arg, "-help") == 0 || strcmp(arg, "--help") == 0;
 }
 
-/* Returns the flag whose name is the first `n` bytes of `name`, or NULL. */
-static const struct kap_flag *find_flag(const struct kap_flag *flags, const char *name, size_t n)
+const struct kap_flag *kap_flags_find(const struct kap_flag *flags, const char *name, size_t n)
 {
     for (; flags->kind != KAP_FLAG_END; flags++) {
         if (strlen(flags->name) == n && memcmp(flags->name, name, n) == 0)
@@ -49,6 +49,20 @@ static enum kap_status set_flag(const struct kap_flag *f, const char *value, str
     return KAP_OK;
 }
 
+/* Fails with a message that suggests the most similar flag. A single letter is similar to any other, and gets none. */
+static enum kap_status report_unknown_flag(const struct kap_flag *flags, struct kap_str unknown, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *name = kap_strndup(unknown.p, unknown.n);
+    const char *names[32] = { 0 };
+    size_t n = 0;
+    for (; n < KAP_COUNT(names) && flags[n].kind != KAP_FLAG_END; n++)
+        names[n] = flags[n].name;
+    const int closest = unknown.n > 1 ? kap_closest(name, names, n) : -1;
+    if (closest < 0)
+        return kap_fail(err, KAP_EINVAL, "flag provided but not defined: -%s", name);
+    return kap_fail(err, KAP_EINVAL, "flag provided but not defined: -%s, did you mean -%s?", name, names[closest]);
+}
+
 enum kap_status kap_flags_parse(const struct kap_flag *flags, char **args, size_t n, size_t *ret, struct kap_error *err)
 {
     size_t i = 0;
@@ -59,9 +73,9 @@ enum kap_status kap_flags_parse(const struct kap_flag *flags, char **args, size_
         }
         const char *name = args[i] + (args[i][1] == '-' ? 2 : 1);
         const size_t length = strcspn(name, "=");
-        const struct kap_flag *f = find_flag(flags, name, length);
+        const struct kap_flag *f = kap_flags_find(flags, name, length);
         if (f == NULL)
-            return kap_fail(err, KAP_EINVAL, "flag provided but not defined: -%.*s", (int)length, name);
+            return report_unknown_flag(flags, kap_strn(name, length), err);
         i++;
         if (name[length] == '=')
             KAP_TRY(set_flag(f, name + length + 1, err));
@@ -103,8 +117,8 @@ enum kap_status kap_flags_take_shared(const struct kap_flag *shared, const struc
     for (size_t i = 0, words; i < *n; i += words) {
         const char *name = args[i][0] == '-' ? args[i] + (args[i][1] == '-' ? 2 : 1) : "";
         const size_t length = strcspn(name, "=");
-        const struct kap_flag *own_flag = own ? find_flag(own, name, length) : NULL;
-        const struct kap_flag *f = own_flag ? own_flag : find_flag(shared, name, length);
+        const struct kap_flag *own_flag = own ? kap_flags_find(own, name, length) : NULL;
+        const struct kap_flag *f = own_flag ? own_flag : kap_flags_find(shared, name, length);
         const bool has_value_arg = f && f->kind != KAP_FLAG_BOOL && !name[length] && i + 1 < *n;
         words = strcmp(args[i], "--") == 0 ? *n - i : has_value_arg ? 2 : 1;
         if (f && !own_flag) {
@@ -120,6 +134,10 @@ enum kap_status kap_flags_take_shared(const struct kap_flag *shared, const struc
 
 void kap_flags_print(const struct kap_flag *flags, struct kap_buf *out)
 {
-    for (; flags->kind != KAP_FLAG_END; flags++)
-        kap_buf_addf(out, "  -%s%s\n\t%s\n", flags->name, flags->kind == KAP_FLAG_BOOL ? "" : " string", flags->doc);
+    enum { COLUMN = 23 };
+    for (; flags->kind != KAP_FLAG_END; flags++) {
+        KAP_AUTO_FREE char *name = kap_asprintf("  -%s%s ", flags->name, flags->kind == KAP_FLAG_BOOL ? "" : " VALUE");
+        kap_buf_addf(out, "%-*s", COLUMN, name);
+        kap_terminal_add_wrapped(out, flags->doc, COLUMN);
+    }
 }

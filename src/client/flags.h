@@ -53,7 +53,9 @@ enum kap_status kap_flags_take(const struct kap_flag *flags, char **args, size_t
  * flags; it may be NULL. */
 enum kap_status kap_flags_take_shared(const struct kap_flag *shared, const struct kap_flag *own, char **args, size_t *n,
                                       struct kap_error *err);
-/* Appends the help text, with two lines for each flag. */
+/* Returns the flag whose name is the first `n` bytes of `name`, or NULL. */
+const struct kap_flag *kap_flags_find(const struct kap_flag *flags, const char *name, size_t n);
+/* Appends the help text: the name of each flag, and its description beside it. */
 void kap_flags_print(const struct kap_flag *flags, struct kap_buf *out);
 /* Parses a boolean as Go does: "1", "t", "true", "0", "f", "false" and their capitalised forms. Returns false if `s` is
  * none of these. */

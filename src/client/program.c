@@ -18,6 +18,18 @@
 #define MAX_FILE_BYTES (16 << 20)
 
 const char *kap_program_timeout;
+static const char *url_flag;
+static bool skip_verify_flag;
+static enum kap_status reported_status = KAP_OK;
+
+const struct kap_flag kap_program_flags[] = {
+    { KAP_FLAG_STRING, "url", &url_flag,
+      "http(s)://host:port of the server. Default: KAPACITOR_URL, then " DEFAULT_URL "." },
+    { KAP_FLAG_BOOL, "skipVerify", &skip_verify_flag, "Accept any certificate. Default: KAPACITOR_UNSAFE_SSL." },
+    { KAP_FLAG_STRING, "timeout", &kap_program_timeout,
+      "Time limit of a request, or of connecting if it streams; 0: none. Default: KAPACITOR_TIMEOUT, then 1m." },
+    { 0 },
+};
 
 /* Returns the time limit of requests in `*ret_ns`: from the flag -timeout, else from KAPACITOR_TIMEOUT, else the
  * default. */
@@ -64,6 +76,11 @@ enum kap_status kap_program_connect(const char *url, bool skip_verify, struct ka
     return KAP_OK;
 }
 
+enum kap_status kap_program_connect_by_flags(struct kap_client **ret, struct kap_error *err)
+{
+    return kap_program_connect(url_flag, skip_verify_flag, ret, err);
+}
+
 enum kap_status kap_program_read_file(const char *path, struct kap_buf *out, struct kap_error *err)
 {
     return kap_text_read_file(path, MAX_FILE_BYTES, out, err);
@@ -108,8 +125,14 @@ enum kap_status kap_program_parse_time(const char *flag, const char *text, int64
     return KAP_OK;
 }
 
+enum kap_status kap_program_get_reported_status(void)
+{
+    return reported_status;
+}
+
 int kap_program_report_error(const struct kap_error *err)
 {
+    reported_status = err->status;
     fprintf(stderr, "Error: %s\n", err->msg);
     return err->status == KAP_ETIMEOUT ? KAP_EXIT_UNREACHABLE : KAP_EXIT_FAILED;
 }

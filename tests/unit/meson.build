@@ -105,6 +105,7 @@ unit_tests = {
         'flags',
         'format',
         'http',
+        'syntax',
     ],
     'cluster/alerts': [
         'backlog',

@@ -210,7 +210,8 @@ TEST(flags_are_read_as_go_reads_them)
     assert_false(no);
     assert_int_equal(list.n, 2);
     assert_string_equal(list.v[1], "-2");
-    FAILS(kap_flags_parse(flags, (char *[]){ "-nope" }, 1, &used, &err), &err, "flag provided but not defined: -nope");
+    FAILS(kap_flags_parse(flags, (char *[]){ "-nope" }, 1, &used, &err), &err,
+          "flag provided but not defined: -nope, did you mean -no?");
     FAILS(kap_flags_parse(flags, (char *[]){ "-url" }, 1, &used, &err), &err, "flag needs an argument: -url");
     FAILS(kap_flags_parse(flags, (char *[]){ "-yes=perhaps" }, 1, &used, &err), &err,
           "invalid boolean value \"perhaps\" for -yes");

@@ -1,7 +1,7 @@
 /* The commands "kapacitor-ctl member add" and "member token", whose functions ctl.h declares. "add" adds another server
  * to the cluster of the member that -url names. If that other server has an admin, the admin must permit this with a
  * "join token", which "token" obtains and prints. So for "token", -url must name the server that is to be added. */
-#include "ctl.h"
+#include "client/ctl.h"
 
 #include "base/mem.h"
 #include "client/format.h"
@@ -13,13 +13,13 @@
 /* The size of the buffer for a join token, including the null byte. */
 enum { TOKEN_BYTES = 256 };
 
-struct ctl_member_flags ctl_member_flags;
+struct kap_ctl_member_flags kap_ctl_member_flags;
 
 /* Reads the join token from the file that -token-file names ("-" is standard input), or else from KAPACITOR_JOIN_TOKEN.
  * `ret` is empty if neither is given. */
 static enum kap_status read_token(char ret[TOKEN_BYTES], struct kap_error *err)
 {
-    const char *path = ctl_member_flags.token_file, *variable = getenv("KAPACITOR_JOIN_TOKEN");
+    const char *path = kap_ctl_member_flags.token_file, *variable = getenv("KAPACITOR_JOIN_TOKEN");
     KAP_AUTO_BUF struct kap_buf file = { 0 };
     ret[0] = '\0';
     if (path && strcmp(path, "-") == 0)
@@ -42,7 +42,7 @@ static enum kap_status read_token(char ret[TOKEN_BYTES], struct kap_error *err)
 static enum kap_status request_add(struct kap_client *c, const char *address, const char *token, json_t **ret,
                                    struct kap_error *err)
 {
-    const char *fingerprint = ctl_member_flags.fingerprint;
+    const char *fingerprint = kap_ctl_member_flags.fingerprint;
     json_t *body = json_pack("{s:s, s:s}", "rpc-address", address, "fingerprint", fingerprint ? fingerprint : "");
     if (body && token[0] && json_object_set_new(body, "join-token", json_string(token)) != 0) {
         json_decref(body);
@@ -57,7 +57,7 @@ static enum kap_status request_add(struct kap_client *c, const char *address, co
 
 /* Adds the server at the RPC address to the cluster. If the server demands a join token that was not given, a user at a
  * terminal is asked for it, and the request is repeated. */
-enum kap_status ctl_member_add(struct kap_client *c, const char *address, struct kap_error *err)
+enum kap_status kap_ctl_member_add(struct kap_client *c, const char *address, struct kap_error *err)
 {
     char token[TOKEN_BYTES];
     json_t *added = NULL;
@@ -69,7 +69,7 @@ enum kap_status ctl_member_add(struct kap_client *c, const char *address, struct
             st = request_add(c, address, token, &added, err);
     }
     explicit_bzero(token, sizeof token);
-    return st == KAP_OK ? ctl_show(added, kap_format_added_member, err) : st;
+    return st == KAP_OK ? kap_ctl_show(added, kap_format_added_member, err) : st;
 }
 
 static void format_token(const json_t *response, struct kap_buf *out)
@@ -78,10 +78,10 @@ static void format_token(const json_t *response, struct kap_buf *out)
     kap_buf_addf(out, "%s\n", token ? token : "");
 }
 
-enum kap_status ctl_member_token(struct kap_client *c, const char *argument, struct kap_error *err)
+enum kap_status kap_ctl_member_token(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     (void)argument;
     json_t *response = NULL;
     KAP_TRY(kap_client_call_json(c, "POST", "/cluster/join-token", NULL, &response, err));
-    return ctl_show(response, format_token, err);
+    return kap_ctl_show(response, format_token, err);
 }

@@ -2,7 +2,7 @@
  * crashes with the "work" that it was doing, such as a task, a handler or a file. Work that makes it crash is
  * "quarantined", which means that it is not run any more. "list" shows the crashes and the quarantined work of the
  * whole cluster, and "retry" lifts the quarantine of one piece of work. */
-#include "ctl.h"
+#include "client/ctl.h"
 
 #include "base/activity.h"
 #include "base/mem.h"
@@ -42,14 +42,14 @@ static void format_crashes(const json_t *response, struct kap_buf *out)
         kap_buf_addf(out, "  %s\n", get_text(json_array_get(quarantined, i)));
 }
 
-enum kap_status ctl_crash_list(struct kap_client *c, const char *argument, struct kap_error *err)
+enum kap_status kap_ctl_crash_list(struct kap_client *c, const char *argument, struct kap_error *err)
 {
     json_t *response = NULL;
     KAP_TRY(kap_client_call_json(c, "GET", "/crashes", NULL, &response, err));
-    return ctl_show(response, format_crashes, err);
+    return kap_ctl_show(response, format_crashes, err);
 }
 
-enum kap_status ctl_crash_retry(struct kap_client *c, const char *work, struct kap_error *err)
+enum kap_status kap_ctl_crash_retry(struct kap_client *c, const char *work, struct kap_error *err)
 {
     json_t *body = json_pack("{s:s}", "work", work);
     if (!body)
@@ -58,5 +58,5 @@ enum kap_status ctl_crash_retry(struct kap_client *c, const char *work, struct k
     json_decref(body);
     if (st == KAP_OK && kap_work_name_is(work, KAP_WORK_FILE))
         fputs("The server uses the file again at its next start.\n", stderr);
-    return st == KAP_OK ? ctl_print_success(err) : st;
+    return st == KAP_OK ? kap_ctl_print_success(err) : st;
 }

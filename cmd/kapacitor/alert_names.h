@@ -1,0 +1,25 @@
+/* Fetches alerts, and finds those that a user names on the command line. The program has one thread. */
+#ifndef KAP_CMD_KAPACITOR_ALERT_NAMES_H
+#define KAP_CMD_KAPACITOR_ALERT_NAMES_H
+
+#include "commands.h"
+
+#define KAP_OPEN_STATES "unacknowledged,acknowledged,silenced"
+
+/* Selects alerts by a filter, a list of states and the ID of an incident. Each may be NULL. */
+struct kap_alert_search {
+    const char *filter, *states, *incident;
+};
+
+/* Fetches all pages of the selected alerts into one array, which the caller owns. `*ret_total` is the server's count,
+ * which is greater than the array's size if the list changed while it was read. */
+enum kap_status kap_alerts_fetch(struct kap_client *c, struct kap_alert_search search, json_t **ret, size_t *ret_total,
+                                 struct kap_error *err);
+/* Appends {"topic": .., "id": ..} to the array `alerts` for each of the `n` names that is TOPIC/ID, or an ID that only
+ * one topic has. Appends the IDs of incidents to `incidents`. Returns 0, or else reports the failure and returns the
+ * exit code. */
+int kap_alerts_resolve_names(struct kap_client *c, char **names, size_t n, json_t *alerts, json_t *incidents);
+/* Returns KAP_OK if the server has an incident with this ID. */
+enum kap_status kap_alerts_probe_incident(struct kap_client *c, const char *id, struct kap_error *err);
+
+#endif

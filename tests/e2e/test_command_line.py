@@ -1,0 +1,172 @@
+#!/usr/bin/env python3
+"""The clients as one tool: their help, spellings, completion and messages, and the warnings of apply and export.
+
+usage: test_command_line.py BUILD
+"""
+import json
+import os
+import pathlib
+import pty
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import Cluster, wait_for  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+LOG = {'kind': 'log', 'options': {'path': '/dev/null'}}
+
+
+def make_rule(topic, measurement='disk'):
+    return (f'''dbrp "machine"."autogen"\nstream|from().measurement('{measurement}').groupBy('host')'''
+            f'''|alert().id('{{{{ .Tags.host }}}}:/{measurement}').crit(lambda: "v" > 90).topic('{topic}')''')
+
+
+def run_program(line):
+    program, *args = line.split()
+    return subprocess.run([BUILD / 'cmd' / program, *args], capture_output=True, text=True, timeout=60)
+
+
+class Help(unittest.TestCase):
+    def test_each_help_fits_a_terminal_and_has_an_example(self):
+        overview = run_program('kapacitor help').stdout
+        pages = {noun: run_program(f'kapacitor help {noun}').stdout for noun in re.findall(r'(?m)^  ([a-z][a-z-]+)  ', overview)}
+        pages |= {name: run_program(f'kapacitor {name} -h').stdout for noun, page in pages.items()
+                  for name in re.findall(rf'(?m)^  ({noun} [a-z-]+)  ', page)}
+        self.assertGreater(len(pages), 100)
+        for name, page in pages.items():
+            self.assertRegex(page, f'Examples?:\n  kapacitor {name}')
+        for page in overview, *(run_program(f'{name} help').stdout for name in ('kapacitor-ctl', 'kapacitord', 'tickfmt')), *pages.values():
+            self.assertEqual([line for line in page.splitlines() if len(line) > 80], [])
+        self.assertNotIn('-state', pages['alert ack'])
+        self.assertEqual(run_program('kapacitor-ctl --version').stdout, run_program('kapacitor-ctl version').stdout)
+
+    def test_a_mistake_takes_two_lines(self):
+        for line, code, said in (('kapacitor alrts list', 1, 'did you mean alerts?'), ('kapacitor ack x', 1, 'did you mean alert ack?'),
+                                 ('kapacitor task lst', 1, 'did you mean task list?'), ('kapacitor silence ad', 2, 'silence add?'),
+                                 ('kapacitor alert ack', 2, 'Usage: kapacitor alert ack ALERT...'), ('kapacitor', 1, 'kapacitor help'),
+                                 ('kapacitor apply -plna x', 2, 'did you mean -plan?'), ('kapacitor backup', 3, 'backup FILE'),
+                                 ('kapacitor-ctl member', 1, 'list|add|remove'), ('kapacitor-ctl status -jsn', 1, '-json?')):
+            done = run_program(line)
+            self.assertEqual((done.returncode, done.stdout, len(done.stderr.splitlines())), (code, '', 2), line)
+            self.assertIn(said, done.stderr)
+
+
+class WithServer(unittest.TestCase):
+    def setUp(self):
+        self.a = self.start_server()
+        self.run_client('apply', self.write_files({'tasks/disk_full.tick': make_rule('storage'),
+                                                   'handlers/h.json': {'topic': 'storage', 'id': 'file', **LOG}}))
+
+    def start_server(self):
+        cluster = Cluster(BUILD, ('serverA',))
+        self.addCleanup(cluster.__exit__, None, None, None)
+        return cluster.start().members[0]
+
+    def run_client(self, *args, code=0):
+        got, text = self.a.client('kapacitor', *map(str, args), check=False)
+        self.assertEqual(got, code, (args, text))
+        return text
+
+    def write_files(self, files):
+        root = pathlib.Path(tempfile.mkdtemp(dir=self.a.folder))
+        for name, text in files.items():
+            (root / name).parent.mkdir(exist_ok=True)
+            (root / name).write_text(text if isinstance(text, str) else json.dumps(text))
+        return root
+
+    def list_alerts(self, state):
+        return sorted(f'{e["topic"]}/{e["id"]}' for e in self.a.get(f'/alerts/events?state={state}')['events'])
+
+
+class Spellings(WithServer):
+    def test_all_spellings_print_the_same(self):
+        for first, *others in (('list topic-handlers -json', 'handler -json list', 'handlers list -json', 'list handlers -json'),
+                               ('silence list', 'list silences'), ('deliveries', 'delivery list', 'deliveries list'),
+                               ('show-topic-handler storage file', 'handler show storage/file', 'show handler storage file'),
+                               ('list replays', 'replay list')):
+            expected = self.run_client(*first.split())
+            for other in others:
+                self.assertEqual(self.run_client(*other.split()), expected, other)
+        self.assertEqual(self.run_client('member', 'list'), self.a.client('kapacitor-ctl', 'member', 'list')[1])
+        self.assertIn('health', json.loads(self.a.client('kapacitor', 'status', '-json', check=False)[1]))
+        self.run_client('task', 'define', '-tick', self.write_files({'a.tick': make_rule('t')}) / 'a.tick', 'topic')
+        self.assertIn('ID: topic', self.run_client('show', 'topic'))
+        self.assertEqual(self.run_client('task', 'remove', 'topic') + self.run_client('handler', 'delete', 'storage/file'), '')
+        self.assertEqual(self.a.get('/alerts/topics/storage/handlers')['handlers'], [])
+
+    def test_names_are_corrected_and_completed(self):
+        self.run_client('silence', 'add', '-id', 'deploy', 'host=x', '1h')
+        for line, code, meant in (('show disk_ful', 3, 'disk_full'), ('task delete disk_ful', 0, 'disk_full'),
+                                  ('topic show storge', 3, 'storage'), ('handler show storage fille', 3, 'file'),
+                                  ('alert route storge', 3, 'storage'),
+                                  ('silence delete deplyo', 3, 'deploy'), ('record stream -duration 1s -task disk_ful', 3, 'disk_full')):
+            self.assertIn(f'Did you mean "{meant}"?', self.run_client(*line.split(), code=code))
+        self.a.write('disk,host=db1 v=99')
+        wait_for('the alert is open', lambda: self.list_alerts('unacknowledged'))
+        env = {**os.environ, 'PATH': f'{BUILD}/cmd:{os.environ["PATH"]}', 'KAPACITOR_URL': self.a.url}
+        for line, offered in (('kapacitor alerts ack -by ann sto', 'storage/db1:/disk'), ('kapacitor handler show storage f', 'file'),
+                              ('kapacitor-ctl mem', 'member'), ('kapacitor-ctl task placement d', 'disk_full')):
+            program = line.split()[0]
+            script = f'. <({program} completion bash); COMP_WORDS=({line}); COMP_CWORD={line.count(" ")}; _{program}; echo ${{COMPREPLY[@]}}'
+            self.assertEqual(subprocess.check_output(['bash', '-c', script], env=env, text=True, timeout=60), offered + '\n')
+
+    def test_control_characters_are_escaped_only_on_a_terminal(self):
+        text = 'a\x1b[2J\x07\x9b\N{DEGREE SIGN}b'
+        self.a.post('/tasks', {'id': 'odd', 'script': make_rule('t') + f".message('{text}')"})
+        self.assertIn(text, self.run_client('show', 'odd'))
+        for args in ('show', 'odd'), (text,):
+            master, slave = pty.openpty()
+            self.addCleanup(os.close, master)
+            self.addCleanup(os.close, slave)
+            subprocess.run([BUILD / 'cmd/kapacitor', '-url', self.a.url, *args], stdout=slave, stderr=slave, timeout=60)
+            os.write(slave, b'END')
+            shown = b''
+            while not shown.endswith(b'END'):
+                shown += os.read(master, 65536)
+            self.assertIn('a\\x1b[2J\\x07\\x9b\N{DEGREE SIGN}b', shown.decode())
+
+
+class Alerts(WithServer):
+    def test_an_alert_is_named_by_its_id_unless_two_topics_have_it(self):
+        self.a.write('disk,host=db1 v=99')
+        wait_for('the alert is open', lambda: self.list_alerts('unacknowledged'))
+        self.run_client('alert', 'ack', '-by', 'ann', 'db1:/disk')
+        wait_for('it is acknowledged', lambda: self.list_alerts('acknowledged') == ['storage/db1:/disk'])
+        self.assertIn('CRITICAL since', self.run_client('alert', 'why', 'db1:/disk'))
+        self.assertIn('did you mean "db1:/disk"', self.run_client('alert', 'end', 'db1:disk', code=2))
+        self.run_client('apply', self.write_files({f'tasks/{topic}.tick': make_rule(topic, 'mem') for topic in ('one', 'two')}))
+        self.a.write('mem,host=db2 v=99')
+        wait_for('both are open', lambda: {'one/db2:/mem', 'two/db2:/mem'} <= set(self.list_alerts('unacknowledged')))
+        self.assertRegex(self.run_client('alert', 'end', 'db2:/mem', code=2), r'write \w+/db2:/mem or \w+/db2:/mem')
+
+
+class Definitions(WithServer):
+    def configure(self, path, change):
+        status, text = self.a.request('POST', f'/kapacitor/v1/config/{path}', change)
+        self.assertEqual(status, 204, text)
+
+    def test_definitions_that_notify_nobody_get_a_warning(self):
+        def plan(files):
+            return self.run_client('apply', '-plan', self.write_files(files))
+        self.configure('smtp/', {'set': {'enabled': True, 'from': 'k@example.org'}})
+        self.configure('ntfy/', {'set': {'enabled': True, 'url': self.a.url}})
+        handler = {'topic': 'storage', 'id': 'new', **LOG}
+        for change, said in (({'topic': 'stroage'}, 'did you mean "storage"'), ({'kind': 'ntfy', 'options': {}}, '"topic" is empty'),
+                             ({'match': '"severity" == \'critical\''}, 'write level() == CRITICAL')):
+            self.assertIn(said, plan({'handlers/h.json': handler | change}))
+        self.assertNotIn('warning', plan({f'handlers/{topic}.json': handler | {'topic': topic} for topic in ('storage2', 'later')}))
+        on_call = {'people/ann.json': {'contacts': [{'kind': 'smtp', 'options': {'to': ['']}}]},
+                   'schedules/ops.json': {'rotations': [{'people': ['ann']}]}}
+        self.assertRegex(self.run_client('apply', self.write_files(on_call)), '"to" is empty.*\n.*no handler .* schedule ops')
+        self.assertIn('person ann: warning: smtp: "to" is empty', self.run_client('oncall', 'check'))
+        self.configure('smtp/', {'set': {'to': ['ops@example.org']}})
+        self.a.post('/alerts/topics/storage/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'ops'}})
+        self.assertNotIn('warning', plan(on_call))
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + [a for a in sys.argv[1:] if not pathlib.Path(a).is_dir()], verbosity=2)
